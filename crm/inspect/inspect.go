@@ -46,6 +46,7 @@ type Questions struct {
 type Machine struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why nothing else is known
+	Busy  bool   `json:"busy,omitempty"`  // a template is changing the machine, so the answers may show half a step
 
 	Release  string       `json:"release"` // of Systole; empty up to 1.0.0
 	Hostname string       `json:"hostname"`
@@ -55,6 +56,10 @@ type Machine struct {
 	DRBD     string       `json:"drbd"`     // the version of the kernel module
 	Watchdog bool         `json:"watchdog"` // the daemon feeds one
 	Profiles []Profile    `json:"profiles"` // of AppArmor
+
+	Distribution string `json:"distribution,omitempty"` // the ID of os-release
+	// Networkd has the .network file of each NIC from which systemd-networkd removes the addresses of other programs.
+	Networkd map[string]string `json:"networkd,omitempty"`
 
 	Answers  string    `json:"answers"` // the template's file in AnswersDir
 	Answered time.Time `json:"answered"`
@@ -105,10 +110,18 @@ type Local struct {
 }
 
 // Look inspects this machine.
-func (l Local) Look(ctx context.Context, q Questions) (Machine, error) {
+func (l Local) Look(ctx context.Context, q Questions) (m Machine, err error) {
+	steady := undisturbed(AnswersDir, func() { m, err = l.look(ctx, q) })
+	m.Busy = !steady
+	return m, err
+}
+
+func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m := Machine{Node: l.Node, Watchdog: l.Watchdog, Files: map[string]File{}, Users: map[string]string{}, Modules: map[string]bool{}, Ports: map[uint16][]string{}}
 	m.Release = release.Version()
 	m.Profiles = enforcedProfiles(os.DirFS("/"))
+	m.Distribution = setting("ID", "/usr/lib/os-release", "/etc/os-release")
+	m.Networkd = networkd()
 	var errs [4]error
 	m.Hostname, errs[0] = os.Hostname()
 	m.Nets, errs[1] = nets()

@@ -67,7 +67,7 @@ func templateCommand(t *template.Template) *command {
 			}
 		}
 		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
-			"Run the command with --apply on one machine and then on the other; you enter the values only on the first machine. Repeating the command on a machine that is already set up changes nothing. " +
+			"Run the command with --apply on both machines, at once or in turn; in turn, you enter the values only on the first machine. Repeating the command on a machine that is already set up changes nothing. " +
 			"Without --apply, the command only prints the configuration and the steps that it would take."
 		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
 	}
@@ -167,7 +167,12 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if update {
 			return s.update(ctx, t, answers)
 		}
-		if err := t.Complete(answers, s.Cluster, c.asker(ctx)); err != nil {
+		if s.client == nil {
+			err = t.Complete(answers, s.Cluster, c.asker(ctx))
+		} else {
+			s.choices, err = t.Choose(answers, s.Cluster, c.asker(ctx))
+		}
+		if err != nil {
 			return err
 		}
 		site, err := t.Render(answers, c.now().Format(time.DateOnly))
@@ -184,6 +189,7 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if s.client != nil {
 			plan, err := s.plan(ctx, site)
 			if err != nil {
+				s.tellValues()
 				return fmt.Errorf("%w\nnothing was changed", err)
 			}
 			if apply {
@@ -303,7 +309,7 @@ func secretsOf(v *effective.View) []string {
 }
 
 // writeSite writes the script to a file or standard output, or all files into a
-// directory. Unless forced it writes nothing where one of them is there already.
+// directory. Unless forced it writes nothing where one of them is there already with another text.
 func (c *call) writeSite(site template.Site, output string, force bool) error {
 	if output == "-" {
 		c.io.Printf("%s", site.Script())
@@ -315,6 +321,10 @@ func (c *call) writeSite(site template.Site, output string, force bool) error {
 		for i := range files {
 			files[i].Path = filepath.Join(output, files[i].Path)
 		}
+	}
+	files = slices.DeleteFunc(files, alreadyWritten)
+	if len(files) == 0 {
+		c.info("%s is up to date; nothing changed", output)
 	}
 	for _, f := range files {
 		if _, err := os.Lstat(f.Path); !force && !errors.Is(err, fs.ErrNotExist) {
@@ -334,4 +344,13 @@ func (c *call) writeSite(site template.Site, output string, force bool) error {
 		c.info("wrote %s", f.Path)
 	}
 	return nil
+}
+
+func alreadyWritten(f template.File) bool {
+	info, err := os.Stat(f.Path)
+	if err != nil || info.Size() != int64(len(f.Text)) {
+		return false
+	}
+	text, err := os.ReadFile(f.Path)
+	return err == nil && string(text) == f.Text
 }

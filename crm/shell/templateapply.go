@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"text/tabwriter"
+	"time"
 
 	"github.com/google/renameio/v2"
 
@@ -33,8 +35,9 @@ import (
 // setup is one run of a template in a running cluster.
 type setup struct {
 	*call
-	client *api.Client
-	status api.Status
+	client  *api.Client
+	status  api.Status
+	choices []template.Choice
 	template.Cluster
 }
 
@@ -64,7 +67,7 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 // look inspects the cluster and all its machines.
 func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Groups: map[string][]string{}, Attributes: map[string]map[string]string{}}
-	if s.Machines, err = inspect.Cluster(ctx, s.client, q); err != nil {
+	if s.Machines, err = s.steadyMachines(ctx, q); err != nil {
 		return source.Coded(err)
 	}
 	if len(s.Machines) < 2 {
@@ -104,6 +107,43 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	return nil
 }
 
+// How long a template waits for another machine.
+const (
+	busyWithin   = 15 * time.Minute // it may be formatting a large disk
+	answerWithin = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
+)
+
+// steadyMachines inspects the machines at a time when no template is changing any of them.
+func (s *setup) steadyMachines(ctx context.Context, q inspect.Questions) ([]inspect.Machine, error) {
+	began := time.Now()
+	heard := began
+	told := false
+	for {
+		machines, err := inspect.Cluster(ctx, s.client, q)
+		busy := slices.IndexFunc(machines, func(m inspect.Machine) bool { return m.Busy })
+		silent := len(machines) == 2 && slices.ContainsFunc(machines, func(m inspect.Machine) bool { return m.Error != "" })
+		if !silent {
+			heard = time.Now()
+		}
+		mayAnswer := silent && time.Since(heard) < answerWithin
+		switch {
+		case err != nil || busy < 0 && !mayAnswer:
+			return machines, err
+		case busy < 0:
+		case time.Since(began) > busyWithin:
+			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busy].Node)
+		case !told:
+			s.info("waiting for crm template on %s", machines[busy].Node)
+			told = true
+		}
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(time.Second):
+		}
+	}
+}
+
 // plan inspects the machines for what a site needs.
 func (s *setup) plan(ctx context.Context, site template.Site) (template.Plan, error) {
 	if err := s.look(ctx, site.Questions()); err != nil {
@@ -112,8 +152,19 @@ func (s *setup) plan(ctx context.Context, site template.Site) (template.Plan, er
 	return site.Plan(s.Cluster)
 }
 
-// tell prints what is left to do.
+// tellValues prints the site's values, and where they came from.
+func (s *setup) tellValues() {
+	fmt.Fprintln(s.io.Err, "Values (to change one, add NAME=VALUE to the command):")
+	table := tabwriter.NewWriter(s.io.Err, 0, 0, 2, ' ', 0)
+	for _, c := range s.choices {
+		fmt.Fprintf(table, "  %s=%s\t%s\n", c.Name, c.Value, c.Origin)
+	}
+	table.Flush()
+}
+
+// tell prints all that a person is asked to agree to.
 func (s *setup) tell(site template.Site, plan template.Plan) {
+	s.tellValues()
 	for _, node := range slices.Sorted(maps.Keys(plan.Steps)) {
 		fmt.Fprintf(s.io.Err, "To do on %s:\n", node)
 		for _, step := range plan.Steps[node] {
@@ -122,12 +173,16 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 	}
 	if !plan.Loaded {
 		fmt.Fprintf(s.io.Err, "The configuration will be loaded once all machines are prepared.\n%s\n", site.Price(s.Cluster))
+		for _, warning := range site.Warnings(s.Cluster) {
+			s.warn("%s", warning)
+		}
 	}
 }
 
 // apply prepares this machine, and loads the site if it was the last one.
 func (s *setup) apply(ctx context.Context, name string, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
+	prepared := plan.Steps[here] == nil
 	switch {
 	case s.set.dryRun:
 		s.tell(site, plan)
@@ -136,7 +191,11 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
 		s.tell(site, plan)
-		if err := s.agreed(ctx, "Run these steps on "+here+" now (y/n)? "); err != nil {
+		question := "Run these steps on " + here + " now (y/n)? "
+		if prepared {
+			question = "Both machines are prepared. Load the configuration now (y/n)? "
+		}
+		if err := s.agreed(ctx, question); err != nil {
 			return err
 		}
 		if err := s.setSecrets(ctx, site, secrets, here == plan.Creator); err != nil {
@@ -146,11 +205,20 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 			return err
 		}
 	}
+	loads := !plan.Loaded && len(plan.Steps) == 0
+	if prepared && !loads {
+		s.io.Printf("%s is already set up; nothing changed.\n", here)
+	}
 	switch {
 	case len(plan.Steps) > 0:
 		s.io.Printf("Next, on %s: crm template %s --apply\n", strings.Join(slices.Sorted(maps.Keys(plan.Steps)), " and "), name)
 		return nil
 	case plan.Loaded:
+		if s.running(ctx, site) != nil { // the other machine may have loaded it a moment ago
+			if err := idle(ctx, s.src); err != nil {
+				return err
+			}
+		}
 		if err = s.running(ctx, site); err == nil {
 			s.io.Println("The site is running; there is nothing left to do.")
 		}
@@ -179,6 +247,11 @@ func (s *setup) prepare(ctx context.Context, site template.Site, steps []templat
 }
 
 func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
+	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
+	if err != nil {
+		return source.Coded(err)
+	}
+	defer busy.Close()
 	for _, step := range steps {
 		if err := carryOut(ctx, step); err != nil {
 			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
@@ -268,7 +341,11 @@ func carryOut(ctx context.Context, step template.Step) error {
 func (s *setup) load(ctx context.Context, site template.Site) error {
 	s.io.Println("Loading the configuration, and waiting for the site to start.")
 	if err := s.subshell().batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
-		return err
+		plan, differs := s.plan(ctx, site)
+		if differs != nil || !plan.Loaded {
+			return err
+		}
+		s.io.Println("The other machine has just loaded the same configuration.")
 	}
 	if err := idle(ctx, s.src); err != nil {
 		return err

@@ -57,7 +57,11 @@ func (t *Template) latest(c Cluster) map[string]string {
 	if len(c.Machines) == 0 {
 		return nil
 	}
-	return t.saved(slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) }).Answers)
+	return t.saved(c.lastPrepared().Answers)
+}
+
+func (c Cluster) lastPrepared() inspect.Machine {
+	return slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) })
 }
 
 func (c Cluster) machine(node string) (inspect.Machine, bool) {

@@ -53,7 +53,8 @@ var pairs = []*Template{
 			return needs{unit: v["service"], disabled: []string{v["service"]}}
 		}},
 		Variables: pairVariables(
-			Variable{Name: "service", Meaning: "the systemd unit that serves clients on the virtual IP", Default: "nginx", kind: unit, asked: always, find: findService},
+			Variable{Name: "service", Meaning: "the systemd unit that serves clients on the virtual IP", Default: "nginx", kind: unit, asked: always,
+				found: "detected: the only such server that runs or is installed", find: findService},
 			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" runs it on both machines, so that only the virtual IP moves; \"once\" runs it only on the machine that has the virtual IP", Default: "both",
 				kind: oneOf("both", "once"), asked: never},
 			Variable{Name: "port", Meaning: "the port on which the server is checked", Default: "80", kind: port, asked: never, find: findServerPort, follows: "service"},
@@ -73,7 +74,8 @@ var pairs = []*Template{
 		Variables: pairVariables(
 			Variable{Name: "servers", Meaning: "the real servers", Default: "10.77.0.13,10.77.0.14", kind: addresses(0), asked: always},
 			Variable{Name: "port", Meaning: "the port to which clients connect, and on which the real servers listen", Default: "80", kind: port},
-			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward, follows: "servers"},
+			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always,
+				found: "detected: the real servers' network", find: findForward, follows: "servers"},
 			Variable{Name: "gateway", Meaning: "the real servers' default gateway: a free address in their network; this address moves with the virtual IP", Default: "10.78.0.254",
 				kind: anyAddress, asked: always, when: "forward=masq"},
 			Variable{Name: "check", Meaning: "the health check page, which must return status 200; use \"tcp\" to test only the connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck, follows: "port"},
@@ -84,8 +86,10 @@ var pairs = []*Template{
 		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues},
 		Variables: pairVariables(
 			Variable{Name: "storage", Meaning: "where the database and the uploads are stored: either an NFS export, or a blank disk in each machine (mirrored by DRBD)", Default: "/dev/sdb",
-				kind: storage, asked: always, find: findDisks},
-			Variable{Name: "mirror", Meaning: "the machines' addresses for DRBD's traffic", Default: "10.77.0.11,10.77.0.12", kind: addresses(2), asked: always, find: findMirror, when: "storage_kind=disk"},
+				kind: storage, asked: always,
+				found: "detected: the only blank disk of each machine", find: findDisks},
+			Variable{Name: "mirror", Meaning: "the machines' addresses for DRBD's traffic", Default: "10.77.0.11,10.77.0.12", kind: addresses(2), asked: always,
+				found: "detected: the cluster's addresses", find: findMirror, when: "storage_kind=disk"},
 			Variable{Name: "hostnames", Meaning: "the host names of the machines, as printed by uname -n", Default: "{nodes}", kind: hostnames, asked: never, find: findHostnames, when: "storage_kind=disk"},
 			Variable{Name: "drbd", Meaning: "the version of DRBD in the kernel", Default: "8", kind: oneOf("8", "9"), asked: never, find: findDRBD, when: "storage_kind=disk"},
 			Variable{Name: "nfs-options", Meaning: "the NFS mount options; with NFS 4, a failover waits until the failed machine's locks have expired", Default: "vers=3,hard,nolock",
@@ -110,8 +114,10 @@ var pairs = []*Template{
 func pairVariables(own ...Variable) []Variable {
 	return slices.Concat([]Variable{
 		{Name: "address", Meaning: "the virtual IP that clients connect to; choose an unused address", Default: "10.77.0.100", kind: anyAddress, asked: always},
-		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
-		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC on the same network as that address", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
+		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always,
+			found: "detected: the cluster's members", find: findNodes},
+		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC on the same network as that address", Default: "eth0", kind: device, asked: always,
+			found: "detected: the machines' networks", find: findInterface, follows: "address"},
 	}, own, []Variable{
 		{Name: "fencing", Meaning: "how to fence an unresponsive machine: with its BMC, with the cluster's existing fence devices, with a watchdog (needs a third voter), or not at all",
 			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},
@@ -120,7 +126,8 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "bmc-options", Meaning: "additional parameters for fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
 		{Name: "watchdog", Meaning: "the watchdog device; if a machine does not have this device, the softdog kernel module is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
 		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other machine takes over only if it can still reach this host", Default: "none",
-			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
+			kind: addressOrNone, asked: never,
+			found: "detected: the default gateway", find: findTiebreaker, follows: "address"},
 		{Name: "notify", Meaning: "the email address that receives problem notifications", Default: "none", kind: mailOrNone, asked: never},
 		{Name: "mail-server", Meaning: "the mail server for these notifications", Default: "localhost", kind: mailServer, asked: never},
 	})

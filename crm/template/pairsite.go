@@ -103,7 +103,9 @@ func (t *Template) pairSite(s *settings, today string) Site {
 
 // Price says what happens when a machine fails, and what that may cost.
 func (s Site) Price(c Cluster) string {
-	return strings.TrimSpace(s.values.with("voters", fmt.Sprint(min(c.Voters, 3))).render("price.txt"))
+	v := s.values.with("voters", fmt.Sprint(min(c.Voters, 3)))
+	v["tiebreaker"] = s.tiebreaker(c)
+	return strings.TrimSpace(v.render("price.txt"))
 }
 
 // Afterwards says what a person does when the site is loaded.

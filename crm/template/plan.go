@@ -260,8 +260,7 @@ func (p *planner) software(m inspect.Machine) {
 	}
 	for _, name := range p.needs.modules {
 		if !m.Modules[name] {
-			p.refuse("the kernel on %s does not have the %s module; install a kernel that has it "+
-				"(Debian's cloud kernels have fewer modules), or on Ubuntu the package linux-modules-extra-$(uname -r)", m.Node, name)
+			p.refuse("the kernel on %s does not have the %s module; %s", m.Node, name, moduleRemedy(m))
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {

@@ -13,6 +13,7 @@
 package template
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,6 +24,7 @@ import (
 	"systole/conf/examples"
 	"systole/crm/clitext"
 	"systole/crm/exit"
+	"systole/crm/inspect"
 )
 
 // Template is an example with its variables. It is immutable.
@@ -53,6 +55,7 @@ type Variable struct {
 	when string
 	// find looks for the value in a cluster. Only if it returns "" may a person be asked.
 	find  func(Cluster, values) string
+	found string // where find takes the value from, for people
 	asked asking
 	// follows names the variable from which it is found. When that is corrected, the saved value no longer counts.
 	follows string
@@ -175,6 +178,17 @@ type Question func(v Variable, def string, wrong error) (string, error)
 // Complete adds the missing answers: those with which a machine was prepared, those that can be found in the cluster, and
 // those of a person, who is asked again while an answer will not do. Without a person, question is nil.
 func (t *Template) Complete(answers map[string]string, c Cluster, question Question) error {
+	_, err := t.Choose(answers, c, question)
+	return err
+}
+
+// Choice is the value of a variable, and where it came from.
+type Choice struct {
+	Name, Value, Origin string
+}
+
+// Choose is [Template.Complete], and also returns all values of the site that a person can set.
+func (t *Template) Choose(answers map[string]string, c Cluster, question Question) (choices []Choice, err error) {
 	s, real := newSettings(), c.Machines != nil
 	saved := t.latest(c)
 	if !t.Loaded(c) {
@@ -185,12 +199,15 @@ func (t *Template) Complete(answers map[string]string, c Cluster, question Quest
 			continue
 		}
 		text, known := answers[v.Name]
-		if !known && saved[v.follows] == s.values[v.follows].text {
+		origin := "command line"
+		if !known && len(saved) > 0 && saved[v.follows] == s.values[v.follows].text {
 			text, known = saved[v.Name]
+			origin = "saved on " + c.lastPrepared().Node + " in " + path.Join(inspect.AnswersDir, t.Name)
 		}
 		if !known && real && v.find != nil {
 			text = v.find(c, s.flat().with("bmc", answers["bmc"])) // which is given before it is known to have a use
 			known = text != ""
+			origin = cmp.Or(v.found, "detected")
 		}
 		def := s.expand(v.Default)
 		if real && v.asked == always {
@@ -198,24 +215,29 @@ func (t *Template) Complete(answers map[string]string, c Cluster, question Quest
 		}
 		keptDefault := len(saved) > 0 && strings.Contains(v.Default, "{") // such an answer is not saved
 		if !known && !keptDefault && question != nil && v.asked != never {
-			var err error
 			if answers[v.Name], err = s.ask(v, def, question); err != nil {
-				return err
+				return nil, err
 			}
+			choices = append(choices, Choice{v.Name, answers[v.Name], "your answer"})
 			continue
 		}
 		if !known && def == "" {
-			return exit.Errorf(exit.Usage, "%s is missing: %s; specify %[1]s=VALUE (%[3]s)", v.Name, v.Meaning, v.Kind())
+			return nil, exit.Errorf(exit.Usage, "%s is missing: %s; specify %[1]s=VALUE (%[3]s)", v.Name, v.Meaning, v.Kind())
 		}
 		if !known {
 			text = def
+			origin = "default"
 		}
-		if answers[v.Name] = text; s.set(v, text) != nil {
+		answers[v.Name] = text
+		if s.set(v, text) != nil {
 			_, err := t.Render(answers, "") // which reports all wrong values
-			return err
+			return nil, err
+		}
+		if !v.recorded {
+			choices = append(choices, Choice{v.Name, text, origin})
 		}
 	}
-	return nil
+	return choices, nil
 }
 
 // Render makes the site of some answers; what is not answered has its default. All wrong values are
