@@ -92,7 +92,7 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 	return Report{Done: []string{
 		fmt.Sprintf("Created cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
 		fmt.Sprintf("Start the daemon: systemctl enable --now systoled. Node %s will then listen on %s (TCP and UDP).", o.Node, strings.Join(own, " and ")),
-		"To add a node, run \"crm cluster token\" here, then \"crm cluster join HOST\" on the new node.",
+		"To add a node, run \"crm cluster token\" here, then \"crm cluster join " + JoinHost(o.Addr) + "\" on the new node.",
 		"Two nodes form a pair: if one fails, the other fences it and takes over. If you have no fence device, set the property stonith-enabled=false and choose a value for the property two-node-takeover.",
 	}}, nil
 }
@@ -115,7 +115,7 @@ func (d *Dir) settle(id Identity, t Trust, certDER []byte, key *ecdsa.PrivateKey
 		return err
 	}
 	d.identity = id
-	return nil
+	return d.remove(fileFormToken)
 }
 
 // makeDir makes the directory of a node that is in no cluster yet, and clears
@@ -124,7 +124,7 @@ func makeDir(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	switch _, err := os.Lstat(d.file(fileIdentity)); {
 	case err == nil:
-		return nil, refuse(api.CodeExists, "%s already contains a cluster. If this node never finished joining, or is the cluster's last node, stop systoled and delete %s. Otherwise, run \"crm cluster leave\" to take this node out of that cluster", path, path)
+		return nil, refuse(api.CodeExists, "%s already contains a cluster. %s", path, howToLeave(path))
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
@@ -142,7 +142,13 @@ func makeDir(path string) (*Dir, error) {
 	if err := os.RemoveAll(d.StorePath()); err != nil {
 		return nil, fmt.Errorf("cannot remove the store left over from this node's previous cluster: %w", err)
 	}
-	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileLeft) // also of a restore that was cut short
+	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileFormPeer, fileTokens, fileLeft) // also of a restore that was cut short
+}
+
+// howToLeave is the remedy for a node that is in the wrong cluster.
+func howToLeave(path string) string {
+	return "If this node never finished joining, or is the cluster's last node, stop systoled and delete " + path +
+		`. Otherwise, run "crm cluster leave" to take this node out of that cluster`
 }
 
 func checkNode(name, addr string) error {

@@ -34,6 +34,8 @@ const (
 	dirSecrets      = "secrets"
 	fileMembers     = "members.json"
 	fileLinks       = "links.json"
+	fileFormPeer    = "form-peer"
+	fileFormToken   = "form-token"
 	fileLeft        = "left"
 	fileAudit       = "audit.log" // appended to
 )

@@ -31,6 +31,8 @@ type JoinOptions struct {
 	Witness bool
 	User    string // who does it, for the audit record
 	Now     func() time.Time
+	// Force joins without testing whether the cluster can reach this node.
+	Force bool
 }
 
 // joinRequest is what a new node asks for, inside TLS to a server whose CA has
@@ -103,10 +105,16 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	reply, err := ask(ctx, host, t, joinRequest{
+	r := joinRequest{
 		TokenID: hex.EncodeToString(t.id[:]), Secret: t.secret, Issuer: t.issuer, Node: o.Node, Addr: o.Addr,
 		Request: csr, Version: o.Version, Protocol: Protocol, Now: o.Now(),
-	})
+	}
+	if !o.Force {
+		if err := checkWayBack(ctx, host, t.ca, r); err != nil {
+			return Report{}, err
+		}
+	}
+	reply, err := ask(ctx, host, t, r)
 	if err != nil {
 		return Report{}, err
 	}
@@ -138,10 +146,10 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 
 // ask sends the request, following one redirect.
 func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, error) {
-	reply, err := askOne(ctx, host, t.ca, r)
+	reply, err := askOne[joinReply](ctx, host, joinPath, t.ca, r)
 	if err == nil && reply.Redirect != "" {
 		issuer := reply.Redirect
-		reply, err = askOne(ctx, issuer, t.ca, r)
+		reply, err = askOne[joinReply](ctx, issuer, joinPath, t.ca, r)
 		if err == nil && reply.Redirect != "" {
 			err = refuse(api.CodeUnavailable, "%s and %s each report that the other one issued the token for node %s: create a new token with \"crm cluster token\"", host, issuer, t.issuer)
 		}
@@ -149,7 +157,7 @@ func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, e
 	return reply, err
 }
 
-func askOne(ctx context.Context, host string, ca transport.Fingerprint, r joinRequest) (reply joinReply, err error) {
+func askOne[Reply any](ctx context.Context, host, path string, ca transport.Fingerprint, r joinRequest) (reply Reply, err error) {
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -160,7 +168,7 @@ func askOne(ctx context.Context, host string, ca transport.Fingerprint, r joinRe
 	if err != nil {
 		return reply, fmt.Errorf("cannot create the join request: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://cluster"+joinPath, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://cluster"+path, bytes.NewReader(body))
 	if err != nil {
 		return reply, fmt.Errorf("cannot create the join request: %w", err)
 	}
@@ -187,6 +195,15 @@ func withPort(host string) string {
 		return host
 	}
 	return net.JoinHostPort(host, strconv.Itoa(DefaultPort))
+}
+
+// JoinHost is the shortest way to name a node's "ip:port" to crm cluster join.
+func JoinHost(addr string) string {
+	a, err := netip.ParseAddrPort(addr)
+	if err != nil || a.Port() != DefaultPort {
+		return addr
+	}
+	return a.Addr().String()
 }
 
 // OwnAddr guesses the address at which others reach this machine: the one it
@@ -264,6 +281,9 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
 		return joinReply{}, err
+	}
+	if len(members) == 0 { // the new node would not know whom to ask
+		return joinReply{}, refuse(api.CodeNoDC, "the cluster is still starting: try again in a few seconds")
 	}
 	// A node that the CIB names and raft does not know was lost to a recovery, or
 	// configured before it came: it may join.

@@ -65,6 +65,7 @@ func NewServer(o ServerOptions) *Server {
 func (s *Server) JoinHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+joinPath, api.Endpoint(maxJoinRequest, s.welcome))
+	mux.Handle("POST "+callBackPath, api.Endpoint(maxJoinRequest, s.callBack))
 	return mux
 }
 
@@ -91,6 +92,7 @@ func (s *Server) PeerHandler() http.Handler {
 	answer(verbRemove, s.MembersOnly(api.Endpoint(maxPeerBody, s.remove)))
 	answer(verbRotate, s.MembersOnly(api.Endpoint(maxPeerBody, s.rotate)))
 	answer(verbWelcome, s.MembersOnly(api.Endpoint(maxPeerBody, s.welcomeHere)))
+	answer(verbCallBack, s.MembersOnly(api.Endpoint(maxPeerBody, s.callBackHere)))
 	answer(verbLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.ownLinks)))
 	answer(verbUseLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.useLinks)))
 	return withPeer(mux)
@@ -129,6 +131,7 @@ const (
 	verbLinks    = "links"
 	verbUseLinks = "use-links"
 	verbWelcome  = "welcome"
+	verbCallBack = "call-back"
 )
 
 type peerName struct{}

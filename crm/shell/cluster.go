@@ -2,7 +2,6 @@ package shell
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -135,11 +135,14 @@ func clusterInit(ctx context.Context, c *call) error {
 	if name == "" {
 		name = "systole"
 	}
-	made, err := cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()})
-	if !c.starts() || err != nil {
-		return c.said(made, err)
+	intent := cluster.Intent{Cluster: name, Node: node}
+	if c.flags.Changed("bind") {
+		intent.Addrs = append([]string{addr}, more...)
 	}
-	if err := c.start(ctx, made); err != nil {
+	changed, err := c.enrol(ctx, cfg, intent, c.starts(), func() (cluster.Report, error) {
+		return cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()})
+	})
+	if err != nil || !changed || !c.starts() {
 		return err
 	}
 	return c.printToken(ctx, cluster.DefaultTokenLife, false)
@@ -170,10 +173,8 @@ func (c *call) nodeOperand() (string, error) {
 // startWithin is how long a new node may take to come online.
 const startWithin = time.Minute
 
-// start enables and starts the daemon of a node that was just made, and waits until the node is online. Of the report it
-// prints only what was done; the rest is advice on how to start.
-func (c *call) start(ctx context.Context, made cluster.Report) error {
-	c.io.Println(made.Done[0])
+// start enables and starts the daemon, and waits until the node is online.
+func (c *call) start(ctx context.Context) error {
 	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is configured, but you need to start systoled yourself", err, bytes.TrimSpace(said))
 	}
@@ -233,10 +234,21 @@ func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) 
 	}
 	c.io.Println(t.Token)
 	if !quiet {
-		name, _ := os.Hostname()
-		c.info("the token can be used only once and is valid until %s; on the machine to be added, run: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
+		c.info("the token can be used only once and is valid until %s; on the machine to be added, run: crm cluster join %s --start",
+			t.Expires.UTC().Format("2006-01-02 15:04Z"), joinHost(ctx, a))
 	}
 	return nil
+}
+
+// joinHost is this node's address. Its name may mean nothing to the new machine.
+func joinHost(ctx context.Context, a cluster.Admin) string {
+	st, _ := a.Status(ctx) // the token is good without the advice
+	for _, m := range st.Members {
+		if m.Name == st.Node && m.Addr != "" {
+			return cluster.JoinHost(m.Addr)
+		}
+	}
+	return "THIS-HOST"
 }
 
 func joinFlags(fs *pflag.FlagSet) {
@@ -258,11 +270,7 @@ func clusterJoin(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	token, err := c.token(ctx)
-	if err != nil {
-		return err
-	}
-	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Token: token, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.now}
+	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.now}
 	if c.flags.Changed("bind") || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
 		if o.Addr, o.More, err = c.addresses(ctx, cfg); err != nil {
 			return err
@@ -274,11 +282,22 @@ func clusterJoin(ctx context.Context, c *call) error {
 	if w, _ := c.flags.GetBool("witness"); w {
 		o.Witness = true
 	}
-	joined, err := cluster.Join(ctx, o)
-	if !c.starts() || err != nil {
-		return c.said(joined, err)
+	o.Force = c.set.force
+	intent := cluster.Intent{Host: host, Node: o.Node, Witness: o.Witness}
+	if c.flags.Changed("bind") {
+		intent.Addrs = append([]string{o.Addr}, o.More...)
 	}
-	return c.start(ctx, joined)
+	token := sync.OnceValues(func() (string, error) { return c.token(ctx) })
+	if !isTerminal(c.io.In) {
+		_, _ = token() // a member needs none, but must not break the pipe that brings one
+	}
+	_, err = c.enrol(ctx, cfg, intent, c.starts(), func() (_ cluster.Report, err error) {
+		if o.Token, err = token(); err != nil {
+			return cluster.Report{}, err
+		}
+		return cluster.Join(ctx, o)
+	})
+	return err
 }
 
 // token comes from a file, from standard input, or from a person who types it unseen.

@@ -212,7 +212,9 @@ func clusterCommands() []*command {
 		{name: "init", args: "[--name NAME] [--bind ADDR]… [--start]", short: "Create a new cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
 		{name: "token", short: "Create a single-use token that lets one machine join", flags: tokenFlags, run: clusterToken},
 		{name: "join", args: "HOST [--token-file FILE] [--start]", short: "Join the cluster that HOST belongs to", max: 1, flags: joinFlags, run: clusterJoin,
-			long: "First create a token by running crm cluster token on a node of that cluster. The join command then prompts for the token, or reads it from standard input or a file, so the token never appears on the command line.", example: "crm cluster join a"},
+			long: "First create a token by running crm cluster token on a node of that cluster. The join command then prompts for the token, or reads it from standard input or a file, so the token never appears on the command line. " +
+				"The command first tests whether the cluster can reach this machine; crm -F skips the test. On a node of that cluster, the command changes nothing.", example: "crm cluster join 192.0.2.11"},
+		formCommand(),
 		{name: "leave", short: "Remove this node from the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Remove another node from the cluster", max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},

@@ -131,7 +131,7 @@ func (m *machines) install(n *lab.Node, more string) error {
 func (m *machines) form() []stage.Typed {
 	readme, err := os.ReadFile("../../../README.md")
 	m.must(err)
-	blocks, err := stage.Steps(string(readme), "Two machines")
+	blocks, err := stage.Steps(strings.ReplaceAll(string(readme), "192.0.2.11", m.a.Addr.String()), "Two machines")
 	m.must(err)
 	commands, token := stage.Commands(blocks[1]), ""
 	for i, c := range commands {

@@ -71,7 +71,7 @@ func (s *site) followReadme(t *testing.T, answers string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks, err := stage.Steps(string(page), "Two machines")
+	blocks, err := stage.Steps(ourNetwork.Replace(string(page)), "Two machines")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -136,7 +136,10 @@ func (l *life) join(n, through *netlab.Node) {
 		l.Fatal(err)
 	}
 	l.crm(n, "cluster", "join", through.Addr.String(), "--token-file", token)
-	l.refused(108, "already contains a cluster", n, "cluster", "join", through.Addr.String(), "--token-file", token)
+	again := l.crm(n, "cluster", "join", through.Addr.String(), "--token-file", token)
+	if !strings.Contains(again, "nothing changed") {
+		l.Errorf("a second join says: %s", again)
+	}
 	if err := l.c.StartDaemon(n); err != nil {
 		l.Fatal(err)
 	}
