@@ -39,7 +39,7 @@ func (c *call) enrol(ctx context.Context, cfg conf.Config, intent cluster.Intent
 }
 
 var errFormerDaemon = exit.Errorf(exit.Exists, "systoled is still running this machine's former cluster, whose files have been deleted; "+
-	"run systemctl stop systoled, which also stops that cluster's resources here, and repeat the command")
+	"run systemctl stop systoled, which also stops that cluster's resources here, delete the cluster directory again, and repeat the command")
 
 // enrolAgain does what an earlier command has left undone.
 func (c *call) enrolAgain(ctx context.Context, dir *cluster.Dir, intent cluster.Intent, start bool) (changed bool, _ error) {

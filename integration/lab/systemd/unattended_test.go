@@ -126,7 +126,7 @@ func TestUnattended(t *testing.T) {
 	run(t, a, "rm -r /var/lib/systole")
 	says(t, a, join, 108, "former cluster")
 	says(t, a, "crm cluster init --start", 108, "former cluster")
-	run(t, a, "systemctl stop systoled")
+	run(t, a, "systemctl stop systoled; rm -rf /var/lib/systole")
 	for _, protocol := range []string{"tcp", "udp"} {
 		run(t, a, fmt.Sprintf(firewall, protocol+" dport 7737"))
 		says(t, a, join, 69, "over "+strings.ToUpper(protocol)+",")
