@@ -82,12 +82,13 @@ func TooSlow(t Timing, m Measured) string {
 		t.DetectWithin, rounded(m.Fsync), rounded(max(m.WakeLag, m.Pause)), rounded(m.RTT), danger(m, worst), Remedy(t, m, worst.Name))
 }
 
-// Endangered says whether a slow machine needs an administrator: its usual delays are unsafe, or ride-out does not cover its worst ones.
+// Endangered says whether a slow machine needs an administrator: its usual delays are unsafe, or its worst one exceeds both detect-within and ride-out.
 func Endangered(t Timing, worst, usual Measured) bool {
 	unsafe := func(m Measured) bool {
 		return slices.ContainsFunc(Check(t, m), func(v Violation) bool { return !v.Warning && v.Name != ruleGiveUp && v.Name != ruleVoters })
 	}
-	return unsafe(worst) && (!worst.riddenOut() || unsafe(usual))
+	lost := max(worst.Pause, worst.WakeLag, worst.RTT) > t.DetectWithin && !worst.riddenOut()
+	return unsafe(worst) && (lost || unsafe(usual))
 }
 
 func (m Measured) riddenOut() bool { return m.RideOut > max(m.Pause, m.WakeLag, m.RTT) }
