@@ -62,7 +62,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Result(ctx, err)
 	}
 	care := upkeep.Server{
-		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true,
+		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true, Certificates: s.needs.certificates, Reload: s.reload,
 		PID:   func() int { return d.PID(ctx) },
 		Files: func() []string { return s.needs.files },
 	}

@@ -135,6 +135,13 @@ func (n needs) portsFree(master int) error {
 	return nil
 }
 
+func (n needs) certificates() (files []string) {
+	for _, h := range n.hosts {
+		files = append(files, inForce(h.certificates)...)
+	}
+	return files
+}
+
 // certified is an error if a host with TLS has no certificate, or one that does not go with its key.
 func (n needs) certified() error {
 	inherited := slices.ContainsFunc(n.hosts, func(h tlsHost) bool { return h.number == 0 && len(h.certificates) > 0 })

@@ -57,12 +57,33 @@ func TestCertificateArrives(t *testing.T) {
 	s.certify("a")
 	s.monitor(resources.OK, "")
 	s.run(resources.ActionReload, resources.OK, "")
-	conn, err := tls.Dial("tcp", secure, &tls.Config{InsecureSkipVerify: true})
-	if err != nil {
-		t.Fatal(err)
+	serves := func(name string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), patience) // an old worker may take one more connection
+		defer cancel()
+		failure := retry.Until(ctx, 10*time.Millisecond, func(context.Context) error {
+			conn, err := tls.Dial("tcp", secure, &tls.Config{InsecureSkipVerify: true})
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			if conn.ConnectionState().PeerCertificates[0].Subject.CommonName != name {
+				return os.ErrNotExist
+			}
+			return nil
+		})
+		if failure != nil {
+			t.Fatalf("the server does not use the certificate %s: %v", name, failure)
+		}
 	}
-	conn.Close()
 	s.monitor(resources.OK, "")
+	s.certify("renewed")
+	s.shell("mv renewed.crt a.crt")
+	s.monitor(resources.Degraded, "does not match")
+	serves("a")
+	s.shell("mv renewed.key a.key")
+	s.monitor(resources.OK, "")
+	serves("renewed")
 	s.shell("rm a.key")
 	s.monitor(resources.Degraded, "a.key")
 }

@@ -17,11 +17,12 @@ import (
 // needs are the files that a start reads and the TCP addresses that it opens, as written.
 type needs struct {
 	files, listens []string
+	certificates   []string // among the files
 	plain          []string // the listens that take plain HTTP
 }
 
 // fileDirectives name a file that nginx reads at a start.
-var fileDirectives = []string{"load_module", "ssl_certificate", "ssl_certificate_key", "ssl_dhparam", "ssl_client_certificate", "ssl_trusted_certificate"}
+var fileDirectives = []string{"load_module", "ssl_certificate_key", "ssl_dhparam", "ssl_client_certificate", "ssl_trusted_certificate"}
 
 func (s server) needs() needs {
 	n := needs{files: []string{s.program}}
@@ -52,6 +53,9 @@ func (n *needs) read(file, dir string) {
 			if !slices.Contains(words, "ssl") && !slices.Contains(words, "proxy_protocol") && !strings.HasPrefix(words[1], "unix:") {
 				n.plain = append(n.plain, words[1])
 			}
+		case words[0] == "ssl_certificate":
+			n.certificates = append(n.certificates, path)
+			n.files = append(n.files, path)
 		case slices.Contains(fileDirectives, words[0]):
 			n.files = append(n.files, path)
 		}

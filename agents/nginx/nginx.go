@@ -172,7 +172,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = care.Load(func() error { return s.daemon(ctx).Renew(ctx, unix.SIGHUP, s.test, accepting) })
+		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -189,11 +189,12 @@ func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.
 		s.url = "" // the monitor itself asks for it
 	}
 	return upkeep.Server{
-		Dir: dir, Op: op, Test: s.test,
-		PID:    func() int { return d.PID(ctx) },
-		Files:  func() []string { return s.needs().files },
-		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
-		Checks: map[string]upkeep.Check{"status": {Run: s.stillResponds}},
+		Dir: dir, Op: op, Test: s.test, Reload: s.reload,
+		Certificates: func() []string { return s.needs().certificates },
+		PID:          func() int { return d.PID(ctx) },
+		Files:        func() []string { return s.needs().files },
+		Reopen:       func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
+		Checks:       map[string]upkeep.Check{"status": {Run: s.stillResponds}},
 	}
 }
 
@@ -209,6 +210,10 @@ func (s server) stillResponds(ctx context.Context) error {
 		return err
 	}
 	return ocferr.NextStart(err)
+}
+
+func (s server) reload(ctx context.Context) error {
+	return s.daemon(ctx).Renew(ctx, unix.SIGHUP, s.test, accepting)
 }
 
 // accepting tells a worker from one that "is shutting down".

@@ -21,10 +21,11 @@ import (
 
 // memory is the content of a resource's file.
 type memory struct {
-	Params   string // a digest of those with which the verdicts were reached
-	Verdicts map[string]verdict
-	Logs     logs
-	Warning  string // all that the last review said
+	Params       string // a digest of those with which the verdicts were reached
+	Verdicts     map[string]verdict
+	Logs         logs
+	Certificates certificates
+	Warning      string // all that the last review said
 }
 
 // verdict is the outcome of a check.

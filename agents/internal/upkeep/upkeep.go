@@ -1,5 +1,5 @@
 // Package upkeep is what a recurring monitor does for a server that works: it finds what would fail the next start, notices programs
-// that an upgrade has replaced, and has rotated logs reopened.
+// that an upgrade has replaced, and has rotated logs reopened and renewed certificates loaded.
 //
 // It only ever warns. It never fails a monitor, nor holds one up for long, even if the server's files are on storage that hangs.
 // Costly checks are remembered in one file for each resource; losing that file only repeats them.
@@ -37,6 +37,9 @@ type Server struct {
 	Reopen func(context.Context) error
 	// ReopenReloads says that the server then also loads its configuration and its modules, and exits if it cannot.
 	ReopenReloads bool
+	// Certificates are the files after whose renewal the server must Reload; nil if it has none.
+	Certificates func() []string
+	Reload       func(context.Context) error
 	// IsData tells the open files that are certainly no logs; nil if there are few.
 	IsData func(path string) bool
 	// Checks are the agent's own, by name.
@@ -53,8 +56,9 @@ type Check struct {
 
 // The names of the checks that every server has.
 const (
-	startCheck  = "start"
-	reopenCheck = "reopen"
+	startCheck   = "start"
+	reopenCheck  = "reopen"
+	renewalCheck = "renewal"
 )
 
 // reviewWithin bounds what a monitor spends here: a stop or a promotion has to wait for it.
@@ -63,12 +67,14 @@ const reviewWithin = 10 * time.Second
 // Load runs a start or a reload. If that succeeds, it has proven the files, so the next monitor need not test them.
 func (s Server) Load(load func() error) error {
 	files := fingerprint(s.Files())
+	loaded := s.certificates()
 	if err := load(); err != nil {
 		return err
 	}
 	s.save(memory{
-		Verdicts: map[string]verdict{startCheck: judged(files, "", time.Now(), 0)},
-		Logs:     openLogs(s.PID(), s.IsData),
+		Verdicts:     map[string]verdict{startCheck: judged(files, "", time.Now(), 0)},
+		Logs:         openLogs(s.PID(), s.IsData),
+		Certificates: loaded,
 	})
 	return nil
 }
@@ -130,6 +136,9 @@ func (s Server) review(ctx context.Context) string {
 	mayExit := s.ReopenReloads && (unstartable != "" || programReplaced(pid))
 	if !mayExit {
 		warnings = append(warnings, s.reopenLogs(ctx, &m, pid))
+	}
+	if !mayExit && unstartable == "" {
+		warnings = append(warnings, s.loadCertificates(ctx, &m))
 	}
 	m.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
 	s.save(m)
