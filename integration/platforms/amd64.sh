@@ -31,7 +31,7 @@ ip netns add b
 ip link add eth0 up type veth peer eth0 netns b
 ip address add 10.77.0.11/24 dev eth0
 eventually 'crm cluster token | grep -o "systole1-\S*" >/token'
-printf 'cluster-dir = /var/lib/b\ndetect-within = 10s\n' >/b.conf
+printf 'cluster-dir = /var/lib/b\ndetect-within = 10s\nrealtime = no\n' >/b.conf
 SYSTOLE_CONF=/b.conf ip netns exec b unshare --pid --fork --mount-proc sh -ec '
 	mount -t tmpfs run /run
 	ip link set lo up

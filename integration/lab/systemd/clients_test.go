@@ -61,13 +61,17 @@ func TestClients(t *testing.T) {
 	run(t, a, "dpkg -i /root/*.deb\n"+slowMachines+"\n"+fenceDummy+"\ncrm cluster init --bind 10.77.0.11 --start")
 	until(t, a, "crm_attribute --query --name dc-version")
 
+	t.Run("commands", func(t *testing.T) { everydayCommands(t, a) })
+	t.Run("placeholder", func(t *testing.T) { placeholder(t, a) })
+}
+
+func everydayCommands(t *testing.T, a *machine) {
 	for _, step := range everyday {
 		out, err := try(t, a, "exec 2>&1; settled() { crm_resource --wait; crm_mon -1r; }\n"+step.do)
 		if err != nil || strings.Contains(out, "ERROR") || !regexp.MustCompile(step.says).MatchString(out) {
 			t.Errorf("%s: want %q, got %v:\n%s", step.do, step.says, err, out)
 		}
 	}
-	t.Run("placeholder", func(t *testing.T) { placeholder(t, a) })
 }
 
 func bootWithClients(t *testing.T) *machine {
@@ -92,6 +96,7 @@ func placeholder(t *testing.T, a *machine) {
 	const (
 		active   = "systemctl is-active pacemaker"
 		inactive = "[ $(systemctl is-active pacemaker) = inactive ]"
+		required = "/etc/systemd/system/pacemaker.service.requires"
 		daemon   = "systemctl show --value -p MainPID systoled"
 	)
 	run(t, a, "! systemctl stop pacemaker")
@@ -99,8 +104,9 @@ func placeholder(t *testing.T, a *machine) {
 	until(t, a, "crm_attribute --query --name dc-version; "+active)
 
 	run(t, a, "systemctl stop systoled; "+inactive)
-	run(t, a, "systemctl add-requires --root=/ pacemaker.service corosync; systemctl daemon-reload; systemctl start systoled; "+inactive)
-	run(t, a, "rm -r /etc/systemd/system/pacemaker.service.requires")
+	run(t, a, "mkdir "+required+"; ln -s /lib/systemd/system/corosync.service "+required)
+	run(t, a, "systemctl daemon-reload; systemctl start systoled; "+inactive)
+	run(t, a, "rm -r "+required)
 	run(t, a, "dpkg-trigger --by-package crmsh /usr/share/crmsh; dpkg --triggers-only systole; "+active)
 
 	run(t, a, "before=$("+daemon+"); dpkg --purge --force-depends pacemaker; [ $("+daemon+") = $before ]; "+active)
