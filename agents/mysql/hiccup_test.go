@@ -40,3 +40,13 @@ func TestReplicaDoesNotFailWithTheCluster(t *testing.T) {
 	b.agent.Cluster = faltering{b.agent.Cluster}
 	b.says(resources.ActionMonitor, resources.Degraded, "there is no DC")
 }
+
+func TestBusyServerHasTheMonitorsTimeout(t *testing.T) {
+	long(t)
+	m := newMachine(t, "a")
+	m.do(resources.ActionStart, resources.OK)
+	m.hang()
+	resume := time.AfterFunc(askWithin+2*time.Second, func() { m.signal(unix.SIGCONT) })
+	defer resume.Stop()
+	m.do(resources.ActionMonitor, resources.OK)
+}

@@ -83,7 +83,7 @@ func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources
 	case resources.ActionStop:
 		err = s.stop(ctx, stopGrace(op))
 	case resources.ActionMonitor, "status":
-		if _, err = s.monitor(ctx, op.CheckLevel); crowded(err) {
+		if err = s.monitorPatiently(ctx, op.CheckLevel); crowded(err) {
 			err = ocferr.With(resources.Degraded, fmt.Errorf(noRoom, err))
 		}
 	case resources.ActionValidateAll:

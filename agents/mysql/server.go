@@ -240,6 +240,17 @@ func (s server) monitor(ctx context.Context, level int) (dialect, error) {
 	return d, nil
 }
 
+// monitorPatiently asks a silent server again while the operation has time. Restarting a busy server would only prolong the outage.
+func (s server) monitorPatiently(ctx context.Context, level int) error {
+	lastTry := time.Now().Add(remaining(ctx) - askWithin)
+	for {
+		_, err := s.monitor(ctx, level)
+		if !errors.Is(err, context.DeadlineExceeded) || time.Now().After(lastTry) {
+			return err
+		}
+	}
+}
+
 // killGrace is how long the kernel may take to end a killed server.
 const killGrace = 5 * time.Second
 
