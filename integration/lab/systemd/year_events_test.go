@@ -47,7 +47,8 @@ var events = []event{
 	{name: "network is reloaded", play: reloadNetwork},
 	{name: "idle machine reboots", play: func(t *testing.T, p *pair) { rebootCleanly(t, p.idle) }, starts: map[*service]int{nginx: 1}},
 	{name: "active machine reboots", play: func(t *testing.T, p *pair) { rebootCleanly(t, p.active) }, starts: oneStart},
-	{name: "server hangs", play: signalServer("STOP"), repair: reviveServer, interrupts: true, starts: oneStart},
+	{name: "server hangs for 15 s", play: func(t *testing.T, p *pair) { suspendServer(t, p, 15*time.Second) }, interrupts: true},
+	{name: "server hangs for good", play: signalServer("STOP"), repair: reviveServer, interrupts: true, starts: oneStart},
 	{name: "server crashes", play: signalServer("KILL"), repair: reviveServer, interrupts: true, starts: oneStart},
 	{name: "active machine crashes", play: crashMachine, repair: resetMachine, interrupts: true, starts: oneStart, fencings: 1},
 	{name: "active machine loses power", play: cutPower, repair: resetMachine, interrupts: true, starts: oneStart, fencings: 1},
@@ -214,6 +215,11 @@ func signalServer(signal string) func(*testing.T, *pair) {
 	return func(t *testing.T, p *pair) {
 		run(t, p.active, fmt.Sprintf("kill -%s $(pgrep --exact %s)", signal, p.service.process))
 	}
+}
+
+// suspendServer stands for an overload that passes. The cluster may have ended the processes by then.
+func suspendServer(t *testing.T, p *pair, length time.Duration) {
+	run(t, p.active, fmt.Sprintf("pids=$(pgrep --exact %s); kill -STOP $pids; sleep %g; kill -CONT $pids || true", p.service.process, length.Seconds()))
 }
 
 // reviveServer kills a server that still hangs, and starts a unit that no cluster manager would start.
