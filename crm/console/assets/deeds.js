@@ -16,7 +16,9 @@ let permitted = new Map(), permittedFor = "";
 export function deed(wish, { main } = {}) {
   const key = JSON.stringify(wish), scope = state.token + state.picture.version;
   const cutOff = state.picture.nodes.some((n) => n.level === "old"); // such a node accepts no changes
-  if (state.picture.read_only || state.silence || (cutOff && wish.do !== "confirm")) return null;
+  const survivor = state.picture.dc === state.picture.node; // of a pair: it can still clean up its own failures
+  const worksApart = wish.do === "confirm" || (wish.do === "cleanup" && survivor);
+  if (state.picture.read_only || state.silence || (cutOff && !worksApart)) return null;
   if (scope !== permittedFor) [permitted, permittedFor] = [new Map(), scope];
   if (!permitted.has(key)) {
     const answers = permitted.set(key, false);

@@ -22,6 +22,7 @@ func TestSurvivorNamesItsOwnFailure(t *testing.T) {
 	s.must(s.KillWeb(s.Node("b")))
 	p := told{summary: "www is down on b: its start failed", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
+	s.must(s.page.Await(s.ctx, `document.querySelector(".worst [data-wish*=cleanup]")`))
 	s.must(os.WriteFile(path, good, 0o644))
 	s.crm("b", "resource", "cleanup", "www")
 	s.resolved("b", p)
