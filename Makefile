@@ -167,6 +167,9 @@ verify-all: ## all areas, with one table of verdicts at the end (root)
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
 	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 2h -run 'TestSim$$' -v ./integration/sim
 
+sim-forecast: ## compare the failover forecast with a power cut, in random configurations (SEED= COUNT=)
+	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) go test -count=1 -timeout 2h -run 'TestForecast$$' -v ./integration/sim
+
 sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
 	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v ./integration/sim ./crm/pair
 
@@ -280,4 +283,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: long foreign upgrade released verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: long foreign upgrade released verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-forecast sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

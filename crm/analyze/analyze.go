@@ -19,10 +19,12 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/forecast"
 	"systole/crm/lease"
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/crm/pair"
+	"systole/crm/quorum"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -41,9 +43,11 @@ type Options struct {
 	KeepQuorum bool
 	// Targets has, for each fence device that can fence only one node, that node.
 	Targets map[string]string
-	// Means is what the nodes can fence each other with, if they are a pair. Unfenceable are those that no working device can switch off.
-	Means       pair.Means
-	Unfenceable []string
+	// Means is what the nodes can fence each other with, if they are a pair.
+	Means pair.Means
+	// Devices and Voters are those of [forecast.Facts].
+	Devices forecast.Devices
+	Voters  quorum.Voters
 }
 
 // Study is a cluster at rest, and what it runs.
@@ -53,7 +57,7 @@ type Study struct {
 	options Options
 	nodes   []string // members that are online, in order of name
 	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
-	members int      // all members configured: quorum is more than half of them
+	members int      // all members configured
 	present layout
 	number  map[string]int // by name of what runs, its place in the present names
 	parts   *parts         // nil where everything is one
@@ -62,6 +66,10 @@ type Study struct {
 	leftOut []string
 	pair    *pair.Settings // nil unless there are two members
 	devices []string       // the fence devices
+
+	cluster       *forecast.Cluster
+	obstacles     map[string]forecast.Cause // by node
+	ignoresQuorum bool
 }
 
 // Wait is a failover delay in a cluster without fencing. The listed resources start elsewhere only after the lost node
@@ -134,6 +142,9 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		if s.pair.Takeover != pair.Everything { // time proves nothing
 			s.waits = nil
 		}
+	}
+	if err := s.findObstacles(plan.Status); err != nil {
+		return nil, err
 	}
 	s.rideOut = s.readRideOut()
 	s.divide(plan)
@@ -293,8 +304,7 @@ func (s *Study) wholly(sc Scenario) ([]seat, error) {
 }
 
 func (s *Study) quorum(sc Scenario) bool {
-	left := len(s.nodes) - len(sc.Lost)
-	return s.options.KeepQuorum || 2*left > s.members || s.pair != nil && left == 1
+	return s.options.KeepQuorum || s.cluster.Quorate(sc.Lost...)
 }
 
 // happen is a document after a scenario has begun.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"systole/crm/fencing"
 )
 
 func TestPairGoesByItsOptions(t *testing.T) {
@@ -35,12 +37,12 @@ location l3 own 100: b
 func TestPairTakesNothingFromANodeThatItCannotFence(t *testing.T) {
 	const site = `primitive one mysql
 primitive two mysql
-primitive s stonith:fence_x
+primitive s stonith:fence_x params pcmk_host_list=b
 location l1 one 100: a
 location l2 two 100: b
 property stonith-enabled=true
 `
-	_, r := study(t, cluster(t, []string{"a", "b"}, site), Options{Depth: 1, Unfenceable: []string{"a"}})
+	_, r := study(t, cluster(t, []string{"a", "b"}, site), Options{Depth: 1, Devices: fencing.Ways})
 	if !slices.Contains(r.of(t, "loss of a").Stops, "one") || len(r.of(t, "loss of b").Stops) > 0 {
 		t.Errorf("only the loss of a should stop a service:\n%s", r)
 	}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"systole/crm/forecast"
 )
 
 // Report is the result of a failure analysis.
@@ -31,6 +33,8 @@ type Report struct {
 	RideOut *RideOut `json:"ride_out,omitempty"`
 	// Pair is a description of what happens when a two-node cluster loses a node.
 	Pair string `json:"pair,omitempty"`
+	// Obstacles are the reasons why the loss of a node would have to be confirmed by an administrator.
+	Obstacles []forecast.Cause `json:"obstacles,omitempty"`
 	// LeftOut are other possible failures that were not analyzed.
 	LeftOut []string `json:"left_out,omitempty"`
 
@@ -42,6 +46,7 @@ type Report struct {
 // not count.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r := Report{Waits: s.waits, RideOut: s.rideOut, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
+	r.Obstacles = s.faults()
 	if s.pair != nil {
 		r.Pair = s.pair.Outlook(s.options.Means)
 	}
@@ -153,6 +158,9 @@ func (r Report) String() string {
 	}
 	if harmless > 0 {
 		fmt.Fprintf(&b, "\nHarmless resource failures, not listed: %d.\n", harmless)
+	}
+	for _, cause := range r.Obstacles {
+		fmt.Fprintf(&b, "\nFailover is blocked: %v. %s\n", cause, cause.Remedy())
 	}
 	if r.Pair != "" {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)

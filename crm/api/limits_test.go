@@ -18,6 +18,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/cib"
+	"systole/crm/forecast"
 	"systole/crm/problem"
 )
 
@@ -178,6 +179,11 @@ func (g *gossip) Problems(context.Context) ([]problem.Problem, error) {
 	text, err := g.say("problems")
 	return []problem.Problem{{Summary: text, Cause: text, Remedy: text, Command: text, SeenBy: text, Nodes: []string{text}}, {Subject: text, Resources: []string{text}}}, err
 }
+func (g *gossip) Failover(context.Context, bool) (forecast.Forecast, error) {
+	text, err := g.say("failover")
+	ways := []forecast.Way{{Devices: []forecast.Device{{ID: text}}}}
+	return forecast.Forecast{Services: []forecast.Service{{Name: text}, {To: text}, {Cause: forecast.Cause{Subject: text}}, {Fencing: ways}}}, err
+}
 func (g *gossip) Timing(context.Context) (Timing, error) {
 	_, err := g.say("timing")
 	return Timing{}, err
@@ -255,7 +261,7 @@ func everything() (all []struct {
 			body         any
 		}{method, path, body})
 	}
-	for _, path := range []string{PathCIB, PathCIB + "?local=true", PathStatus, PathProblems, PathWatch, PathSettle + "?timeout=1s", PathAttrs, PathAgents, PathAgentMeta, PathFenceHistory, PathFenceDevices, PathDirectors,
+	for _, path := range []string{PathCIB, PathCIB + "?local=true", PathStatus, PathProblems, PathFailover, PathWatch, PathSettle + "?timeout=1s", PathAttrs, PathAgents, PathAgentMeta, PathFenceHistory, PathFenceDevices, PathDirectors,
 		PathTiming, PathHistory, PathEvents, PathEvents + "?follow=true", PathHistoryVersion + "?version=1", PathTransition, PathInputs, PathInputs + "?name=x", PathMetrics, PathCluster + "status", PathCluster + "validate"} {
 		add(http.MethodGet, path, nil)
 	}

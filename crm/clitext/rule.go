@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/rules"
 )
 
 // This file reads and prints the rules of constraints and attribute sets.
 
-// dateFields are the attributes of date_spec and duration.
-var dateFields = []string{"seconds", "minutes", "hours", "monthdays", "weekdays", "yeardays", "months", "weeks", "years", "weekyears", "moon", "yearsdays"}
+// dateFields are the attributes of date_spec and duration, and two that crmsh accepts although they have no effect.
+var dateFields = slices.Concat(rules.Fields("date_spec"), rules.Fields("duration"), []string{"moon", "yearsdays"})
 
 var (
 	comparisons = []string{"lt", "gt", "lte", "gte", "eq", "ne"}

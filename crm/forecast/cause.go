@@ -43,8 +43,7 @@ func newSearch(c *Cluster) *search {
 	}
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
-		witness := n.Kind == status.Member && n.DiscoveryOff
-		if !witness && n.Kind != status.Ping {
+		if !isWitness(n) && n.Kind != status.Ping {
 			x.workers = append(x.workers, n)
 		}
 	}
@@ -182,7 +181,7 @@ func (l *loss) candidates(k constraints, r *status.Resource) (nodes []*status.No
 		return nil
 	}
 	for _, n := range l.workers {
-		if n.Name != l.node && k.AllowsAs(same.Index, r.Role, n.Index) {
+		if n.Name != l.node && k.Allows(same.Index, n.Index) && k.AllowsAs(k.s.Top(same.Index), r.Role, n.Index) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -238,9 +237,7 @@ func (x *search) vary(v variant) constraints {
 	}
 	doc := x.doc
 	for _, n := range x.workers {
-		e := command.OwnEntry(command.KindAttrs, n.Name, x.s.Now)
-		e.Attrs = &command.Attrs{Node: n.Name, ID: n.ID, Changes: changes}
-		doc = applied(doc, e)
+		doc = withAttributes(doc, n.Name, x.s.Now, changes...)
 	}
 	lifted := x.temporary()[:v.lifted]
 	root := withoutConstraints(doc.Root(), func(e *cib.Element) bool { return slices.Contains(lifted, e) })

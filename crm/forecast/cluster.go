@@ -114,6 +114,14 @@ func applied(doc *cib.CIB, entries ...command.Entry) *cib.CIB {
 	return doc
 }
 
+func withAttributes(doc *cib.CIB, node string, now time.Time, changes ...command.AttrChange) *cib.CIB {
+	e := command.OwnEntry(command.KindAttrs, node, now)
+	e.Attrs = &command.Attrs{Node: node, ID: command.NodeID(doc, node), Changes: changes}
+	return applied(doc, e)
+}
+
+func isWitness(n *status.Node) bool { return n.Kind == status.Member && n.DiscoveryOff }
+
 func (c *Cluster) survivors(lost ...string) []string {
 	return slices.DeleteFunc(slices.Clone(c.online), func(node string) bool { return slices.Contains(lost, node) })
 }

@@ -40,9 +40,7 @@ func (c *Cluster) Without(lost ...string) *status.Status {
 	doc := c.doc
 	if len(lost) > 1 { // none of them may take over from another
 		for _, node := range lost {
-			e := command.OwnEntry(command.KindAttrs, node, c.s.Now)
-			e.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{{Name: "maintenance", Value: "true"}}}
-			doc = applied(doc, e)
+			doc = withAttributes(doc, node, c.s.Now, command.AttrChange{Name: "maintenance", Value: "true"})
 		}
 	}
 	for _, node := range lost {

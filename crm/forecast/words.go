@@ -26,7 +26,7 @@ var wordings = map[Reason]wording{
 	Policy: {"no-quorum-policy=SUBJECT lets a lost node keep running, and there is no fencing",
 		"Run COMMAND, or configure fencing.", "crm configure property no-quorum-policy=stop"},
 	NoTakeover: {"no-quorum-policy=ignore does not make one of two nodes take over",
-		"For automatic failover, " + pairChoices + ". To keep manual failover, run COMMAND.", "crm configure property no-quorum-policy=stop"},
+		"Run COMMAND. For automatic failover, also " + pairChoices + ".", "crm configure property no-quorum-policy=stop"},
 	UnknownService: {clause: "two-node-takeover=addresses does not move SUBJECT, which may hold shared data",
 		remedy: "If SUBJECT holds none, run it on both nodes as a clone. Otherwise, " + pairChoices + " to fenced for manual failover."},
 	NoDevice: {"no fence device can switch off NODE",
@@ -91,10 +91,26 @@ func within(wait time.Duration) string {
 	return " within " + problem.Length((wait + time.Second - 1).Truncate(time.Second))
 }
 
+// Some lists the first few names.
+func Some(names []string) string {
+	const shown = 5
+	if len(names) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}
+
+var worstFirst = []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Ready}
+
+// Compare puts the worse verdict first.
+func Compare(a, b Service) int {
+	return slices.Index(worstFirst, a.Verdict) - slices.Index(worstFirst, b.Verdict)
+}
+
 // Summary is one short line, the worst first; "" if no service runs.
 func (f Forecast) Summary() string {
 	var parts []string
-	for _, verdict := range []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Ready} {
+	for _, verdict := range worstFirst {
 		services := f.With(verdict)
 		if len(services) == 0 {
 			continue

@@ -84,6 +84,8 @@ func instant(e *cib.Element, name string, now time.Time) (time.Time, error) {
 	return t.Truncate(time.Second), nil
 }
 
+var durationNames = [...]string{"years", "months", "weeks", "days", "hours", "minutes", "seconds"}
+
 // endOf is start plus the duration child; zero without one.
 func endOf(e *cib.Element, start time.Time) (time.Time, error) {
 	d := e.Child("duration")
@@ -94,10 +96,8 @@ func endOf(e *cib.Element, start time.Time) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("a duration needs a start attribute")
 	}
 	var length isotime.Duration
-	for name, to := range map[string]*int{
-		"years": &length.Years, "months": &length.Months, "weeks": &length.Weeks, "days": &length.Days,
-		"hours": &length.Hours, "minutes": &length.Minutes, "seconds": &length.Seconds,
-	} {
+	for i, to := range []*int{&length.Years, &length.Months, &length.Weeks, &length.Days, &length.Hours, &length.Minutes, &length.Seconds} {
+		name := durationNames[i]
 		text, ok := d.Lookup(name)
 		if !ok {
 			continue
@@ -179,7 +179,7 @@ func parseSpan(text string) (span, error) {
 		return s, fmt.Errorf("a range needs a number")
 	}
 	if s.to < s.from {
-		return s, fmt.Errorf("the range ends before it begins")
+		return s, fmt.Errorf(`the range ends before it begins; use two ranges, joined with "or"`)
 	}
 	return s, nil
 }
@@ -187,7 +187,7 @@ func parseSpan(text string) (span, error) {
 func fieldNumber(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n >= noEnd || text[0] == '+' {
-		return 0, fmt.Errorf("%q is not a number", text)
+		return 0, fmt.Errorf("%q is not a number; use forms such as hours=9-16 or weekdays=1-5 (Monday is 1)", text)
 	}
 	return n, nil
 }

@@ -268,6 +268,8 @@ func FuzzEval(f *testing.F) {
 			t.Fatalf("%s at %s: next change at %s", e, facts.Now, a.Next)
 		}
 		Check(e)
+		Ignored(e)
+		Futile(e, time.Unix(1e9, 0))
 	})
 }
 

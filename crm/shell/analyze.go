@@ -37,8 +37,8 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 		c.warn("%s", apart)
 	}
 	v := effective.Read(root, now)
-	o := analyze.Options{Targets: soleTargets(v)}
-	o.Means, o.Unfenceable = fencing.PairMeans(status.Unpack(root, now), v)
+	o := analyze.Options{Targets: soleTargets(v), Devices: fencing.Ways, Voters: c.voters(ctx)}
+	o.Means, _ = fencing.PairMeans(status.Unpack(root, now), v)
 	o.Depth, _ = c.flags.GetInt("depth")
 	o.KeepQuorum, _ = c.flags.GetBool("keep-quorum")
 	study, err := analyze.New(root, now, o)

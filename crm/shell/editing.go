@@ -148,12 +148,15 @@ func (sh *Shell) warnings(found []verify.Finding) {
 		if f.Severity != cib.Warning {
 			continue
 		}
-		if n++; n <= warningsShown {
+		if f.Rank == verify.Ordinary {
+			n++
+		}
+		if n <= warningsShown || f.Rank > verify.Ordinary {
 			sh.warn("%s", strings.TrimPrefix(f.String(), "warning: "))
 		}
 	}
 	if n > warningsShown {
-		sh.warn("and %d more", n-warningsShown)
+		sh.warn(`and %d more; "crm verify -o json" lists them all`, n-warningsShown)
 	}
 }
 

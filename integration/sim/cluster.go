@@ -219,12 +219,20 @@ func (c *cluster) failed() bool {
 	return len(c.problems) > 0
 }
 
-// form boots the machines and makes them members.
+// form starts the cluster with its usual services.
 func (c *cluster) form(ctx context.Context) {
+	c.assemble(ctx, c.firstCIB())
+	if !c.failed() && !c.until(30*time.Second, c.served) {
+		c.fail("the services do not start within 30 s: %s", c.describe())
+	}
+}
+
+// assemble boots the machines and makes them members.
+func (c *cluster) assemble(ctx context.Context, first *cib.CIB) {
 	for i, n := range c.names() {
 		m := c.machines[n]
 		if i == 0 {
-			m.powerOn(c.firstCIB())
+			m.powerOn(first)
 		} else {
 			m.powerOn(nil)
 		}
@@ -244,9 +252,6 @@ func (c *cluster) form(ctx context.Context) {
 		if err != nil {
 			c.fail("%s cannot join: %v", n, err)
 		}
-	}
-	if !c.until(30*time.Second, c.served) {
-		c.fail("the services do not start within 30 s: %s", c.describe())
 	}
 }
 

@@ -145,8 +145,8 @@ func (c *checker) fencing() {
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at the same time")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true, Rank: AboutFailover}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at the same time")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/fencing"
 	"systole/crm/harm"
@@ -21,32 +22,41 @@ func (c *checker) pair() {
 	for _, host := range s.TieBreakers {
 		c.tieBreaker(host)
 	}
-	var nodes []string
-	for n := range c.conf.Child("nodes").Each("node") {
-		if t := n.Get("type"); t != "remote" && t != "ping" {
-			nodes = append(nodes, n.Get("uname"))
-		}
-	}
-	service := func(r effective.Resource) bool { return r.Kind == model.Primitive && r.Class != "stonith" }
-	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), service) {
+	nodes := c.members()
+	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), isService) {
 		return
 	}
 	const choices = "configure a fence device and set stonith-enabled=true. Alternatively, set two-node-takeover=addresses (addresses move as with VRRP) or two-node-takeover=everything (shared data is at risk)"
 	switch {
 	case s.Takeover != pair.Nothing:
-		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
+		c.aboutFailover(false, "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
-		c.notHere("property", "in a two-node cluster, no-quorum-policy=ignore does not make one node take over from the other; for automatic failover, %s", choices)
+		c.aboutFailover(true, "in a two-node cluster, no-quorum-policy=ignore does not make one node take over from the other, so remove it; "+
+			"for automatic failover, %s", choices)
 	case !s.Fencing:
-		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
+		c.aboutFailover(true, `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
 	}
-	for _, node := range nodes {
-		all := fencing.Read(c.view, node, nodes)
-		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
-		if s.Fencing && meant && !all.CutsPower() {
-			c.notHere("property", "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, so every failover needs manual confirmation: add a witness, or a fence device that cuts the power")
-		}
+	if s.Fencing && slices.ContainsFunc(nodes, c.lacksPowerDevice) {
+		c.aboutFailover(true, "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, "+
+			"so every failover needs manual confirmation: add a witness, or a fence device that cuts the power")
 	}
+}
+
+func (c *checker) members() []string {
+	doc, err := cib.FromRoot(c.root)
+	if err != nil {
+		return nil
+	}
+	return command.NodeNames(doc)
+}
+
+// lacksPowerDevice says whether a node of a pair is meant to be fenced in a way that is no proof.
+func (c *checker) lacksPowerDevice(node string) bool {
+	o := c.view.Options()
+	nodes := c.members()
+	all := fencing.Read(c.view, node, nodes)
+	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
+	return len(nodes) == 2 && meant && !all.CutsPower()
 }
 
 // tieBreaker refuses a host that can never answer, because the pair would then never fence, and warns of one whose answer says nothing.
@@ -61,9 +71,10 @@ func (c *checker) tieBreaker(host string) {
 	}
 	switch {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
-		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; specify a space-separated list of addresses (for example, the gateway's address)", host)
+		c.note(Finding{Severity: cib.Error, Object: "property", Rank: AboutFailover},
+			"two-node-tiebreaker: %q is not the IP address of a host; specify a space-separated list of addresses (for example, the gateway's address)", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
-		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
+		c.aboutFailover(false, "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
 	}
 }
 

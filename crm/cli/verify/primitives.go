@@ -66,6 +66,9 @@ func (c *checker) unfenced() {
 	if u.Accepted != "" {
 		c.add(cib.Warning, "property", "%s", u.Sentence())
 	}
+	if c.takesOnlyAddresses() { // they stay behind instead
+		u.Unknown = nil
+	}
 	for _, id := range u.Unknown {
 		c.add(cib.Warning, id, "%s, so two nodes may run this resource at the same time; that is safe only if it writes no shared data", u.Cause())
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,18 @@ type Finding struct {
 	// Agent: it is about what an agent installed here takes. In a configuration that ran on
 	// other machines it is not a slip of the pen.
 	Agent bool
+	Rank  Rank
 }
+
+// Rank is how much a finding matters among those of its severity. One above [Ordinary] is never left out of a list.
+type Rank int
+
+// The ranks.
+const (
+	Ordinary Rank = iota
+	AboutRules
+	AboutFailover
+)
 
 // String is "error: vip: …".
 func (f Finding) String() string {
@@ -64,7 +76,7 @@ func Error(fs []Finding) error {
 	return exit.With(exit.Config, errors.Join(errs...))
 }
 
-// Check verifies a whole CIB. A nil agents leaves out what needs metadata.
+// Check verifies a whole CIB. A nil agents leaves out what needs metadata. What changes failover comes first.
 func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c := newChecker(root)
 	if c.conf == nil {
@@ -85,12 +97,15 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.idle()
 	c.outweighed()
 	c.fencing()
+	c.failover()
 	c.pair()
+	c.rules(c.conf, nil)
 	c.rideOut()
 	c.sizes()
 	c.unfenced()
 	c.alerts(ctx, agents)
 	c.document()
+	slices.SortStableFunc(c.found, func(a, b Finding) int { return int(b.Rank - a.Rank) })
 	return c.found
 }
 

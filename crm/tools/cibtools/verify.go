@@ -122,7 +122,7 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brou
 			fmt.Fprintf(r.Err, "(verify) \terror: %s\n", text)
 		case f.Foreign && brought:
 			fmt.Fprintf(r.Err, "(verify) \twarning: not kept: %s\n", text)
-		case !severe && r.Verbose > 1, f.Foreign && r.Verbose > 0:
+		case !severe && r.Verbose > 1, (f.Foreign || f.Rank > verify.Ordinary) && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \twarning: %s\n", text)
 		}
 	}

@@ -1,0 +1,75 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/fencing"
+	"systole/crm/forecast"
+	"systole/crm/model"
+	"systole/crm/pair"
+)
+
+// This file says what would not fail over with a configuration.
+
+// Failover is the part of [Check] that asks crm/forecast.
+func Failover(root *cib.Element) []Finding {
+	c := newChecker(root)
+	c.failover()
+	return c.found
+}
+
+// aboutFailover adds a warning about the cluster options. foreign says that Pacemaker would fail over.
+func (c *checker) aboutFailover(foreign bool, format string, args ...any) {
+	c.note(Finding{Severity: cib.Warning, Object: "property", Foreign: foreign, Rank: AboutFailover}, format, args...)
+}
+
+func (c *checker) failover() {
+	services := c.services()
+	o := c.view.Options()
+	if len(services) == 0 || len(c.members()) < 2 {
+		return
+	}
+	for _, cause := range forecast.Obstacles(c.view, fencing.Ways) {
+		switch {
+		case cause.Reason == forecast.Policy && cause.Subject == o.NoQuorumPolicy(): // and not that of maintenance mode
+			c.aboutFailover(true, "%s would not fail over: %v. %s", forecast.Some(services), cause, cause.Remedy())
+		case cause.Reason == forecast.NoDevice && cause.Node != "" && !o.Maintenance() && !c.lacksPowerDevice(cause.Node):
+			c.aboutFailover(false, `%v, so a failover from that node waits for "stonith_admin --confirm". %s`, cause, cause.Remedy())
+		}
+	}
+	if c.takesOnlyAddresses() {
+		c.leftBehind()
+	}
+}
+
+// services lists the top-level resources, except for fence devices.
+func (c *checker) services() (names []string) {
+	for _, r := range c.view.Resources() {
+		if isService(r) {
+			names = append(names, r.Outermost().ID)
+		}
+	}
+	return slices.Compact(names)
+}
+
+func isService(r effective.Resource) bool { return r.Kind == model.Primitive && r.Class != "stonith" }
+
+func (c *checker) takesOnlyAddresses() bool {
+	s := pair.Read(c.view.Options())
+	return len(c.members()) == 2 && s.Takeover == pair.Addresses && !s.Fencing
+}
+
+// leftBehind names what two-node-takeover=addresses does not move.
+func (c *checker) leftBehind() {
+	for _, g := range forecast.ByCause(forecast.Configured(c.view, fencing.Ways).Services) {
+		if g.Cause.Reason != forecast.UnknownService && g.Cause.Reason != forecast.Unconfirmed {
+			continue
+		}
+		why := strings.TrimSuffix(g.Cause.String()+". "+g.Cause.Remedy(), ". ")
+		f := Finding{Severity: cib.Warning, Object: g.Names[0], Rank: AboutFailover}
+		c.note(f, `%s would fail over only after "stonith_admin --confirm": %s`, forecast.Some(g.Stuck), why)
+	}
+}

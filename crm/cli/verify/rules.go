@@ -1,0 +1,59 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/rules"
+)
+
+// This file warns of rules that cannot be read, or can never match. Stored configurations have such rules, so none is refused.
+
+// rules looks at all rules below an element. owner is the object to name.
+func (c *checker) rules(e, owner *cib.Element) {
+	if e.ID() != "" && (owner == nil || cib.IsResource(e.Name())) {
+		owner = e
+	}
+	if e.Name() == "rule" {
+		c.rule(e, cmp.Or(owner, e))
+		return
+	}
+	for _, child := range e.Children() {
+		c.rules(child, owner)
+	}
+}
+
+func (c *checker) rule(rule, owner *cib.Element) {
+	f := Finding{Severity: cib.Warning, Object: cmp.Or(owner.Get("uname"), owner.ID()), Rank: AboutRules}
+	for _, err := range rules.Check(rule) {
+		c.note(f, "a rule cannot be read: %v", err)
+	}
+	for _, err := range rules.Ignored(rule) {
+		c.note(f, "%v", err)
+	}
+	for _, err := range rules.Futile(rule, c.view.Now) {
+		endedAsPlanned := errors.Is(err, rules.ErrExpired) && model.ByHand(owner)
+		if !endedAsPlanned {
+			c.note(f, "a rule can never match: %v", err)
+		}
+	}
+	for e := range cib.All(rule) {
+		if owner.Name() == "rsc_location" && c.namesStranger(e) {
+			c.note(f, "a rule cannot match: there is no node %s; check the name, unless that node has yet to join", e.Get("value"))
+		}
+	}
+}
+
+// namesStranger is silent for fewer than two nodes: such a cluster is still being set up.
+func (c *checker) namesStranger(e *cib.Element) bool {
+	names := e.Get("attribute") == "#uname" && e.Get("operation") == "eq" && e.Get("value-source") == ""
+	if !names || len(c.nodes) < 2 {
+		return false
+	}
+	return !slices.ContainsFunc(slices.Collect(maps.Keys(c.nodes)), func(node string) bool { return strings.EqualFold(node, e.Get("value")) })
+}
