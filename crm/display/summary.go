@@ -29,6 +29,9 @@ func (v *View) summary() Section {
 	}
 	add(ShowStack, "Stack: "+v.stack())
 	add(ShowDC, "Current DC: "+v.dc())
+	if v.Failover != "" {
+		add(ShowDC, "Failover: "+v.Failover)
+	}
 	if v.Pair != "" {
 		add(ShowDC, "Pair: "+v.Pair)
 	}

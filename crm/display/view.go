@@ -94,6 +94,8 @@ type View struct {
 	Heading string
 	// Danger is a sentence about the cluster as a whole that every text shows, "" for none.
 	Danger string
+	// Failover is the forecast in one line, for people.
+	Failover string
 	// Pair is the state of a cluster of two with its sentence, "" for any other. Only texts for people show it.
 	Pair string
 	// Services says where the virtual IPs and the units run, for people.

@@ -59,11 +59,20 @@ func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Foreca
 	return k.last, false
 }
 
+// judgeOnce spares the second judgement of a command that has just asked for the problems.
+func (l *lookout) judgeOnce(c *cib.CIB) judgement {
+	v := l.recent.Load()
+	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {
+		return v.judgement
+	}
+	return l.judge(c, 0)
+}
+
 // Failover implements api.Forecaster.
 func (l *lookout) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	j := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0)
+	j := l.judgeOnce(l.view.sight.of(l.view.gateway.caughtUp(ctx)))
 	if plain {
 		return j.forecast, nil
 	}
-	return j.forecast.Given(l.shown(append(j.found, l.own()...))), nil
+	return j.forecast.Given(l.shown(slices.Concat(j.found, l.own()))), nil
 }

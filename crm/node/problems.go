@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/alerts"
@@ -34,6 +35,7 @@ type lookout struct {
 	peers   caller
 
 	forecaster forecaster
+	recent     atomic.Pointer[verdict] // the last one, whoever has asked for it
 
 	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
 	book    problem.Book
@@ -90,6 +92,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 		j.found = append(j.found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
 	}
+	l.recent.Store(&verdict{judgement: j, of: c, at: time.Now()})
 	return j
 }
 

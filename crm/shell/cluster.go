@@ -181,6 +181,7 @@ func (c *call) start(ctx context.Context) error {
 	node, err := c.online(ctx, startWithin)
 	if err == nil {
 		c.io.Printf("systoled is enabled, and %s is online.\n", node)
+		c.warnOfFailover(ctx)
 	}
 	return err
 }
@@ -220,6 +221,7 @@ func (sh *Shell) admin() (cluster.Admin, error) {
 func clusterToken(ctx context.Context, c *call) error {
 	valid, _ := c.flags.GetDuration("valid")
 	quiet, _ := c.flags.GetBool("quiet")
+	c.warnOfThirdNode(ctx)
 	return c.printToken(ctx, valid, quiet)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"systole/crm/cli/source"
 	"systole/crm/exit"
+	"systole/crm/forecast"
 	"systole/crm/problem"
 	"systole/crm/readiness"
 	"systole/crm/standby"
@@ -25,6 +26,8 @@ type healthAnswer struct {
 	// Summary is the summary of the most severe problem, or the reason why the state is unknown.
 	Summary  string            `json:"summary"`
 	Problems []problem.Problem `json:"problems"`
+	// Failover is what would happen to each running service if its node failed now.
+	Failover []forecast.Service `json:"failover,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 }
@@ -46,6 +49,11 @@ func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
 	all, err := c.src.Problems(ctx)
 	all = standby.Update(all, reports)
 	a := healthAnswer{Problems: all, NotChecked: notChecked(reports, checkErr)}
+	if err == nil {
+		var f forecast.Forecast
+		f, err = c.src.Failover(ctx, all)
+		a.Failover = f.Services
+	}
 	switch {
 	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
 		a.State, a.Summary = "CRITICAL", err.Error()
@@ -55,7 +63,7 @@ func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
 		a.State = "UNKNOWN"
 		a.Summary = "The standby nodes could not be checked"
 	case len(all) == 0:
-		return healthAnswer{State: "OK", Summary: "There are no problems", NotChecked: a.NotChecked}, nil
+		return healthAnswer{State: "OK", Summary: "There are no problems", Failover: a.Failover, NotChecked: a.NotChecked}, nil
 	default:
 		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
 	}
@@ -104,6 +112,7 @@ func tellHealth(c *call, a healthAnswer) error {
 	for _, p := range a.Problems {
 		text += "\n" + c.describeProblem(p)
 	}
+	text += failoverTable(a.Failover)
 	if len(a.NotChecked) > 0 {
 		text += "\nNot checked:\n  " + strings.Join(a.NotChecked, "\n  ") + "\n"
 	}

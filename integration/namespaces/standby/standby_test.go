@@ -152,7 +152,7 @@ func TestSpoilAndRepair(t *testing.T) {
 	}
 
 	p.says("a", "node standby a")
-	p.within(time.Minute, "a", "health --check", healthy, "proxy on a: it may need vip first")
+	p.within(time.Minute, "a", "health --check", "would not fail over: a is in standby\n", "proxy on a: it may need vip first")
 	p.says("a", "resource meta web set same-files etc/apache2")
 	p.says("a", "verify", "not an absolute path")
 	p.says("a", "health --check", "The files of web cannot be compared")
