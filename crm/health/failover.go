@@ -35,7 +35,9 @@ func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
 		return true
 	}
 	switch g.Cause.Reason {
-	case forecast.Offline, forecast.NoQuorum:
+	case forecast.NoQuorum: // a node that has shut down is no voter any more
+		return p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced
+	case forecast.Offline:
 		return (p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced) && p.Subject == g.Cause.Node
 	case forecast.Banned:
 		return p.Kind == problem.Moved && sameResources

@@ -12,9 +12,6 @@ import (
 
 // This file finds rules that can be read, but do not do what they seem to say.
 
-// ErrExpired is among the answers of [Futile] for a rule whose time is over.
-var ErrExpired = errors.New("its dates are in the past")
-
 // Fields lists the attributes that count in a date_spec or a duration.
 func Fields(tag string) []string {
 	switch tag {
@@ -39,7 +36,7 @@ func Ignored(rule *cib.Element) (problems []error) {
 	return problems
 }
 
-// Futile says why a rule, or one of its alternatives, can never match from now on. It passes over what [Check] reports.
+// Futile says why a rule, or one of its alternatives, can never match. It passes over what [Check] reports, and a period that has merely ended.
 func Futile(rule *cib.Element, now time.Time) (problems []error) {
 	groups := [][]*cib.Element{rule.Children()}
 	if rule.Get("boolean-op") == "or" {
@@ -80,7 +77,7 @@ func contradiction(all []*cib.Element, now time.Time) error {
 	if err := overlap(periods, now); err != nil {
 		return err
 	}
-	return common.occurs(now)
+	return common.occurs()
 }
 
 // clash tries the value that one expression demands on the others about the same attribute.
@@ -109,14 +106,8 @@ func overlap(periods []*cib.Element, now time.Time) error {
 			begin = a.Next.In(now.Location())
 		}
 	}
-	over := func(at time.Time) bool {
-		return slices.ContainsFunc(periods, func(e *cib.Element) bool { return Eval(e, Facts{Now: at}).State == Expired })
-	}
-	switch {
-	case over(begin):
+	if slices.ContainsFunc(periods, func(e *cib.Element) bool { return Eval(e, Facts{Now: begin}).State == Expired }) {
 		return errors.New("its period ends before it begins")
-	case over(now):
-		return ErrExpired
 	}
 	return nil
 }
@@ -157,16 +148,13 @@ func (s *spec) narrow(other spec) error {
 const calendarYears = 40
 
 // occurs looks for a day that fits.
-func (s spec) occurs(now time.Time) error {
-	if s.given[years] && s.spans[years].to < now.Year() {
-		return ErrExpired
-	}
+func (s spec) occurs() error {
 	clear(s.given[hours:])
-	first := max(now.Year(), s.spans[years].from, s.spans[weekyears].from-1)
+	first := max(1970, s.spans[years].from, s.spans[weekyears].from-1)
 	for day := time.Date(first, time.January, 1, 0, 0, 0, 0, time.UTC); day.Year() <= first+calendarYears; day = day.AddDate(0, 0, 1) {
 		if s.matches(day) {
 			return nil
 		}
 	}
-	return errors.New("no future day fits all of its date fields")
+	return errors.New("no day fits all of its date fields")
 }

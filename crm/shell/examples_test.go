@@ -47,7 +47,8 @@ func TestExampleOfHALAMP(t *testing.T) {
 	six := []string{"director-a", "director-b", "web-1", "web-2", "store-a", "store-b"}
 	errs := load(t, six, dir+"ha-lamp/fencing.crm", dir+"ha-lamp/site.crm") + load(t, append(six, "app-1", "app-2"), dir+"ha-lamp/fencing.crm", dir+"ha-lamp-split/site.crm")
 	for line := range strings.Lines(errs) {
-		if !missingPackage(line) {
+		leftToTheReader := strings.Contains(line, "no fence device can switch off app-") // see the README
+		if !missingPackage(line) && !leftToTheReader {
 			t.Error(line)
 		}
 	}

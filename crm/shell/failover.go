@@ -9,7 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/verify"
-	logentry "systole/crm/command"
+	record "systole/crm/command"
 	"systole/crm/forecast"
 	"systole/crm/quorum"
 )
@@ -73,11 +73,11 @@ func (c *call) warnOfThirdNode(ctx context.Context) {
 }
 
 func withThirdNode(doc *cib.CIB) []verify.Finding {
-	if len(logentry.NodeNames(doc)) != 2 {
+	if len(record.NodeNames(doc)) != 2 {
 		return nil
 	}
-	join, _ := logentry.AddNode(doc, "the-third-node", true)
-	grown, _ := logentry.Apply(doc, logentry.Entry{Kind: logentry.KindCIB, Change: &logentry.Change{Ops: []logentry.Op{join}}})
+	join, _ := record.AddNode(doc, "the-third-node", true)
+	grown, _ := record.Apply(doc, record.Entry{Kind: record.KindCIB, Change: &record.Change{Ops: []record.Op{join}}})
 	before := verify.Failover(doc.Root())
 	return slices.DeleteFunc(verify.Failover(grown.Root()), func(f verify.Finding) bool { return slices.Contains(before, f) })
 }

@@ -57,13 +57,13 @@ func TestRulesThatCannotWork(t *testing.T) {
 		"date gt 31.12.2025":                            "cannot be read",
 		"date spec weekdays=0":                          "from 1 to 7",
 		"date spec hours=1 or date spec hours=24":       "from 0 to 23",
-		"date spec months=2 monthdays=30":               "no future day",
+		"date spec months=2 monthdays=30":               "no day",
 		"date spec hours=22-23 and date spec hours=0-6": "exclude each other",
 		"date spec days=3":                              "days=3 is ignored",
 		"date in start=2999-01-03 monthdays=3":          "monthdays=3 is ignored",
 		"date in start=2999-02-01 end=2999-01-01":       "ends before it begins",
 		"date gt 2999-02-01 and date lt 2999-01-01":     "ends before it begins",
-		"date lt 2001-01-01":                            "in the past",
+		"date lt 2001-01-01":                            "",
 		"#uname eq a and #uname eq b":                   "exclude each other",
 		"not_defined pingd and pingd lte 0":             "exclude each other",
 		"#uname eq d":                                   "no node d",
@@ -72,8 +72,5 @@ func TestRulesThatCannotWork(t *testing.T) {
 		if !strings.Contains(got, want) || strings.HasPrefix(got, "warning: pause: ") == (want == "") {
 			t.Errorf("%q: got %q, want %q", rule, got, want)
 		}
-	}
-	if got := firstFinding(t, "node c\nlocation cli-ban-vip-on-a vip rule -inf: #uname eq a and date lt 2001-01-01"); got != "" {
-		t.Errorf("a ban has ended as planned, but got %q", got)
 	}
 }

@@ -2,13 +2,11 @@ package verify
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"systole/crm/cib"
-	"systole/crm/model"
 	"systole/crm/rules"
 )
 
@@ -37,10 +35,7 @@ func (c *checker) rule(rule, owner *cib.Element) {
 		c.note(f, "%v", err)
 	}
 	for _, err := range rules.Futile(rule, c.view.Now) {
-		endedAsPlanned := errors.Is(err, rules.ErrExpired) && model.ByHand(owner)
-		if !endedAsPlanned {
-			c.note(f, "a rule can never match: %v", err)
-		}
+		c.note(f, "a rule can never match: %v", err)
 	}
 	for e := range cib.All(rule) {
 		if owner.Name() == "rsc_location" && c.namesStranger(e) {
