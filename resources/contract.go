@@ -235,3 +235,6 @@ type AddressGuard interface {
 	Release(ctx context.Context, device, addr string) error
 	Free(ctx context.Context, device, addr string) error
 }
+
+// HostLevel is the check level that asks validate-all to check this machine, and not only the parameters (OCF RA API 1.1, "Check Levels").
+const HostLevel = 10

@@ -140,6 +140,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	if st.Load == "" || st.Active == "" {
 		return State{}, fmt.Errorf("the state of unit %s is missing from systemd's reply", unit)
 	}
+	st.launch = readLaunch(p)
 	if job := property[[]any](p, "Job"); len(job) > 0 {
 		st.Job, _ = job[0].(uint32)
 	}

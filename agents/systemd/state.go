@@ -28,6 +28,8 @@ type State struct {
 
 	CanReload    bool
 	ReloadResult string // of a service's last reload, with the values of Result
+
+	launch launch
 }
 
 const notFound = "not-found"

@@ -158,7 +158,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionReload:
 		return ocferr.Result(ctx, a.reload(ctx, bus))
 	case resources.ActionValidateAll:
-		err = a.validate(ctx, bus)
+		if op.CheckLevel >= resources.HostLevel {
+			err = a.startable(ctx, bus)
+		} else {
+			err = a.validate(ctx, bus)
+		}
 	default:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("systemd units do not support the action %q", op.Action)}
 	}

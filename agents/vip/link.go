@@ -21,6 +21,15 @@ import (
 // This file notices that an address has gone, or that its device can no longer carry it.
 // A stop never depends on it.
 
+// validate finds the device. For a standby, the device must also be able to carry the address.
+func (c config) validate(op resources.Op) error {
+	p, err := c.destine()
+	if err != nil || op.CheckLevel < resources.HostLevel {
+		return err
+	}
+	return c.linked(p)
+}
+
 // linked returns nil if the device is good enough for the address.
 func (c config) linked(p place) error {
 	if !c.checkLink || p.device() == loopback {

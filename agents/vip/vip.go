@@ -87,7 +87,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, c, op)
 	case resources.ActionValidateAll:
-		_, err = c.destine()
+		err = c.validate(op)
 	default:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("IPaddr2", op.Action).Error()}
 	}

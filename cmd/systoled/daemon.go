@@ -33,6 +33,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cluster"
+	"systole/crm/conductor"
 	"systole/crm/controller"
 	"systole/crm/dlm"
 	"systole/crm/events"
@@ -83,6 +84,7 @@ type daemon struct {
 	secrets  *secret.Server
 	vault    *secret.Vault
 	standby  *standby.Checker
+	drills   *conductor.Conductor
 	again    atomic.Bool // the program is to be re-executed; see reload.go
 
 	networks vip.Networks
@@ -241,8 +243,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
-		Lookup: gate.Agents(lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets, d.log}, Harmless: harmless(d.guard != nil, d.agents.Runs),
-		State: d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
+		Lookup: gate.Agents(lookup), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
+		Harmless: harmless(d.guard != nil, d.agents.Runs),
+		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
 		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
@@ -290,7 +293,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare,
+		Fence:   fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence,
 		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
+		Remember: d.node.Remember, Check: d.standby.Everywhere, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
@@ -298,13 +304,14 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
 			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
-			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(),
+			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
 		}.handler(),
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
 			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
 			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
+			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -459,6 +466,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
 	wait.Go(func() { d.standby.Run(ctx) })
+	wait.Go(func() { d.drills.Run(ctx) })
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.reachable(); err != nil {

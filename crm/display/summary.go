@@ -40,6 +40,9 @@ func (v *View) summary() Section {
 	}
 	add(ShowTimes, "Last updated: "+v.asctime(v.Updated))
 	add(ShowTimes, "Last change:  "+v.lastChange())
+	if v.Drill != "" {
+		add(ShowTimes, "Last drill:   "+Folded(v.Drill))
+	}
 	add(ShowCounts, count(len(v.Status.Nodes), "node")+" configured")
 	add(ShowCounts, count(v.instances(), "resource instance")+" configured"+v.stoppedCounts())
 	if v.shows(ShowOptions) {

@@ -100,6 +100,8 @@ type View struct {
 	Pair string
 	// Services says where the virtual IPs and the units run, for people.
 	Services string
+	// Drill is the outcome of the last drill, "" if there has been none.
+	Drill string
 	// Version is what the DC reports where the CIB says nothing.
 	Version string
 }

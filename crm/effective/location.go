@@ -90,11 +90,12 @@ type Ban struct {
 }
 
 // Bans finds the bans of a resource, and of the group or clone that it is in, on these nodes.
+// Those of a drill do not count, because they lapse in a failover.
 func (v *View) Bans(r Resource, nodes []Attributes) (bans []Ban) {
 	line := append([]*model.Resource{r.Resource}, r.Within...)
 	for _, c := range v.Config.Constraints {
 		l, ok := c.(*model.Location)
-		if !ok || !v.InEffect(l.Source) {
+		if !ok || !v.InEffect(l.Source) || model.ByDrill(l.Source) {
 			continue
 		}
 		primitives, found := 0, len(bans)

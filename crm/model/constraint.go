@@ -34,6 +34,15 @@ const (
 	BanPrefix  = "cli-ban-"
 )
 
+// The constraints of "crm cluster drill" are known in the same way. A pin bans a resource from all nodes except its [NodeOf].
+const (
+	DrillPrefix    = "systole-drill-"
+	DrillPinPrefix = DrillPrefix + "pin-"
+)
+
+// ByDrill says whether a drill has made a constraint.
+func ByDrill(e *cib.Element) bool { return strings.HasPrefix(e.ID(), DrillPrefix) }
+
 // ByHand says whether "crm resource move" or "ban" has made a constraint.
 func ByHand(e *cib.Element) bool {
 	return e.Name() == "rsc_location" && (strings.HasPrefix(e.ID(), MovePrefix) || strings.HasPrefix(e.ID(), BanPrefix))

@@ -38,7 +38,8 @@ var metaAttributes = []resources.Parameter{
 	simulated(number("remote-port", "3121", "Port of the guest node")),
 	text("requires", "", "What is required before the resource may start: \"nothing\", \"quorum\", \"fencing\" (the default when fencing is enabled) or \"unfencing\""),
 	text("resource-stickiness", "0", "How strongly the resource prefers to stay on its current node; the default is 1 for clones"),
-	text("same-files", "", "Files, directories and shell patterns, separated by spaces, that must be the same on all nodes that may run the resource"),
+	text("same-files", "", "Files, directories and shell patterns, separated by spaces, that must be the same on all nodes that may run the resource. "+
+		"They add to the files that the agent names, unless the list has the word \"only\""),
 	choice("target-role", "Started", "The state in which the cluster should keep the resource", "Started", "Stopped", "Promoted", "Unpromoted"),
 }
 

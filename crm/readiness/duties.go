@@ -20,6 +20,10 @@ type Duty struct {
 	// Peer is the node with which a check of the kind [Files] compares the Patterns. For a validation, it runs the resource.
 	Peer     string
 	Patterns []string
+	// Runs says that the resource of a validation already runs on this node. Then the Peer is where it is promoted, or "".
+	Runs bool
+	// Targets are the nodes that a fence device is asked about, in place of a validate-all.
+	Targets []string
 
 	node status.NodeID
 }
@@ -30,7 +34,7 @@ func (c *Cluster) Duties(node string) []Duty {
 	if !known || !works(n) || n.Maintenance || c.s.Options.Maintenance {
 		return nil
 	}
-	return append(c.comparisons(n), c.validations(n)...)
+	return slices.Concat(c.comparisons(n), c.validations(n), c.restarts(n))
 }
 
 // comparisons compares each list with the first node before this one, and prefers one that is online.
@@ -74,6 +78,32 @@ func (c *Cluster) validations(here *status.Node) (duties []Duty) {
 	return duties
 }
 
+// restarts are for what runs here already: a unit, whose monitor does not look at its next start, and a director that is not promoted.
+func (c *Cluster) restarts(here *status.Node) (duties []Duty) {
+	covered := map[string]bool{}
+	for _, i := range here.Active {
+		r := &c.s.Resources[i]
+		backup := agentOf(r).Type == "ipvs" && r.Role == status.RoleUnpromoted
+		due := backup || IsUnit(agentOf(r))
+		if !due || !r.Managed || r.Orphan || r.Failed || covered[r.BaseID] {
+			continue
+		}
+		covered[r.BaseID] = true
+		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: c.promotedOn(r.BaseID), Runs: true, node: here.Index})
+	}
+	return duties
+}
+
+func (c *Cluster) promotedOn(id string) string {
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		if r.BaseID == id && r.Role == status.RolePromoted && r.IsActive() {
+			return c.s.NameOf(r.Active[0])
+		}
+	}
+	return ""
+}
+
 // Control returns the validate-all of a primitive for a node that runs it; false if it is not running or not managed there.
 func (c *Cluster) Control(resource, node string) (resources.Op, bool) {
 	n, known := c.s.Node(node)
@@ -88,9 +118,6 @@ func (c *Cluster) Control(resource, node string) (resources.Op, bool) {
 	}
 	return resources.Op{}, false
 }
-
-// hostLevel asks validate-all to check this machine, and not only the parameters (OCF RA API 1.1, "Check Levels").
-const hostLevel = 10
 
 func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
 	meta := map[string]string{"on_node": n.Name}
@@ -113,7 +140,7 @@ func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
 		}
 	}
 	return resources.Op{
-		Resource: r.BaseID, Instance: r.BaseID, Agent: agentOf(r), Action: resources.ActionValidateAll, CheckLevel: hostLevel,
+		Resource: r.BaseID, Instance: r.BaseID, Agent: agentOf(r), Action: resources.ActionValidateAll, CheckLevel: resources.HostLevel,
 		Timeout: resources.DefaultTimeout, Params: c.ev.Params(r.Index, n.Index), Meta: meta, Node: n.Name,
 	}
 }

@@ -15,7 +15,7 @@ type Check problem.Kind
 
 // The checks.
 const (
-	Validation = Check(problem.NotReady) // the agent's validate-all
+	Validation = Check(problem.NotReady) // the agent's validate-all, and what goes with it
 	Files      = Check(problem.Files)    // the comparison of same-files
 )
 
@@ -36,19 +36,23 @@ type Verdict string
 
 // The verdicts.
 const (
-	Passed     Verdict = "passed"
-	Faulty     Verdict = "faulty"      // the agent refuses, or the files differ
-	Unreadable Verdict = "unreadable"  // the list of files is wrong, or a file cannot be read
-	NotChecked Verdict = "not-checked" // a standby cannot find out
-	Unanswered Verdict = "unanswered"  // this attempt has found out nothing, so the last finding still holds
+	Passed      Verdict = "passed"
+	Faulty      Verdict = "faulty"       // the agent refuses, or the files differ
+	Lacking     Verdict = "lacking"      // the node lacks a port, user, module or program that the resource uses
+	CannotFence Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
+	Unreadable  Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
+	NotChecked  Verdict = "not-checked"  // a standby cannot find out
+	Unanswered  Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
 )
 
 // Finding is what a node has found in one check.
 type Finding struct {
 	Key
 	Node string
-	// Peer is the node with which files were compared.
-	Peer    string
+	// Peer is the node with which files were compared, or the target of a fence device.
+	Peer string
+	// Runs says that the resource already runs on the Node.
+	Runs    bool
 	Verdict Verdict
 	// Detail is one line for people.
 	Detail string
@@ -73,16 +77,27 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = "The files of " + f.Resource + " cannot be compared"
 		p.Cause = "The comparison failed " + p.Cause
 		p.Remedy = fmt.Sprintf("Fix that, or the meta attribute same-files of %s, then run %q.", f.Resource, p.Command)
-	case f.Verdict != Faulty:
+	case f.Verdict == CannotFence:
+		p.Summary = fmt.Sprintf("%s cannot fence %s with the device %s", f.Node, f.Peer, f.Resource)
+		p.Cause = "The device fails its check: " + p.Cause
+		p.Resources = []string{f.Resource}
+		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
+	case f.Verdict != Faulty && f.Verdict != Lacking:
 		return problem.Problem{}, false
 	case f.Check == Files:
 		p.Summary = fmt.Sprintf("The files of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
 		p.Nodes = []string{f.Peer, f.Node}
 		p.Command = "crm cluster diff"
 		p.Remedy = fmt.Sprintf(`Review them with %q, then run "crm cluster copy" on the node that has the right version.`, p.Command)
+		p.Remedy += fmt.Sprintf(" If they differ on purpose, set same-files to %q, followed by the paths that must be alike.", Only)
 	default:
 		p.Summary = f.Node + " is not ready to take over " + f.Resource
 		p.Cause = "The resource agent reports on " + f.Node + ": " + p.Cause
+		if f.Verdict == Lacking {
+			p.Cause = "On " + f.Node + ", " + f.Detail + "."
+		} else if f.Runs {
+			p.Summary = f.Resource + " would not start again on " + f.Node
+		}
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Fix that on %s, then run %q.", f.Node, p.Command)
 	}

@@ -28,7 +28,7 @@ var programDirs = []string{
 
 // Judge says what the result of a duty's validate-all means.
 func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
-	f := Finding{Key: d.Key, Node: d.Op.Node}
+	f := Finding{Key: d.Key, Node: d.Op.Node, Runs: d.Runs}
 	switch {
 	case res.Status == resources.StatusTimeout:
 		return f.With(Unanswered, "its agent did not answer in time")
@@ -82,9 +82,11 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 		return true
 	case agent.Type == "Filesystem": // its device may come from anything
 		return !isNetwork(provider)
+	case isAddress(provider) && f.duty.Op.Params["nic"] != "": // an address makes no interface
+		return false
 	case isNetwork(agent): // and so may its interface or route
-		return isNetwork(provider) || !f.machine.Native(provider)
-	case f.machine.Native(provider):
+		return isNetwork(provider) || IsUnit(provider) || !f.machine.Native(provider)
+	case f.machine.Native(provider) && !IsUnit(provider):
 		return false
 	}
 	// Another agent may mount, generate or add anything.

@@ -34,7 +34,12 @@ func Read(root *cib.Element, now time.Time) *Cluster {
 // SameFiles is the meta attribute that lists files.
 const SameFiles = "same-files"
 
-// FileList is the same-files attribute of one primitive, group or clone.
+// Listed returns the paths in a value of [SameFiles].
+func Listed(value string) []string {
+	return slices.DeleteFunc(strings.Fields(value), func(word string) bool { return word == Only })
+}
+
+// FileList is the same-files attribute of one primitive, group or clone, and the files that a primitive's agent names.
 type FileList struct {
 	Resource string
 	Patterns []string
@@ -48,13 +53,18 @@ func (c *Cluster) FileLists() (lists []FileList) {
 	listed := map[string]bool{}
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
-		patterns := strings.Fields(r.Meta[SameFiles])
-		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[SameFiles] == r.Meta[SameFiles]
-		if len(patterns) == 0 || inherited || r.Orphan || listed[r.BaseID] {
+		if r.Orphan || listed[r.BaseID] {
 			continue
 		}
 		listed[r.BaseID] = true
-		lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Nodes: c.nodesFor(r), index: r.Index})
+		patterns := c.namedFiles(r)
+		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[SameFiles] == r.Meta[SameFiles]
+		if !inherited {
+			patterns = append(Listed(r.Meta[SameFiles]), patterns...)
+		}
+		if len(patterns) > 0 {
+			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Nodes: c.nodesFor(r), index: r.Index})
+		}
 	}
 	return lists
 }

@@ -39,11 +39,11 @@ func running(t *testing.T, text, change string) *Cluster {
 
 func TestDuties(t *testing.T) {
 	const site = `primitive disk ocf:systole:drbd
-clone disks disk meta promotable=true
+clone disks disk meta promotable=true same-files=only
 location primary disks role=Promoted 100: a
 primitive web ocf:systole:apache
 primitive vip ocf:systole:IPaddr2
-group site web vip meta same-files=/etc/apache2 ordered=false
+group site web vip meta same-files="only /etc/apache2" ordered=false
 colocation with inf: site disks:Promoted
 primitive fence stonith:fence_dummy
 `

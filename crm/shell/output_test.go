@@ -20,7 +20,7 @@ import (
 var mute = map[string]string{
 	"":          "monitor report completion generate complete",
 	"cib":       "new use reset delete import cibstatus",
-	"cluster":   "init form token join leave remove rotate-keys backup restore recover address start stop restart enable disable run wait_for_startup copy",
+	"cluster":   "init form token join leave remove rotate-keys backup restore recover address start stop restart enable disable run wait_for_startup copy drill",
 	"configure": "save refresh schema",
 	"console":   "passwd",
 	"import":    "keepalived ldirectord ipvsadm piranha haresources",

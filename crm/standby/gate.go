@@ -116,6 +116,21 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 	return ctx.Err() == nil
 }
 
+// turnWithin is how long a check that is no validation waits for its turn.
+const turnWithin = 10 * time.Second
+
+// soon is whenQuiet for such a check. Only its wait is bounded.
+func (g *Gate) soon(ctx context.Context, check func(context.Context)) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	patience := time.AfterFunc(turnWithin, cancel)
+	defer patience.Stop()
+	return g.whenQuiet(ctx, resources.AgentID{}, func(ctx context.Context) {
+		patience.Stop()
+		check(ctx)
+	})
+}
+
 func (g *Gate) admit(v *validation) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

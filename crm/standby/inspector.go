@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/footprint"
 	"systole/crm/cib"
 	"systole/crm/readiness"
 	"systole/crm/samefiles"
@@ -29,6 +30,10 @@ type inspector struct {
 	duties    []readiness.Duty
 	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
 	busy bool
+	// sparesDevices says that the fence devices are not asked in this round.
+	sparesDevices bool
+	surveys       map[string]survey // by node
+	listeners     func() []footprint.Listener
 }
 
 // refresh follows the CIB: a failover or a maintenance may begin during a round.
@@ -42,14 +47,26 @@ func (in *inspector) refresh() {
 }
 
 func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Finding {
-	if d.Check == readiness.Files {
+	switch {
+	case d.Check == readiness.Files:
 		return in.compare(ctx, d)
+	case d.Targets != nil:
+		return in.askDevice(ctx, d)
 	}
+	return in.withNeeds(ctx, d, in.validation(ctx, d))
+}
+
+// native says whether Systole itself validates for an agent, as it does for units.
+func (in *inspector) native(agent resources.AgentID) bool {
+	return readiness.IsUnit(agent) || in.Native(agent)
+}
+
+func (in *inspector) validation(ctx context.Context, d readiness.Duty) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
 	defer cancel()
 	found, res := in.validateInTurn(ctx, d)
 	// Missing software needs no second opinion, and a suspect has had one.
-	doubtful := !in.Native(d.Op.Agent) && res.Status == resources.StatusDone && res.Code != resources.ErrInstalled
+	doubtful := !in.native(d.Op.Agent) && res.Status == resources.StatusDone && res.Code != resources.ErrInstalled
 	if found.Verdict == readiness.Faulty && doubtful && !in.suspected(d.Key) {
 		return in.controlled(ctx, found, d.Peer, res.Code)
 	}
@@ -81,7 +98,7 @@ func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness
 	if ctx.Err() != nil {
 		res.Status = resources.StatusTimeout
 	}
-	return in.cluster.Judge(d, res, readiness.Machine{Native: in.Native, Resolve: samefiles.Resolve, Exists: exists}), res
+	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists}), res
 }
 
 func exists(path string) bool {
@@ -89,7 +106,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// askAgent runs validate-all. A unit or an init script has nothing to validate, except that it is there.
+// askAgent runs validate-all. An init script has nothing to validate, except that it is there.
 func (in *inspector) askAgent(ctx context.Context, op resources.Op) resources.Result {
 	agent, err := in.Lookup(op.Agent)
 	if err == nil && op.Agent.Class != resources.ClassOCF {
@@ -98,12 +115,12 @@ func (in *inspector) askAgent(ctx context.Context, op resources.Op) resources.Re
 	if err != nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Code: resources.ErrInstalled, Reason: err.Error()}
 	}
-	if op.Agent.Class != resources.ClassOCF {
+	res := agent.Execute(ctx, op)
+	if op.Agent.Class != resources.ClassOCF && res.Code == resources.ErrUnimplemented {
 		return resources.Result{}
 	}
-	res := agent.Execute(ctx, op)
 	mayBeUsage := res.Code == resources.ErrGeneric || res.Code == resources.ErrArgs // as scripts answer an action that they do not know
-	if mayBeUsage && ctx.Err() == nil && !in.Native(op.Agent) && lacksValidation(ctx, agent) {
+	if mayBeUsage && ctx.Err() == nil && !in.native(op.Agent) && lacksValidation(ctx, agent) {
 		res.Code = resources.ErrUnimplemented
 	}
 	return res

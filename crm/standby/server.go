@@ -38,7 +38,9 @@ type Report struct {
 func (c *Checker) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, c.now) }
 
 // AdminHandler answers [Cluster].
-func (c *Checker) AdminHandler() http.Handler { return api.Endpoint(api.MaxBody, c.everywhere) }
+func (c *Checker) AdminHandler() http.Handler {
+	return api.Endpoint(api.MaxBody, func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil })
+}
 
 func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
@@ -58,7 +60,9 @@ func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	}
 }
 
-func (c *Checker) everywhere(ctx context.Context, none struct{}) ([]Report, error) {
+// Everywhere has all nodes run their checks now.
+func (c *Checker) Everywhere(ctx context.Context) []Report {
+	var none struct{}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	return api.FromAll(c.cfg.Workers(), func(node string) (r Report) {
@@ -72,7 +76,7 @@ func (c *Checker) everywhere(ctx context.Context, none struct{}) ([]Report, erro
 			return Report{Node: node, Error: err.Error()}
 		}
 		return r
-	}), nil
+	})
 }
 
 // Cluster has all nodes run their checks now, through a running daemon.

@@ -11,9 +11,11 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"systole/agents/footprint"
 	"systole/crm/cib"
 	"systole/crm/problem"
 	"systole/crm/readiness"
@@ -51,6 +53,8 @@ type Config struct {
 	Native  func(resources.AgentID) bool
 	Gate    *Gate
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
+	// Fence is not behind the Gate either.
+	Fence Fencer
 	// Workers lists the members except witnesses; Peers is an HTTP client whose URL host is a node name.
 	Workers func() []string
 	Peers   *http.Client
@@ -64,6 +68,8 @@ type Checker struct {
 	open     atomic.Pointer[[]problem.Problem] // nil before the first round
 	// suspect has since when each check has found a fault. Only Run uses it.
 	suspect map[readiness.Key]time.Time
+	// devicesAsked is when a round last did not spare the fence devices.
+	devicesAsked time.Time
 }
 
 // request asks for a whole round now.
@@ -117,11 +123,11 @@ func (c *Checker) loop(ctx context.Context) {
 		began := time.Now()
 		switch {
 		case asked.answer != nil:
-			asked.answer <- c.round(ctx, everything, 0)
+			asked.answer <- c.wholeRound(ctx, 0)
 		case !c.cfg.InTouch():
 		case time.Since(lastWhole) >= checkEvery:
 			lastWhole = began
-			c.round(ctx, everything, confirmAfter)
+			c.wholeRound(ctx, confirmAfter)
 		case len(c.suspect) > 0:
 			c.round(ctx, c.suspected, confirmAfter)
 		}
@@ -129,7 +135,10 @@ func (c *Checker) loop(ctx context.Context) {
 	}
 }
 
-func everything(readiness.Key) bool { return true }
+func (c *Checker) wholeRound(ctx context.Context, patience time.Duration) []readiness.Finding {
+	c.devicesAsked = time.Time{}
+	return c.round(ctx, func(readiness.Key) bool { return true }, patience)
+}
 
 func (c *Checker) suspected(k readiness.Key) bool { return !c.suspect[k].IsZero() }
 
@@ -140,15 +149,19 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", mistake)
 		}
 	}()
-	in := inspector{Config: c.cfg, suspected: c.suspected}
+	in := inspector{Config: c.cfg, suspected: c.suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+	in.sparesDevices = time.Since(c.devicesAsked) < deviceEvery
 	in.refresh()
-	for _, d := range in.duties {
+	for _, d := range slices.Concat(in.duties, in.deviceDuties()) {
 		if due(d.Key) && ctx.Err() == nil {
 			findings = append(findings, in.check(ctx, d))
 		}
 	}
 	if ctx.Err() == nil {
 		c.note(findings, patience)
+	}
+	if !in.sparesDevices {
+		c.devicesAsked = time.Now()
 	}
 	return findings
 }

@@ -65,7 +65,9 @@ func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	cfg := m.cfg
 	cfg.Node = r.URL.Host
 	w := httptest.NewRecorder()
-	New(cfg).ControlHandler().ServeHTTP(w, r)
+	mux := http.NewServeMux()
+	mux.Handle(ControlPath, New(cfg).ControlHandler())
+	mux.ServeHTTP(w, r)
 	return w.Result(), nil
 }
 

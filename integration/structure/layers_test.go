@@ -10,6 +10,7 @@ import (
 
 // core has the packages that only compute: they use no files, no network and no clock.
 var core = []string{
+	"drill",
 	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler", "audit",
 	"options", "acl", "redact", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair", "problem", "health", "lockspace",
 	"readiness", "division", "forecast",
@@ -19,7 +20,7 @@ var core = []string{
 var shell = []string{
 	"transport", "store", "membership", "fencing", "watchdog", "attrs", "alerts", "events", "metrics",
 	"api", "console", "shell", "tools", "cli", "node", "right", "cluster", "secret", "importer", "lvs", "report", "template", "site", "inspect", "validate", "wake", "partner", "dlm",
-	"samefiles", "standby",
+	"samefiles", "standby", "conductor",
 }
 
 // layer is a row of DESIGN.md §1.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
@@ -42,7 +41,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 // sameFiles warns of paths that cannot be compared.
 func (c *checker) sameFiles(r effective.Resource) {
 	for _, list := range c.view.Possible(r.Meta)[readiness.SameFiles] {
-		for text := range strings.FieldsSeq(list) {
+		for _, text := range readiness.Listed(list) {
 			if _, err := readiness.ParsePattern(text); err != nil {
 				c.add(cib.Warning, r.ID, "%s: %v", readiness.SameFiles, err)
 			}

@@ -15,7 +15,7 @@ import (
 func (p *run) locations() {
 	p.Discovery = map[status.ResID]Discovery{}
 	for _, c := range p.s.Config.Constraints {
-		if l, ok := c.(*model.Location); ok && p.ev.InEffect(l.Source) {
+		if l, ok := c.(*model.Location); ok && p.ev.InEffect(l.Source) && !p.lapsed(l) {
 			p.location(l)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/display"
+	"systole/crm/drill"
 	"systole/crm/exit"
 	"systole/crm/harm"
 	"systole/crm/options"
@@ -179,6 +180,7 @@ func Look(ctx context.Context, src *source.Source, o display.Options) (*display.
 	now := time.Now()
 	v := &display.View{Status: status.Unpack(c.Root(), now), Options: o, Updated: now}
 	v.Options.Location = time.Local
+	v.Drill = drill.Last(c.Root()).String()
 	if !src.Live() {
 		return v, nil // a file has no daemon and no fencing history
 	}

@@ -82,6 +82,10 @@ func fence(args []string, in io.Reader, out, errs io.Writer) int {
 		fmt.Fprintf(errs, "ERROR: %s needs a plug\n", call.Action)
 		return 1
 	}
+	if cmp.Or(p["password"], line.SwitchPassword) != line.SwitchPassword {
+		fmt.Fprintln(errs, "ERROR: the login was refused")
+		return 1
+	}
 	answer, err := ask(call)
 	if err != nil {
 		fmt.Fprintln(errs, "ERROR: the power switch cannot be reached:", err)
@@ -139,6 +143,7 @@ const metadata = `<?xml version="1.0"?>
 <parameter name="action" unique="0" required="1"><content type="string" default="reboot"/><shortdesc lang="en">What to do</shortdesc></parameter>
 <parameter name="plug" unique="0" required="1" obsoletes="port"><content type="string"/><shortdesc lang="en">Name of the node</shortdesc></parameter>
 <parameter name="port" unique="0" required="0" deprecated="1"><content type="string"/><shortdesc lang="en">Name of the node</shortdesc></parameter>
+<parameter name="password" unique="0" required="0"><content type="string"/><shortdesc lang="en">Password of the switch</shortdesc></parameter>
 </parameters>
 <actions>
 <action name="on" automatic="0"/>

@@ -105,3 +105,6 @@ func ended(err error) error {
 	}
 	return errors.Join(errors.New("read the console"), err)
 }
+
+// SwitchPassword is the only password that fence_lab accepts. It also works without one.
+const SwitchPassword = "open-sesame"

@@ -53,6 +53,9 @@ func TestDirectors(t *testing.T) {
 		}
 	}
 	bothAnswer()
+	m.checkStandby()
+	m.drill(m.a, "", client)
+	bothAnswer()
 	for range 2 {
 		active := m.node(strings.TrimSpace(m.run(m.a, "crm_resource --resource vip --locate --quiet")))
 		cut := time.Now()

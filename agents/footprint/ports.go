@@ -1,0 +1,74 @@
+// Package footprint finds out what services use on this machine: ports, kernel modules and user accounts. It only looks.
+package footprint
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"systole/agents/internal/daemon"
+	"systole/agents/internal/proc"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Listener is a listening TCP socket, and a process that holds it.
+type Listener struct {
+	Addr    netip.AddrPort
+	Program string
+
+	unit, resource string
+}
+
+// maxDescriptors spares the connections of a busy server. Listening sockets are opened first.
+const maxDescriptors = 256
+
+// Listeners returns those of this machine, by address. It leaves out process 1, whose sockets are for the units that it starts.
+func Listeners() (all []Listener) {
+	sockets := daemon.TCPSockets()
+	for _, p := range proc.Select(func(pid int) bool { return pid != 1 }) {
+		for _, name := range firstDescriptors(p.PID) {
+			if addr, ok := sockets[name]; ok {
+				unit, instance := process.Origin(p.PID)
+				resource, _, _ := strings.Cut(instance, ":")
+				all = append(all, Listener{Addr: addr, Program: p.Name, unit: unit, resource: resource})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b Listener) int { return cmp.Or(a.Addr.Compare(b.Addr), strings.Compare(a.Program, b.Program)) })
+	return slices.Compact(all)
+}
+
+// firstDescriptors ignores errors, which mean that a process or a descriptor has just gone.
+func firstDescriptors(pid int) (targets []string) {
+	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(maxDescriptors)
+	for _, name := range names {
+		target, _ := os.Readlink(dir.Name() + "/" + name)
+		targets = append(targets, target)
+	}
+	return targets
+}
+
+// Of says whether the process belongs to a resource.
+func (l Listener) Of(resource string, agent resources.AgentID) bool {
+	isItsUnit := agent.Class != resources.ClassOCF && l.unit == strings.TrimSuffix(agent.Type, ".service")+".service"
+	return isItsUnit || l.resource == resource
+}
+
+// Blocks says whether the socket keeps another program from listening on an address.
+func (l Listener) Blocks(wanted netip.AddrPort) bool {
+	return l.Addr.Port() == wanted.Port() && (covers(l.Addr.Addr(), wanted.Addr()) || covers(wanted.Addr(), l.Addr.Addr()))
+}
+
+// covers takes IPv6's wildcard for both families, which is Linux's default (ipv6(7), IPV6_V6ONLY).
+func covers(a, b netip.Addr) bool {
+	return a == b || a == netip.IPv6Unspecified() || a == netip.IPv4Unspecified() && b.Is4()
+}

@@ -1,0 +1,121 @@
+package systemd
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/godbus/dbus/v5"
+
+	"systole/agents/process"
+)
+
+// This file reads how systemd would start a service (systemd.service(5), systemd.exec(5)).
+
+// launch is zero for other units.
+type launch struct {
+	before, main     []commandLine // ExecStartPre, ExecStart
+	environment      []string
+	environmentFiles []environmentFile
+	directory        string
+	// ownFiles says that the service sees other files than the daemon does, ownUser that it does not run as root.
+	ownFiles, ownUser bool
+	// made are the directories that systemd makes for it.
+	made []string
+}
+
+type commandLine struct {
+	path     string
+	args     []string // without argv[0], and before the expansion of variables
+	optional bool
+}
+
+type environmentFile struct {
+	path     string
+	optional bool
+}
+
+func readLaunch(p map[string]dbus.Variant) launch {
+	l := launch{before: commandLines(p, "ExecStartPre"), main: commandLines(p, "ExecStart"), environment: property[[]string](p, "Environment")}
+	for _, f := range property[[][]any](p, "EnvironmentFiles") {
+		l.environmentFiles = append(l.environmentFiles, environmentFile{field[string](f, 0), field[bool](f, 1)})
+	}
+	l.directory = strings.TrimLeft(property[string](p, "WorkingDirectory"), "!-~")
+	l.ownUser = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
+	l.ownFiles = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""
+	for _, name := range []string{"BindPaths", "BindReadOnlyPaths", "LoadCredential", "LoadCredentialEncrypted"} {
+		l.ownFiles = l.ownFiles || len(property[[][]any](p, name)) > 0
+	}
+	for kind, parent := range map[string]string{"Runtime": "/run/", "State": "/var/lib/", "Cache": "/var/cache/", "Logs": "/var/log/"} {
+		for _, name := range property[[]string](p, kind+"Directory") {
+			l.made = append(l.made, parent+name+"/")
+		}
+	}
+	return l
+}
+
+func commandLines(p map[string]dbus.Variant, name string) (all []commandLine) {
+	for _, c := range property[[][]any](p, name) {
+		argv := field[[]string](c, 1)
+		all = append(all, commandLine{field[string](c, 0), argv[min(1, len(argv)):], field[bool](c, 2)})
+	}
+	return all
+}
+
+// field is the zero value where a D-Bus structure has no such field.
+func field[T any](structure []any, i int) (value T) {
+	if i < len(structure) {
+		value, _ = structure[i].(T)
+	}
+	return value
+}
+
+// variables returns the service's environment. Its error is that of a required file.
+func (l launch) variables() (map[string]string, error) {
+	all := map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+	for _, assignment := range l.environment {
+		name, value, _ := strings.Cut(assignment, "=")
+		all[name] = value
+	}
+	for _, f := range l.environmentFiles {
+		text, err := os.ReadFile(f.path)
+		required := !f.optional && !strings.ContainsAny(f.path, "*?[")
+		if err != nil && required {
+			return nil, err
+		}
+		parseEnvironment(string(text), all)
+	}
+	return all, nil
+}
+
+func parseEnvironment(text string, into map[string]string) {
+	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", "")) {
+		name, value, assigns := strings.Cut(line, "=")
+		name = strings.TrimSpace(name)
+		if !assigns || name == "" || strings.ContainsAny(name, "#; \t") {
+			continue
+		}
+		value = strings.TrimSpace(value)
+		quoted := len(value) >= 2 && value[0] == value[len(value)-1] && strings.Contains(`"'`, value[:1])
+		if quoted {
+			value = value[1 : len(value)-1]
+		}
+		into[name] = value
+	}
+}
+
+// expanded returns the arguments as the program gets them: $NAME is split into words, and ${NAME} is not.
+func (c commandLine) expanded(variables map[string]string) (args []string) {
+	for _, arg := range c.args {
+		if name, ok := strings.CutPrefix(arg, "$"); ok && !strings.HasPrefix(name, "{") {
+			words, _ := process.Words(variables[name]) // the server's test reports what is missing
+			args = append(args, words...)
+			continue
+		}
+		for name, value := range variables {
+			arg = strings.ReplaceAll(arg, "${"+name+"}", value)
+		}
+		args = append(args, arg)
+	}
+	return args
+}

@@ -1,0 +1,69 @@
+package drill
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file makes and removes the constraints of a drill.
+
+// Pinned returns a CIB in which the drill's only constraints hold the services on their nodes.
+func Pinned(root *cib.Element, services Services) *cib.Element {
+	return constrained(root, pins(services))
+}
+
+// Emptied is [Pinned] for the standbys of a round, and also bans all that still runs on the round's node.
+func Emptied(s *status.Status, r Round) *cib.Element {
+	all := pins(r.Away)
+	n, known := s.Node(r.Node)
+	remains := func(p *status.Resource) bool { return known && p.ActiveOn(n.Index) }
+	for _, i := range s.Listing {
+		top := &s.Resources[i]
+		if slices.ContainsFunc(primitives(s, top), remains) {
+			all = append(all, ban(Service{ID: top.ID, Node: r.Node}))
+		}
+	}
+	return constrained(s.Source, all)
+}
+
+func pins(services Services) (all []*cib.Element) {
+	for _, v := range services {
+		elsewhere := cib.New("expression", "id", model.DrillPrefix+"node-"+v.ID, "attribute", "#uname", "operation", "ne", "value", v.Node)
+		rule := cib.New("rule", "id", model.DrillPrefix+"rule-"+v.ID, "score", "-INFINITY").WithChildren(elsewhere)
+		all = append(all, cib.New("rsc_location", "id", model.DrillPinPrefix+v.ID, "rsc", v.ID).WithChildren(v.inRole(rule)))
+	}
+	return all
+}
+
+func ban(v Service) *cib.Element {
+	return v.inRole(cib.New("rsc_location", "id", model.DrillPrefix+"ban-"+v.ID, "rsc", v.ID, "node", v.Node, "score", "-INFINITY"))
+}
+
+func (v Service) inRole(e *cib.Element) *cib.Element {
+	if v.Promoted {
+		return e.With("role", "Promoted")
+	}
+	return e
+}
+
+func constrained(root *cib.Element, ours []*cib.Element) *cib.Element {
+	return replaceIn(root, "constraints", model.ByDrill, ours...)
+}
+
+// Constrains says whether a CIB has any constraint of a drill.
+func Constrains(root *cib.Element) bool {
+	section := root.Path("configuration", "constraints")
+	return section != nil && section.IndexFunc(model.ByDrill) >= 0
+}
+
+// replaceIn removes the old children of a section that every configuration has, and appends new ones.
+func replaceIn(root *cib.Element, name string, old func(*cib.Element) bool, added ...*cib.Element) *cib.Element {
+	configuration := root.Child("configuration")
+	section := configuration.Child(name)
+	kept := slices.DeleteFunc(slices.Clone(section.Children()), old)
+	changed := configuration.ReplaceChild(slices.Index(configuration.Children(), section), section.WithChildren(append(kept, added...)...))
+	return root.ReplaceChild(slices.Index(root.Children(), configuration), changed)
+}

@@ -1,0 +1,75 @@
+package drill
+
+import (
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+)
+
+// This file reads and writes the record of the current or last drill.
+
+// State is how far a drill has come.
+type State string
+
+// The states.
+const (
+	InProgress  State = "running"
+	Passed      State = "passed"
+	Failed      State = "failed"
+	Interrupted State = "interrupted"
+)
+
+// Record is the current or last drill. It is zero if there has been none.
+type Record struct {
+	State State
+	Node  string
+	Began time.Time // in UTC and whole seconds
+	// Detail is a few words for people.
+	Detail string
+}
+
+const recordID = "systole-drill"
+
+func isRecord(e *cib.Element) bool { return e.ID() == recordID }
+
+// Last reads the record of a CIB.
+func Last(root *cib.Element) Record {
+	values := map[string]string{}
+	for set := range root.Path("configuration", "crm_config").Each("cluster_property_set") {
+		if !isRecord(set) {
+			continue
+		}
+		for pair := range set.Each("nvpair") {
+			values[pair.Get("name")] = pair.Get("value")
+		}
+	}
+	began, err := time.Parse(time.RFC3339, values["drill-began"])
+	if err != nil {
+		return Record{}
+	}
+	return Record{State: State(values["drill-state"]), Node: values["drill-node"], Began: began.UTC(), Detail: values["drill-detail"]}
+}
+
+// Into returns a CIB that has this record, and no constraint of a drill.
+func (r Record) Into(root *cib.Element) *cib.Element {
+	set := cib.New("cluster_property_set", "id", recordID)
+	add := func(name, value string) {
+		if value != "" {
+			set = set.Append(cib.New("nvpair", "id", recordID+"-drill-"+name, "name", "drill-"+name, "value", value))
+		}
+	}
+	add("state", string(r.State))
+	add("node", r.Node)
+	add("began", r.Began.Format(time.RFC3339))
+	add("detail", r.Detail)
+	return replaceIn(Pinned(root, nil), "crm_config", isRecord, set)
+}
+
+// String is the record as the status shows it; "" if there has been no drill.
+func (r Record) String() string {
+	if r.State == "" {
+		return ""
+	}
+	return strings.TrimSuffix(string(r.State)+", "+r.Began.Format("2006-01-02 15:04 MST")+" ("+r.Detail+")", " ()")
+}

@@ -1,0 +1,112 @@
+package drill
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file finds the services of a cluster, and where they run.
+
+// Service is a top-level resource that runs, or is promoted, on exactly one node.
+type Service struct {
+	ID, Node string
+	Promoted bool
+	// Members are the ids of its running primitives, sorted.
+	Members []string
+}
+
+func (v Service) same(other Service) bool {
+	return v.ID == other.ID && slices.Equal(v.Members, other.Members)
+}
+
+// Services is a list of services.
+type Services []Service
+
+// Running returns the services of a cluster, in the order of the configuration.
+func Running(s *status.Status) (all Services) {
+	for _, i := range s.Listing {
+		top := &s.Resources[i]
+		v := Service{ID: top.ID, Promoted: top.Promotable}
+		nodes := map[status.NodeID]bool{}
+		for _, r := range primitives(s, top) {
+			if !serves(r) || top.Promotable && r.Role != status.RolePromoted {
+				continue
+			}
+			v.Members = append(v.Members, r.BaseID)
+			for _, n := range r.Active {
+				nodes[n] = true
+				v.Node = s.NameOf(n)
+			}
+		}
+		slices.Sort(v.Members)
+		if len(nodes) == 1 {
+			all = append(all, v)
+		}
+	}
+	return all
+}
+
+func serves(r *status.Resource) bool {
+	changing := r.StartPending || slices.Contains([]string{"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}, r.PendingTask)
+	return r.IsActive() && !r.Failed && !changing
+}
+
+// primitives are those at or below a resource, except for fence devices and orphans.
+func primitives(s *status.Status, r *status.Resource) (all []*status.Resource) {
+	if r.Kind == model.Primitive && !r.FenceDevice && !r.Orphan {
+		return []*status.Resource{r}
+	}
+	for _, child := range r.Children {
+		all = append(all, primitives(s, &s.Resources[child])...)
+	}
+	return all
+}
+
+// Missing returns those that do not run completely on their nodes.
+func (all Services) Missing(s *status.Status) (missing Services) {
+	running := Running(s)
+	for _, v := range all {
+		i := slices.IndexFunc(running, v.same)
+		if i < 0 || running[i].Node != v.Node {
+			missing = append(missing, v)
+		}
+	}
+	return missing
+}
+
+// Whereabouts says where the services really run: "site runs on a; mail is not running".
+func (all Services) Whereabouts(s *status.Status) string {
+	running := Running(s)
+	var parts []string
+	for _, v := range all {
+		i := slices.IndexFunc(running, v.same)
+		switch {
+		case i < 0:
+			parts = append(parts, v.ID+" is not running")
+		case v.Promoted:
+			parts = append(parts, v.ID+" is promoted on "+running[i].Node)
+		default:
+			parts = append(parts, v.ID+" runs on "+running[i].Node)
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Phrase lists the services with their nodes: "disks, site to b and mail to c".
+func (all Services) Phrase(preposition string) string {
+	var nodes, parts []string
+	ids := map[string][]string{}
+	for _, v := range all {
+		if ids[v.Node] == nil {
+			nodes = append(nodes, v.Node)
+		}
+		ids[v.Node] = append(ids[v.Node], v.ID)
+	}
+	for _, node := range nodes {
+		parts = append(parts, strings.Join(ids[node], ", ")+" "+preposition+" "+node)
+	}
+	return strings.Join(parts, " and ")
+}

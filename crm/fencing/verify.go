@@ -1,0 +1,82 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/resources"
+)
+
+// This file finds out whether the devices would fence a running node. It only asks them questions.
+
+// Verify returns the fault of one of the setup's devices for a target. Each question may take the timeout.
+// That the device does not know the target is a fault only if no other device does.
+func Verify(ctx context.Context, s Setup, d Device, target string, timeout time.Duration, run Runner) error {
+	f := fencing{Request: Request{Target: target, Timeout: timeout}, setup: s, run: run}
+	able, err := f.verify(ctx, d)
+	if able || err != nil {
+		return err
+	}
+	for _, other := range s.DevicesFor(target) {
+		if other.ID == d.ID {
+			continue
+		}
+		if len(other.Nodes) == 0 { // it cannot be asked from here
+			return nil
+		}
+		if ok, _ := f.able(ctx, other); ok {
+			return nil
+		}
+	}
+	return fmt.Errorf("it does not know %q; correct its pcmk_host_map or pcmk_host_list", d.Port(target))
+}
+
+// DevicesFor returns the devices that a fencing of the target may use.
+func (s Setup) DevicesFor(target string) (all []Device) {
+	for _, d := range s.Devices {
+		inLevel := slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Contains(l.Devices, d.ID) })
+		if inLevel || !s.Topology && d.Knows(target) != No {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// powerless are agents whose status says nothing about a machine's power.
+var powerless = []string{"fence_dummy", "fence_watchdog", "fence_kdump", "fence_heuristics_ping"}
+
+// verify says whether a device that works is one for the target.
+func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
+	agent, err := f.agent(ctx, d)
+	if err != nil {
+		return false, err
+	}
+	able = f.setup.Topology
+	if !able {
+		able, _ = f.able(ctx, d) // Verify has the same advice
+	}
+	knowsPower := agent.Offers(d.Action("status")) && !d.storage && !slices.Contains(powerless, d.Agent)
+	var res resources.Result
+	switch {
+	case able && knowsPower:
+		res = f.ask(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff)
+		if onOrOff(res) && !ok(res) {
+			return able, fmt.Errorf("it reports that %s is off, although that node is running, so it may control another machine", f.Target)
+		}
+	case agent.Offers(d.Action("monitor")):
+		res = f.ask(ctx, "monitor", Call{Device: d}, ok)
+	}
+	switch {
+	case res.Status == resources.StatusTimeout:
+		return able, errSilent
+	case !ok(res):
+		return able, errors.New(cmp.Or(res.Reason, fmt.Sprintf("its agent exited with status %d", res.Code)))
+	}
+	return able, nil
+}
+
+var errSilent = errors.New("it does not answer")

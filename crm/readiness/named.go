@@ -1,0 +1,99 @@
+package readiness
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file knows the files that an agent names, and that must be alike although nobody has listed them.
+
+// Only is the word in same-files that switches those comparisons off.
+const Only = "only"
+
+var apacheDirs = []string{"/etc/apache2", "/etc/httpd"}
+
+// webDirs has the configuration of a well-known web server or proxy; nil for any other agent.
+func webDirs(agent resources.AgentID) []string {
+	switch strings.TrimSuffix(agent.Type, ".service") {
+	case "apache", "apache2":
+		return apacheDirs
+	case "httpd":
+		if agent.Class != resources.ClassOCF { // ocf:systole:httpd is not Apache
+			return apacheDirs
+		}
+	case "nginx":
+		return []string{"/etc/nginx"}
+	case "haproxy":
+		return []string{"/etc/haproxy"}
+	}
+	return nil
+}
+
+// namedFiles returns the paths of a primitive that are the same for all its nodes, and that no list around it covers.
+func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
+	var listed []string
+	for outer := r.Index; outer != status.NoRes; outer = c.s.Resources[outer].Parent {
+		listed = append(listed, strings.Fields(c.s.Resources[outer].Meta[SameFiles])...)
+	}
+	if slices.Contains(listed, Only) || c.s.Bundled(r.Index) {
+		return nil
+	}
+	for i, name := range c.nodesFor(r) {
+		n, _ := c.s.Node(name)
+		there := c.filesOn(r, n.Index)
+		if there == nil || i > 0 && !slices.Equal(there, paths) {
+			return nil
+		}
+		paths = there
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(name string) bool {
+		_, err := ParsePattern(name)
+		return err != nil || Within(name, listed...)
+	})
+}
+
+func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
+	agent := agentOf(r)
+	param := func(name string) string { return c.ev.Params(r.Index, n)[name] }
+	// The instances of a clone often have settings of their own, such as a server ID.
+	cloned := c.s.Resources[c.s.Top(r.Index)].Clone != nil
+	switch {
+	case IsUnit(agent) && !cloned:
+		unit := "/etc/systemd/system/" + strings.TrimSuffix(agent.Type, ".service") + ".service"
+		return slices.Concat(webDirs(agent), []string{unit, unit + ".d"})
+	case agent.Class != resources.ClassOCF:
+		return webDirs(agent)
+	case agent.Type == "ipvs":
+		return []string{param("config")}
+	case agent.Type == "drbd":
+		return []string{"/etc/drbd.d/" + param("drbd_resource") + ".res", "/etc/drbd.d/global_common.conf"}
+	case cloned:
+		return nil
+	case agent.Type == "mysql":
+		return fileOr(param("config"), "/etc/mysql/my.cnf", "/etc/mysql/mariadb.cnf", "/etc/mysql/*conf.d", "/etc/my.cnf", "/etc/my.cnf.d")
+	case agent.Type == "php-fpm":
+		return fileOr(param("config"), "/etc/php/*/fpm", "/etc/php-fpm.conf", "/etc/php-fpm.d")
+	case agent.Type == "wordpress", agent.Type == "website": // the timers of lamp-pair
+		return []string{"/etc/systemd/system/systole-site-*"}
+	case webDirs(agent) != nil:
+		return fileOr(param("configfile"), webDirs(agent)...)
+	}
+	return nil
+}
+
+// fileOr returns a server's usual configuration, unless its resource names a file elsewhere.
+func fileOr(file string, usual ...string) []string {
+	if file == "" || Within(path.Clean(file), usual...) {
+		return usual
+	}
+	return []string{file}
+}
+
+// IsUnit says whether an agent is, or may be, a systemd unit.
+func IsUnit(agent resources.AgentID) bool {
+	return agent.Class == resources.ClassSystemd || agent.Class == resources.ClassService
+}
