@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/pair"
 )
 
 const threeNodes = `<cib admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/>
@@ -101,6 +102,19 @@ func TestPinsYieldToAFailover(t *testing.T) {
 	got := round.Home.Whereabouts(atRest(away.WithChildren(away.Child("configuration"), states.ReplaceChild(1, down)), now))
 	if strings.Contains(got, "not running") {
 		t.Errorf("without b: %s", got)
+	}
+}
+
+func TestPinsYieldToTheSurvivorOfAPair(t *testing.T) {
+	root := after(t, empty(t), "property stonith-enabled=false\nprimitive vip ocf:systole:IPaddr2 params ip=192.0.2.1")
+	taken := Pinned(root.WithChildren(root.Child("configuration"), empty(t).Child("status")), Services{{ID: "vip", Node: "b"}})
+	branch, err := cib.FromRoot(taken)
+	if err != nil {
+		t.Fatal(err)
+	}
+	input := pair.Scope{Self: "a", Peer: "b", Takes: pair.Addresses}.Input(branch, now)
+	if err := Try(input.Root(), now, Services{{ID: "vip", Node: "a", Members: []string{"vip"}}}); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -224,11 +224,13 @@ func clusterCommands() []*command {
 			long: "The given addresses replace all previous addresses of the named nodes. An address without a node name applies to this node.", example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
 		{name: "diff", args: "[--from NODE] [--to NODE] [PATH…]", short: "Show how files differ between the nodes", max: -1,
 			flags: clusterDiffFlags, shows: shows(clusterDiff, tellFileComparisons),
-			long: "Without paths, the command compares the files that agents name, and those that resources list in the meta attribute same-files. Only root may run it. " +
+			long: "Without paths, the command compares the files that agents name, " +
+				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"The exit status is 1 if files differ, and 69 if a node could not be compared."},
 		{name: "copy", args: "[--from NODE] [--to NODE] [--yes] [PATH…]", short: "Copy files to other nodes, keeping the old versions", max: -1,
 			flags: clusterCopyFlags, run: clusterCopy, example: "crm cluster copy\ncrm cluster copy --from a --to b /etc/apache2",
-			long: "Without paths, the command copies the files that agents name, and those that resources list in the meta attribute same-files. Only root may run it. " +
+			long: "Without paths, the command copies the files that agents name, " +
+				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target."},
 		{name: "drill", args: "[--fence] [--yes]", short: "Test a failover: move each service to its standby, check it, and move it back",
 			flags: clusterDrillFlags, run: clusterDrill, example: "crm cluster drill\ncrm cluster drill --fence",

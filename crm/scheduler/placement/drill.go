@@ -9,6 +9,7 @@ import (
 // This file keeps a drill from standing in the way of a real failover (crm/drill/DESIGN.md).
 
 // lapsed says that a constraint is a drill's, and that a node to which the drill has moved a service is not usable.
+// The survivor of a pair plans as if its peer were online and in maintenance.
 func (p *run) lapsed(l *model.Location) bool {
 	if !strings.HasPrefix(l.ID, model.DrillPrefix) {
 		return false
@@ -19,7 +20,7 @@ func (p *run) lapsed(l *model.Location) bool {
 			continue
 		}
 		n, known := p.s.Node(model.NodeOf(pin.Source))
-		usable := known && n.Online && !n.Unclean && !n.Unproven && !n.Standby && !n.Shutdown
+		usable := known && n.Online && !n.Unclean && !n.Unproven && !n.Standby && !n.Shutdown && !n.Maintenance
 		if !usable {
 			return true
 		}

@@ -89,7 +89,8 @@ func TestStandbyOfASite(t *testing.T) {
 		decay{"sed -i.bak 's/^mysql:x:[0-9]*/mysql:x:777/' /etc/passwd", "mv /etc/passwd.bak /etc/passwd", "the user mysql has UID 777"},
 		decay{"systemd-run -u squatter php -S 0.0.0.0:80; until ss -ltn | grep ':80 '; do sleep 0.2; done", "systemctl stop squatter", "port 80 is in use by php"},
 		decay{"crm -w resource ban site b", "crm -w resource clear site", "cli-ban-site-on-b"},
-		decay{"echo forgotten" + setPassword, "echo " + line.SwitchPassword + setPassword + "; crm resource cleanup power", "b cannot fence a with the device power"},
+		decay{"echo forgotten" + setPassword, "echo " + line.SwitchPassword + setPassword + "; crm resource cleanup power",
+			"b cannot fence a with the device power"},
 		decay{"drbdadm disconnect site", "drbdadm connect site || true", "disk is degraded"},
 	)
 
