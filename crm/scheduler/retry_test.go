@@ -66,3 +66,16 @@ func TestRetry(t *testing.T) {
 		})
 	}
 }
+
+// People are told of the retry while the stop is still under way, but nothing starts before it has succeeded.
+func TestRetryWaitsForTheStop(t *testing.T) {
+	text := "node a\nproperty stonith-enabled=false\n@node a\nprimitive web ocf:pacemaker:Dummy meta failure-retry=1s\n"
+	root := parseWorld(t, text+strings.Replace(failedStarts("a", 1, "1"), "@op a web stop 0\n", "", 1))
+	r := scheduler.Schedule(root, world.Now.Add(time.Minute), scheduler.Options{})
+	if r.Status.NextRetry(r.Status.Failures[0].Res, status.NoNode).IsZero() {
+		t.Error("no retry is announced")
+	}
+	if plan := lines(r); !strings.Contains(plan, "_stop_0@a") || strings.Contains(plan, "_start_0@") {
+		t.Errorf("want only a stop:\n%s", plan)
+	}
+}

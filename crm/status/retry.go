@@ -15,12 +15,33 @@ const mostDoublings = 4
 
 // retry is a ban of a primitive from a node that failure-retry may lift.
 type retry struct {
-	res     ResID
-	node    NodeID
-	wants   []int // the bans in Wants that belong to it, while the status is being made
-	settled bool  // a stop or a start has succeeded since the failure
-	active  bool
-	at      time.Time // when the pause ends
+	res   ResID
+	node  NodeID
+	wants []int // the bans in Wants that belong to it, while the status is being made
+	stage retryStage
+	at    time.Time // when the pause ends
+}
+
+// retryStage is how far a primitive has come since its failure.
+type retryStage uint8
+
+const (
+	held     retryStage = iota // on-fail asks for something else than a restart
+	stopping                   // its stop has not succeeded yet
+	pausing
+	retried // it runs again
+)
+
+func stageOf(b *belief) retryStage {
+	switch {
+	case b.due == OnFailRestart:
+		return stopping
+	case b.due != OnFailIgnore:
+		return held
+	case b.role > RoleStopped:
+		return retried
+	}
+	return pausing
 }
 
 // NextRetry is when failure-retry has the cluster start a failed primitive again on a node, or with NoNode on any. The time is in the
@@ -51,13 +72,16 @@ func (s *Status) alike(a, b ResID) bool {
 }
 
 func (s *Status) lifted(x retry) bool {
-	return x.settled && x.active || s.planned(x) && !s.Now.Before(x.at)
+	return x.stage == retried || s.pauses(x) && !s.Now.Before(x.at)
 }
+
+func (s *Status) pauses(x retry) bool { return x.stage == pausing && s.planned(x) }
 
 func (s *Status) planned(x retry) bool {
 	rsc := &s.Resources[x.res]
 	wanted := rsc.Managed && !rsc.Orphan && rsc.cap() != RoleStopped
-	return x.settled && !x.active && wanted && s.Nodes[x.node].keepsResources() && !s.servedElsewhere(x)
+	waits := x.stage == stopping || x.stage == pausing
+	return waits && wanted && s.Nodes[x.node].keepsResources() && !s.servedElsewhere(x)
 }
 
 func (n *Node) keepsResources() bool {
@@ -85,7 +109,7 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	if rsc.FailureRetry <= 0 || b.failed == nil || rsc.FenceDevice || rsc.RemoteConnection || h.Bundled(r) {
 		return
 	}
-	x := retry{res: r, node: n, settled: b.due == OnFailIgnore, active: b.role > RoleStopped}
+	x := retry{res: r, node: n, stage: stageOf(b)}
 	for i := firstWant; i < len(h.Wants); i++ {
 		if h.Wants[i].Origin == PermanentError {
 			x.wants = append(x.wants, i)
@@ -125,7 +149,7 @@ func (m *maker) liftBans() {
 			for _, i := range slices.Backward(x.wants) {
 				m.Wants = slices.Delete(m.Wants, i, i+1)
 			}
-		case m.planned(x):
+		case m.pauses(x):
 			m.ev.Recheck(x.at)
 		}
 	}
