@@ -17,6 +17,15 @@ func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
 }
 
+// FailoverSummary is the forecast in one line, for a screen that shows st. It is "" if the daemon has no forecast.
+func (c *Client) FailoverSummary(ctx context.Context, st Status) string {
+	if !st.Quorum {
+		return ""
+	}
+	f, _ := c.Failover(ctx, false) // the screen stands without it
+	return f.Summary()
+}
+
 // Forecaster is a [Backend] that makes forecasts.
 type Forecaster interface {
 	Failover(ctx context.Context, plain bool) (forecast.Forecast, error)

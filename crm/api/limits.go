@@ -245,7 +245,7 @@ func (l limited) Status(ctx context.Context) (Status, error) {
 		out.Faults = hideNamesIn(s, out.Faults)
 		out.Restricted = !writesAll(s)
 		if p := out.Pair; p != nil {
-			out.Pair = &PairStatus{Peer: s.Blot(p.Peer), State: p.State, Failover: p.Failover, Sentence: s.Blot(p.Sentence), Trouble: p.Trouble}
+			out.Pair = &PairStatus{Peer: s.Blot(p.Peer), State: p.State, Sentence: s.Blot(p.Sentence), Trouble: p.Trouble}
 		}
 		t := &out.Transition
 		t.Awaited = slices.Clone(t.Awaited)

@@ -148,8 +148,6 @@ type PairStatus struct {
 	Peer string `json:"peer"`
 	// State is one of "together", "joining", "waiting", "alone", "alone without proof" or "leaving".
 	State string `json:"state"`
-	// Failover is the kind of failover to expect: "automatic", "partly manual", "manual" or "no". It is set only in the state "together".
-	Failover string `json:"failover,omitempty"`
 	// Sentence is a human-readable description of the state, including what the next failure would cause or what an
 	// administrator can do.
 	Sentence string `json:"sentence"`
@@ -160,14 +158,6 @@ type PairStatus struct {
 
 // String is the state and the sentence, as a line of a status has them.
 func (p PairStatus) String() string { return p.State + " - " + p.Sentence }
-
-// Brief is the state in a few words: "together, automatic failover".
-func (p PairStatus) Brief() string {
-	if p.Failover == "" {
-		return p.State
-	}
-	return p.State + ", " + p.Failover + " failover"
-}
 
 // NodeStatus is the current state of a node, as seen by the node that was queried.
 type NodeStatus struct {

@@ -29,6 +29,7 @@ type sight struct {
 	of       api.Status
 	cib      *cib.CIB
 	problems []problem.Problem
+	failover string
 }
 
 // look reads what the signed-in person sees of the cluster. The CIB is only fetched when something has changed.
@@ -47,7 +48,7 @@ func (s *Server) look(ctx context.Context, last sight) (sight, error) {
 			return last, err
 		}
 	}
-	return sight{st, c, problems}, nil
+	return sight{st, c, problems, s.Daemon.FailoverSummary(ctx, st)}, nil
 }
 
 // localCIB is what the signed-in person sees of this node's copy. It needs no quorum.
@@ -71,6 +72,7 @@ func paint(seen sight, now time.Time) Picture {
 	c := seen.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: harm.Look(c.Configuration(), now).Sentence()}
 	p := draw(v.Board(), health.Calm(v.Status), seen.of, seen.problems)
+	p.Failover = seen.failover
 	for i := range p.Rows {
 		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
 	}

@@ -53,7 +53,8 @@ type Picture struct {
 	Nodes []Node   `json:"nodes"`
 	Rows  []Row    `json:"rows"`
 	// Pair says how the two machines of a pair stand.
-	Pair string `json:"pair,omitempty"`
+	Pair     string `json:"pair,omitempty"`
+	Failover string `json:"failover,omitempty"` // the forecast in one line
 }
 
 // Problem is one of the daemon's problems, with what the page adds to it.
@@ -134,7 +135,7 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 		p.Notes = append(p.Notes, "Data is not protected: "+b.Danger)
 	}
 	if st.Pair != nil {
-		p.Pair = "Pair: " + st.Pair.Brief() + "."
+		p.Pair = "Pair: " + st.Pair.State + "."
 	}
 	for _, x := range problems {
 		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), x.Handling.Sentence(), wishFor(x)})

@@ -179,7 +179,7 @@ func (o *overview) describePair(s *api.Status) {
 	regime := o.regime()
 	if r := regime.Report; regime.Paired {
 		r = withOutlook(r, o.cib())
-		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Failover: r.Failover(), Sentence: r.Sentence(), Trouble: r.Trouble()}
+		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.Trouble()}
 		s.Warnings = slices.Concat(s.Warnings, r.Warnings(), r.Notes())
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)

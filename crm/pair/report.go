@@ -262,22 +262,6 @@ func (s Settings) Outlook(m Means) string {
 	return fails + "the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 }
 
-// Failover is [Settings.Outlook] in a word: "automatic", "partly manual", "manual" or "no". It is "" unless the two machines are together.
-func (r Report) Failover() string {
-	fences := r.Facts.Fencing && r.Means == PowerDevices
-	switch {
-	case r.Shown() != ShownTogether:
-		return ""
-	case r.Maintenance, r.Facts.Fencing && r.Means == NoDevice:
-		return "no"
-	case r.Unanswered, !fences && r.Facts.Takeover == Nothing:
-		return "manual"
-	case !fences && r.Uncovered:
-		return "partly manual"
-	}
-	return "automatic"
-}
-
 // Price says what it costs to take this much without proof.
 func (r Reach) Price() string {
 	return [...]string{

@@ -65,6 +65,7 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 	if f.Problems, err = c.src.Problems(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
 	}
+	f.Failover = client.FailoverSummary(ctx, f.Status)
 	if f.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
 		f.Events = nil // a daemon of an older release
 	}

@@ -60,7 +60,7 @@ function show() {
   reachable();
   if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait
   update($("about"), el("p", {}, `This page shows the cluster as seen from node ${p.node}. ${p.dc ? `The DC is ${p.dc}.` : "There is no DC."} The configuration version is ${p.version}.` +
-    (p.pair ? " " + p.pair : "") + (p.read_only ? " This account is read-only." : "")));
+    (p.pair ? " " + p.pair : "") + (p.failover ? ` Failover: ${p.failover}.` : "") + (p.read_only ? " This account is read-only." : "")));
   fetchPage();
 }
 

@@ -23,9 +23,10 @@ import (
 // Facts are what the cluster said at one moment.
 type Facts struct {
 	// Calm is the headline while there are no problems.
-	Calm   string
-	Board  display.Board
-	Status api.Status
+	Calm     string
+	Failover string // the forecast in one line
+	Board    display.Board
+	Status   api.Status
 	// Problems are all that is wrong, the worst first. The screen finds none itself.
 	Problems []problem.Problem
 	// Weights are what every node is to take of the load.

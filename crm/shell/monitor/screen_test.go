@@ -193,9 +193,10 @@ func TestFailureBehindAPage(t *testing.T) {
 
 func TestPairIsShown(t *testing.T) {
 	f := facts(t, "well.xml")
-	f.Status.Pair = &api.PairStatus{State: "together", Failover: "automatic", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
+	f.Failover = "ready, to b"
+	f.Status.Pair = &api.PairStatus{State: "together", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
 	m, _ := Model{}.Update(Heard{f, start})
-	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together, automatic failover") || strings.Contains(got, "The end.") {
+	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together") || !strings.Contains(got, "Failover: ready, to b") || strings.Contains(got, "The end.") {
 		t.Error(got)
 	}
 }

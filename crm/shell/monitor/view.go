@@ -33,7 +33,10 @@ func (m Model) View(width, height int) []Line {
 	bottom := m.bottom(width, height/2)
 	top = append(top, m.problems(width, (height-len(top)-len(bottom))*2/5)...)
 	if p := m.facts.Status.Pair; p != nil && m.away.IsZero() {
-		top = append(top, line(Plain, cut(clean("Pair: "+p.Brief()), width)))
+		top = append(top, line(Plain, cut(clean("Pair: "+p.State), width)))
+	}
+	if m.facts.Failover != "" && m.away.IsZero() {
+		top = append(top, line(Plain, cut(clean("Failover: "+m.facts.Failover), width)))
 	}
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)

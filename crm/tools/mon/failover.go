@@ -10,9 +10,8 @@ import (
 // failover is the forecast for crm status; "" for crm_mon, and if the daemon has none.
 func (m *monitor) failover(ctx context.Context, st api.Status) string {
 	client, err := m.source.Client()
-	if err != nil || m.daemon == nil || !st.Quorum {
+	if err != nil || m.daemon == nil {
 		return ""
 	}
-	f, _ := client.Failover(ctx, false) // the status stands without it
-	return display.Folded(f.Summary())
+	return display.Folded(client.FailoverSummary(ctx, st))
 }

@@ -22,7 +22,7 @@ func (d *Daemon) introduce(v *display.View, st api.Status) {
 	// The daemon's version, which differs from this program's between an upgrade and the reload.
 	v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
 	if v.Pair != "" {
-		v.Pair = st.Pair.Brief()
+		v.Pair = st.Pair.State
 	}
 	all, err := d.Problems()
 	if err != nil {
