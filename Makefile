@@ -232,7 +232,7 @@ vuln: ## known vulnerabilities in what we link
 ##@ Measuring it
 
 .PHONY: bench-all measurements
-bench-all: build demo-tool ## every figure of docs/performance.md in one run, kept in build/bench-all.log (20 minutes; root)
+bench-all: build demo-tool ## most figures of docs/performance.md in one run, kept in build/bench-all.log (20 minutes; root)
 	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
 
 measurements:
