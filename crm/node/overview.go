@@ -135,7 +135,8 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
 	until := time.Now().Add(timeout)
-	deadline := time.Now().Add(dcWait)
+	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
+	deadline := time.Now().Add(patience)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()
 		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, time.Until(until)) },
@@ -146,7 +147,7 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 			o.gateway.noteIndex(settled.Index)
 		}
 		if time.Since(asked) > time.Second { // there was a DC; wait for the next one again
-			deadline = time.Now().Add(dcWait)
+			deadline = time.Now().Add(patience)
 		}
 		return err == nil || api.PeerFrom(ctx).Node != "" || time.Now().After(deadline)
 	})

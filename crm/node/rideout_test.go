@@ -335,3 +335,18 @@ func TestLongerRideOut(t *testing.T) {
 		c.unharmed("db", n)
 	})
 }
+
+func TestWaitOutlastsAHiccup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := patient(t, false)
+		c.set("ride-out", "15s")
+		time.Sleep(time.Second)
+		c.world.delay("late", resources.ActionStart, 3*time.Second)
+		c.addOn(n, "late", "Slow")
+		dc := c.dc()
+		time.AfterFunc(2*time.Second, func() { c.cutFor(13*time.Second, n, dc) })
+		if s, err := dc.backend().Settle(t.Context(), 0); err != nil || !s.Settled {
+			t.Errorf("%+v, %v", s, err)
+		}
+	})
+}
