@@ -43,6 +43,7 @@ systemctl start nfs-server
 apparmor_parser --replace /etc/apparmor.d/{mysqld,nginx,php-fpm}
 eventually 'crm_mon -1 | grep "Online: . a b"'
 crm node standby b
+crm configure property ride-out=60s # MySQL's start can hold up the one emulated processor for long
 
 mkdir -p /etc/systole/site
 touch /etc/systole/site/my.cnf
