@@ -255,8 +255,8 @@ func (g *Guard) Run(ctx context.Context) error {
 	committed := make(chan struct{}, 1)
 	defer g.watchFirewall(committed)()
 	var inspected time.Duration
-	changed := true // the firewall, since the last inspection
-	told := false   // until then, adopted addresses live on the previous daemon's lease
+	changed := false // the firewall, since the last inspection
+	told := false    // until then, adopted addresses live on the previous daemon's lease
 	for {
 		newer := g.until
 		if !g.backend.guards() {
