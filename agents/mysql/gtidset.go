@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // gtidSet is transactions of MySQL (MySQL manual, "GTID Format and Storage"): by the server that wrote them, "uuid" or
@@ -17,8 +18,8 @@ type gtidSet map[string][]span
 type span struct{ first, last uint64 }
 
 var (
-	uuidText = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-	tagText  = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,31}$`)
+	uuidText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`) })
+	tagText  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z_][a-z0-9_]{0,31}$`) })
 )
 
 // parseSet reads "uuid:1-5:7:tag:1,uuid:3".
@@ -26,12 +27,12 @@ func parseSet(s string) (gtidSet, error) {
 	set := gtidSet{}
 	for item := range strings.SplitSeq(strings.ToLower(s), ",") {
 		parts := strings.Split(strings.TrimSpace(item), ":")
-		if len(parts) < 2 || !uuidText.MatchString(parts[0]) {
+		if len(parts) < 2 || !uuidText().MatchString(parts[0]) {
 			return nil, fmt.Errorf("%q is not in the form uuid:numbers", item)
 		}
 		source := parts[0]
 		for i, part := range parts[1:] {
-			if tagText.MatchString(part) && i+2 < len(parts) {
+			if tagText().MatchString(part) && i+2 < len(parts) {
 				source = parts[0] + ":" + part
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // What a server is and how it is set, and whether it can then keep the promise of a promotable clone.
@@ -16,11 +17,11 @@ type version [3]int
 
 func (v version) String() string { return fmt.Sprintf("%d.%d.%d", v[0], v[1], v[2]) }
 
-var versionText = regexp.MustCompile(`\bVer (\d{1,4})\.(\d{1,4})\.(\d{1,4})(.*)`)
+var versionText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bVer (\d{1,4})\.(\d{1,4})\.(\d{1,4})(.*)`) })
 
 // parseVersion reads what a server program prints for --version.
 func parseVersion(text string) (d dialect, v version, err error) {
-	m := versionText.FindStringSubmatch(text)
+	m := versionText().FindStringSubmatch(text)
 	if m == nil {
 		return d, v, fmt.Errorf("%.100q is not a MariaDB or MySQL version", text)
 	}
@@ -46,7 +47,7 @@ func (s settings) set(name, value string) {
 }
 
 // negation is the beginning of an option that switches something off, unless the whole is the name of a switch.
-var negation = regexp.MustCompile(`^(loose[-_])?(skip|disable)[-_]`)
+var negation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(loose[-_])?(skip|disable)[-_]`) })
 
 // options takes a command line; the last option of a name counts.
 func (s settings) options(args []string) {
@@ -57,8 +58,8 @@ func (s settings) options(args []string) {
 		case !is:
 		case valued:
 			s.set(name, value)
-		case negation.MatchString(name):
-			s.set(negation.ReplaceAllString(name, ""), "OFF")
+		case negation().MatchString(name):
+			s.set(negation().ReplaceAllString(name, ""), "OFF")
 			fallthrough
 		default:
 			s.set(name, "ON")
@@ -67,12 +68,12 @@ func (s settings) options(args []string) {
 }
 
 // valueFollows matches the options for paths whose value may be the next word.
-var valueFollows = regexp.MustCompile(`^--(loose[-_])?(datadir|socket|pid[-_]file)$`)
+var valueFollows = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--(loose[-_])?(datadir|socket|pid[-_]file)$`) })
 
 // joined is a command line with each of those as one word.
 func joined(args []string) (out []string) {
 	for _, arg := range args {
-		if last := len(out) - 1; last >= 0 && valueFollows.MatchString(out[last]) {
+		if last := len(out) - 1; last >= 0 && valueFollows().MatchString(out[last]) {
 			out[last] += "=" + arg
 		} else if dir, short := strings.CutPrefix(arg, "-h"); short {
 			out = append(out, strings.TrimSuffix("--datadir="+dir, "="))

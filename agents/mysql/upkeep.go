@@ -193,7 +193,7 @@ func refusedOption(code int, said string, known func(option string) bool) error 
 
 // knows tells whether the running server has a variable or a plugin with the name of an option.
 func (s server) knows(ctx context.Context, option string) bool {
-	name := strings.ReplaceAll(negation.ReplaceAllString(option, ""), "-", "_")
+	name := strings.ReplaceAll(negation().ReplaceAllString(option, ""), "-", "_")
 	c := s.local()
 	defer c.Close()
 	variables, _ := c.show(ctx, "VARIABLES", name)

@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // This file finds the AppArmor profiles that confine web and database servers.
@@ -25,8 +26,12 @@ type Profile struct {
 
 var (
 	// The kernel does not show to which program a profile attaches, but distributions name a profile after its program.
-	enforcedLine = regexp.MustCompile(`(?m)^((?:\S*[/.])?(mysqld|mariadbd|apache2|nginx|php-fpm)[0-9.*]*) \((?:enforce|kill)\)$`)
-	localInclude = regexp.MustCompile(`(?m)^\s*#?include\s+(?:if exists\s+)?<(local/\w[\w.-]*)>`)
+	enforcedLine = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?m)^((?:\S*[/.])?(mysqld|mariadbd|apache2|nginx|php-fpm)[0-9.*]*) \((?:enforce|kill)\)$`)
+	})
+	localInclude = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?m)^\s*#?include\s+(?:if exists\s+)?<(local/\w[\w.-]*)>`)
+	})
 	// Other names need quoting in a script, or are those of copies that AppArmor does not load.
 	plainName  = regexp.MustCompile(`^\w[\w.-]*$`)
 	backupName = regexp.MustCompile(`\.(dpkg-\w+|rpmnew|rpmsave|orig|rej)$`)
@@ -34,7 +39,7 @@ var (
 
 func enforcedProfiles(root fs.FS) (all []Profile) {
 	loaded, _ := fs.ReadFile(root, loadedProfiles) // there is none without AppArmor
-	for _, match := range enforcedLine.FindAllStringSubmatch(string(loaded), -1) {
+	for _, match := range enforcedLine().FindAllStringSubmatch(string(loaded), -1) {
 		if strings.Contains(match[1], "//") || strings.HasPrefix(match[1], "snap.") { // these confine another copy of the program
 			continue
 		}
@@ -58,7 +63,7 @@ func (p *Profile) read(root fs.FS) {
 		}
 		p.File = path.Join("/", profileDir, entry.Name())
 		p.Rules = ruleLines(string(text))
-		include := localInclude.FindStringSubmatch(string(text))
+		include := localInclude().FindStringSubmatch(string(text))
 		if include != nil {
 			p.Local = path.Join("/", profileDir, include[1])
 			local, _ := fs.ReadFile(root, path.Join(profileDir, include[1]))
