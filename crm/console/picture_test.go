@@ -78,7 +78,7 @@ func TestPictures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.st.Node = "web-1"
-			got := text(paint(sight{tt.st, tt.cib, problemsOf(tt.cib)}, at))
+			got := text(paint(sight{tt.st, tt.cib, problemsOf(tt.cib), ""}, at))
 			golden := filepath.Join("testdata", name+".txt")
 			if *rewrite {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -100,11 +100,11 @@ func TestPictures(t *testing.T) {
 func TestNoConclusionsOfItsOwn(t *testing.T) {
 	lost := pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "store-a"})
 	st := api.Status{Warnings: []string{"Node web-2 was fenced yesterday."}}
-	if p := paint(sight{st, lost, nil}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
+	if p := paint(sight{st, lost, nil, ""}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
 		t.Errorf("without problems:\n%s", text(p))
 	}
 	mail := problem.Problem{Kind: problem.Undelivered, Severity: problem.Warning, Summary: "The alert mail cannot be delivered"}
-	if p := paint(sight{st, site(t), []problem.Problem{mail}}, at); p.Level != Warn || p.Headline != mail.Summary {
+	if p := paint(sight{st, site(t), []problem.Problem{mail}, ""}, at); p.Level != Warn || p.Headline != mail.Summary {
 		t.Errorf("with %v:\n%s", mail, text(p))
 	}
 }
@@ -115,7 +115,7 @@ func TestOldState(t *testing.T) {
 		problem.NoQuorum:  {"director-a", "director-b", "store-a", "store-b", "web-2"},
 		problem.PairWaits: {"web-2"},
 	} {
-		p := paint(sight{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}}, at)
+		p := paint(sight{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}, ""}, at)
 		for i, n := range p.Nodes {
 			old := slices.Contains(want, n.Name)
 			if old != (n.Level == Old) || old != n.AsOf.Equal(at) || slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Cells[i].State != "" && old != (r.Cells[i].Level == Old) }) {
