@@ -83,7 +83,7 @@ func (c *Cluster) restarts(here *status.Node) (duties []Duty) {
 	covered := map[string]bool{}
 	for _, i := range here.Active {
 		r := &c.s.Resources[i]
-		backup := agentOf(r).Type == "ipvs" && r.Role == status.RoleUnpromoted
+		backup := agentOf(r).Type == "ipvs" && r.Promotable && r.Role != status.RolePromoted
 		due := backup || IsUnit(agentOf(r))
 		if !due || !r.Managed || r.Orphan || r.Failed || covered[r.BaseID] {
 			continue
