@@ -100,8 +100,8 @@ func TestStandbyOfASite(t *testing.T) {
 		t.Errorf("want one reset, got %v", resets)
 	}
 
-	// No check reads the key, so Apache fails only after the mirror has been promoted and mounted.
-	m.run(m.b, "echo garbage > /etc/ssl/shop/key")
+	// No check opens the logs, so Apache fails only after the mirror has been promoted and mounted.
+	m.run(m.b, "rm -f /var/log/apache2/error.log; mkdir /var/log/apache2/error.log")
 	m.run(m.a, `if crm cluster drill --yes > said 2>&1; then exit 1; fi; cat said
 		grep -q 'of web failed on b' said; grep -q 'site runs on a' said; crm status | grep 'Last drill: *failed'`)
 	m.unconstrained(m.a)
