@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/effective"
 	"systole/crm/model"
@@ -24,6 +25,8 @@ type Setup struct {
 	// Nodes is the size of the cluster.
 	Nodes int
 
+	// timeout is stonith-timeout.
+	timeout time.Duration
 	// storage are the devices that cut nodes off from shared disks, as the target itself would run them.
 	storage []Device
 }
@@ -45,7 +48,8 @@ func ReadOwn(v *effective.View, node string) Setup { return readFor(v, node, []s
 
 func readFor(v *effective.View, target string, online []string) Setup {
 	nodes := v.Nodes()
-	s, exact := Setup{Nodes: len(nodes)}, caseMatters(v.Config.Nodes)
+	s := Setup{timeout: v.Options().Span("stonith-timeout"), Nodes: len(nodes)}
+	exact := caseMatters(v.Config.Nodes)
 	var runners []effective.Attributes
 	for _, node := range online {
 		runners = append(runners, v.Node(node))

@@ -55,6 +55,9 @@ func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	if err != nil {
 		return false, err
 	}
+	if err := d.checkSettings(agent, f.setup.timeout); err != nil {
+		return false, err
+	}
 	able = f.setup.Topology
 	if !able {
 		able, _ = f.able(ctx, d) // Verify has the same advice
@@ -77,6 +80,21 @@ func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 		return able, errors.New(cmp.Or(res.Reason, fmt.Sprintf("its agent exited with status %d", res.Code)))
 	}
 	return able, nil
+}
+
+// checkSettings finds what would fail every fencing, although the device answers.
+func (d Device) checkSettings(agent *resources.Metadata, clusterTimeout time.Duration) error {
+	delay := interval(d.Params["delay"])
+	for _, action := range []string{"reboot", "off"} {
+		word := d.Action(action)
+		if word != action && len(agent.Actions) > 0 && !agent.Offers(word) {
+			return fmt.Errorf("its agent has no action %q; correct pcmk_%s_action", word, action)
+		}
+		if timeout := d.Timeout(action, clusterTimeout); delay >= timeout {
+			return fmt.Errorf("its delay of %v uses up the timeout of %v; shorten the delay, or raise pcmk_%s_timeout", delay, timeout, action)
+		}
+	}
+	return nil
 }
 
 var errSilent = errors.New("it does not answer")

@@ -46,3 +46,22 @@ func TestVerifyOnlyAsks(t *testing.T) {
 		}
 	}
 }
+
+func TestVerifyFindsFutileSettings(t *testing.T) {
+	agent := resources.Metadata{Name: "fence_x", Version: "1", API: "1.1", Actions: []resources.ActionSpec{{Name: "off"}}}
+	answer := func(context.Context, Call) (resources.Result, string) {
+		return resources.Result{Stdout: agent.XML()}, "b"
+	}
+	for want, params := range map[string]map[string]string{
+		"<nil>":                {"pcmk_reboot_action": "off", "delay": "15"},
+		`no action "poweroff"`: {"pcmk_reboot_action": "poweroff"},
+		"timeout of 4s":        {"pcmk_reboot_timeout": "4s", "delay": "8"},
+		"timeout of 20s":       {"delay": "20"},
+	} {
+		params["pcmk_host_list"] = "a"
+		s := Setup{Nodes: 2, Devices: []Device{{ID: "d", Nodes: []string{"b"}, Params: params}}, timeout: 20 * time.Second}
+		if err := Verify(t.Context(), s, s.Devices[0], "a", time.Minute, answer); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v: got %v, want %s", params, err, want)
+		}
+	}
+}
