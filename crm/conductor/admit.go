@@ -69,7 +69,7 @@ func (c *Conductor) refuseUnready(ctx context.Context) error {
 	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if p.Kind != problem.Undelivered {
+		if p.Kind != problem.Undelivered && p.Kind != problem.Drill {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}

@@ -38,6 +38,7 @@ type Conductor struct {
 	Log   *slog.Logger
 
 	conducting atomic.Bool
+	ending     atomic.Bool // the daemon
 }
 
 const (
@@ -49,6 +50,7 @@ const (
 
 // Run removes what an abandoned drill has left behind, until ctx is done.
 func (c *Conductor) Run(ctx context.Context) {
+	defer c.ending.Store(true)
 	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
 	for wake.Sleep(ctx, sweepEvery) {
 		before := c.CIB()

@@ -23,12 +23,13 @@ type run struct {
 	record drill.Record
 	report func(Progress)
 
-	seen      *status.Status   // the last CIB that was unpacked
-	tolerated map[failure]bool // older than the current attempt
-	online    []string         // the nodes that must stay online
-	boot      string           // of the node that is being fenced
-	fenced    []string
-	longest   time.Duration // of the interruptions
+	seen       *status.Status   // the last CIB that was unpacked
+	tolerated  map[failure]bool // older than the current attempt
+	online     []string         // the nodes that must stay online
+	boot       string           // of the node that is being fenced
+	fenced     []string
+	retreatsTo string        // after a failed step, only failures on this node count
+	longest    time.Duration // of the interruptions
 }
 
 var errCancelled = errors.New("the cluster has cancelled it, because it lost contact with this node or the configuration was replaced")
@@ -75,10 +76,17 @@ func (r *run) write(ctx context.Context, edit func(root *cib.Element) (*cib.Elem
 	})
 }
 
-func (r *run) carryOut(ctx context.Context, plan drill.Plan) Progress {
+func (r *run) carryOut(request context.Context, plan drill.Plan) Progress {
 	for _, step := range plan.Steps() {
+		ctx := request
+		if triesStandby(step) { // even if the command is killed, the services must not be left on a standby that cannot run them
+			ctx = context.WithoutCancel(request)
+		}
+		if step.Action != drill.CheckAway && request.Err() != nil {
+			return r.finish(ctx, drill.Interrupted, "")
+		}
 		err := r.timed(ctx, step)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || r.ending.Load() {
 			return r.finish(ctx, drill.Interrupted, "")
 		}
 		if err != nil {
@@ -92,7 +100,7 @@ func (r *run) carryOut(ctx context.Context, plan drill.Plan) Progress {
 	if r.fenced != nil {
 		summary += ", fenced " + strings.Join(r.fenced, ", ")
 	}
-	return r.finish(ctx, drill.Passed, summary)
+	return r.finish(request, drill.Passed, summary)
 }
 
 func (r *run) timed(ctx context.Context, step drill.Step) error {
@@ -104,24 +112,6 @@ func (r *run) timed(ctx context.Context, step drill.Step) error {
 	}
 	r.report(p)
 	return err
-}
-
-// retreat frees the services after a failed step. If their standby was at fault and they stay there, it moves them home.
-func (r *run) retreat(ctx context.Context, failed drill.Step) {
-	standbyFailed := failed.Action == drill.MoveAway || failed.Action == drill.CheckAway
-	if !standbyFailed {
-		return
-	}
-	began := time.Now()
-	if err := r.pin(ctx, nil); err != nil {
-		return
-	}
-	r.rest(ctx)
-	r.report(Progress{Step: "Let the cluster recover", Took: time.Since(began)})
-	if len(failed.Home.Missing(r.status())) > 0 {
-		r.acceptPresent()
-		_ = r.timed(ctx, failed.Return()) // it reports its own failure
-	}
 }
 
 // restWithin bounds the wait for a recovery. The services are not pinned meanwhile.

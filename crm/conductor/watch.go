@@ -55,11 +55,12 @@ func (r *run) acceptPresent() {
 }
 
 func (r *run) mishap(s *status.Status) error {
-	if drill.Last(s.Source) != r.record {
+	if drill.Last(s.Source) != r.record || r.ending.Load() {
 		return errCancelled
 	}
 	for _, f := range failures(s) {
-		if !r.tolerated[f] {
+		counts := r.retreatsTo == "" || f.node == r.retreatsTo
+		if counts && !r.tolerated[f] {
 			return fmt.Errorf("the %s of %s failed on %s: %s", f.action, f.resource, f.node, f.reason)
 		}
 	}

@@ -29,9 +29,10 @@ type Record struct {
 	Detail string
 }
 
-const recordID = "systole-drill"
+// RecordID is the ID of the property set that holds the record.
+const RecordID = "systole-drill"
 
-func isRecord(e *cib.Element) bool { return e.ID() == recordID }
+func isRecord(e *cib.Element) bool { return e.ID() == RecordID }
 
 // Last reads the record of a CIB.
 func Last(root *cib.Element) Record {
@@ -53,10 +54,10 @@ func Last(root *cib.Element) Record {
 
 // Into returns a CIB that has this record, and no constraint of a drill.
 func (r Record) Into(root *cib.Element) *cib.Element {
-	set := cib.New("cluster_property_set", "id", recordID)
+	set := cib.New("cluster_property_set", "id", RecordID)
 	add := func(name, value string) {
 		if value != "" {
-			set = set.Append(cib.New("nvpair", "id", recordID+"-drill-"+name, "name", "drill-"+name, "value", value))
+			set = set.Append(cib.New("nvpair", "id", RecordID+"-drill-"+name, "name", "drill-"+name, "value", value))
 		}
 	}
 	add("state", string(r.State))

@@ -107,10 +107,12 @@ const (
 	NotPromotable  Reason = "not-promotable"      // Subject, on Node
 	NoPlace        Reason = "no-place"            // the scheduler finds no node for Subject
 
-	NotReady    Reason = "not-ready"    // the check of Subject fails on Node
-	FilesDiffer Reason = "files"        // those of Subject
-	Degraded    Reason = "degraded"     // Subject
-	TieBreaker  Reason = "tie-breaker"  // Node has no usable one
+	NotReady    Reason = "not-ready"   // the check of Subject fails on Node
+	FilesDiffer Reason = "files"       // those of Subject
+	Degraded    Reason = "degraded"    // Subject
+	TieBreaker  Reason = "tie-breaker" // Node has no usable one
+	Retried     Reason = "retried"     // Subject has failed on Node, and would be tried there again
+	DrillFailed Reason = "drill-failed"
 	NodeTrouble Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
 
 	TooLarge Reason = "too-large" // the loss was not played
@@ -125,7 +127,7 @@ func (r Reason) Verdict() Verdict {
 		return Stays
 	case Unconfirmed:
 		return Manual
-	case NotReady, FilesDiffer, Degraded, TieBreaker, NodeTrouble:
+	case NotReady, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
 		return AtRisk
 	case TooLarge:
 		return Unknown

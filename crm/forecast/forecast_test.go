@@ -118,6 +118,9 @@ func TestOpenProblemsPutServicesAtRisk(t *testing.T) {
 		want string
 	}{
 		{on("b", problem.NotReady, "vip"), "at risk (vip fails its check on b)"},
+		{on("b", problem.Failed, "vip"), "at risk (vip has failed on b)"},
+		{on("c", problem.Failed, "vip"), "ready, to b"},
+		{problem.Problem{Kind: problem.Drill}, "at risk (the last drill failed)"},
 		{on("c", problem.NotReady, "vip"), "ready, to b"},
 		{on("c", problem.NotReady, "pdu"), "at risk (pdu fails its check on c)"},
 		{on("a", problem.NotReady, "pdu"), "ready, to b"},

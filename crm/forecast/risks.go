@@ -37,6 +37,10 @@ func (s Service) risk(p problem.Problem) Cause {
 	switch {
 	case p.Kind == problem.NotReady && concerned && onTarget:
 		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
+	case p.Kind == problem.Failed && concerned && onTarget:
+		return Cause{Reason: Retried, Subject: p.Subject, Node: s.To}
+	case p.Kind == problem.Drill:
+		return Cause{Reason: DrillFailed}
 	case p.Kind == problem.Files && concerned && onTarget:
 		return Cause{Reason: FilesDiffer, Subject: p.Subject}
 	case p.Kind == problem.Degraded && concerned:

@@ -45,6 +45,8 @@ var wordings = map[Reason]wording{
 	FilesDiffer:   {clause: "the files of SUBJECT may differ"},
 	Degraded:      {clause: "SUBJECT is degraded"},
 	TieBreaker:    {clause: "NODE has no usable tie-breaker"},
+	Retried:       {clause: "SUBJECT has failed on NODE"},
+	DrillFailed:   {clause: "the last drill failed"},
 	NodeTrouble:   {clause: "NODE is not working properly"},
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
 }

@@ -81,6 +81,9 @@ func (c *cluster) describeBans(bans []status.Failure) string {
 	if len(standbys) > 0 {
 		return subject(c.nodesOf(standbys), "is", "are") + " in standby (on-fail=standby) " + until
 	}
+	if c.s.Resources[bans[0].Res].FailureRetry > 0 {
+		until += ". It is tried there earlier only if it runs nowhere else"
+	}
 	return "The resource is banned from " + some(c.nodesOf(bans)) + " " + until
 }
 

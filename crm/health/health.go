@@ -61,6 +61,7 @@ func Find(f Facts) []problem.Problem {
 	c.holds()
 	if !c.cutOff {
 		c.failover()
+		c.failedDrill()
 	}
 	c.fencedOften()
 	c.reassure()

@@ -140,7 +140,7 @@ func (o outage) startsDespite(v *service, bans []status.Failure) bool {
 func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
 	causes, failures := o.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
-	p.Cause = sentence(strings.Join(others, "; "))
+	p.Cause = sentence(strings.ReplaceAll(strings.Join(others, "; "), ".; ", "; "))
 	onlyOthers := len(causes) > 0 && len(others) == len(causes)
 	if failed == nil || onlyOthers {
 		p.Summary += ": it cannot start on any node"

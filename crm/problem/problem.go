@@ -26,6 +26,7 @@ const (
 	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
 	NotReady    Kind = "not-ready"   // a node may have to take over a resource, and the agent's validation fails there
 	Files       Kind = "files"       // the files that a resource lists in same-files are not the same on two nodes
+	Drill       Kind = "drill"       // the last drill has failed
 	NoFailover  Kind = "no-failover" // a service runs, and would not start elsewhere if its node failed
 	NodeOffline Kind = "offline"     // a node is known to run nothing
 	Machine     Kind = "machine"     // a node answers, but its disk or its network does not work, it is too slow, or it keeps being fenced
@@ -37,7 +38,7 @@ const (
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NoFailover, NotReady, Files, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NoFailover, NotReady, Files, Drill, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

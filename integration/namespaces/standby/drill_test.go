@@ -93,6 +93,23 @@ func TestDrillWithManualFailover(t *testing.T) {
 	p.endsAs("failed")
 }
 
+// With on-fail=stop, the failure on the standby keeps the service from its own node too.
+func TestDrillUndoesItsFailure(t *testing.T) {
+	p := drilled(t, 2, "primitive web ocf:systole:Dummy params fail_start_on=b op start on-fail=stop\ngroup site vip web\nlocation first site 50: a\n")
+	p.says("a", "cluster drill --yes", "the start of web failed on b", "site runs on a")
+	p.endsAs("failed")
+	p.says("a", "health", "WARNING: The last drill failed", "at risk")
+	p.says("a", "configure delete systole-drill")
+	p.within(time.Minute, "a", "health", "OK")
+}
+
+func TestKilledDrillStillChecksTheStandby(t *testing.T) {
+	p := drilled(t, 2, "location first vip 50: a\nrsc_defaults resource-stickiness=100\n")
+	p.must(p.Node("a").Signal(p.halfway("a"), syscall.SIGKILL))
+	p.says("a", "tool crm_resource --fail --resource vip --node b")
+	p.endsAs("failed")
+}
+
 // The survivor of a pair cannot change the configuration, so the pin stays until its peer is back.
 func TestDrillLosesTheStandby(t *testing.T) {
 	p := drilled(t, 2, stage.TakeAddresses+"location first vip 500: a\n")
