@@ -123,3 +123,15 @@ func TestAddressIsNotPutBack(t *testing.T) {
 		h.expect(resources.ActionMonitor, 0, resources.NotRunning)
 	}
 }
+
+func TestRouteIsNotPutBackWithoutALease(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	nstest.NewWire(t)
+	h := newHost(t, "ocf:systole:Route", map[string]string{"destination": "198.51.100.1", "gateway": "192.0.2.2"})
+	h.op.Timeout = 100 * time.Millisecond
+	h.must(netlink.RouteDel(&netlink.Route{Dst: netlink.NewIPNet(net.IPv4(198, 51, 100, 1)), Gw: net.IPv4(192, 0, 2, 2)}))
+	h.lease = 0
+	h.expect(resources.ActionMonitor, time.Second, resources.NotRunning)
+}
