@@ -21,7 +21,6 @@ import (
 
 	"systole/agents"
 	"systole/agents/controld"
-	"systole/agents/fence"
 	"systole/agents/guard"
 	"systole/agents/ocf"
 	"systole/agents/process"
@@ -37,7 +36,6 @@ import (
 	"systole/crm/controller"
 	"systole/crm/dlm"
 	"systole/crm/events"
-	"systole/crm/fencing"
 	"systole/crm/inspect"
 	"systole/crm/lease"
 	"systole/crm/lvs/directors"
@@ -578,25 +576,6 @@ func toolDir() string {
 		return ""
 	}
 	return dir
-}
-
-// fencer runs fence devices with the installed fence agents.
-type fencer struct {
-	agents  *agents.Registry
-	secrets *secret.Server
-	log     *slog.Logger
-}
-
-// Fence implements node.Fencer.
-func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
-	// A device whose password is not known is tried without: fencing must not wait for it.
-	res := f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
-		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port})
-	})
-	if res.Output != "" && (res.Code == resources.ErrGeneric || res.Status != resources.StatusDone) {
-		f.log.Warn("last output of the fence agent", "device", c.Device.ID, "action", c.Action, "target", c.Target, "output", res.Output)
-	}
-	return res
 }
 
 // addressGuard is nil as an interface when there is no guard.

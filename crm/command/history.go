@@ -215,6 +215,9 @@ func (o Operation) Status() resources.Status {
 	return resources.Status(o.number("op-status", int64(resources.StatusError)))
 }
 
+// Degraded says that the agent has only warned: the resource runs.
+func (o Operation) Degraded() bool { return o.Code() != o.Code().Plain() }
+
 // Code is the agent's exit status.
 func (o Operation) Code() resources.Code {
 	return resources.Code(o.number("rc-code", int64(resources.CodeNone)))

@@ -55,7 +55,9 @@ func (r *run) mayReturn(s drill.Step) bool {
 // and on-fail=stop would keep it from its own node too. The pins come first, or the cluster would try the standby again.
 func (r *run) forgive(ctx context.Context, s drill.Step) {
 	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
-		return r.tolerated[f] || f.node == s.Node || f.action == resources.ActionStop || !r.stopped(f)
+		unrelated := r.tolerated[f] || f.node == s.Node
+		mayRun := f.action == resources.ActionStop || !r.stopped(f)
+		return unrelated || mayRun
 	})
 	if len(caused) == 0 {
 		return

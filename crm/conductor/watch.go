@@ -91,8 +91,7 @@ func failures(s *status.Status) (all []failure) {
 		}
 		rsc := &s.Resources[f.Res]
 		op := command.ReadRecord(s.Nodes[f.Node].State).History(rsc.HistoryName()).Operation(f.Op.ID())
-		degraded := op.Code() != op.Code().Plain()
-		if !degraded {
+		if !op.Degraded() {
 			reason := cmp.Or(op.Reason(), fmt.Sprintf("exit status %d", op.Code()))
 			all = append(all, failure{node: s.NameOf(f.Node), resource: rsc.BaseID, reason: reason, action: op.Action(), call: op.Call()})
 		}

@@ -87,10 +87,12 @@ func (d Device) checkSettings(agent *resources.Metadata, clusterTimeout time.Dur
 	delay := interval(d.Params["delay"])
 	for _, action := range []string{"reboot", "off"} {
 		word := d.Action(action)
-		if word != action && len(agent.Actions) > 0 && !agent.Offers(word) {
+		unknown := len(agent.Actions) > 0 && !agent.Offers(word)
+		if word != action && unknown {
 			return fmt.Errorf("its agent has no action %q; correct pcmk_%s_action", word, action)
 		}
-		if timeout := d.Timeout(action, clusterTimeout); delay >= timeout {
+		timeout := d.Timeout(action, clusterTimeout)
+		if delay >= timeout {
 			return fmt.Errorf("its delay of %v uses up the timeout of %v; shorten the delay, or raise pcmk_%s_timeout", delay, timeout, action)
 		}
 	}

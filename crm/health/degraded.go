@@ -82,7 +82,7 @@ func (c *cluster) complaints(v *service) (nodes, reasons []string, needsPerson b
 		}
 		node := &c.s.Nodes[r.Active[0]]
 		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
-			if op.Interval() > 0 && isDegraded(op) && !slices.Contains(nodes, node.Name) {
+			if op.Interval() > 0 && op.Degraded() && !slices.Contains(nodes, node.Name) {
 				reason := cmp.Or(op.Reason(), "its agent gave no reason")
 				if saidBy[reason] == nil {
 					reasons = append(reasons, reason)

@@ -186,7 +186,7 @@ func (c *cluster) gist(failed []status.Failure) string {
 // failuresOf returns the failed operations of a service that are on record and count.
 func (c *cluster) failuresOf(name string) (all []status.Failure) {
 	for _, f := range c.s.Failures {
-		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.sees(f.Node) && !r.FailureIgnored && !isDegraded(command.ReadOperation(f.Op)) {
+		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.sees(f.Node) && !r.FailureIgnored && !command.ReadOperation(f.Op).Degraded() {
 			all = append(all, f)
 		}
 	}
@@ -231,5 +231,3 @@ func (c *cluster) describe(f status.Failure, nodes string) string {
 	}
 	return strings.TrimSuffix(text+": "+op.Reason(), ": ")
 }
-
-func isDegraded(op command.Operation) bool { return op.Code() != op.Code().Plain() }

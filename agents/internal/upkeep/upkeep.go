@@ -137,7 +137,8 @@ func (s Server) review(ctx context.Context) string {
 	if !mayExit {
 		warnings = append(warnings, s.reopenLogs(ctx, &m, pid))
 	}
-	if !mayExit && unstartable == "" {
+	reloadable := !mayExit && unstartable == ""
+	if reloadable {
 		warnings = append(warnings, s.loadCertificates(ctx, &m))
 	}
 	m.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
