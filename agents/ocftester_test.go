@@ -8,12 +8,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/nstest"
+	"systole/integration/loopback"
 )
 
 // TestOCFTester has Debian's ocf-tester judge the native agents as scripts.
@@ -142,13 +144,7 @@ func publicDir(t *testing.T) string {
 
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
+	return strconv.Itoa(int(loopback.Reserve(t).Port()))
 }
 
 // nginxConf writes a configuration, "" where nginx is not installed.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"systole/agents/internal/proc"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
@@ -61,17 +61,12 @@ func newSite(t *testing.T) *site {
 
 func another(t *testing.T) *site {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
 	dir, err := os.MkdirTemp("", "apache") // t.TempDir is closed to the workers
 	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := &site{t, dir, l.Addr().String(), map[string]string{"configfile": dir + "/apache.conf", "envfiles": dir + "/envvars"}}
+	s := &site{t, dir, loopback.Reserve(t).String(), map[string]string{"configfile": dir + "/apache.conf", "envfiles": dir + "/envvars"}}
 	s.write("apache.conf", config)
 	s.write("envvars", "DIR=$APACHE_CONFDIR\nexport RUN=$DIR/run\necho a remark\n")
 	s.write("conf.d/ports", "Listen "+s.addr)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
@@ -43,9 +44,7 @@ func listener(t *testing.T) net.Listener {
 }
 
 func freeAddress(t *testing.T) string {
-	l := listener(t)
-	defer l.Close()
-	return l.Addr().String()
+	return loopback.Reserve(t).String()
 }
 
 func TestCertificateArrives(t *testing.T) {

@@ -3,7 +3,6 @@ package httpd
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"systole/agents/internal/proc"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
@@ -33,12 +33,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	l.Close()
+	port := strconv.Itoa(int(loopback.Reserve(t).Port()))
 	r := &rig{t: t, a: New(Config{Dir: t.TempDir()}), url: "http://127.0.0.1:" + port}
 	r.op = resources.Op{Resource: "web", Node: "n1", Params: map[string]string{"ip": "127.0.0.1", "port": port}}
 	t.Cleanup(func() { r.run(resources.ActionStop, resources.OK) })

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"systole/agents/internal/proc"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
@@ -38,12 +39,7 @@ func newSite(t *testing.T) *site {
 	if _, err := os.Stat("/usr/sbin/nginx"); err != nil {
 		t.Skip("needs nginx: ", err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := loopback.Reserve(t).String()
 	s := &site{t: t, dir: t.TempDir(), url: "http://" + addr + "/"}
 	s.params = map[string]string{"configfile": filepath.Join(s.dir, "nginx.conf"), "status10url": s.url}
 	s.write(fmt.Sprintf(`

@@ -3,7 +3,6 @@ package wordpress
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"systole/agents/apache"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
@@ -33,12 +33,11 @@ func TestBehindApache(t *testing.T) {
 			"<Files *.php>\nSetHandler proxy:unix:" + w.fpmSocket + "|fcgi://localhost\n</Files>",
 	} {
 		t.Log(name)
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err, l.Close())
-		w.params["fpm"], w.params["address"] = "", l.Addr().String()
+		addr := loopback.Reserve(t)
+		w.params["fpm"], w.params["address"] = "", addr.String()
 		conf := filepath.Join(w.dir, name+".conf")
 		must(t, os.WriteFile(conf, fmt.Appendf(nil, "Include mods-available/authz_core.load\nInclude mods-available/dir.load\nDirectoryIndex index.php\n"+
-			"User www-data\nGroup www-data\nPidFile %[1]s.pid\nErrorLog %[1]s.log\nDocumentRoot %s\nListen %s\n%s\n", conf, w.params["docroot"], l.Addr(), php), 0o644))
+			"User www-data\nGroup www-data\nPidFile %[1]s.pid\nErrorLog %[1]s.log\nDocumentRoot %s\nListen %s\n%s\n", conf, w.params["docroot"], addr, php), 0o644))
 		server := func(action resources.Action) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()

@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"systole/crm/cluster"
 	"systole/crm/secret"
 	"systole/crm/transport"
+	"systole/integration/loopback"
 )
 
 // peersPatience bounds one question to the peers' port; it is never reached.
@@ -107,12 +107,7 @@ func askPeer(t *testing.T, dial func() (net.Conn, error), verb string, in []secr
 // until the test ends.
 func startWitness(t *testing.T) *daemon {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	bind := netip.MustParseAddrPort(l.Addr().String())
-	l.Close()
+	bind := loopback.Reserve(t)
 	c := conf.Default()
 	c.Witness, c.Bind, c.ClusterDir, c.RunDir = true, bind, newClusterDir(t, bind.String()), t.TempDir()
 	d := &daemon{conf: c, log: slog.New(slog.DiscardHandler)}

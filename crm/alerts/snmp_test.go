@@ -10,17 +10,13 @@ import (
 	"github.com/gosnmp/gosnmp"
 
 	"systole/crm/alerts/alerttest"
+	"systole/integration/loopback"
 )
 
 // freePort is one of loopback that nobody has.
 func freePort(t *testing.T) string {
 	t.Helper()
-	free, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer free.Close()
-	return free.LocalAddr().String()
+	return loopback.Reserve(t).String()
 }
 
 func TestSNMP(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/transport"
+	"systole/integration/loopback"
 )
 
 // world is a cluster with real directories, certificates and loopback ports;
@@ -62,15 +63,9 @@ func (w *world) pass(d time.Duration) {
 	w.skew += d
 }
 
-// freeAddr is a loopback address with a port that was free a moment ago.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return loopback.Reserve(t).String()
 }
 
 // begin makes a cluster of node n1 and starts it.

@@ -254,7 +254,7 @@ func TestDNS(t *testing.T) {
 		}
 	}
 	wantDown(t, "silent", ask(t, "dns name=silent.example.org timeout=100ms", at), silent)
-	wantDown(t, "refused", ask(t, "dns timeout=10s", refusingUDP(t)), "connection refused")
+	wantDown(t, "refused", ask(t, "dns timeout=10s", refusing(t)), "connection refused")
 	wantDown(t, "nonsense", ask(t, "dns timeout=10s", datagrams(t, func([]byte) string { return "?" })), "invalid DNS response: ")
 }
 
@@ -281,16 +281,6 @@ func datagrams(t *testing.T, f func([]byte) string) netip.AddrPort {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-func refusingUDP(t *testing.T) netip.AddrPort {
-	t.Helper()
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
-}
-
 func TestUDP(t *testing.T) {
 	echo := datagrams(t, func(b []byte) string { return "you said " + string(b) })
 	quiet := datagrams(t, func([]byte) string { return "" })
@@ -301,6 +291,6 @@ func TestUDP(t *testing.T) {
 	wantDown(t, "wrong", ask(t, "udp send=a expect=b timeout=100ms", echo), `"you said a" does not match the expect option`)
 	wantUp(t, "silence is consent", ask(t, "udp timeout=100ms", quiet), "no ICMP error within 100ms")
 	wantDown(t, "no answer", ask(t, "udp expect=. timeout=100ms", quiet), silent)
-	wantDown(t, "refused", ask(t, "udp timeout=10s", refusingUDP(t)), "connection refused")
-	wantDown(t, "refused, expecting", ask(t, "udp expect=. timeout=10s", refusingUDP(t)), "connection refused")
+	wantDown(t, "refused", ask(t, "udp timeout=10s", refusing(t)), "connection refused")
+	wantDown(t, "refused, expecting", ask(t, "udp expect=. timeout=10s", refusing(t)), "connection refused")
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/check"
+	"systole/integration/loopback"
 )
 
 // ask runs one probe as the runner does. It fails the test if the probe does
@@ -163,12 +164,7 @@ func lines(greeting string, replies map[string]string) func(net.Conn) {
 // refusing is a port nobody listens at.
 func refusing(t *testing.T) netip.AddrPort {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).AddrPort()
+	return loopback.Reserve(t)
 }
 
 // blackHole is a port that drops what comes: its queue of connections is full.
