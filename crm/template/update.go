@@ -151,8 +151,12 @@ func (s Site) text(f siteFile) string {
 	return s.values.render(f.name)
 }
 
-// applyMirrorTimeouts avoids "drbdadm adjust", which would also start a mirror that is down or disconnected on purpose.
-const applyMirrorTimeouts = `case $(drbdadm cstate site 2>/dev/null) in ""|Unconfigured|StandAlone) ;; *) drbdadm net-options site ;; esac`
+// applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected on purpose.
+// "drbdadm net-options" does not read the options from the file.
+const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
+	commands=$(drbdadm --dry-run adjust site)
+	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
+fi`
 
 // Steps follow the revisions. Each of them can be repeated.
 func (u Update) Steps() []Step {
