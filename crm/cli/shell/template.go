@@ -181,8 +181,8 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 			return err
 		}
 		secrets, found, err := c.verifySite(ctx, site)
-		if !apply && !s.Devices { // the commit has them too, and knows the cluster's fence devices
-			c.warnings(found)
+		if !apply { // the commit has them too
+			c.warnings(holdingIn(s.Cluster, found))
 		}
 		if err != nil {
 			return err
@@ -275,6 +275,13 @@ func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []st
 	}
 	found = verify.Check(ctx, base.Root(), elsewhere{c.agents})
 	return secretsOf(effective.Read(base.Root(), c.now())), found, verify.Error(found)
+}
+
+// holdingIn returns those of verifySite's findings that are also true of a real cluster. On paper it lacks its fence devices, so
+// its failover is misjudged.
+func holdingIn(cluster template.Cluster, found []verify.Finding) []verify.Finding {
+	misjudged := func(f verify.Finding) bool { return cluster.Devices && f.Rank == verify.AboutFailover }
+	return slices.DeleteFunc(slices.Clone(found), misjudged)
 }
 
 // onPaper loads a site into an empty configuration.

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -71,6 +72,22 @@ func TestTemplateVerifies(t *testing.T) {
 	secrets, _, err := c.verifySite(t.Context(), siteOf("node\nattribute a set part web\nup\nconfigure\nproperty stonith-enabled=false\nprimitive d ocf:systole:Dummy params fake=\"lrm://\"\nprimitive x ocf:heartbeat:Nowhere\ncommit\n"))
 	if err != nil || len(secrets) != 1 || secrets[0] != "d fake" {
 		t.Errorf("secrets %q, %v", secrets, err)
+	}
+}
+
+func TestPreviewWarnsOnlyOfWhatHolds(t *testing.T) {
+	sh, _, _ := newShell(t, newFile(t))
+	c := &call{Shell: sh}
+	_, found, err := c.verifySite(t.Context(), siteOf("configure\nprimitive d ocf:systole:Dummy\nlocation l d 1: nowhere\ncommit\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, devices := range []bool{true, false} {
+		warnings := fmt.Sprint(holdingIn(template.Cluster{Devices: devices}, found))
+		missesDevice := strings.Contains(warnings, "there is no fence device")
+		if missesDevice == devices || !strings.Contains(warnings, `there is no node "nowhere"`) {
+			t.Errorf("fence devices %v: %s", devices, warnings)
+		}
 	}
 }
 
