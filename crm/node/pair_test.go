@@ -177,14 +177,24 @@ func TestPairDCLeavesWithoutAPause(t *testing.T) {
 			b.handOver(t.Context())
 			c.until("a is DC", func() bool { return c.dc() == a && c.settled() })
 		}
-		began := time.Now()
-		if err := a.Leave(t.Context()); err != nil {
+		left := make(chan error, 1)
+		go func() { left <- a.Leave(t.Context()) }()
+		// How long Leave takes says nothing: after the move, it waits for Raft's next heartbeat once or twice.
+		var pause time.Duration
+		looked := time.Now()
+		c.until("a has left, and b is DC", func() bool {
+			if c.dc() == nil || len(c.world.where("vip")) == 0 {
+				pause += time.Since(looked)
+			}
+			looked = time.Now()
+			return len(left) > 0 && c.dc() == b
+		})
+		if err := <-left; err != nil {
 			t.Fatal(err)
 		}
 		c.runsOn("vip", b.name)
-		took := time.Since(began) - lastBeats*glance // those come after the move
-		if took > a.Node.timing.DetectWithin/4 {
-			t.Errorf("the address has moved after %v", took)
+		if pause > a.Node.timing.DetectWithin/4 {
+			t.Errorf("the pair was without a DC or without its address for %v", pause)
 		}
 	})
 }
