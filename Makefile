@@ -242,9 +242,10 @@ vuln: ## known vulnerabilities in what we link
 ##@ Measuring it
 
 .PHONY: bench-all measurements
-bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (40 minutes; root)
+bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (45 minutes; root)
 	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
 
+# "load" comes last: on a slow machine it fails for its targets, which must not cost the other figures.
 measurements:
 	@echo "$$(date -u +%F), $$(bin/crm --version), $$(nproc) cores of$$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), Linux $$(uname -r)"
 	bin/systole-demo failover --trials 10
@@ -252,11 +253,11 @@ measurements:
 	$(MAKE) bench-year
 	SYSTOLE_LONG=1 go test -count=1 -v ./integration/namespaces/website | grep -E '^(ok|FAIL)|--- |after the proof'
 	$(MAKE) bench-quiet IDLE=1m BUSY=1m
-	bin/systole-demo load
-	bin/systole-demo load --native
 	$(MAKE) bench-scheduler ROWS=small,steady,fresh,lost32
 	$(MAKE) bench-growth NODES=3,7 RESOURCES=50,500,2000 D=350ms
 	$(MAKE) bench-growth NODES=24 RESOURCES=50,500
+	bin/systole-demo load --native
+	bin/systole-demo load
 
 bench: build demo-tool ## store and scheduler; then tools, 100 resources, idle daemons and a cold start on three nodes
 	go test -run '^$$' -bench . -benchtime 2s ./crm/consensus/store ./crm/command ./crm/cib ./crm/scheduler
