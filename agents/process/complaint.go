@@ -17,10 +17,13 @@ func (e Exit) Complaint() string {
 			break
 		}
 	}
-	if said == nil {
-		return "it printed no message"
+	switch {
+	case said != nil:
+		return strings.ToValidUTF8(strings.Join(said, " "), "?")
+	case e.Killed:
+		return "it did not finish in time"
 	}
-	return strings.ToValidUTF8(strings.Join(said, " "), "?")
+	return "it printed no message"
 }
 
 // isApacheWarning knows the warnings that have no level: of a missing DocumentRoot, of NameVirtualHost, and of the server's name.
