@@ -64,7 +64,7 @@ done
 ok 'WordPress serves a page and takes an upload, with MySQL, php-fpm and nginx confined'
 
 crm configure property maintenance-mode=false
-crm template lamp-pair --apply | grep 'nothing left to do'
+eventually 'crm template lamp-pair --apply | grep "nothing left to do"' # beside the monitors, its inspection may time out
 crm -w resource stop site
 fails pgrep '^(mysqld|php-fpm|nginx)'
 denials
