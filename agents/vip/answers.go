@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"systole/agents/internal/frame"
@@ -30,21 +31,25 @@ const (
 	verifyMost   = 8 // stations; the answers of further ones are believed
 )
 
+// turns has a lock for each address that this process has asked for. An answer does not say which probe it is for, and every
+// socket receives it. So whoever counts answers holds the lock alone, and all others who send probes share it.
+var turns sync.Map
+
+func (c config) turn() *sync.RWMutex {
+	lock, _ := turns.LoadOrStore(c.ip, new(sync.RWMutex))
+	return lock.(*sync.RWMutex)
+}
+
 // stations collects all answers for the address. Without verify it sends only one frame.
 func (c config) stations(ctx context.Context, p place, verify bool) (all []Station, err error) {
-	s, err := openSocket(p, c.protocol())
+	macs, err := c.askAll(p)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { go s.close() }()
-	heard, err := c.tally(s, askWait, c.probe(p, nil))
-	if err != nil {
-		return nil, err
-	}
-	for i, mac := range slices.Sorted(maps.Keys(heard)) {
+	for i, mac := range macs {
 		relayed := mac == p.hw().String()
 		if verify && !relayed && i < verifyMost {
-			if relayed, err = c.relayed(s, p, mac); err != nil {
+			if relayed, err = c.relayed(p, mac); err != nil {
 				return nil, err
 			}
 		}
@@ -53,7 +58,27 @@ func (c config) stations(ctx context.Context, p place, verify bool) (all []Stati
 	return all, ctx.Err()
 }
 
-func (c config) relayed(s *socket, p place, mac string) (bool, error) {
+// askAll returns the MAC addresses that answer one probe, in order.
+func (c config) askAll(p place) ([]string, error) {
+	c.turn().RLock()
+	defer c.turn().RUnlock()
+	s, err := openSocket(p, c.protocol())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { go s.close() }()
+	heard, err := c.tally(s, askWait, c.probe(p, nil))
+	return slices.Sorted(maps.Keys(heard)), err
+}
+
+func (c config) relayed(p place, mac string) (bool, error) {
+	c.turn().Lock()
+	defer c.turn().Unlock()
+	s, err := openSocket(p, c.protocol()) // only now, or it would have queued the answers to others
+	if err != nil {
+		return false, err
+	}
+	defer func() { go s.close() }()
 	answers := func(to net.HardwareAddr) (int, error) {
 		heard, err := c.tally(s, verifyWait, slices.Repeat([][]byte{c.probe(p, to)}, verifyProbes)...)
 		return heard[mac], err

@@ -59,6 +59,28 @@ func TestAHostIsToldFromTheNetwork(t *testing.T) {
 	}
 }
 
+// A pair's survey and a start ask for the same address at once, and each receives the answers to the other's probes.
+func TestAHostIsNoProxyWhileOthersAskForItsAddress(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	want := []Station{{MAC: w.FarHW.String()}}
+	for _, ip := range []string{"192.0.2.2", "2001:db8::2"} {
+		var askers sync.WaitGroup
+		for i := range 4 {
+			askers.Go(func() {
+				time.Sleep(time.Duration(i) * verifyWait)
+				got, err := Stations(t.Context(), map[string]string{"ip": ip}, true)
+				if !slices.Equal(got, want) {
+					t.Errorf("%s, asker %d: got %v, %v; want %v", ip, i, got, err, want)
+				}
+			})
+		}
+		askers.Wait()
+	}
+}
+
 func TestAStartIgnoresProxies(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return

@@ -81,6 +81,8 @@ func (c config) holder(ctx context.Context, p place, count rivals) (string, erro
 	if !p.ethernet() {
 		return "", nil
 	}
+	c.turn().RLock()
+	defer c.turn().RUnlock()
 	s, err := openSocket(p, c.protocol())
 	if err != nil {
 		return "", err
