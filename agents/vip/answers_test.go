@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"net/netip"
@@ -67,17 +68,26 @@ func TestAHostIsNoProxyWhileOthersAskForItsAddress(t *testing.T) {
 	w := nstest.NewWire(t)
 	want := []Station{{MAC: w.FarHW.String()}}
 	for _, ip := range []string{"192.0.2.2", "2001:db8::2"} {
-		var askers sync.WaitGroup
-		for i := range 4 {
-			askers.Go(func() {
-				time.Sleep(time.Duration(i) * verifyWait)
-				got, err := Stations(t.Context(), map[string]string{"ip": ip}, true)
-				if !slices.Equal(got, want) {
-					t.Errorf("%s, asker %d: got %v, %v; want %v", ip, i, got, err, want)
+		params := map[string]string{"ip": ip}
+		far := w.FarSocket(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		var other sync.WaitGroup
+		other.Go(func() { // it asks just when no answer should come
+			for ctx.Err() == nil {
+				if b, _ := far.Receive(10); bytes.HasPrefix(b, decoy) {
+					if _, err := Claimed(t.Context(), params); err != nil {
+						t.Error(err)
+					}
+					return
 				}
-			})
+			}
+		})
+		got, err := Stations(t.Context(), params, true)
+		cancel()
+		other.Wait()
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, %v; want %v", ip, got, err, want)
 		}
-		askers.Wait()
 	}
 }
 
