@@ -75,6 +75,13 @@ func TestAHostIsNoProxyWhileOthersAskForItsAddress(t *testing.T) {
 		other.Go(func() { // it asks just when no answer should come
 			for ctx.Err() == nil {
 				if b, _ := far.Receive(10); bytes.HasPrefix(b, decoy) {
+					for range verifyProbes {
+						other.Go(func() {
+							if _, err := Stations(t.Context(), params, false); err != nil {
+								t.Error(err)
+							}
+						})
+					}
 					if _, err := Claimed(t.Context(), params); err != nil {
 						t.Error(err)
 					}
