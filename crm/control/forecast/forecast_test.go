@@ -2,6 +2,7 @@ package forecast_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,28 @@ func TestEachCauseIsOneProblemUnlessChosen(t *testing.T) {
 			t.Errorf("%s, %q: the problems are %q, want %q", c.nodes, c.text, kinds, c.problem)
 		}
 	}
+}
+
+func TestBriefBanNeedsNobody(t *testing.T) {
+	failedStart := simulate.Change{Kind: simulate.Operation, Value: "vip_start_0@b=1"}
+	for timeout, want := range map[string]problem.Handling{"30s": problem.Recovering, "31s": problem.NeedsPerson, "0": problem.NeedsPerson} {
+		recorded := running(t, "a b", addresses+"rsc_defaults migration-threshold=1 failure-timeout="+timeout, failedStart)
+		onlyCounted := status.Unpack(withoutHistory(recorded.Source), now)
+		for kind, s := range map[problem.Kind]*status.Status{problem.Failed: recorded, problem.NoFailover: onlyCounted} {
+			found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s)})
+			if len(found) != 1 || found[0].Kind != kind || found[0].Handling != want {
+				t.Errorf("failure-timeout=%s: got %v, want one problem of the kind %s that is %s", timeout, found, kind, want)
+			}
+		}
+	}
+}
+
+// withoutHistory removes the operations of node b, and keeps its fail counts.
+func withoutHistory(root *cib.Element) *cib.Element {
+	states := root.Child("status")
+	b := states.Children()[1]
+	b = b.RemoveChild(slices.Index(b.Children(), b.Child("lrm")))
+	return root.WithChildren(root.Child("configuration"), states.ReplaceChild(1, b))
 }
 
 func TestOpenProblemsPutServicesAtRisk(t *testing.T) {

@@ -31,6 +31,23 @@ func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 	return all
 }
 
+// briefBan is the longest failure-timeout that ends a ban before a person could help.
+const briefBan = 30 * time.Second
+
+// expiresSoon says whether the failures of a resource on a node ban it only briefly.
+func (c *cluster) expiresSoon(r status.ResID, n status.NodeID) bool {
+	timeout := c.s.Resources[r].FailureTimeout
+	count, last := c.ev.FailCount(r, n, false, true, nil)
+	counted := count > 0 && !last.IsZero()
+	return counted && timeout > 0 && timeout <= briefBan
+}
+
+// passing says whether some bans end soon, and have not been coming back.
+func (c *cluster) passing(bans []status.Failure) bool {
+	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f.Res, f.Node) })
+	return !lasting && c.recentFailures(bans) < recurringCount
+}
+
 // runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.
 func (c *cluster) runsAgain(f status.Failure) bool {
 	return slices.ContainsFunc(c.s.Nodes[f.Node].Active, func(id status.ResID) bool {

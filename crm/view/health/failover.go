@@ -7,6 +7,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
+	"systole/crm/status"
 )
 
 // This file makes a problem of each cause that blocks a failover, unless that cause is a problem already.
@@ -23,6 +24,9 @@ func (c *cluster) failover() {
 			Summary: some(g.Names) + " would not fail over: " + cause.String(), Remedy: cause.Remedy(), Command: cause.Command(), Resources: g.Stuck}
 		if cause.Node != "" {
 			p.Nodes = []string{cause.Node}
+		}
+		if c.isBriefBan(cause) {
+			recovering(&p)
 		}
 		c.add(p)
 	}
@@ -67,6 +71,17 @@ func (c *cluster) handlingOf(cause forecast.Cause) problem.Handling {
 		}
 	}
 	return problem.NeedsPerson
+}
+
+// isBriefBan says whether a cause is a fail count that is about to expire. It can outlast the record of its operation.
+func (c *cluster) isBriefBan(cause forecast.Cause) bool {
+	node, known := c.s.Node(cause.Node)
+	if cause.Reason != forecast.Failed || !known {
+		return false
+	}
+	return slices.ContainsFunc(c.s.Resources, func(r status.Resource) bool {
+		return r.BaseID == cause.Subject && c.expiresSoon(r.Index, node.Index)
+	})
 }
 
 // justActed says whether agents may have yet to set their scores and attributes.
