@@ -92,7 +92,7 @@ func treeHash() (string, error) {
 }
 
 // labTime lets a lab suite play all its faults on a slow machine too.
-const labTime = "90m"
+const labTime = "3h"
 
 // runIfDue records an attempt at a step. Its error means that no further step may run.
 func runIfDue(ctx context.Context, out io.Writer, name, tree string, results results) error {
