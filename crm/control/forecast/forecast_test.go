@@ -124,6 +124,16 @@ func TestBriefBanNeedsNobody(t *testing.T) {
 	}
 }
 
+func TestBriefBanThatKeepsComingBackNeedsAPerson(t *testing.T) {
+	failedStart := simulate.Change{Kind: simulate.Operation, Value: "vip_start_0@b=1"}
+	s := running(t, "a b", addresses+"rsc_defaults migration-threshold=1 failure-timeout=30s", failedStart)
+	past := &health.Past{Failures: map[health.Site]int{{Resource: "vip", Node: "b"}: 10}}
+	found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s), Past: past})
+	if len(found) != 1 || found[0].Handling != problem.NeedsPerson {
+		t.Errorf("got %v, want one problem that needs a person", found)
+	}
+}
+
 // withoutHistory removes the operations of node b, and keeps its fail counts.
 func withoutHistory(root *cib.Element) *cib.Element {
 	states := root.Child("status")
