@@ -64,6 +64,8 @@ type HistoryEvent struct {
 	Left bool `json:"left,omitempty"`
 	// MonitorFailed is true if a recurring monitor has found a failure, for events of the kind "resource".
 	MonitorFailed bool `json:"monitor_failed,omitempty"`
+	// ActionFailed is true if an action other than a monitor has failed, such as a start, for events of the kind "resource".
+	ActionFailed bool `json:"action_failed,omitempty"`
 	// Automatic is true if the cluster has fenced the node without being asked to, for events of the kind "fencing".
 	Automatic bool `json:"automatic,omitempty"`
 	// Affected are the resources that may have been running on the node, for node and fencing events.

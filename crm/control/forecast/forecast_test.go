@@ -126,11 +126,25 @@ func TestBriefBanNeedsNobody(t *testing.T) {
 
 func TestBriefBanThatKeepsComingBackNeedsAPerson(t *testing.T) {
 	failedStart := simulate.Change{Kind: simulate.Operation, Value: "vip_start_0@b=1"}
-	s := running(t, "a b", addresses+"rsc_defaults migration-threshold=1 failure-timeout=30s", failedStart)
-	past := &health.Past{Failures: map[health.Site]int{{Resource: "vip", Node: "b"}: 10}}
-	found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s), Past: past})
-	if len(found) != 1 || found[0].Handling != problem.NeedsPerson {
-		t.Errorf("got %v, want one problem that needs a person", found)
+	recorded := running(t, "a b", addresses+"rsc_defaults migration-threshold=1 failure-timeout=30s", failedStart)
+	onlyCounted := status.Unpack(withoutHistory(recorded.Source), now)
+	site := health.Site{Resource: "vip", Node: "b"}
+	for _, test := range []struct {
+		monitors, starts int
+		want             problem.Handling
+	}{
+		{0, 2, problem.Recovering},
+		{0, 3, problem.NeedsPerson},
+		{1, 2, problem.NeedsPerson},
+		{3, 0, problem.NeedsPerson},
+	} {
+		past := &health.Past{Failures: map[health.Site]int{site: test.monitors}, FailedActions: map[health.Site]int{site: test.starts}}
+		for _, s := range []*status.Status{recorded, onlyCounted} {
+			found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s), Past: past})
+			if len(found) != 1 || found[0].Handling != test.want {
+				t.Errorf("%+v: got %v", test, found)
+			}
+		}
 	}
 }
 

@@ -135,7 +135,9 @@ func (s *story) happened(a alerts.Event) {
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
 		code := resources.Code(a.RC)
 		degraded := code != code.Plain()
-		e.MonitorFailed = a.Interval > 0 && a.Failed() && !degraded && a.Status != resources.StatusCancelled
+		failed := a.Failed() && !degraded && a.Status != resources.StatusCancelled
+		e.MonitorFailed = failed && a.Interval > 0
+		e.ActionFailed = failed && a.Interval == 0 && resources.Action(a.Task) != resources.ActionMonitor
 		if foundRunning(a) {
 			e.Warning = s.runsTwice(a)
 		}

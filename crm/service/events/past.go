@@ -14,7 +14,7 @@ import (
 func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	past := &health.Past{Failures: map[health.Site]int{}, Fencings: map[string]int{}}
+	past := &health.Past{Failures: map[health.Site]int{}, FailedActions: map[health.Site]int{}, Fencings: map[string]int{}}
 	for i := range j.events {
 		switch e := &j.events[i]; {
 		case e.Kind == api.EventFencing && len(e.Nodes) == 0: // the fencing history was deleted
@@ -22,9 +22,17 @@ func (j *Journal) Past(now time.Time) *health.Past {
 		case len(e.Nodes) != 1:
 		case e.Automatic && now.Sub(e.Time) < health.FencingsWithin:
 			past.Fencings[e.Nodes[0]]++
-		case e.MonitorFailed && len(e.Resources) == 1 && now.Sub(e.Time) < health.FailuresWithin:
-			past.Failures[health.Site{Resource: status.BaseName(e.Resources[0]), Node: e.Nodes[0]}]++
+		case len(e.Resources) != 1 || now.Sub(e.Time) >= health.FailuresWithin:
+		case e.MonitorFailed:
+			past.Failures[siteOf(e)]++
+		case e.ActionFailed:
+			past.FailedActions[siteOf(e)]++
 		}
 	}
 	return past
+}
+
+// siteOf is the resource and the node of an event that has one of each.
+func siteOf(e *api.HistoryEvent) health.Site {
+	return health.Site{Resource: status.BaseName(e.Resources[0]), Node: e.Nodes[0]}
 }

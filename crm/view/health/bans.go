@@ -34,18 +34,18 @@ func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 // briefBan is the longest failure-timeout that ends a ban before a person could help.
 const briefBan = 30 * time.Second
 
-// expiresSoon says whether the failures of a resource on a node ban it only briefly.
-func (c *cluster) expiresSoon(r status.ResID, n status.NodeID) bool {
+// bannedBriefly says whether the ban of a resource from a node ends soon, and has not been coming back.
+func (c *cluster) bannedBriefly(r status.ResID, n status.NodeID) bool {
 	timeout := c.s.Resources[r].FailureTimeout
 	count, last := c.ev.FailCount(r, n, false, true, nil)
 	counted := count > 0 && !last.IsZero()
-	return counted && timeout > 0 && timeout <= briefBan
+	expiresSoon := counted && timeout > 0 && timeout <= briefBan
+	return expiresSoon && !c.failsAgainAndAgain(r, n)
 }
 
-// passing says whether some bans end soon, and have not been coming back.
+// passing says whether all of some bans are brief.
 func (c *cluster) passing(bans []status.Failure) bool {
-	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f.Res, f.Node) })
-	return !lasting && c.recentFailures(bans) < recurringCount
+	return !slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.bannedBriefly(f.Res, f.Node) })
 }
 
 // runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.

@@ -80,7 +80,7 @@ func (c *cluster) isBriefBan(cause forecast.Cause) bool {
 		return false
 	}
 	return slices.ContainsFunc(c.s.Resources, func(r status.Resource) bool {
-		return r.BaseID == cause.Subject && c.expiresSoon(r.Index, node.Index)
+		return r.BaseID == cause.Subject && c.bannedBriefly(r.Index, node.Index)
 	})
 }
 

@@ -24,6 +24,8 @@ const (
 type Past struct {
 	// Failures counts the failed monitors within [FailuresWithin].
 	Failures map[Site]int
+	// FailedActions counts the failed starts, promotions and other actions within [FailuresWithin].
+	FailedActions map[Site]int
 	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
 	Fencings map[string]int
 }
@@ -31,13 +33,27 @@ type Past struct {
 // Site is a primitive on a node.
 type Site struct{ Resource, Node string }
 
+func (c *cluster) site(r status.ResID, n status.NodeID) Site {
+	return Site{c.s.Resources[r].BaseID, c.s.NameOf(n)}
+}
+
+// failsAgainAndAgain says whether the failures of a resource on a node are recurring, whichever operations they were of.
+// Only the event history knows, because a failure that expires takes its fail count along.
+func (c *cluster) failsAgainAndAgain(r status.ResID, n status.NodeID) bool {
+	if c.Past == nil {
+		return false
+	}
+	site := c.site(r, n)
+	return c.Past.Failures[site]+c.Past.FailedActions[site] >= recurringCount
+}
+
 // recentFailures is how often a service has lately failed on its worst node. Without an event history, the fail count has to do.
 func (c *cluster) recentFailures(failed []status.Failure) (most int) {
 	for _, f := range failed {
 		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)
 		switch {
 		case c.Past != nil:
-			most = max(most, c.Past.Failures[Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}])
+			most = max(most, c.Past.Failures[c.site(f.Res, f.Node)])
 		case c.Now.Sub(last) < FailuresWithin && count < int32(score.Infinity):
 			most = max(most, int(count))
 		}
