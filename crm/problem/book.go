@@ -13,6 +13,25 @@ const steady = time.Second
 // patience is how long a problem lasts before it is announced. A slow start or a planned move wakes nobody.
 var patience = map[Handling]time.Duration{Deliberate: time.Hour, Recovering: 30 * time.Second, Retrying: steady, NeedsPerson: steady}
 
+// retryCycle is long enough for a failure to expire, and for the next attempt to show whether it comes back.
+const retryCycle = time.Minute
+
+// openAfter is how long a problem must last before it is announced.
+func (p Problem) openAfter() time.Duration {
+	if p.Intermittent && p.Handling == Recovering {
+		return retryCycle
+	}
+	return patience[p.Handling]
+}
+
+// closeAfter is how long a problem must stay away before it is over.
+func (p Problem) closeAfter() time.Duration {
+	if p.Intermittent {
+		return retryCycle
+	}
+	return steady
+}
+
 // Book follows the problems that one node answers for, so that each is announced once when it opens, again only if it gets
 // graver, and once when it is over. The zero value is an empty book.
 type Book struct{ pages map[string]*page }
@@ -61,7 +80,7 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 			delete(b.pages, id)
 		case pg.gone.IsZero() || slices.ContainsFunc(found, pg.found.partOf):
 			pg.gone = now
-		case now.Sub(pg.gone) >= steady:
+		case now.Sub(pg.gone) >= pg.found.closeAfter():
 			over := *pg.announced
 			over.Until = pg.gone
 			news = append(news, over)
@@ -99,7 +118,7 @@ func (pg *page) due(now time.Time) bool {
 		return false
 	}
 	restless := pg.announced == nil && p.Handling != Deliberate && now.Sub(p.Since) >= 2*patience[Recovering]
-	return restless || now.Sub(pg.changed) >= patience[p.Handling]
+	return restless || now.Sub(pg.changed) >= p.openAfter()
 }
 
 // partOf says whether p has only merged into another problem. It is not over then: a resource that failed is no better for running

@@ -23,6 +23,11 @@ func with(p Problem, h Handling) Problem {
 	return p
 }
 
+func intermittent(p Problem) Problem {
+	p.Intermittent = true
+	return p
+}
+
 // phase is what is found for some time.
 type phase struct {
 	lasts time.Duration
@@ -57,6 +62,10 @@ func TestAnnouncements(t *testing.T) {
 			[]string{"30s recovering: www runs nowhere", "41s recovering: Resolved after 40 s: www runs nowhere"}},
 		"so is one that never comes to rest": {slices.Repeat([]phase{during(20*s, starting), during(s/2, down)}, 3),
 			[]string{"1m0s recovering: www runs nowhere", "1m2.5s recovering: Resolved after 1 min 2 s: www runs nowhere"}},
+		"a ban of 30 s may end late": {[]phase{during(35*s, intermittent(with(failed, Recovering)))}, nil},
+		"a ban that keeps coming back is one problem": {
+			append(slices.Repeat([]phase{during(30*s, intermittent(failed)), during(20 * s)}, 3), during(time.Minute)),
+			[]string{"1s needs-person: www has failed", "3m10s needs-person: Resolved after 2 min 10 s: www has failed"}},
 		"a cleanup that does not help is no news": {[]phase{during(5*s, down), during(s / 2), during(5*s, starting), during(5*s, down)},
 			[]string{"1s needs-person: www runs nowhere", "16.5s needs-person: Resolved after 16 s: www runs nowhere"}},
 		"giving up is news, the next round is not": {slices.Repeat([]phase{during(10*s, unfenced), during(10*s, with(unfenced, NeedsPerson))}, 2),

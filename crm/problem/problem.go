@@ -107,6 +107,8 @@ type Problem struct {
 	Since time.Time `json:"since,omitzero"`
 	// Until is the time when the problem ended. It is set only in the notification that the problem is resolved.
 	Until time.Time `json:"until,omitzero"`
+	// Intermittent tells the [Book] that the problem vanishes whenever a failure expires, whether or not its cause is gone.
+	Intermittent bool `json:"-"`
 }
 
 // ID is the same for as long as the problem lasts: "down:www", "no-quorum@n2".

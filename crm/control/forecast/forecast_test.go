@@ -141,7 +141,7 @@ func TestBriefBanThatKeepsComingBackNeedsAPerson(t *testing.T) {
 		past := &health.Past{Failures: map[health.Site]int{site: test.monitors}, FailedActions: map[health.Site]int{site: test.starts}}
 		for _, s := range []*status.Status{recorded, onlyCounted} {
 			found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s), Past: past})
-			if len(found) != 1 || found[0].Handling != test.want {
+			if len(found) != 1 || found[0].Handling != test.want || !found[0].Intermittent {
 				t.Errorf("%+v: got %v", test, found)
 			}
 		}

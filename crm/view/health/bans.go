@@ -34,18 +34,24 @@ func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 // briefBan is the longest failure-timeout that ends a ban before a person could help.
 const briefBan = 30 * time.Second
 
-// bannedBriefly says whether the ban of a resource from a node ends soon, and has not been coming back.
-func (c *cluster) bannedBriefly(r status.ResID, n status.NodeID) bool {
-	timeout := c.s.Resources[r].FailureTimeout
-	count, last := c.ev.FailCount(r, n, false, true, nil)
+// expiresSoon says whether the failures of a resource on a node ban it only briefly.
+func (c *cluster) expiresSoon(f status.Failure) bool {
+	timeout := c.s.Resources[f.Res].FailureTimeout
+	count, last := c.ev.FailCount(f.Res, f.Node, false, true, nil)
 	counted := count > 0 && !last.IsZero()
-	expiresSoon := counted && timeout > 0 && timeout <= briefBan
-	return expiresSoon && !c.failsAgainAndAgain(r, n)
+	return counted && timeout > 0 && timeout <= briefBan
 }
 
-// passing says whether all of some bans are brief.
-func (c *cluster) passing(bans []status.Failure) bool {
-	return !slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.bannedBriefly(f.Res, f.Node) })
+// allowForExpiry adjusts the problem of some bans if they all end soon. It needs a person only if one keeps coming back.
+func (c *cluster) allowForExpiry(p *problem.Problem, bans []status.Failure) {
+	lasting := slices.ContainsFunc(bans, func(f status.Failure) bool { return !c.expiresSoon(f) })
+	if len(bans) == 0 || lasting {
+		return
+	}
+	p.Intermittent = true
+	if !slices.ContainsFunc(bans, c.keepsComingBack) {
+		recovering(p)
+	}
 }
 
 // runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.

@@ -25,9 +25,7 @@ func (c *cluster) failover() {
 		if cause.Node != "" {
 			p.Nodes = []string{cause.Node}
 		}
-		if c.isBriefBan(cause) {
-			recovering(&p)
-		}
+		c.allowForExpiry(&p, c.briefBans(cause))
 		c.add(p)
 	}
 }
@@ -73,15 +71,20 @@ func (c *cluster) handlingOf(cause forecast.Cause) problem.Handling {
 	return problem.NeedsPerson
 }
 
-// isBriefBan says whether a cause is a fail count that is about to expire. It can outlast the record of its operation.
-func (c *cluster) isBriefBan(cause forecast.Cause) bool {
+// briefBans returns the fail counts behind a cause that are about to expire. They can outlast the records of their operations.
+func (c *cluster) briefBans(cause forecast.Cause) (bans []status.Failure) {
 	node, known := c.s.Node(cause.Node)
 	if cause.Reason != forecast.Failed || !known {
-		return false
+		return nil
 	}
-	return slices.ContainsFunc(c.s.Resources, func(r status.Resource) bool {
-		return r.BaseID == cause.Subject && c.bannedBriefly(r.Index, node.Index)
-	})
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		ban := status.Failure{Res: r.Index, Node: node.Index}
+		if r.BaseID == cause.Subject && c.expiresSoon(ban) {
+			bans = append(bans, ban)
+		}
+	}
+	return bans
 }
 
 // justActed says whether agents may have yet to set their scores and attributes.

@@ -132,9 +132,7 @@ func (c *cluster) failures() {
 			p.Nodes = c.nodesOf(bans)
 			p.Summary = v.title() + " has failed on " + some(p.Nodes) + " and cannot run there"
 			p.Cause = sentences(p.Cause, c.describeBans(bans))
-			if c.passing(bans) {
-				recovering(&p)
-			}
+			c.allowForExpiry(&p, bans)
 		case c.recentFailures(failed) >= recurringCount:
 			p.Summary = v.title() + " keeps failing on " + some(p.Nodes)
 			p.Cause = sentences(p.Cause, fmt.Sprintf("It has failed %d times", c.recentFailures(failed)))

@@ -33,17 +33,17 @@ type Past struct {
 // Site is a primitive on a node.
 type Site struct{ Resource, Node string }
 
-func (c *cluster) site(r status.ResID, n status.NodeID) Site {
-	return Site{c.s.Resources[r].BaseID, c.s.NameOf(n)}
+func (c *cluster) siteOf(f status.Failure) Site {
+	return Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}
 }
 
-// failsAgainAndAgain says whether the failures of a resource on a node are recurring, whichever operations they were of.
+// keepsComingBack says whether the failures of a resource on a node are recurring, whichever operations they were of.
 // Only the event history knows, because a failure that expires takes its fail count along.
-func (c *cluster) failsAgainAndAgain(r status.ResID, n status.NodeID) bool {
+func (c *cluster) keepsComingBack(f status.Failure) bool {
 	if c.Past == nil {
 		return false
 	}
-	site := c.site(r, n)
+	site := c.siteOf(f)
 	return c.Past.Failures[site]+c.Past.FailedActions[site] >= recurringCount
 }
 
@@ -53,7 +53,7 @@ func (c *cluster) recentFailures(failed []status.Failure) (most int) {
 		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)
 		switch {
 		case c.Past != nil:
-			most = max(most, c.Past.Failures[c.site(f.Res, f.Node)])
+			most = max(most, c.Past.Failures[c.siteOf(f)])
 		case c.Now.Sub(last) < FailuresWithin && count < int32(score.Infinity):
 			most = max(most, int(count))
 		}
