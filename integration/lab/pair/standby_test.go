@@ -1,6 +1,7 @@
 package pair
 
 import (
+	"context"
 	"net/netip"
 	"strings"
 	"sync"
@@ -51,7 +52,9 @@ func TestStandbyOfAnAddress(t *testing.T) {
 		moved("/usr/sbin/nginx", "the program /usr/sbin/nginx is missing"),
 		moved("/etc/nginx/sites-available/default", "sites-available/default ("),
 	)
-	m.drill(active, "", m.visit())
+	client, leave := m.visit()
+	m.drill(active, "", client)
+	leave() // on a slow machine, this client and a director's start together make nginx miss its check
 
 	// A director without connection synchronisation loads its scheduler only when it is promoted.
 	m.run(active, `crm -w configure <<END
@@ -125,13 +128,14 @@ func (m *machines) spoil(active, standby *lab.Node, all ...decay) {
 	}
 }
 
-// visit starts a client that connects to the virtual IP until the test ends.
-func (m *machines) visit() *netlab.Client {
-	client := netlab.NewClient(netip.AddrPortFrom(address, 80))
+// visit starts a client that connects to the virtual IP until it is told to leave, or the test ends.
+func (m *machines) visit() (client *netlab.Client, leave func()) {
+	ctx, leave := context.WithCancel(m.Context())
+	client = netlab.NewClient(netip.AddrPortFrom(address, 80))
 	var running sync.WaitGroup
 	m.Cleanup(running.Wait)
-	running.Go(func() { client.Run(m.Context()) })
-	return client
+	running.Go(func() { client.Run(ctx) })
+	return client, leave
 }
 
 // drill runs one that must pass, and leave the site healthy where it was.
