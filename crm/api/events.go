@@ -15,6 +15,7 @@ import (
 
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // This file serves the history of the cluster ("crm history events"), also as a stream of new events.
@@ -64,6 +65,8 @@ type HistoryEvent struct {
 	Left bool `json:"left,omitempty"`
 	// MonitorFailed is true if a recurring monitor has found a failure, for events of the kind "resource".
 	MonitorFailed bool `json:"monitor_failed,omitempty"`
+	// Action is the action, such as "start" or "monitor", for events of the kind "resource".
+	Action resources.Action `json:"action,omitempty"`
 	// ActionFailed is true if an action other than a monitor has failed, such as a start, for events of the kind "resource".
 	ActionFailed bool `json:"action_failed,omitempty"`
 	// Automatic is true if the cluster has fenced the node without being asked to, for events of the kind "fencing".

@@ -133,11 +133,12 @@ func (s *story) happened(a alerts.Event) {
 		s.tell(e, "%s", a.Text())
 	case alerts.Resource:
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
+		e.Action = resources.Action(a.Task)
 		code := resources.Code(a.RC)
 		degraded := code != code.Plain()
 		failed := a.Failed() && !degraded && a.Status != resources.StatusCancelled
 		e.MonitorFailed = failed && a.Interval > 0
-		e.ActionFailed = failed && a.Interval == 0 && resources.Action(a.Task) != resources.ActionMonitor
+		e.ActionFailed = failed && a.Interval == 0 && e.Action != resources.ActionMonitor
 		if foundRunning(a) {
 			e.Warning = s.runsTwice(a)
 		}

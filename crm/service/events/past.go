@@ -14,9 +14,14 @@ import (
 func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	past := &health.Past{Failures: map[health.Site]int{}, FailedActions: map[health.Site]int{}, Fencings: map[string]int{}}
+	past := &health.Past{Failures: map[health.Site]int{}, FailedActions: map[health.Site]int{}, Fencings: map[string]int{},
+		LastFailed: map[health.Attempt]bool{}}
 	for i := range j.events {
-		switch e := &j.events[i]; {
+		e := &j.events[i]
+		if e.Action != "" && len(e.Resources) == 1 && len(e.Nodes) == 1 {
+			past.LastFailed[health.Attempt{Site: siteOf(e), Action: e.Action}] = e.ActionFailed
+		}
+		switch {
 		case e.Kind == api.EventFencing && len(e.Nodes) == 0: // the fencing history was deleted
 			clear(past.Fencings)
 		case len(e.Nodes) != 1:

@@ -31,6 +31,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	settle                   act on it; settle-later does so after a minute
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
+//	     [last-failed=(RESOURCE,ACTION,NODE)]
 //	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -75,6 +76,11 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 		d.MaybeScanArgs(t, "failures", &failures)
 		d.MaybeScanArgs(t, "fencings", &fencings)
 		f.Past = &Past{Failures: map[Site]int{{"service", "b"}: failures}, Fencings: map[string]int{"a": fencings}}
+	}
+	if d.HasArg("last-failed") {
+		var words []string
+		d.ScanArgs(t, "last-failed", &words)
+		f.Past = &Past{LastFailed: map[Attempt]bool{{Site{words[0], words[2]}, resources.Action(words[1])}: true}}
 	}
 	f.Starting = d.HasArg("starting")
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
@@ -166,7 +172,7 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	case how == resources.StatusPending:
 	case spec.RC != spec.RC.Plain():
 		r.Key = transition.Key{UUID: controller.NoTransition, TargetRC: spec.RC.Plain()}.String()
-	case spec.Interval > 0:
+	case spec.Interval > 0, spec.Task == string(resources.ActionPromote):
 		r.Failure = command.Counted
 	default:
 		r.Failure = command.Fatal

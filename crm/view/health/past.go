@@ -8,9 +8,10 @@ import (
 	"systole/crm/problem"
 	"systole/crm/score"
 	"systole/crm/status"
+	"systole/resources"
 )
 
-// This file finds what has healed each time, but keeps happening.
+// This file finds what has healed each time, but keeps happening, and what only seems to have healed.
 
 // A failure or a fencing is recurring if it has happened recurringCount times on one node within its period.
 // That of fencings is long enough to catch a nightly backup.
@@ -26,12 +27,39 @@ type Past struct {
 	Failures map[Site]int
 	// FailedActions counts the failed starts, promotions and other actions within [FailuresWithin].
 	FailedActions map[Site]int
+	// LastFailed says whether the last attempt at an action has failed, however long ago.
+	LastFailed map[Attempt]bool
 	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
 	Fencings map[string]int
 }
 
 // Site is a primitive on a node.
 type Site struct{ Resource, Node string }
+
+// Attempt is an action of a primitive on a node.
+type Attempt struct {
+	Site
+	Action resources.Action
+}
+
+// takeoverRoles are the roles that the actions of a takeover lead to.
+var takeoverRoles = map[resources.Action]status.Role{resources.ActionStart: status.RoleStarted, resources.ActionPromote: status.RolePromoted}
+
+// unproven returns the failed starts and promotions that have not succeeded on their node since, and are not about to be retried there.
+// The resource may run well elsewhere, but a failover would meet the same failure.
+func (c *cluster) unproven(v *service, failed []status.Failure) (all []status.Failure) {
+	if c.Past == nil {
+		return nil
+	}
+	for _, f := range failed {
+		action := command.ReadOperation(f.Op).Action()
+		role, takesOver := takeoverRoles[action]
+		if takesOver && c.Past.LastFailed[Attempt{c.siteOf(f), action}] && !c.scheduled().assigns(v, f.Node, role) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
 
 func (c *cluster) siteOf(f status.Failure) Site {
 	return Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}
