@@ -43,64 +43,61 @@ func healthFlags(fs *pflag.FlagSet) {
 }
 
 func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
-	reports, checkErr := c.checkStandbys(ctx)
+	reports := c.checkStandbys(ctx)
 	ctx, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
 	all, err := c.src.Problems(ctx)
 	all = standby.Update(all, reports)
-	a := healthAnswer{Problems: all, NotChecked: notChecked(reports, checkErr)}
+	var outlook forecast.Forecast
 	if err == nil {
-		var f forecast.Forecast
-		f, err = c.src.Failover(ctx, all)
-		a.Failover = f.Services
+		outlook, err = c.src.Failover(ctx, all)
 	}
+	a := judgeHealth(all, outlook, reports)
 	switch {
 	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
 		a.State, a.Summary = "CRITICAL", err.Error()
 	case err != nil:
 		a.State, a.Summary = "UNKNOWN", err.Error()
-	case len(all) == 0 && checkErr != nil:
-		a.State = "UNKNOWN"
-		a.Summary = "The standby nodes could not be checked"
-	case len(all) == 0:
-		return healthAnswer{State: "OK", Summary: "There are no problems", Failover: a.Failover, NotChecked: a.NotChecked}, nil
-	default:
-		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
+	case a.State == "OK":
+		return a, nil
 	}
 	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), errJudged)
 }
 
-// checkStandbys has the nodes run their checks, if --check asks for that.
-func (c *call) checkStandbys(ctx context.Context) ([]standby.Report, error) {
-	if check, _ := c.flags.GetBool("check"); !check {
-		return nil, nil
+// judgeHealth says OK only if there is no problem, and all checks that were asked for have come to a conclusion.
+func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
+	gaps := standby.Gaps(reports)
+	for _, gap := range gaps {
+		outlook = outlook.Without(gap.Resource, gap.Node)
 	}
-	client, err := c.src.Client()
-	if err != nil {
-		return nil, err
+	a := healthAnswer{Problems: all, Failover: outlook.Services}
+	for _, f := range slices.Concat(gaps, standby.With(reports, readiness.NotChecked)) {
+		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	return standby.Cluster(ctx, client)
+	switch {
+	case len(all) > 0:
+		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
+	case len(gaps) > 0:
+		a.State, a.Summary = "UNKNOWN", "The standby checks did not finish"
+	default:
+		a.State, a.Summary = "OK", "There are no problems"
+	}
+	return a
 }
 
-func notChecked(reports []standby.Report, err error) (lines []string) {
+// checkStandbys has the nodes run their checks, if --check asks for that.
+func (c *call) checkStandbys(ctx context.Context) (reports []standby.Report) {
+	if check, _ := c.flags.GetBool("check"); !check {
+		return nil
+	}
+	client, err := c.src.Client()
+	if err == nil {
+		reports, err = standby.Cluster(ctx, client)
+	}
 	if err != nil {
-		return []string{"all nodes: " + source.Message(err)}
+		return []standby.Report{{Error: source.Message(err)}}
 	}
-	for _, r := range reports {
-		if r.Error != "" {
-			lines = append(lines, "node "+r.Node+": "+r.Error)
-		}
-		for _, f := range r.Findings {
-			what := f.Resource
-			if f.Check == readiness.Files {
-				what = "the files of " + what
-			}
-			if f.Verdict == readiness.NotChecked || f.Verdict == readiness.Unanswered {
-				lines = append(lines, what+" on "+f.Node+": "+f.Detail)
-			}
-		}
-	}
-	return lines
+	return reports
 }
 
 func tellHealth(c *call, a healthAnswer) error {

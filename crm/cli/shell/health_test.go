@@ -3,6 +3,11 @@ package shell
 import (
 	"path/filepath"
 	"testing"
+
+	"systole/crm/control/forecast"
+	"systole/crm/problem"
+	"systole/crm/service/standby"
+	"systole/crm/view/readiness"
 )
 
 // Nagios takes what follows a bar for performance data, whereas a person needs the bar to paste a command.
@@ -12,6 +17,42 @@ func TestBarInHealth(t *testing.T) {
 		sh.io.Terminal = terminal
 		if err := tellHealth(&call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
 			t.Errorf("terminal %v: printed %q, want %q; error: %v", terminal, out, want, err)
+		}
+	}
+}
+
+func TestUnfinishedCheckIsNotOK(t *testing.T) {
+	power := []forecast.Way{{Devices: []forecast.Device{{ID: "power"}}}}
+	outlook := forecast.Forecast{Services: []forecast.Service{
+		{Name: "site", Node: "a", To: "b", Verdict: forecast.Ready, Resources: []string{"web"}, Needs: []string{"disk"}, Fencing: power},
+	}}
+	found := func(resource string, verdict readiness.Verdict) standby.Report {
+		key := readiness.Key{Check: readiness.Validation, Resource: resource}
+		return standby.Report{Node: "b", Findings: []readiness.Finding{{Key: key, Node: "b", Verdict: verdict}}}
+	}
+	for name, test := range map[string]struct {
+		report  standby.Report
+		state   string
+		verdict forecast.Verdict
+	}{
+		"passed":                {found("web", readiness.Passed), "OK", forecast.Ready},
+		"needs the shared disk": {found("web", readiness.NotChecked), "OK", forecast.Ready},
+		"busy":                  {found("web", readiness.Unanswered), "UNKNOWN", forecast.Unknown},
+		"hung":                  {found("web", readiness.Hung), "UNKNOWN", forecast.Unknown},
+		"prerequisite":          {found("disk", readiness.Unanswered), "UNKNOWN", forecast.Unknown},
+		"fence device":          {found("power", readiness.Unanswered), "UNKNOWN", forecast.Unknown},
+		"another service":       {found("mail", readiness.Unanswered), "UNKNOWN", forecast.Ready},
+		"silent standby":        {standby.Report{Node: "b", Error: "no answer"}, "UNKNOWN", forecast.Unknown},
+		"silent third node":     {standby.Report{Node: "c", Error: "no answer"}, "UNKNOWN", forecast.Ready},
+		"no node was asked":     {standby.Report{Error: "no answer"}, "UNKNOWN", forecast.Unknown},
+	} {
+		reports := []standby.Report{test.report}
+		got := judgeHealth(nil, outlook, reports)
+		if got.State != test.state || got.Failover[0].Verdict != test.verdict || (got.NotChecked == nil) != (name == "passed") {
+			t.Errorf("%s: got %+v, want %s and %s", name, got, test.state, test.verdict)
+		}
+		if got := judgeHealth([]problem.Problem{{Severity: problem.Critical}}, outlook, reports); got.State != "CRITICAL" {
+			t.Errorf("%s hides a critical problem: %+v", name, got)
 		}
 	}
 }

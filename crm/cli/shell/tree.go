@@ -18,7 +18,7 @@ func tree() *command {
 				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. If you press a key that changes anything in the cluster, the screen first shows what will happen and asks for confirmation."},
 			{name: "health", args: "[--check]", short: "Report problems, their causes and how to fix them",
 				flags: healthFlags, shows: shows(clusterHealth, tellHealth),
-				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read."},
+				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read or --check does not finish."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
 			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Explain why a resource runs where it does, and which commands would change its placement", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
 				long:    "Each suggested command is first checked in a scheduler simulation. The commands are only printed, so nothing in the cluster is changed.",

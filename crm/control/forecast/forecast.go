@@ -116,7 +116,8 @@ const (
 	DrillFailed Reason = "drill-failed"
 	NodeTrouble Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
 
-	TooLarge Reason = "too-large" // the loss was not played
+	TooLarge  Reason = "too-large" // the loss was not played
+	Unchecked Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
 )
 
 // Verdict is that of a service with this reason.
@@ -130,7 +131,7 @@ func (r Reason) Verdict() Verdict {
 		return Manual
 	case NotReady, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
 		return AtRisk
-	case TooLarge:
+	case TooLarge, Unchecked:
 		return Unknown
 	}
 	return Blocked

@@ -7,7 +7,7 @@ import (
 	"systole/crm/problem"
 )
 
-// This file takes in the open problems. That is cheap, so it is done for each answer.
+// This file takes in the open problems and the unfinished checks. That is cheap, so it is done for each answer.
 
 // TieBreakerSubject is the subject of the problem of a node that has no usable tie-breaker.
 const TieBreakerSubject = "tie-breaker"
@@ -30,9 +30,35 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 	return f
 }
 
+// Without returns the forecast without the promises that depend on a check that did not finish.
+// An empty resource stands for all checks of the node, and an empty node for all nodes.
+func (f Forecast) Without(resource, node string) Forecast {
+	f.Services = slices.Clone(f.Services)
+	for i := range f.Services {
+		s := &f.Services[i]
+		depends := s.involves(resource) || s.fencesWith(resource) || (resource == "" && node == s.To) || node == ""
+		if depends && (s.Verdict == Ready || s.Verdict == Manual) {
+			s.Cause = Cause{Reason: Unchecked, Subject: resource, Node: node}
+			s.Verdict = s.Cause.Reason.Verdict()
+		}
+	}
+	return f
+}
+
+// involves says whether a resource is the service, a part of it, or a prerequisite.
+func (s Service) involves(resource string) bool {
+	return resource == s.Name || slices.Contains(s.Resources, resource) || slices.Contains(s.Needs, resource)
+}
+
+func (s Service) fencesWith(device string) bool {
+	return slices.ContainsFunc(s.Fencing, func(w Way) bool {
+		return slices.ContainsFunc(w.Devices, func(d Device) bool { return d.ID == device })
+	})
+}
+
 // risk is what a problem means for the failover of a service; zero if nothing.
 func (s Service) risk(p problem.Problem) Cause {
-	concerned := p.Subject == s.Name || slices.Contains(s.Resources, p.Subject) || slices.Contains(s.Needs, p.Subject)
+	concerned := s.involves(p.Subject)
 	onTarget := slices.Contains(p.Nodes, s.To)
 	switch {
 	case p.Kind == problem.NotReady && concerned && onTarget:

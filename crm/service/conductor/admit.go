@@ -76,13 +76,11 @@ func (c *Conductor) refuseUnready(ctx context.Context) error {
 	if obstacles != nil {
 		return refusal("the cluster is not ready: %s; see \"crm health\"", strings.Join(obstacles, "; "))
 	}
-	for _, r := range reports {
-		if r.Error != "" {
-			return refusal("%s cannot be checked: %s", r.Node, r.Error)
-		}
-	}
 	if settleErr == nil && !settled.Settled {
 		return refusal("the cluster is busy with %s; try again later", strings.Join(settled.Pending, ", "))
+	}
+	if gaps := standby.Gaps(reports); len(gaps) > 0 {
+		return refusal("cannot check %v", gaps[0])
 	}
 	return settleErr
 }

@@ -17,13 +17,15 @@ import (
 const ControlPath = PeerPath + "/control"
 
 // controlled returns a fault that another vendor's agent has found, unless the active node gets the same exit code.
-func (in *inspector) controlled(ctx context.Context, f readiness.Finding, active string, code resources.Code) readiness.Finding {
+func (in *inspector) controlled(ctx context.Context, f readiness.Finding, d readiness.Duty, code resources.Code) readiness.Finding {
+	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
+	defer cancel()
 	var there resources.Code
-	if err := api.AskNode(ctx, in.Peers, active, ControlPath, api.MaxBody, f.Resource, &there); err != nil {
+	if err := api.AskNode(ctx, in.Peers, d.Peer, ControlPath, api.MaxBody, f.Resource, &there); err != nil {
 		return f.With(readiness.Unanswered, "its agent's complaint ("+f.Detail+") cannot be verified: "+err.Error())
 	}
 	if there == code {
-		return f.With(readiness.NotChecked, "its agent also complains on "+active+", where it runs ("+f.Detail+")")
+		return f.With(readiness.NotChecked, "its agent also complains on "+d.Peer+", where it runs ("+f.Detail+")")
 	}
 	return f
 }
@@ -38,9 +40,9 @@ func (c *Checker) control(ctx context.Context, resource string) (code resources.
 	if !runs {
 		return 0, errors.New("the cluster does not manage it on " + in.Node + " now")
 	}
-	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, quietWithin+op.Timeout)
 	defer cancel()
-	validate := func(ctx context.Context) { code = in.askAgent(ctx, op).Code }
+	validate := func(ctx context.Context) { code = in.askInTime(ctx, op).Code }
 	if !in.Gate.whenQuiet(ctx, op.Agent, validate) {
 		return 0, errors.New(in.Node + " is busy with other operations")
 	}

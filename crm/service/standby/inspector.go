@@ -62,19 +62,20 @@ func (in *inspector) native(agent resources.AgentID) bool {
 }
 
 func (in *inspector) validation(ctx context.Context, d readiness.Duty) readiness.Finding {
-	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
-	defer cancel()
 	found, res := in.validateInTurn(ctx, d)
+	_, faulty := found.Problem()
 	// Missing software needs no second opinion, and a suspect has had one.
-	doubtful := !in.native(d.Op.Agent) && res.Status == resources.StatusDone && res.Code != resources.ErrInstalled
-	if found.Verdict == readiness.Faulty && doubtful && !in.suspected(d.Key) {
-		return in.controlled(ctx, found, d.Peer, res.Code)
+	doubtful := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
+	if faulty && doubtful && !in.suspected(d.Key) {
+		return in.controlled(ctx, found, d, res.Code)
 	}
 	return found
 }
 
 // validateInTurn tries until no operation interrupts the validation.
 func (in *inspector) validateInTurn(ctx context.Context, d readiness.Duty) (found readiness.Finding, res resources.Result) {
+	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
+	defer cancel()
 	validate := func(ctx context.Context) { found, res = in.validate(ctx, d.Key) }
 	for !in.busy {
 		if in.Gate.whenQuiet(ctx, d.Op.Agent, validate) {
@@ -92,18 +93,24 @@ func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness
 		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check"), resources.Result{}
 	}
 	d := in.duties[i]
-	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
-	defer cancel()
-	res := in.askAgent(ctx, d.Op)
-	if ctx.Err() != nil {
-		res.Status = resources.StatusTimeout
-	}
+	res := in.askInTime(ctx, d.Op)
 	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists}), res
 }
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
+}
+
+// askInTime is askAgent with the operation's timeout.
+func (in *inspector) askInTime(ctx context.Context, op resources.Op) resources.Result {
+	ctx, cancel := context.WithTimeout(ctx, op.Timeout)
+	defer cancel()
+	res := in.askAgent(ctx, op)
+	if ctx.Err() != nil {
+		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
+	}
+	return res
 }
 
 // askAgent runs validate-all. An init script has nothing to validate, except that it is there.

@@ -78,7 +78,8 @@ func needsOf(ctx context.Context, t readiness.Tenant, listeners []footprint.List
 
 // withNeeds adds to the finding of a validation what this node lacks.
 func (in *inspector) withNeeds(ctx context.Context, d readiness.Duty, found readiness.Finding) readiness.Finding {
-	if d.Peer == "" || found.Verdict == readiness.Faulty || found.Verdict == readiness.Unanswered {
+	noObjection := found.Verdict == readiness.Passed || found.Verdict == readiness.NotChecked
+	if d.Peer == "" || !noObjection {
 		return found
 	}
 	active := in.surveyOf(ctx, d.Peer)

@@ -30,8 +30,29 @@ type Report struct {
 	Findings []readiness.Finding
 	// Problems are all that the node's checks have open now.
 	Problems []problem.Problem
-	// Error says why the node has checked nothing.
+	// Error says why the node has checked nothing. Without a Node, no node could be asked.
 	Error string
+}
+
+// unfinished stands for the checks that a node has not run.
+func unfinished(node, why string) readiness.Finding {
+	return readiness.Finding{Node: node}.With(readiness.Unanswered, why)
+}
+
+// Gaps returns the checks that have not come to a conclusion. While there are any, nobody may say that the cluster is ready.
+func Gaps(reports []Report) []readiness.Finding {
+	return With(reports, readiness.Unanswered, readiness.Hung)
+}
+
+// With returns the findings that have one of some verdicts. A node that has checked nothing is unanswered.
+func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Finding) {
+	for _, r := range reports {
+		if r.Error != "" {
+			all = append(all, unfinished(r.Node, r.Error))
+		}
+		all = append(all, r.Findings...)
+	}
+	return slices.DeleteFunc(all, func(f readiness.Finding) bool { return !slices.Contains(verdicts, f.Verdict) })
 }
 
 // PeerHandler answers other daemons.

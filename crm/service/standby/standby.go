@@ -147,6 +147,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 	defer func() { // this runs parts of the scheduler, whose panic must not end the daemon
 		if mistake := recover(); mistake != nil {
 			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", mistake)
+			findings = append(findings, unfinished(c.cfg.Node, "its checks have failed; see its log"))
 		}
 	}()
 	in := inspector{Config: c.cfg, suspected: c.suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
@@ -157,9 +158,10 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 			findings = append(findings, in.check(ctx, d))
 		}
 	}
-	if ctx.Err() == nil {
-		c.note(findings, patience)
+	if ctx.Err() != nil {
+		return append(findings, unfinished(c.cfg.Node, "its daemon is stopping"))
 	}
+	c.note(findings, patience)
 	if !in.sparesDevices {
 		c.devicesAsked = time.Now()
 	}
@@ -183,8 +185,12 @@ func (c *Checker) note(findings []readiness.Finding, patience time.Duration) {
 			continue
 		}
 		suspect[f.Key] = cmp.Or(c.suspect[f.Key], time.Now())
+		wait := patience
+		if f.Verdict == readiness.Hung { // the machine may just have paused
+			wait = confirmAfter
+		}
 		switch {
-		case faulty && (wasOpen || time.Since(suspect[f.Key]) >= patience):
+		case faulty && (wasOpen || time.Since(suspect[f.Key]) >= wait):
 			open[f.Key] = p
 		case wasOpen:
 			open[f.Key] = old

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,7 @@ type machine struct {
 	t                 *testing.T
 	code, validations atomic.Int32
 	hangs, stubborn   atomic.Bool
+	hangsOnA          atomic.Bool
 	codeOnA           atomic.Int32
 	running           atomic.Int32
 }
@@ -48,6 +50,9 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 		return resources.Result{}
 	}
 	if op.Node == "a" {
+		if m.hangsOnA.Load() {
+			<-ctx.Done()
+		}
 		return resources.Result{Code: resources.Code(m.codeOnA.Load())}
 	}
 	m.validations.Add(1)
@@ -133,8 +138,54 @@ func TestNoAnswerIsNoNews(t *testing.T) {
 		m.after(time.Hour, resources.OK, 1)
 		m.hangs.Store(false)
 		m.after(checkEvery, resources.OK, 0)
+		m.operate(time.Hour)
+		m.after(0, resources.ErrInstalled, 0)
+	})
+}
+
+// operate keeps the node busy with starts, while every validation would fail.
+func (m *machine) operate(d time.Duration) {
+	m.code.Store(int32(resources.ErrInstalled))
+	agent, _ := m.cfg.Gate.Agents(m.cfg.Lookup)(resources.AgentID{})
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		agent.Execute(m.t.Context(), resources.Op{Action: resources.ActionStart})
+	}
+}
+
+// check is "crm health --check".
+func (m *machine) check() []Report {
+	m.cfg.CatchUp = func(context.Context) {}
+	m.cfg.Workers = func() []string { return []string{"b"} }
+	return m.Everywhere(m.t.Context())
+}
+
+func TestBusyNodeLeavesAGap(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		if gaps := Gaps(m.check()); len(gaps) != 0 {
+			t.Errorf("an idle node has the gaps %v", gaps)
+		}
+		var busy sync.WaitGroup
+		defer busy.Wait()
+		busy.Go(func() { m.operate(time.Minute) })
+		synctest.Wait()
+		if gaps := Gaps(m.check()); len(gaps) != 1 {
+			t.Errorf("a busy node has the gaps %v, want one", gaps)
+		}
+	})
+}
+
+func TestHangIsAFaultOnlyIfItLasts(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
 		m.hangs.Store(true)
-		m.after(time.Hour, resources.ErrInstalled, 0)
+		if reports := m.check(); len(Gaps(reports)) != 1 || len(reports[0].Problems) != 0 {
+			t.Errorf("got %+v, want a gap and no problem", reports)
+		}
+		m.after(2*confirmAfter, resources.OK, 1)
+		m.hangs.Store(false)
+		m.after(2*confirmAfter, resources.OK, 0)
+		m.hangs.Store(true)
+		m.hangsOnA.Store(true) // so it says nothing about the standby
+		m.after(time.Hour, resources.OK, 0)
 	})
 }
 

@@ -41,11 +41,12 @@ const (
 	Lacking     Verdict = "lacking"      // the node lacks a port, user, module or program that the resource uses
 	CannotFence Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
 	Unreadable  Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
+	Hung        Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
 	NotChecked  Verdict = "not-checked"  // a standby cannot find out
 	Unanswered  Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
 )
 
-// Finding is what a node has found in one check.
+// Finding is what a node has found in one check. Without a key, it stands for all checks of the node, or of all nodes.
 type Finding struct {
 	Key
 	Node string
@@ -68,6 +69,19 @@ func (f Finding) With(v Verdict, detail string) Finding {
 	return f
 }
 
+// String says what was checked where, and the detail: "the files of web on b: no answer from a in time".
+func (f Finding) String() string {
+	switch {
+	case f.Node == "":
+		return "all nodes: " + f.Detail
+	case f.Resource == "":
+		return "node " + f.Node + ": " + f.Detail
+	case f.Check == Files:
+		return "the files of " + f.Resource + " on " + f.Node + ": " + f.Detail
+	}
+	return f.Resource + " on " + f.Node + ": " + f.Detail
+}
+
 // Problem returns the warning for a finding; false if it is no fault.
 func (f Finding) Problem() (problem.Problem, bool) {
 	p := problem.Problem{Kind: problem.Kind(f.Check), Subject: f.Resource, SeenBy: f.Node, Nodes: []string{f.Node},
@@ -82,7 +96,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Cause = "The device fails its check: " + p.Cause
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
-	case f.Verdict != Faulty && f.Verdict != Lacking:
+	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:
 		return problem.Problem{}, false
 	case f.Check == Files:
 		p.Summary = fmt.Sprintf("The files of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
@@ -93,7 +107,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 	default:
 		p.Summary = f.Node + " is not ready to take over " + f.Resource
 		p.Cause = "The resource agent reports on " + f.Node + ": " + p.Cause
-		if f.Verdict == Lacking {
+		if f.Verdict != Faulty {
 			p.Cause = "On " + f.Node + ", " + f.Detail + "."
 		} else if f.Runs {
 			p.Summary = f.Resource + " would not start again on " + f.Node

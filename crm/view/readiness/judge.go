@@ -29,15 +29,17 @@ var programDirs = []string{
 // Judge says what the result of a duty's validate-all means.
 func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
 	f := Finding{Key: d.Key, Node: d.Op.Node, Runs: d.Runs}
+	fault := Faulty
+	message := cmp.Or(res.Reason, fmt.Sprintf("validate-all exited with status %d", res.Code))
 	switch {
 	case res.Status == resources.StatusTimeout:
-		return f.With(Unanswered, "its agent did not answer in time")
+		fault = Hung
+		message = fmt.Sprintf("the validation did not finish within %v", d.Op.Timeout)
 	case res.Code == resources.ErrUnimplemented:
 		return f.With(NotChecked, "its agent cannot validate")
 	case !res.Failed(d.Op):
 		return f.With(Passed, "")
 	}
-	message := cmp.Or(res.Reason, fmt.Sprintf("validate-all exited with status %d", res.Code))
 	failed := failure{Cluster: c, duty: d, result: res, machine: m}
 	prerequisites := c.prerequisites(d.Resource)
 	for _, r := range c.absent(d.node) {
@@ -48,7 +50,12 @@ func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
 			return f.With(NotChecked, "it may need "+r.BaseID+" first ("+message+")")
 		}
 	}
-	return f.With(Faulty, message)
+	return f.With(fault, message)
+}
+
+// Ran says whether a result is the agent's own. It is not if the agent or a secret is missing.
+func Ran(res resources.Result) bool {
+	return res.Status == resources.StatusDone || res.Status == resources.StatusTimeout
 }
 
 // failure is a validation that has failed.
@@ -74,7 +81,7 @@ func (f failure) mayLack(prerequisite *status.Resource) bool {
 	agent := f.duty.Op.Agent
 	provider := agentOf(prerequisite)
 	switch {
-	case f.result.Status != resources.StatusDone: // the agent or a secret is missing
+	case !Ran(f.result):
 		return false
 	case !f.machine.Native(agent) && f.result.Code == resources.ErrInstalled:
 		return !isNetwork(provider) && !slices.ContainsFunc(f.missing(), isProgram)

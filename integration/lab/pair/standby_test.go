@@ -116,11 +116,17 @@ func (m *machines) roles() (active, standby *lab.Node) {
 	return active, story.Other([]*lab.Node{m.a, m.b}, active)
 }
 
-// spoil expects the first check after each decay to name it.
+// conclusiveCheck repeats a check that a busy node has kept from finishing.
+func (m *machines) conclusiveCheck(n *lab.Node) string {
+	m.until(n, "crm health --check > /run/checked || [ $? != 3 ]")
+	return m.run(n, "cat /run/checked")
+}
+
+// spoil expects the first conclusive check after each decay to name it.
 func (m *machines) spoil(active, standby *lab.Node, all ...decay) {
 	for _, d := range all {
 		m.run(standby, d.spoil)
-		if said := m.run(active, "crm health --check || true"); strings.HasPrefix(said, "OK") || !strings.Contains(said, d.says) {
+		if said := m.conclusiveCheck(active); strings.HasPrefix(said, "OK") || !strings.Contains(said, d.says) {
 			m.Errorf("after %s: want a warning with %q", d.spoil, d.says)
 		}
 		m.run(standby, d.repair)
@@ -146,7 +152,10 @@ func (m *machines) drill(n *lab.Node, options string, client *netlab.Client) {
 	if client != nil {
 		m.Logf("clients waited %v", client.Outage(began))
 	}
-	m.run(n, "crm status | grep 'Last drill: *passed'; crm health --check")
+	m.run(n, "crm status | grep 'Last drill: *passed'")
+	if said := m.conclusiveCheck(n); !strings.HasPrefix(said, "OK") {
+		m.Errorf("after the drill: want OK, got\n%s", said)
+	}
 	m.unconstrained(home)
 }
 

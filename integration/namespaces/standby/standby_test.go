@@ -195,7 +195,7 @@ func TestBesideOlderRelease(t *testing.T) {
 	}
 	p := begin(t, old)
 	p.must(p.Upgrade(t.Context(), p.Node("b"), stage.Bin()))
-	p.within(time.Minute, "b", "health --check", healthy, "node a: ", "the files of site on b", "older release")
+	p.within(time.Minute, "b", "health --check", "UNKNOWN: The standby checks did not finish", "node a: ", "the files of site on b", "older release")
 	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
 	p.sh("b", spoil)
 	p.says("b", "health --check", "b is not ready to take over web")
