@@ -146,6 +146,13 @@ func (h History) Last() Operation { return h.find("_last_0") }
 // LastFailure is the newest operation that failed.
 func (h History) LastFailure() Operation { return h.find("_last_failure_0") }
 
+// Recovery returns the call of the newest operation if that has ended the last failure by a start or a promotion.
+func (h History) Recovery() (call int, ok bool) {
+	last, failure := h.Last(), h.LastFailure()
+	recovers := last.gave(resources.ActionStart, resources.OK) || last.gave(resources.ActionPromote, resources.OK)
+	return last.Call(), recovers && failure.Exists() && failure.Call() < last.Call()
+}
+
 func (h History) find(suffix string) Operation {
 	if !h.Exists() {
 		return Operation{}

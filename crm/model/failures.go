@@ -64,3 +64,7 @@ func AttrResource(name string) string {
 	a, _ := ParseFailureAttr(name)
 	return a.Resource
 }
+
+// AttrRecoveredAt is an attribute of a demote's lrm_rsc_op. It has the call id of the operation whose record the demote has replaced,
+// if that operation had ended a failure.
+const AttrRecoveredAt = "recovered-at-call"

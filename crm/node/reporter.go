@@ -6,11 +6,13 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/controller"
+	"systole/crm/model"
 	"systole/crm/redact"
 	"systole/crm/service/events"
 	"systole/crm/transition"
@@ -139,6 +141,11 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	}
 	if rp.unmanaged.stoppedByLease(out.Resource, r) {
 		out.Extra[command.AttrLeaseStop] = "true"
+	}
+	if r.Op.Action == resources.ActionDemote {
+		if call, ok := command.RecordOf(c, rp.name).History(out.Resource).Recovery(); ok {
+			out.Extra[model.AttrRecoveredAt] = strconv.Itoa(call)
+		}
 	}
 	if r.Op.Action == resources.ActionReload || r.Op.Action == resources.ActionReloadAgent {
 		out.Operation = string(afterReload(r.Result))

@@ -84,6 +84,9 @@ func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 			o.brings = recovery
 		}
 	}
+	if b.failed != nil && e.hidesRecoveryFrom(b.failed) {
+		o.brings = max(o.brings, recovery)
+	}
 	if o.brings >= consequences[b.due].endsWith && !(b.due == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.brings == recovery) {
 		b.due, b.ceiling = OnFailIgnore, mishap{}
 	}

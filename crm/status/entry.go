@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/model"
 	"systole/resources"
 )
 
@@ -52,6 +53,12 @@ func number(s string, otherwise int) int {
 func (e *entry) probe() bool     { return e.task == resources.ActionMonitor && e.interval == 0 }
 func (e *entry) recurring() bool { return e.interval > 0 }
 func (e *entry) running() bool   { return e.status == resources.StatusPending }
+
+// hidesRecoveryFrom says whether the entry has replaced that of an operation which had ended a failure.
+func (e *entry) hidesRecoveryFrom(failed *entry) bool {
+	call := number(e.op.Get(model.AttrRecoveredAt), -1)
+	return failed.call < call && call < e.call
+}
 
 // ordinary tells of a probe that did not find the agent's programs, unless somebody has recorded that as a failure: not every node has
 // every program.

@@ -117,11 +117,11 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	}
 	count, last := h.ev.FailCount(r, n, true, false, nil)
 	tooOften := rsc.MigrationThreshold > 0 && count >= rsc.MigrationThreshold
-	stopFailed := b.failed.task == resources.ActionStop || h.ev.timesFailed(r, n, resources.ActionStop) > 0
+	stopFailed := b.failed.task == resources.ActionStop || h.ev.TimesFailed(r, n, resources.ActionStop) > 0
 	if stopFailed || !tooOften && x.wants == nil {
 		return
 	}
-	doublings := h.ev.timesFailed(r, n, b.failed.task)
+	doublings := h.ev.TimesFailed(r, n, b.failed.task)
 	if b.failed.task != resources.ActionStart && x.wants == nil {
 		doublings -= rsc.MigrationThreshold
 	}
@@ -130,8 +130,8 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	h.retries = append(h.retries, x)
 }
 
-// timesFailed is the fail count of one action.
-func (ev *Evaluator) timesFailed(r ResID, n NodeID, task resources.Action) int32 {
+// TimesFailed is the fail count of one action.
+func (ev *Evaluator) TimesFailed(r ResID, n NodeID, task resources.Action) int32 {
 	var total score.Score
 	for f := range ev.failuresOf(r, n) {
 		if f.task == task {

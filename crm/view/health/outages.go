@@ -131,14 +131,8 @@ func (o outage) down(v *service) {
 
 // startsDespite says whether a service is about to be retried on a node from which it was banned.
 func (o outage) startsDespite(v *service, bans []status.Failure) bool {
-	return slices.ContainsFunc(bans, func(f status.Failure) bool { return o.assigns(v, f.Node, status.RoleStarted) })
-}
-
-// assigns says whether the plan has an instance of a service on a node, and promotes it if the role asks for that.
-func (o outage) assigns(v *service, node status.NodeID, role status.Role) bool {
-	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
-		inRole := role != status.RolePromoted || o.plan.Placement.Role[r.Index] == role
-		return o.goes[r.Index] == node && inRole
+	return slices.ContainsFunc(bans, func(f status.Failure) bool {
+		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.goes[r.Index] == f.Node })
 	})
 }
 
