@@ -167,6 +167,7 @@ func TestOpenProblemsPutServicesAtRisk(t *testing.T) {
 	}{
 		{on("b", problem.NotReady, "vip"), "at risk (vip fails its check on b)"},
 		{on("b", problem.Failed, "vip"), "at risk (vip has failed on b)"},
+		{on("b", problem.Down, "vip"), "at risk (vip has failed on b)"},
 		{on("c", problem.Failed, "vip"), "ready, to b"},
 		{problem.Problem{Kind: problem.Drill}, "at risk (the last drill failed)"},
 		{on("c", problem.NotReady, "vip"), "ready, to b"},

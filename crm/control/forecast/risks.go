@@ -63,7 +63,7 @@ func (s Service) risk(p problem.Problem) Cause {
 	switch {
 	case p.Kind == problem.NotReady && concerned && onTarget:
 		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
-	case p.Kind == problem.Failed && concerned && onTarget:
+	case (p.Kind == problem.Failed || p.Kind == problem.Down) && concerned && onTarget:
 		return Cause{Reason: Retried, Subject: p.Subject, Node: s.To}
 	case p.Kind == problem.Drill:
 		return Cause{Reason: DrillFailed}

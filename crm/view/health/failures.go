@@ -123,7 +123,7 @@ func (c *cluster) failures() {
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
 		p.Summary = v.title() + " has failed on " + some(p.Nodes)
 		wanted := slices.ContainsFunc(v.instances, c.wanted)
-		unproven := c.unproven(v, failed)
+		action, unproven := c.failedTakeover(v, failed)
 		switch bans := c.bans(failed); {
 		case !c.nextRetry(bans).IsZero():
 			p.Nodes = c.nodesOf(bans)
@@ -139,7 +139,7 @@ func (c *cluster) failures() {
 			p.Cause = sentences(p.Cause, fmt.Sprintf("It has failed %d times", c.recentFailures(failed)))
 		case unproven != nil:
 			p.Nodes = c.nodesOf(unproven)
-			p.Summary = v.title() + " may not be able to fail over: " + c.gist(unproven)
+			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", v.title(), action, some(p.Nodes))
 			c.allowForExpiry(&p, unproven)
 		case !c.unrecovered(failed):
 			continue

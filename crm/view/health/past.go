@@ -42,23 +42,27 @@ type Attempt struct {
 	Action resources.Action
 }
 
-// takeoverRoles are the roles that the actions of a takeover lead to.
-var takeoverRoles = map[resources.Action]status.Role{resources.ActionStart: status.RoleStarted, resources.ActionPromote: status.RolePromoted}
+// unproven says whether a start or promotion has failed on the node of a failure, and has neither succeeded there since nor been cleaned up.
+// The resource may run well elsewhere, but a failover would meet the same fault. The recorded failure may be a later one.
+func (c *cluster) unproven(f status.Failure, action resources.Action) bool {
+	return c.Past != nil && c.Past.LastFailed[Attempt{c.siteOf(f), action}] && c.ev.TimesFailed(f.Res, f.Node, action) > 0
+}
 
-// unproven returns the failed starts and promotions that have not succeeded on their node since, and are not about to be retried there.
-// The resource may run well elsewhere, but a failover would meet the same failure.
-func (c *cluster) unproven(v *service, failed []status.Failure) (all []status.Failure) {
-	if c.Past == nil {
-		return nil
-	}
+// failedTakeover returns the failures on the nodes where an action is unproven. A start that is about to be retried does not count.
+func (c *cluster) failedTakeover(v *service, failed []status.Failure) (resources.Action, []status.Failure) {
+	var starts, promotions []status.Failure
 	for _, f := range failed {
-		action := command.ReadOperation(f.Op).Action()
-		role, takesOver := takeoverRoles[action]
-		if takesOver && c.Past.LastFailed[Attempt{c.siteOf(f), action}] && !c.scheduled().assigns(v, f.Node, role) {
-			all = append(all, f)
+		switch {
+		case c.unproven(f, resources.ActionPromote):
+			promotions = append(promotions, f)
+		case c.unproven(f, resources.ActionStart) && !c.scheduled().startsDespite(v, []status.Failure{f}):
+			starts = append(starts, f)
 		}
 	}
-	return all
+	if starts != nil {
+		return resources.ActionStart, starts
+	}
+	return resources.ActionPromote, promotions
 }
 
 func (c *cluster) siteOf(f status.Failure) Site {
