@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"systole/crm/model"
 	"systole/crm/status"
@@ -141,6 +142,16 @@ func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
 	}
 	return resources.Op{
 		Resource: r.BaseID, Instance: r.BaseID, Agent: agentOf(r), Action: resources.ActionValidateAll, CheckLevel: resources.HostLevel,
-		Timeout: resources.DefaultTimeout, Params: c.ev.Params(r.Index, n.Index), Meta: meta, Node: n.Name,
+		Timeout: c.validationTimeout(r), Params: c.ev.Params(r.Index, n.Index), Meta: meta, Node: n.Name,
 	}
+}
+
+// validationTimeout is longer than the default only if the resource itself asks for that. Defaults for all operations are meant for
+// starts and stops, and a validation that hangs holds up the node's other checks.
+func (c *Cluster) validationTimeout(r *status.Resource) time.Duration {
+	op := c.ev.OpMeta(r.Index, string(resources.ActionValidateAll), 0, false)
+	if op.Config == nil {
+		return resources.DefaultTimeout
+	}
+	return max(op.Timeout(), resources.DefaultTimeout)
 }

@@ -115,5 +115,8 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Fix that on %s, then run %q.", f.Node, p.Command)
 	}
+	if f.Verdict == Hung {
+		p.Remedy += fmt.Sprintf(` If it is only slow, add "op validate-all timeout=..." to %s.`, f.Resource)
+	}
 	return p, true
 }

@@ -80,6 +80,20 @@ primitive fence stonith:fence_dummy
 	}
 }
 
+func TestValidationTimeout(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"op start timeout=90s":        resources.DefaultTimeout,
+		"op validate-all timeout=90s": 90 * time.Second,
+		"op validate-all timeout=5s":  resources.DefaultTimeout,
+		"\nop_defaults timeout=600s":  resources.DefaultTimeout,
+	} {
+		c := running(t, "primitive web ocf:other:web "+text+"\nlocation here web 100: a", "")
+		if got := c.Duties("b")[0].Op.Timeout; got != want {
+			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	c := running(t, `primitive disk ocf:systole:drbd
 clone disks disk meta promotable=true

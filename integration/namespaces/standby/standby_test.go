@@ -185,6 +185,21 @@ func TestFoundUnasked(t *testing.T) {
 	}
 }
 
+func TestValidationThatHangs(t *testing.T) {
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	p := begin(t, stage.Bin())
+	const include = "; echo 'include /run/extra.conf;' >>/run/etc/nginx.conf"
+	p.sh("a", "touch /run/extra.conf"+include)
+	p.sh("b", "mkfifo /run/extra.conf"+include)
+	p.says("a", "health --check", "UNKNOWN: The standby checks did not finish", "not checked (", "proxy on b: the validation did not finish")
+	p.says("a", "cluster drill --yes", "the drill was not started", "proxy")
+	p.within(5*time.Minute, "a", "health", "WARNING: b is not ready to take over proxy")
+	p.sh("b", "rm /run/extra.conf; touch /run/extra.conf")
+	p.within(2*time.Minute, "a", "health --check", healthy)
+}
+
 func TestBesideOlderRelease(t *testing.T) {
 	if os.Getenv("SYSTOLE_UPGRADE") == "" {
 		t.Skip("it builds an earlier release: make upgrade runs it")
