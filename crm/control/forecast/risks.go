@@ -17,7 +17,7 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
 		s := &f.Services[i]
-		if s.Verdict != Ready && s.Verdict != Manual {
+		if !s.promised() {
 			continue
 		}
 		risk := s.fencingRisk(open)
@@ -36,13 +36,22 @@ func (f Forecast) Without(resource, node string) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
 		s := &f.Services[i]
-		depends := s.involves(resource) || s.fencesWith(resource) || (resource == "" && node == s.To) || node == ""
-		if depends && (s.Verdict == Ready || s.Verdict == Manual) {
+		if s.promised() && s.reliesOnCheck(resource, node) {
 			s.Cause = Cause{Reason: Unchecked, Subject: resource, Node: node}
 			s.Verdict = s.Cause.Reason.Verdict()
 		}
 	}
 	return f
+}
+
+// promised says whether the forecast is that the failover works.
+func (s Service) promised() bool { return s.Verdict == Ready || s.Verdict == Manual }
+
+func (s Service) reliesOnCheck(resource, node string) bool {
+	if resource == "" {
+		return node == "" || node == s.To
+	}
+	return s.involves(resource) || s.fencesWith(resource)
 }
 
 // involves says whether a resource is the service, a part of it, or a prerequisite.
@@ -60,10 +69,11 @@ func (s Service) fencesWith(device string) bool {
 func (s Service) risk(p problem.Problem) Cause {
 	concerned := s.involves(p.Subject)
 	onTarget := slices.Contains(p.Nodes, s.To)
+	hasFailed := p.Kind == problem.Failed || p.Kind == problem.Down
 	switch {
 	case p.Kind == problem.NotReady && concerned && onTarget:
 		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
-	case (p.Kind == problem.Failed || p.Kind == problem.Down) && concerned && onTarget:
+	case hasFailed && concerned && onTarget:
 		return Cause{Reason: Retried, Subject: p.Subject, Node: s.To}
 	case p.Kind == problem.Drill:
 		return Cause{Reason: DrillFailed}
