@@ -57,7 +57,8 @@ func (e *entry) running() bool   { return e.status == resources.StatusPending }
 // hidesRecoveryFrom says whether the entry has replaced that of an operation which had ended a failure.
 func (e *entry) hidesRecoveryFrom(failed *entry) bool {
 	call := number(e.op.Get(model.AttrRecoveredAt), -1)
-	return failed.call < call && call < e.call
+	ordered := failed.call >= 0 // without a call id, nobody can tell which came first
+	return ordered && failed.call < call && call < e.call
 }
 
 // ordinary tells of a probe that did not find the agent's programs, unless somebody has recorded that as a failure: not every node has
