@@ -21,13 +21,15 @@ func TestUpkeep(t *testing.T) {
 	defer taken.Close()
 	closed := "[closed]\nuser = nobody\npm = static\npm.max_children = 1\nlisten.allowed_clients = 127.0.0.9\nlisten = " + taken.Addr().String()
 	s.run(resources.ActionStart, resources.OK)
-	for text, says := range map[string]string{"nonsense = 1": "exit 78: ERROR:", closed: "in use by"} {
-		s.write("pool.d/x.conf", text)
+	spoil := func(pool, says string) {
+		s.write("pool.d/x.conf", pool)
 		if res := s.monitor(0, resources.Degraded); !strings.Contains(res.Reason, says) {
 			t.Errorf("%q lacks %q", res.Reason, says)
 		}
 		s.run(resources.ActionReload, resources.ErrGeneric)
 	}
+	spoil("nonsense = 1", "exit 78: ERROR:")
+	spoil(closed, "in use by")
 	taken.Close()
 	s.run(resources.ActionReload, resources.OK)
 	s.monitor(0, resources.OK)
