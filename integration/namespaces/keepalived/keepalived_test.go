@@ -27,6 +27,7 @@ var (
 	count  = flag.Int("steps", 26, "steps for each configuration")
 	detect = flag.Duration("detect-within", 1500*time.Millisecond, "of the clusters: more than the default, since they all share this machine")
 	keep   = flag.String("keep", "", "copy the logs of configurations that fail to this `directory`")
+	alone  = flag.Bool("alone", false, "no other site is being played, so that one slow step is a failure")
 )
 
 // siteEnv names the one site that this process plays. A process can have only one lab.
@@ -51,22 +52,37 @@ func TestSameAsKeepalived(t *testing.T) {
 		play(t, sites[i])
 		return
 	}
+	reports := make([]string, len(sites))
 	var all sync.WaitGroup // t.Parallel would run only as many as there are processors, and these mostly wait
-	for _, s := range sites {
-		all.Go(func() {
-			t.Run(s.name, func(t *testing.T) {
-				cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.v", "-test.run=^TestSameAsKeepalived$",
-					fmt.Sprint("-seed=", *seed), fmt.Sprint("-steps=", *count), fmt.Sprint("-detect-within=", *detect), "-keep="+*keep)
-				cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SYSTOLE_NETLAB_") })
-				cmd.Env = append(cmd.Env, siteEnv+"="+s.name)
-				out, err := cmd.CombinedOutput()
-				if t.Logf("%s", out); err != nil || !strings.Contains(string(out), "--- PASS") {
-					t.Errorf("with -seed %d: %v", *seed, err)
-				}
-			})
-		})
+	for i, s := range sites {
+		all.Go(func() { t.Run(s.name, func(t *testing.T) { reports[i] = playInChild(t, s) }) })
 	}
 	all.Wait()
+	// The sites share the processors and the kernel, so a slow step may be another site's doing.
+	for i, s := range sites {
+		if strings.Contains(reports[i], slowStep) {
+			t.Run(s.name+"-alone", func(t *testing.T) { playInChild(t, s, "-alone") })
+		}
+	}
+}
+
+// slowStep marks a step in a site's report at which Systole was slower by more than chance.
+const slowStep = "Systole was slower in this step"
+
+// playInChild plays a site in a process of its own, and returns its report.
+func playInChild(t *testing.T, s site, flags ...string) string {
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.v", "-test.run=^TestSameAsKeepalived$",
+		fmt.Sprint("-seed=", *seed), fmt.Sprint("-steps=", *count), fmt.Sprint("-detect-within=", *detect), "-keep="+*keep)
+	cmd.Args = append(cmd.Args, flags...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SYSTOLE_NETLAB_") })
+	cmd.Env = append(cmd.Env, siteEnv+"="+s.name)
+	out, err := cmd.CombinedOutput()
+	report := string(out)
+	t.Log(report)
+	if err != nil || !strings.Contains(report, "--- PASS") {
+		t.Errorf("with -seed %d: %v", *seed, err)
+	}
+	return report
 }
 
 func long(t *testing.T) {
@@ -133,7 +149,10 @@ func play(t *testing.T, s site) {
 			seen[1].took = max(0, seen[1].took-timing.Patience) // a documented difference
 		}
 		if seen[1].took > seen[0].took+chance {
-			t.Errorf("Systole was slower")
+			t.Log(slowStep)
+			if *alone {
+				t.Fail()
+			}
 		}
 		if s.delay > 0 && seen[0].took > s.delay && seen[1].took < s.delay && slices.Contains(seen[0].told["b WEB"], "backup") && owners(seen[0].holdings) == "a" {
 			t.Errorf("Systole did not wait for preempt_delay")
