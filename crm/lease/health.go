@@ -53,6 +53,7 @@ type Health struct {
 	elected time.Duration
 	nodes   map[string]*examined
 	unfit   time.Duration // since when the leader has had a reason to step down; 0 without one
+	greeted bool          // a beat has acknowledged the term; before that, every node looks deaf
 
 	stalled    bool          // the leader's own disk
 	unwritable time.Duration // when there was last no majority that could write
@@ -110,6 +111,9 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	}
 	if b.Term >= h.term && b.Unanswered == 0 || !h.recent(now, n.beatAt) {
 		n.acked = now
+	}
+	if b.Term >= h.term {
+		h.greeted = true
 	}
 	if b.Stalled {
 		n.stalled = now
@@ -219,6 +223,19 @@ func (h *Health) writes(now time.Duration, node string) bool {
 	return h.recent(now, n.heard) && !n.beat.Stalled
 }
 
+// follows says whether a node answers in this term, on datagrams or on a stream, and does not refuse the log.
+func (h *Health) follows(now time.Duration, n *examined) bool {
+	return !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
+}
+
+// couldVote says whether a voter could help to elect another leader. One that has missed the election cannot follow until a stream
+// has reached it, so its beats count too.
+func (h *Health) couldVote(now time.Duration, n *examined) bool {
+	deaf := h.greeted && !h.recent(now, n.acked)
+	stores := !n.Refuses && !n.beat.Stalled
+	return h.follows(now, n) || h.recent(now, n.beatAt) && stores && !deaf
+}
+
 // Resignation is why a leader must step down.
 type Resignation string
 
@@ -255,20 +272,19 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		n.again = n.again || n.began < suspicion
 	}
 
-	couldVote := func(name string) bool {
-		n := h.node(name)
-		return name != h.self && !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
-	}
+	follows := func(name string) bool { return name != h.self && h.follows(now, h.node(name)) }
+	couldVote := func(name string) bool { return name != h.self && h.couldVote(now, h.node(name)) }
+	streams := func(name string) bool { return name == h.self || follows(name) && flows(name) }
 	couldLead := false
 	for _, name := range voters {
 		couldLead = couldLead || name != h.self && works(name) && h.recent(now, h.node(name).beatAt) && h.writes(now, name)
 	}
 	var why Resignation
 	var after time.Duration
-	switch helps := !sound && voters.Met(couldVote); {
-	case helps && voters.Met(func(name string) bool { return name == h.self || couldVote(name) && flows(name) }):
+	switch {
+	case !sound && voters.Met(follows) && voters.Met(streams):
 		why, after = HearsNoMajority, h.timing.DetectWithin
-	case helps:
+	case !sound && voters.Met(couldVote):
 		why, after = ReachesNoMajority, patience/2
 	case unleased && couldLead:
 		why, after = HasNoLease, patience

@@ -15,6 +15,9 @@ type ailment struct {
 	noLog     bool
 	refuses   bool
 	unreached bool
+	noTerm    bool // its store has not learned the leader's term, so it answers no Renew
+	noHello   bool // its beats do not acknowledge the term
+	stalled   bool
 }
 
 // ward plays the caller of the Health of the leader "a".
@@ -34,12 +37,17 @@ type ward struct {
 
 // newWard has run for a while with healthy nodes.
 func newWard(voters ...string) *ward {
-	w := &ward{
+	w := electedWard(voters...)
+	w.run(2 * time.Second)
+	return w
+}
+
+// electedWard is at the beginning of its term.
+func electedWard(voters ...string) *ward {
+	return &ward{
 		Health: NewHealth(Default(), "a", 7, hour), voters: voters, now: hour,
 		ails: map[string]ailment{}, seen: map[string]Replication{}, checkEnd: map[string]time.Duration{}, broken: map[string]bool{},
 	}
-	w.run(2 * time.Second)
-	return w
 }
 
 func (w *ward) run(span time.Duration) {
@@ -61,8 +69,14 @@ func (w *ward) run(span time.Duration) {
 func (w *ward) visit(name string, a ailment) {
 	r := w.seen[name]
 	if !a.off && !a.noUDP {
-		r.Renewed = w.now
-		w.Beat(w.now, Beat{Node: name, Incarnation: 1, Term: 7, Unreached: a.unreached, Record: Record{RideOut: RideOut{Span: w.rideOut}}}, false)
+		b := Beat{Node: name, Incarnation: 1, Term: 7, Unreached: a.unreached, Stalled: a.stalled, Record: Record{RideOut: RideOut{Span: w.rideOut}}}
+		if a.noHello {
+			b.Term--
+		}
+		if !a.noTerm {
+			r.Renewed = w.now
+		}
+		w.Beat(w.now, b, false)
 	}
 	if !a.off && !a.noLog {
 		r.Streamed = w.now
@@ -125,6 +139,37 @@ func TestHealthVerdicts(t *testing.T) {
 				if trouble, _ := w.Trouble(w.now, name); w.Standing(w.now, name) != Working || trouble != NoTrouble {
 					t.Errorf("after the repair %s has the standing %d and the trouble %d", name, w.Standing(w.now, name), trouble)
 				}
+			}
+		})
+	}
+}
+
+// A leader can be elected over an old connection, and then reach no other voter on a stream.
+func TestHealthCountsVotersThatMissedTheElection(t *testing.T) {
+	voted := ailment{check: NoStreams}
+	missed := ailment{check: NoStreams, noLog: true, noTerm: true}
+	ungreeted := ailment{check: NoStreams, noLog: true, noTerm: true, noHello: true}
+	for _, c := range []struct {
+		name    string
+		others  []ailment
+		resigns Resignation
+	}{
+		{"one of three", []ailment{voted, missed}, ReachesNoMajority},
+		{"two of five, and one has no UDP", []ailment{voted, {noUDP: true}, missed, missed}, ReachesNoMajority},
+		{"the leader never becomes DC", []ailment{{check: NoStreams, noLog: true, noHello: true}, ungreeted}, ReachesNoMajority},
+		{"the leader works with a majority", []ailment{{}, missed}, ""},
+		{"the voter is deaf", []ailment{voted, ungreeted}, ""},
+		{"the voter's disk has stalled", []ailment{voted, {check: NoStreams, noLog: true, noTerm: true, stalled: true}}, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			voters := []string{"a", "b", "c", "d", "e"}[:1+len(c.others)]
+			w := electedWard(voters...)
+			for i, a := range c.others {
+				w.ails[voters[1+i]] = a
+			}
+			w.run(2 * w.timing.Patience)
+			if w.resigns != c.resigns {
+				t.Errorf("resigns %q, want %q", w.resigns, c.resigns)
 			}
 		})
 	}

@@ -134,6 +134,30 @@ func lastingDefects(defect fabric.Defect, withDC bool, when onset) story {
 	}
 }
 
+// electedWithDefect is the story of a machine that gets a defect and is then elected, over the connections that it has kept from an
+// earlier term. One voter reboots meanwhile, so the machine has no connection to it. It needs three machines.
+func electedWithDefect(defect fabric.Defect) story {
+	return func(c *cluster, ctx context.Context) {
+		victim := c.dc()
+		victim.up().Store().HandOver(ctx)
+		c.calm(ctx)
+		dc := c.dc()
+		if dc == victim {
+			c.fail("%s cannot hand over the DC role: %s", dc.name, c.describe())
+			return
+		}
+		for _, m := range c.everybody() {
+			if m != dc && m != victim {
+				m.powerOff()
+				m.comeBack(time.Now().Add(2 * time.Second))
+			}
+		}
+		victim.impair(defect, fabric.AllLinks)
+		dc.up().Store().HandOver(ctx) // most defects make this fail, and the site must run then too
+		c.mustWork(ctx, fmt.Sprintf("%s was to become DC with the defect %q", victim.name, defect))
+	}
+}
+
 // worksWithin is how long broken machines may keep a healthy majority from working (docs/safety.md). It uses none of the
 // product's times, so that they cannot move it.
 const worksWithin = 45 * time.Second

@@ -29,4 +29,7 @@ func TestHalfBroken(t *testing.T) {
 	run("copy of the DC", Options{Nodes: 3, Links: 2, story: lastingCopy(true)})
 	run("stricter policy", Options{Nodes: 3, story: strictStory})
 	run("voters leave", Options{Nodes: 5, voters: 3, story: votersLeave})
+	for _, d := range networkDefects {
+		run(fmt.Sprint(d, " before an election"), Options{Nodes: 3, Links: 1, story: electedWithDefect(d)})
+	}
 }
