@@ -147,6 +147,7 @@ func TestHealthVerdicts(t *testing.T) {
 // A leader can be elected over an old connection, and then reach no other voter on a stream.
 func TestHealthCountsVotersThatMissedTheElection(t *testing.T) {
 	voted := ailment{check: NoStreams}
+	cutOff := ailment{check: NoStreams, noLog: true, noHello: true} // after its vote, and before the first commit
 	missed := ailment{check: NoStreams, noLog: true, noTerm: true}
 	ungreeted := ailment{check: NoStreams, noLog: true, noTerm: true, noHello: true}
 	for _, c := range []struct {
@@ -156,7 +157,8 @@ func TestHealthCountsVotersThatMissedTheElection(t *testing.T) {
 	}{
 		{"one of three", []ailment{voted, missed}, ReachesNoMajority},
 		{"two of five, and one has no UDP", []ailment{voted, {noUDP: true}, missed, missed}, ReachesNoMajority},
-		{"the leader never becomes DC", []ailment{{check: NoStreams, noLog: true, noHello: true}, ungreeted}, ReachesNoMajority},
+		{"the leader never becomes DC", []ailment{cutOff, ungreeted}, ReachesNoMajority},
+		{"the leader never becomes DC, and the voter is off", []ailment{cutOff, {off: true}}, ""},
 		{"the leader works with a majority", []ailment{{}, missed}, ""},
 		{"the voter is deaf", []ailment{voted, ungreeted}, ""},
 		{"the voter's disk has stalled", []ailment{voted, {check: NoStreams, noLog: true, noTerm: true, stalled: true}}, ""},
