@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +22,7 @@ type policyRun struct {
 	demote  bool
 	sparing bool        // it leaves spared resources alone
 	lanes   [2][]string // guarded addresses, and all others
-	tried   map[string]resources.Action
+	tried   map[string][]resources.Action
 	errs    []error
 	reply   []func(error)
 }
@@ -29,7 +30,7 @@ type policyRun struct {
 // stopAll begins a policyRun. If one is under way, it continues that; the stricter of the two counts.
 // silent says which resources the guard has silenced; nil means none.
 func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
-	p.tried = map[string]resources.Action{}
+	p.tried = map[string][]resources.Action{}
 	if m.policy != nil {
 		p.reply = m.policy.reply
 		p.demote = p.demote && m.policy.demote
@@ -126,16 +127,29 @@ func (m *machine) policyDone(r *resource, now time.Time) bool {
 		return false
 	}
 	p := m.policy
-	switch action := policyAction(r, p.demote); {
-	case action == "":
-	case p.tried[r.id] != action:
-		p.tried[r.id] = action
+	if action := p.next(r); action != "" {
+		p.tried[r.id] = append(p.tried[r.id], action)
 		m.queue = append(m.queue, m.policyJob(r, action, p.reason, now))
 		return false
-	case r.role != RoleStopped:
-		p.errs = append(p.errs, fmt.Errorf("%s: %s: %w", r.id, r.last.Reason, errNotStopped))
+	}
+	if r.role != RoleStopped && policyAction(r, p.demote) != "" {
+		p.errs = append(p.errs, fmt.Errorf("%s: %s: %w", r.id, cmp.Or(r.last.Reason, "the stop failed"), errNotStopped))
 	}
 	return true
+}
+
+// next returns the operation that the policyRun tries next on a resource; "" if it is done or gives up. Some agents refuse to stop
+// a promoted instance, so an instance whose stop is refused is demoted and stopped again.
+func (p *policyRun) next(r *resource) resources.Action {
+	action, tried := policyAction(r, p.demote), p.tried[r.id]
+	if len(tried) == 0 || tried[len(tried)-1] != action {
+		return action
+	}
+	stopRefused := r.role != RoleStopped && r.last.Status == resources.StatusDone
+	if stopRefused && promotable(r.op) && !slices.Contains(tried, resources.ActionDemote) {
+		return resources.ActionDemote
+	}
+	return ""
 }
 
 // unstopped returns the resources that a policyRun would still have to stop or demote.

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -98,6 +99,51 @@ func TestDemoteAll(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		want(t, "the unpromoted keeps its monitor", w.took(), "+monitor spare", "-monitor spare")
 	})
+}
+
+func TestStopAllDemotesWhatRefusesToStop(t *testing.T) {
+	type failures = map[string]resources.Result
+	refused := resources.Result{Code: resources.ErrGeneric}
+	timedOut := resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
+	for _, c := range []struct {
+		name   string
+		strict bool
+		fail   failures
+		calls  string
+		err    string
+	}{
+		{name: "the agent stops a promoted instance", calls: "stop db, stop plain"},
+		{name: "the agent needs a demote", strict: true, calls: "stop db, demote db, stop db, stop plain"},
+		{name: "the demote fails", strict: true, fail: failures{"demote db": refused},
+			calls: "stop db, demote db, stop db, stop plain", err: "db: the stop failed: the resource may still be running"},
+		{name: "the stop times out", fail: failures{"stop db": timedOut},
+			calls: "stop db, stop plain", err: "db: the stop failed: the resource may still be running"},
+		{name: "the resource is not promotable", fail: failures{"stop plain": refused},
+			calls: "stop db, stop plain", err: "plain: the stop failed: the resource may still be running"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *world) {
+				w.strict = c.strict
+				maps.Copy(w.fail, c.fail)
+				n := w.boot("i1", nil, 0)
+				n.promotable("start plain", "start db", "promote db")
+				w.took()
+				var failure string
+				if err := n.StopAll(t.Context(), "lease ended"); err != nil {
+					failure = err.Error()
+				}
+				var calls []string
+				for _, entry := range w.took() {
+					if call, begun := strings.CutPrefix(entry, "+"); begun {
+						calls = append(calls, call)
+					}
+				}
+				if got := strings.Join(calls, ", "); got != c.calls || failure != c.err {
+					t.Errorf("calls %q, error %q; want %q, %q", got, failure, c.calls, c.err)
+				}
+			})
+		})
+	}
 }
 
 func TestKillEndsWhatAPolicyWouldStop(t *testing.T) {

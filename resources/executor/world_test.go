@@ -20,6 +20,7 @@ import (
 type world struct {
 	vouches func(resources.AgentID) bool
 	spared  func(instance string) bool
+	strict  bool // the agent refuses to stop a promoted instance
 	t       *testing.T
 	mu      sync.Mutex
 	up      map[string]resources.Code   // what a monitor answers, by resource and parameters; absent: not running
@@ -116,6 +117,9 @@ func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionPromote:
 		w.up[way] = resources.RunningPromoted
 	case resources.ActionStop:
+		if w.strict && w.up[way] == resources.RunningPromoted {
+			return resources.Result{Code: resources.RunningPromoted}
+		}
 		delete(w.up, way)
 	case resources.ActionMonitor:
 		code, ok := w.up[way]
