@@ -233,11 +233,14 @@ func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 			c.configure("resources", `<clone id="mirrors"><meta_attributes id="mm"><nvpair id="mp" name="promotable" value="true"/></meta_attributes>`+
 				watchedAs("mirror", "Slow")+`</clone>`)
 			a.change(t, flag("nodes", `node id="1"`, "instance_attributes", "master-mirror", "100"))
-			a.change(t, flag("nodes", `node id="2"`, "instance_attributes", "master-mirror", "100"))
 			c.configure("constraints", `<rsc_location id="ml" rsc="mirrors" role="Promoted" node="a" score="1"/>`)
 			c.configure("resources", `<group id="site">`+watchedAs("fs", "Slow")+watchedAs("app", "Slow")+`</group>`)
 			c.configure("constraints", `<rsc_colocation id="with" rsc="site" with-rsc="mirrors" with-rsc-role="Promoted" score="INFINITY"/>`)
 			c.configure("constraints", `<rsc_order id="after" first="mirrors" first-action="promote" then="site" then-action="start"/>`)
+			time.Sleep(10 * time.Second)
+			c.runsOn("app", "a")
+			// b gets its score last. Otherwise the group could start there before it has its constraints, and stay.
+			a.change(t, flag("nodes", `node id="2"`, "instance_attributes", "master-mirror", "100"))
 			time.Sleep(10 * time.Second)
 			c.runsOn("app", "a")
 			c.world.change(func() { c.world.calls = nil })
