@@ -136,7 +136,11 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 		}
 	case resources.ActionMigrateTo:
 		to := w.machines[op.Meta["migrate_target"]]
-		if failed || !here || to == nil || !to.on || to.paused() {
+		if failed || !here || to == nil || !to.on {
+			return resources.ErrGeneric
+		}
+		if to.paused() {
+			w.count[pausedTargets]++
 			return resources.ErrGeneric
 		}
 		w.trace.add(m.name, "%s moves live to %s", op.Instance, to.name)

@@ -70,13 +70,21 @@ func drawnHiccup(c *cluster, ctx context.Context) {
 	draw(c, all)(c, ctx)
 }
 
-// blameless returns a check that since this call nobody was fenced, and no failure was counted.
+// blameless returns a check that since this call nobody was fenced, and no failure was counted. A live migration to a paused
+// machine really fails, so the cluster may count that.
 func (c *cluster) blameless(despite string) (check func()) {
 	unfenced := c.fencedTimes(0)
 	before := c.failCounts()
+	migrations := c.world.migrationsToPaused()
 	return func() {
 		unfenced()
-		if after := c.failCounts(); !slices.Equal(after, before) && !c.failed() {
+		after := c.failCounts()
+		if c.world.migrationsToPaused() > migrations {
+			ofMigration := func(count string) bool { return strings.Contains(count, "#migrate_to_") }
+			before = slices.DeleteFunc(before, ofMigration)
+			after = slices.DeleteFunc(after, ofMigration)
+		}
+		if !slices.Equal(after, before) && !c.failed() {
 			c.fail("%s, and the fail counts have changed from %v to %v", despite, before, after)
 		}
 	}

@@ -68,6 +68,15 @@ func (c *cluster) moving(ctx context.Context, slow time.Duration) (rsc string, s
 	return rsc, source
 }
 
+// pausedTargets counts the live migrations that the agent has failed because their target was paused.
+const pausedTargets = "live migrations to a paused machine"
+
+func (w *world) migrationsToPaused() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.count[pausedTargets]
+}
+
 // setAgents changes how agents misbehave, and returns what it was before.
 func (w *world) setAgents(m agentFaults) (before agentFaults) {
 	w.mu.Lock()
