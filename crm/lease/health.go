@@ -233,7 +233,8 @@ func (h *Health) follows(now time.Duration, n *examined) bool {
 func (h *Health) couldVote(now time.Duration, n *examined) bool {
 	deaf := h.greeted && !h.recent(now, n.acked)
 	stores := !n.Refuses && !n.beat.Stalled
-	return h.follows(now, n) || h.recent(now, n.beatAt) && stores && !deaf
+	listens := h.recent(now, n.beatAt) && !deaf
+	return h.follows(now, n) || listens && stores
 }
 
 // Resignation is why a leader must step down.
