@@ -143,7 +143,7 @@ check: ## formatting, vet, staticcheck, dead code, tidy modules
 	go mod tidy -diff
 
 test: build ## unit, golden, property, fuzz-seed, script and namespace tests (PKG=./crm/node for one package)
-	go test $(TESTFLAGS) $(or $(PKG),./...)
+	go test -timeout 30m $(TESTFLAGS) $(or $(PKG),./...)
 
 race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
 	CGO_ENABLED=1 go test -race -timeout 30m $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
