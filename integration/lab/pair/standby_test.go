@@ -138,6 +138,7 @@ func (m *machines) spoil(active, standby *lab.Node, all ...decay) {
 func (m *machines) visit() (client *netlab.Client, leave func()) {
 	ctx, leave := context.WithCancel(m.Context())
 	client = netlab.NewClient(netip.AddrPortFrom(address, 80))
+	client.Interval = m.Lab.Long(25 * time.Millisecond) // more requests would overload nginx in a lab machine
 	var running sync.WaitGroup
 	m.Cleanup(running.Wait)
 	running.Go(func() { client.Run(ctx) })

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The client opens a new connection every askEvery. Each has answerWithin to answer, and a hanging one does not delay the
+// The client opens a new connection for each request. Each has answerWithin to answer, and a hanging one does not delay the
 // others.
 const (
 	askEvery     = 5 * time.Millisecond
@@ -28,6 +28,8 @@ type Answer struct {
 
 // Client requests a page again and again and notes every good answer.
 type Client struct {
+	Interval time.Duration // between requests; change it only before Run
+
 	url  string
 	http *http.Client
 
@@ -41,7 +43,8 @@ type Client struct {
 func NewClient(at netip.AddrPort) *Client {
 	dialer := &net.Dialer{Timeout: answerWithin}
 	return &Client{
-		url: "http://" + at.String() + "/",
+		Interval: askEvery,
+		url:      "http://" + at.String() + "/",
 		http: &http.Client{
 			Timeout:   answerWithin,
 			Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext, Proxy: nil},
@@ -51,7 +54,7 @@ func NewClient(at netip.AddrPort) *Client {
 
 // Run sends requests until ctx is done, and returns after the last ones have ended.
 func (c *Client) Run(ctx context.Context) {
-	tick := time.NewTicker(askEvery)
+	tick := time.NewTicker(c.Interval)
 	defer tick.Stop()
 	var asking sync.WaitGroup
 	defer asking.Wait()
