@@ -59,6 +59,13 @@ func TestAPIOnAFollower(t *testing.T) {
 		if s, err := b.Settle(ctx, 5*time.Second); err != nil || s.Settled || len(s.Pending) == 0 {
 			t.Errorf("settle while r2 starts: %+v, %v", s, err)
 		}
+		stalling := &overview{gateway: b.overview.gateway, timing: b.overview.timing, cib: func() *cib.CIB {
+			time.Sleep(time.Second)
+			return b.overview.cib()
+		}}
+		if s, err := stalling.Settle(ctx, time.Millisecond); err != nil || s.Settled {
+			t.Errorf("settle with a timeout that ends before the DC is asked: %+v, %v", s, err)
+		}
 
 		stale, err := b.Propose(ctx, api.Proposal{ExpectVersion: "0.1.0", Operations: []api.CIBOperation{{Op: api.OpBump}}})
 		if err != nil || stale.Code != api.CodeOld {

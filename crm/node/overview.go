@@ -146,13 +146,14 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
 	until := time.Now().Add(timeout)
-	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
+	remaining := func() time.Duration { return max(time.Until(until), time.Nanosecond) } // the DC takes 0 or less for an hour
+	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin          // a hiccup, and the election after it
 	deadline := time.Now().Add(patience)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()
-		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, time.Until(until)) },
+		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, remaining()) },
 			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
-				return dc.Settle(ctx, time.Until(until))
+				return dc.Settle(ctx, remaining())
 			})
 		if err == nil {
 			o.gateway.noteIndex(settled.Index)
