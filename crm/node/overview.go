@@ -146,14 +146,13 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
 	until := time.Now().Add(timeout)
-	remaining := func() time.Duration { return max(time.Until(until), time.Nanosecond) } // the DC takes 0 or less for an hour
-	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin          // a hiccup, and the election after it
+	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
 	deadline := time.Now().Add(patience)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()
-		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, remaining()) },
+		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, timeLeft(until)) },
 			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
-				return dc.Settle(ctx, remaining())
+				return dc.Settle(ctx, timeLeft(until))
 			})
 		if err == nil {
 			o.gateway.noteIndex(settled.Index)
@@ -164,6 +163,11 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		return err == nil || api.PeerFrom(ctx).Node != "" || time.Now().After(deadline)
 	})
 	return settled, err
+}
+
+// timeLeft is always positive, because Settle waits for an hour if its timeout is not.
+func timeLeft(until time.Time) time.Duration {
+	return max(time.Until(until), time.Nanosecond)
 }
 
 // settled runs on the DC. It waits until nothing is left to do for the CIB at the index, or until this node is no longer DC.
