@@ -81,7 +81,7 @@ func (r *run) move(ctx context.Context, services drill.Services) (string, error)
 			return false, nil
 		}
 		if len(missing) > 0 && time.Since(lastBusy) > stuckAfter {
-			return false, fmt.Errorf("the cluster did not bring up %s", missing.Phrase("on"))
+			return false, r.requireUp(ctx, services)
 		}
 		return len(missing) == 0, nil
 	})
@@ -94,6 +94,16 @@ func (r *run) move(ctx context.Context, services drill.Services) (string, error)
 		parts = append(parts, fmt.Sprintf("%s %.1f s", v.ID, down[v.ID].Seconds()))
 	}
 	return "interruption: " + strings.Join(parts, ", "), nil
+}
+
+// requireUp looks at the newest status, because the last look is as old as the DC took to answer.
+func (r *run) requireUp(ctx context.Context, services drill.Services) error {
+	r.CatchUp(ctx)
+	missing := services.Missing(r.status())
+	if len(missing) > 0 {
+		return fmt.Errorf("the cluster did not bring up %s", missing.Phrase("on"))
+	}
+	return nil
 }
 
 func (r *run) idle(ctx context.Context) bool {
