@@ -111,12 +111,12 @@ func (d *Diary) Write(ctx context.Context, p Pace) {
 	const posters = 4
 	for i := range posters {
 		all.Go(func() {
-			every(ctx, p.Post*posters, func(n int) { d.post(under, (n*posters+i)%p.Picture == 0) })
+			d.keepWriting(ctx, p.Post*posters, func(n int) error { return d.post(under, (n*posters+i)%p.Picture == 0) })
 		})
 	}
 	for range p.Writers {
 		all.Go(func() {
-			every(ctx, p.Comment*time.Duration(p.Writers), func(int) { d.comment(under) })
+			d.keepWriting(ctx, p.Comment*time.Duration(p.Writers), func(int) error { return d.comment(under) })
 		})
 	}
 	all.Go(func() { // visits run at the same time: one that hangs does not delay the next
@@ -154,7 +154,7 @@ func (d *Diary) token(kind string) string {
 	return fmt.Sprintf("%s%06dx%08x", kind, d.serial, rand.Uint32())
 }
 
-func (d *Diary) post(ctx context.Context, withPicture bool) {
+func (d *Diary) post(ctx context.Context, withPicture bool) error {
 	e := entry{token: d.token("post")}
 	picture := 0
 	if withPicture {
@@ -163,30 +163,32 @@ func (d *Diary) post(ctx context.Context, withPicture bool) {
 		var err error
 		if picture, e.shown, err = d.Upload(ctx, e.token+".png", data); err != nil {
 			d.refused("", err)
-			return
+			return err
 		}
 	}
 	var err error
 	if e.post, err = d.Post(ctx, e.token, "This is "+e.token+".", picture); err != nil {
 		d.refused(e.token, err)
-		return
+		return err
 	}
 	d.Posts.Mark()
 	d.acknowledged(e)
+	return nil
 }
 
-func (d *Diary) comment(ctx context.Context) {
+func (d *Diary) comment(ctx context.Context) error {
 	post := d.somePost()
 	if post == 0 {
-		return
+		return nil
 	}
 	token := d.token("comment")
 	if err := d.Comment(ctx, post, "I have read it. "+token); err != nil {
 		d.refused(token, err)
-		return
+		return err
 	}
 	d.Comments.Mark()
 	d.acknowledged(entry{token: token})
+	return nil
 }
 
 func (d *Diary) visit(ctx context.Context) {

@@ -16,9 +16,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -75,6 +77,8 @@ func (e *Editor) do(ctx context.Context, method, path string, header http.Header
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.patience)
 	defer cancel()
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	q, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
@@ -83,6 +87,9 @@ func (e *Editor) do(ctx context.Context, method, path string, header http.Header
 		q.Header[k] = v
 	}
 	r, err := e.http.Do(q)
+	if connected.Load() && errors.Is(err, context.DeadlineExceeded) {
+		return nil, nil, fmt.Errorf("%w: %w", errUnanswered, err)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
