@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"systole/crm/consensus/wake"
 )
 
 // This file keeps the writers from burying a slow site. PHP goes on with a request that its client has abandoned, so writers
@@ -21,10 +23,7 @@ func (d *Diary) keepWriting(ctx context.Context, interval time.Duration, write f
 			rest = 0
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(rest):
-		}
+		wake.Sleep(ctx, rest)
 		rest += d.patience
 	})
 }
