@@ -279,8 +279,13 @@ func unanswered(err error) bool {
 }
 
 // readIndex returns the log index that a node must have applied to answer a read that begins now.
-func (g *gateway) readIndex(ctx context.Context) (index uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dcWait)
+func (g *gateway) readIndex(ctx context.Context) (uint64, error) {
+	return g.readIndexWithin(ctx, dcWait)
+}
+
+// readIndexWithin is readIndex for a caller that decides how long to wait for a DC.
+func (g *gateway) readIndexWithin(ctx context.Context, wait time.Duration) (index uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		index, err = g.store.ReadIndex(ctx)

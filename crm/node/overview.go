@@ -141,12 +141,14 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 	if timeout <= 0 {
 		timeout = time.Hour
 	}
-	index, err := o.gateway.readIndex(ctx)
+	until := time.Now().Add(timeout)
+	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
+	// A short timeout is no reason to report a lost quorum.
+	firstWait := max(dcWait, min(timeout, patience))
+	index, err := o.gateway.readIndexWithin(ctx, firstWait)
 	if err != nil {
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
-	until := time.Now().Add(timeout)
-	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
 	deadline := time.Now().Add(patience)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()

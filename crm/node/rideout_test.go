@@ -350,3 +350,31 @@ func TestWaitOutlastsAHiccup(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitThatBeginsInAHiccup(t *testing.T) {
+	for name, tc := range map[string]struct {
+		timeout, cut time.Duration
+		answered     bool
+	}{
+		"no timeout":               {0, 13 * time.Second, true},
+		"long timeout":             {30 * time.Second, 13 * time.Second, true},
+		"short timeout, short cut": {time.Second, 3 * time.Second, true},
+		"short timeout, long cut":  {time.Second, 13 * time.Second, false},
+		"no timeout, lost quorum":  {0, time.Minute, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, n := patient(t, false)
+				c.set("ride-out", "15s")
+				time.Sleep(time.Second)
+				c.net.Isolate(n.addr())
+				healing := time.AfterFunc(tc.cut, c.net.HealAll)
+				defer healing.Stop()
+				s, err := n.backend().Settle(t.Context(), tc.timeout)
+				if (err == nil) != tc.answered {
+					t.Errorf("%+v, %v", s, err)
+				}
+			})
+		})
+	}
+}
