@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/cib"
@@ -13,12 +14,13 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 // This file brings the DC's orders to the nodes. What waits for a node goes in one message. The node then carries it out together, and the
 // results come together too: each entry in the log costs every node of the cluster more than the operation itself.
 
-// courier delivers the orders of the present term. Only the driver's goroutine calls begin, order and recall.
+// courier delivers the orders of the present term. Only the driver's goroutine calls begin, order, withdraw and recall.
 type courier struct {
 	name string
 	cib  func() *cib.CIB
@@ -30,23 +32,40 @@ type courier struct {
 	post       func(controller.Event)                             // to the driver
 
 	term    context.Context
-	routes  map[string]route // by node
-	sending chan struct{}    // has one item for each message with orders that is on its way
-	loads   sync.Map         // node → toldLoad
+	routes  map[string]*route // by node
+	sending chan struct{}     // has one item for each message with orders that is on its way
+	loads   sync.Map          // node → toldLoad
 	wait    sync.WaitGroup
 }
 
 // route has the orders that one node has not accepted yet. They are dropped when the node is lost.
 type route struct {
-	cancel  context.CancelFunc
-	waiting *wake.Queue[*parcel]
+	cancel    context.CancelFunc
+	waiting   *wake.Queue[*parcel]
+	validFrom atomic.Int64 // the orders of earlier transitions are withdrawn
+}
+
+// withdraws says whether an order must not be sent any more. One that may have arrived cannot be taken back.
+func (r *route) withdraws(p *parcel) bool {
+	outdated := int64(p.Transition) < r.validFrom.Load()
+	return outdated && p.dependsOnWhatRuns() && !p.unanswered
+}
+
+// dependsOnWhatRuns says whether an order can go wrong if the node has stopped a resource since it was planned.
+func (m orderMessage) dependsOnWhatRuns() bool {
+	switch m.Op.Action {
+	case resources.ActionStop, resources.ActionNotify, resources.ActionCancel:
+		return false
+	}
+	return !m.Shutdown && !m.Op.IsProbe()
 }
 
 // parcel is an order that a node has neither accepted nor refused for good.
 type parcel struct {
 	orderMessage
-	losses   int       // of the node, when the order was planned; see relyOn
-	deadline time.Time // set with the first attempt
+	losses     int       // of the node, when the order was planned; see relyOn
+	deadline   time.Time // set with the first attempt
+	unanswered bool      // an attempt had no answer, so the node may have the order
 }
 
 // An order is repeated for orderRetryFor if the node refuses it for the moment. A node that has just come gets its
@@ -60,7 +79,7 @@ const (
 )
 
 // begin begins a term. All deliveries end with it.
-func (c *courier) begin(term context.Context) { c.term, c.routes = term, map[string]route{} }
+func (c *courier) begin(term context.Context) { c.term, c.routes = term, map[string]*route{} }
 
 // recall stops sending orders to a node that is gone.
 func (c *courier) recall(node string) {
@@ -70,11 +89,16 @@ func (c *courier) recall(node string) {
 	}
 }
 
+// withdraw stops sending a node the orders of a plan that its own stops have made wrong.
+func (c *courier) withdraw(w controller.Withdraw) {
+	c.routeTo(w.Node).validFrom.Store(int64(w.Transition) + 1)
+}
+
 // order hands an order to the goroutine that delivers it.
 func (c *courier) order(o controller.Order) {
 	doc := c.cib()
 	delay, _ := strconv.ParseInt(o.Op.Meta["start_delay"], 10, 64)
-	c.toNode(o.Node).Post(&parcel{losses: o.Losses, orderMessage: orderMessage{
+	c.routeTo(o.Node).waiting.Post(&parcel{losses: o.Losses, orderMessage: orderMessage{
 		Incarnation: command.RecordOf(doc, o.Node).Incarnation,
 		DC:          c.name, Term: o.Term, Transition: o.Transition, Action: int(o.Action), Key: o.Key.String(),
 		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: c.configured.stopTimeout(doc, o.Op),
@@ -82,25 +106,25 @@ func (c *courier) order(o controller.Order) {
 	}})
 }
 
-// toNode returns where the orders for a node wait.
-func (c *courier) toNode(node string) *wake.Queue[*parcel] {
-	o, ok := c.routes[node]
+// routeTo returns the route to a node, and opens one if there is none.
+func (c *courier) routeTo(node string) *route {
+	r, ok := c.routes[node]
 	if !ok {
 		ctx, cancel := context.WithCancel(c.term)
-		o = route{cancel, wake.NewQueue[*parcel]()}
-		c.routes[node] = o
-		c.wait.Go(func() { c.deliver(ctx, node, o.waiting) })
+		r = &route{cancel: cancel, waiting: wake.NewQueue[*parcel]()}
+		c.routes[node] = r
+		c.wait.Go(func() { c.deliver(ctx, node, r) })
 	}
-	return o.waiting
+	return r
 }
 
 // deliver sends a node its orders again and again until it accepts them or refuses them for good. It ends when the node is
 // lost or this node is no longer DC; then the controller need not be told.
-func (c *courier) deliver(ctx context.Context, node string, waiting *wake.Queue[*parcel]) {
-	for left := range waiting.Batches(ctx) {
+func (c *courier) deliver(ctx context.Context, node string, r *route) {
+	for left := range r.waiting.Batches(ctx) {
 		for ctx.Err() == nil {
 			var again []*parcel
-			for together := range slices.Chunk(left, ordersTogether) {
+			for together := range slices.Chunk(c.dropWithdrawn(r, left), ordersTogether) {
 				again = append(again, c.send(ctx, node, together)...)
 			}
 			if len(again) == 0 {
@@ -108,12 +132,24 @@ func (c *courier) deliver(ctx context.Context, node string, waiting *wake.Queue[
 			}
 			select {
 			case <-ctx.Done():
-			case <-waiting.More():
+			case <-r.waiting.More():
 			case <-time.After(orderRetry):
 			}
-			left = append(again, waiting.Take()...)
+			left = append(again, r.waiting.Take()...)
 		}
 	}
+}
+
+// dropWithdrawn tells the controller which orders are withdrawn, and returns the others.
+func (c *courier) dropWithdrawn(r *route, parcels []*parcel) (valid []*parcel) {
+	for _, p := range parcels {
+		if r.withdraws(p) {
+			c.post(controller.OrderWithdrawn{Transition: p.Transition, Action: transition.ActionID(p.Action)})
+		} else {
+			valid = append(valid, p)
+		}
+	}
+	return valid
 }
 
 // send makes one attempt, and returns what must be sent again.
@@ -135,7 +171,10 @@ func (c *courier) send(ctx context.Context, node string, parcels []*parcel) (aga
 		switch r := refusals[i]; {
 		case r != nil && (!r.Later || time.Now().After(p.deadline)):
 			c.post(controller.OrderRefused{Transition: p.Transition, Action: transition.ActionID(p.Action), Reason: r.Reason})
-		case r != nil || err != nil:
+		case r != nil:
+			again = append(again, p)
+		case err != nil:
+			p.unanswered = true
 			again = append(again, p)
 		}
 	}

@@ -136,6 +136,8 @@ func (d *driver) step(e controller.Event) {
 			d.courier.order(f)
 		case controller.Fence:
 			d.fence(f)
+		case controller.Withdraw:
+			d.courier.withdraw(f)
 		case controller.Recall:
 			d.courier.recall(f.Node)
 			d.endWatch(f.Node)

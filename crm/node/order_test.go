@@ -196,10 +196,10 @@ func TestOrdersGoTogether(t *testing.T) {
 		term, end := context.WithCancel(t.Context())
 		d.begin(term)
 		for i := range 200 {
-			d.toNode(other).Post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.routeTo(other).waiting.Post(&parcel{orderMessage: orderMessage{Action: i}})
 		}
 		for i := range 200 {
-			d.toNode(one).Post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.routeTo(one).waiting.Post(&parcel{orderMessage: orderMessage{Action: i}})
 		}
 		<-posted.More()
 		events := posted.Take()

@@ -114,6 +114,9 @@ func (m *machine) submit(o Order, leased bool, now time.Time) error {
 	if err := m.may(o.Op.Action, leased); err != nil {
 		return err
 	}
+	if m.policyUnreported() {
+		return ErrStopping
+	}
 	if len(m.out) >= MaxUndelivered {
 		return ErrBusy
 	}

@@ -15,7 +15,7 @@ var (
 	ErrLease = errors.New("the node lease has expired: no resource may start on this node until the DC grants a new lease")
 	// ErrFrozen: Freeze is in force (no-quorum-policy freeze).
 	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze), so no resource may start on it")
-	// ErrStopping: a StopAll or DemoteAll is under way.
+	// ErrStopping: a StopAll or DemoteAll is under way, or its results are not in the log yet.
 	ErrStopping = errors.New("this node is stopping its resources without instructions from the DC")
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
 	ErrBusy = errors.New("too many operation results are waiting to be recorded; try again")

@@ -66,6 +66,11 @@ func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now 
 	m.policyStep(now)
 }
 
+// policyUnreported says whether the log still lacks a stop or demotion that this node has done on its own. The DC's orders cannot allow for it yet.
+func (m *machine) policyUnreported() bool {
+	return slices.ContainsFunc(m.out, func(p pending) bool { return p.Cause != "" })
+}
+
 // passesOver says whether the policyRun leaves a resource alone.
 func (m *machine) passesOver(r *resource) bool { return m.policy.sparing && m.spared(r.id) }
 

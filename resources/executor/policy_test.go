@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -186,4 +187,28 @@ func TestGuardedAddressesGoFirst(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An order that was planned without knowing of the stops must not run after them.
+func TestOrdersWaitUntilOwnStopsAreInTheLog(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.boot("i1", nil, 0)
+		n.order("start a")
+		synctest.Wait()
+		w.set(func() { w.refuse = errors.New("no DC") })
+		if err := n.StopAll(t.Context(), "lease ended"); err != nil {
+			t.Error(err)
+		}
+		if err := n.Execute(t.Context(), Order{Op: op("monitor a 10s")}); err != ErrStopping {
+			t.Errorf("an order before the stop is in the log: %v", err)
+		}
+		if _, err := n.Try(t.Context(), Order{Op: op("monitor a")}); err != nil {
+			t.Errorf("an administrator's probe needs no log: %v", err)
+		}
+		w.set(func() { w.refuse = nil })
+		if err := n.Delivered(t.Context()); err != nil {
+			t.Error(err)
+		}
+		n.order("start a")
+	})
 }

@@ -153,6 +153,8 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		delete(c.nodes, e.Node)
 	case OrderRefused:
 		c.refused(e)
+	case OrderWithdrawn:
+		c.withdrawn(e)
 	case Written:
 		if c.run != nil {
 			c.run.written = append(c.run.written, e)

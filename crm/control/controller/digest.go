@@ -214,6 +214,7 @@ func (c *Controller) result(node, resource string, op command.Operation) (unexpe
 		}
 	}
 	if by := op.Action(); key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
+		c.effects = append(c.effects, Withdraw{Node: node, Transition: c.transition})
 		c.dropMonitors(node, resource)
 	}
 	return true

@@ -70,7 +70,7 @@ func (Attributes) change()     {}
 func (NewDC) change()          {}
 
 // Order sends an operation to a node. The driver sends it again until the node has
-// accepted it, or has refused it ([OrderRefused]), or until a [Recall].
+// accepted it, or has refused it ([OrderRefused]), or until a [Recall] or a [Withdraw].
 type Order struct {
 	Node       string
 	Term       uint64
@@ -86,6 +86,13 @@ type Order struct {
 
 // Recall drops the orders that a node has not accepted yet: it is gone.
 type Recall struct{ Node string }
+
+// Withdraw takes back the orders up to this transition that a node has not accepted yet: it has stopped or demoted a resource on its own
+// since they were planned. Each is answered with [OrderWithdrawn]. Orders that are right whatever runs, such as stops and notifications, stay.
+type Withdraw struct {
+	Node       string
+	Transition int
+}
 
 // WatchPower has the fence devices asked whether a node is off, for as long as it is suspect.
 type WatchPower struct{ Node string }
@@ -145,6 +152,7 @@ const (
 func (Propose) effect()      {}
 func (Order) effect()        {}
 func (Recall) effect()       {}
+func (Withdraw) effect()     {}
 func (WatchPower) effect()   {}
 func (Survey) effect()       {}
 func (WatchdogDone) effect() {}

@@ -94,6 +94,12 @@ type OrderRefused struct {
 	Reason     string
 }
 
+// OrderWithdrawn: after a [Withdraw], the order is not sent any more, and it had no effect.
+type OrderWithdrawn struct {
+	Transition int
+	Action     transition.ActionID
+}
+
 // Written: the log has these results, in the entry with this index. It comes before the first CIB that has them.
 type Written struct {
 	Index   uint64
@@ -150,25 +156,26 @@ type Reconsider struct{ Cause string }
 // Tick: the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
-func (Elected) event()       {}
-func (Deposed) event()       {}
-func (CIBChanged) event()    {}
-func (NodeReady) event()     {}
-func (NodeRecord) event()    {}
-func (NodeLoad) event()      {}
-func (NodeCondition) event() {}
-func (NodeSuspect) event()   {}
-func (NodeLapsed) event()    {}
-func (NodeLost) event()      {}
-func (NodeSilenced) event()  {}
-func (NodeProven) event()    {}
-func (NodeLeft) event()      {}
-func (NodeRemoved) event()   {}
-func (OrderRefused) event()  {}
-func (Written) event()       {}
-func (FenceDone) event()     {}
-func (Hearing) event()       {}
-func (LeaseWithheld) event() {}
-func (Proposed) event()      {}
-func (Tick) event()          {}
-func (Reconsider) event()    {}
+func (Elected) event()        {}
+func (Deposed) event()        {}
+func (CIBChanged) event()     {}
+func (NodeReady) event()      {}
+func (NodeRecord) event()     {}
+func (NodeLoad) event()       {}
+func (NodeCondition) event()  {}
+func (NodeSuspect) event()    {}
+func (NodeLapsed) event()     {}
+func (NodeLost) event()       {}
+func (NodeSilenced) event()   {}
+func (NodeProven) event()     {}
+func (NodeLeft) event()       {}
+func (NodeRemoved) event()    {}
+func (OrderRefused) event()   {}
+func (OrderWithdrawn) event() {}
+func (Written) event()        {}
+func (FenceDone) event()      {}
+func (Hearing) event()        {}
+func (LeaseWithheld) event()  {}
+func (Proposed) event()       {}
+func (Tick) event()           {}
+func (Reconsider) event()     {}

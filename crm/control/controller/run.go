@@ -244,20 +244,38 @@ func (c *Controller) order(a *transition.Action) Order {
 }
 
 func (c *Controller) refused(e OrderRefused) {
-	if c.run == nil || e.Transition != c.transition {
-		return
-	}
-	o, ok := c.run.orders[e.Action]
+	o, ok := c.sent(e.Transition, e.Action)
 	if !ok {
 		return
 	}
 	c.log(Warn, "a node refused an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 	c.run.refused = true
 	c.missed(o)
-	if o.Op.Action.MayActivate() { // the node did not begin it, so the pending record is wrong
+	c.failUnbegun(o)
+}
+
+// withdrawn ends an order that the DC has taken back. The node is not to blame, so the next plan follows at once, and does not avoid it.
+func (c *Controller) withdrawn(e OrderWithdrawn) {
+	if o, ok := c.sent(e.Transition, e.Action); ok {
+		c.failUnbegun(o)
+	}
+}
+
+// sent finds an order, if it belongs to the running transition.
+func (c *Controller) sent(number int, id transition.ActionID) (o Order, ok bool) {
+	if c.run == nil || number != c.transition {
+		return Order{}, false
+	}
+	o, ok = c.run.orders[id]
+	return o, ok
+}
+
+// failUnbegun ends an order that its node has not begun. Its pending record is wrong then.
+func (c *Controller) failUnbegun(o Order) {
+	if o.Op.Action.MayActivate() {
 		c.cancelPending(o)
 	}
-	c.confirm(e.Action, transition.ActionFailed)
+	c.confirm(o.Action, transition.ActionFailed)
 }
 
 func (c *Controller) cancelPending(o Order) {
