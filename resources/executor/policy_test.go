@@ -64,6 +64,7 @@ func TestStopAllDoesNotWaitForItsCaller(t *testing.T) {
 			t.Error(err)
 		}
 		want(t, "each stopped once", w.took()[4:], "+stop b", "-stop b", "+stop a", "-stop a")
+		synctest.Wait()
 		n.order("start c")
 	})
 }
