@@ -62,7 +62,7 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	failed := w.rng.Float64() < faults.fails
 	took := deviceTime + time.Duration(w.rng.Int64N(int64(faults.slow)+1))
 	target := w.machines[c.Target]
-	shot := shot{by: f, began: time.Now(), parted: w.lastTogether}
+	shot := shot{by: f, began: time.Now(), parted: w.lastContact}
 	w.mu.Unlock()
 	select {
 	case <-time.After(took):
@@ -105,7 +105,7 @@ func (w *world) setDevices(f deviceFaults) {
 type shot struct {
 	by    fencer
 	began time.Time
-	// parted is when the two machines of a pair were last together.
+	// parted is when the two machines of a pair were last in contact.
 	parted time.Time
 }
 

@@ -125,10 +125,11 @@ const claimedFor = 8*2*time.Second + 6*time.Second
 func (c *cluster) watchPair(since map[thing]time.Time) {
 	w := c.world
 	together := !c.paired() || c.together()
+	inContact := together && c.dc() != nil // a new daemon begins as together, but a DC needs both
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if together {
-		w.lastTogether = time.Now()
+	if inContact {
+		w.lastContact = time.Now()
 	}
 	if w.takeover == pair.Nothing {
 		return

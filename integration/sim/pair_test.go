@@ -117,3 +117,23 @@ func tellBothWays(t *testing.T, name string, o Options) {
 		})
 	}
 }
+
+// A daemon that restarts during a partition believes for a moment that the two are together. The check for a fence race must not believe it.
+func TestRestartInAPartitionIsNoContact(t *testing.T) {
+	story := func(c *cluster, ctx context.Context) {
+		active, idle := c.cast(ctx, idleOne)
+		c.restart(ctx, active)
+		c.net.Isolate(idle.addr())
+		restarted := time.Now().Add(time.Second)
+		active.comeBack(restarted)
+		c.mustReach(active, pair.Together)
+		time.Sleep(time.Second)
+		c.world.mu.Lock()
+		late := c.world.lastContact.Sub(restarted)
+		c.world.mu.Unlock()
+		if late > 0 {
+			c.fail("the two count as in contact %v after a restart in a partition", late)
+		}
+	}
+	tellBothWays(t, "a reload", Options{Nodes: 2, Links: 1, mode: withFencing, story: story})
+}

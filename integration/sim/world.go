@@ -35,8 +35,8 @@ type world struct {
 	divided, dropsPings bool // faults of the clients' network
 	noRouter            bool // it has none
 
-	lastTogether time.Time      // of a pair
-	commands     sync.WaitGroup // those that fence devices have accepted
+	lastContact time.Time      // of a pair
+	commands    sync.WaitGroup // those that fence devices have accepted
 }
 
 // use says which resource uses a thing on one machine.
