@@ -107,7 +107,7 @@ func (cl *Cleanup) forgetFailures(state *cib.Element) *cib.Element {
 // NotArrived says whether the target of a migration is recorded as not running the resource.
 func (r NodeRecord) NotArrived(resource string) bool {
 	h := r.History(resource)
-	return h.Last().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
+	return h.lastWithoutMigrations().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
 }
 
 // Doubtful is for whoever deletes a resource's history on a node on a person's behalf ("" is every resource). It returns what has to be

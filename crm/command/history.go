@@ -140,8 +140,18 @@ func (h History) Operation(id string) Operation {
 	return Operation{h.element.Find(id)}
 }
 
-// Last is the newest operation that was neither recurring nor a migration.
-func (h History) Last() Operation { return h.find("_last_0") }
+// Last is the newest operation that says whether the resource runs on the node. Recurring operations do not count, nor does
+// migrate_to: the resource has left only after the stop that follows.
+func (h History) Last() Operation {
+	last, arrival := h.lastWithoutMigrations(), h.Migration(resources.ActionMigrateFrom)
+	arrivedSince := arrival.Pending() || arrival.Call() >= last.Call()
+	if arrival.Exists() && arrivedSince && !last.Pending() {
+		return arrival
+	}
+	return last
+}
+
+func (h History) lastWithoutMigrations() Operation { return h.find("_last_0") }
 
 // LastFailure is the newest operation that failed.
 func (h History) LastFailure() Operation { return h.find("_last_failure_0") }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/transition"
 	"systole/resources"
@@ -91,5 +92,29 @@ func TestCleanupAsksTheTargetAgain(t *testing.T) {
 		if got := command.Doubtful(s.cib, "b", "other"); got != nil {
 			t.Errorf("another resource is cleaned up: %v", got)
 		}
+	}
+}
+
+// A guest has left b, has come back by live migration, and is now unmanaged.
+func TestMonitorOfAnArrivedGuestIsCancelled(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	monitor := command.Result{Node: "b", Resource: "vm", Operation: "monitor", IntervalMS: 3000, Call: 3}
+	s.commitResult(command.Result{Node: "b", Resource: "vm", Operation: "stop", Call: 1})
+	s.commitResult(command.Result{Node: "b", Resource: "vm", Operation: "migrate_from", Call: 2})
+	s.commitResult(monitor)
+	s.next(func(g *transition.Graph) {
+		chain("cancel vm b")(g)
+		a := g.Synapses[0].Action
+		a.Attributes = slices.Insert(a.Attributes, 0, cib.Attr{Name: "CRM_meta_interval", Value: "3000"})
+	})
+	s.reconsider("a test")
+	if s.ctl.Snapshot().State != Running {
+		t.Fatalf("the DC does not wait for the cancellation: %v", s.saw())
+	}
+	monitor.Call, monitor.Status = 4, int(resources.StatusCancelled)
+	s.commitResult(monitor)
+	if now := s.ctl.Snapshot(); now.State != Idle {
+		t.Errorf("the DC is %v and waits for %v", now.State, now.Pending())
 	}
 }
