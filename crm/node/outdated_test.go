@@ -1,6 +1,10 @@
 package node
 
 import (
+	"context"
+	"io"
+	"net"
+	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -8,6 +12,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/command"
+	"systole/crm/control/controller"
 	"systole/resources"
 )
 
@@ -105,5 +110,21 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 		if got := r.withdraws(&c.parcel); got != c.want {
 			t.Errorf("%s: withdrawn is %v", name, got)
 		}
+	}
+}
+
+// The node may be starting the resource, so the DC must not take the order for one that had no effect.
+func TestUnansweredOrderIsNotWithdrawn(t *testing.T) {
+	broken := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, io.ErrUnexpectedEOF }}
+	c := &courier{name: "a", rpc: caller{&http.Client{Transport: broken}}, heard: &hearings{}, sending: make(chan struct{}, 1)}
+	c.post = func(e controller.Event) { t.Errorf("the controller was told %#v", e) }
+	c.heard.Store(&map[string]hearing{"b": {beat: 5}})
+	start := &parcel{orderMessage: orderMessage{Transition: 4, Op: resources.Op{Action: resources.ActionStart}}}
+	again := c.send(t.Context(), "b", []*parcel{start})
+
+	var r route
+	r.validFrom.Store(5)
+	if left := c.dropWithdrawn(&r, again); len(left) != 1 {
+		t.Errorf("%d orders are sent again, want the start", len(left))
 	}
 }
