@@ -20,6 +20,7 @@ func TestPauseBetweenLooks(t *testing.T) {
 		}
 		n.heart.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
 		time.Sleep(lookEvery)
+		synctest.Wait() // the look may be due at this very instant
 		if timing, _ := lease.Derive(lease.Smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {
 			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)
 		}
