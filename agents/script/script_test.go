@@ -58,6 +58,18 @@ func TestStartAndStop(t *testing.T) {
 	}
 }
 
+// A failed stop gets the node fenced, so a state file that something else has removed meanwhile must not fail it.
+func TestStateFileVanishesDuringStop(t *testing.T) {
+	n := newNode(t)
+	file := n.cfg.state("script", resources.Op{Resource: "r"})
+	params := map[string]string{"stop": "/bin/rm " + string(file)}
+	n.run(t, "start", resources.OK, params)
+	if res := n.run(t, "stop", resources.OK, params); res.Reason != "" {
+		t.Errorf("the stop reports %q", res.Reason)
+	}
+	n.run(t, "monitor", resources.NotRunning, params)
+}
+
 // The check's result is the node's attribute after as many in a row as rise and fall say; without an attribute it is the resource's own.
 func TestCheck(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "well")

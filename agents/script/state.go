@@ -63,7 +63,13 @@ func (f stateFile) write(state any) (err error) {
 	return renameio.WriteFile(string(f), doc, 0o644, renameio.WithTempDir(dir))
 }
 
-func (f stateFile) remove() error { return os.Remove(string(f)) }
+// remove records that the instance has stopped. A file that is already gone says the same.
+func (f stateFile) remove() error {
+	if err := os.Remove(string(f)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
 
 // publishWithin bounds the wait for a cluster that has no DC at the moment. The next monitor writes the attribute again.
 const publishWithin = 3 * time.Second
