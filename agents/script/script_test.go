@@ -70,6 +70,16 @@ func TestStateFileVanishesDuringStop(t *testing.T) {
 	n.run(t, "monitor", resources.NotRunning, params)
 }
 
+// While the state file is there, the instance does not count as stopped.
+func TestStopFailsIfStateFileStays(t *testing.T) {
+	n := newNode(t)
+	file := string(n.cfg.state("script", resources.Op{Resource: "r"}))
+	// Not even root can remove a directory that is not empty.
+	params := map[string]string{"stop": "/bin/sh -c 'rm " + file + "; mkdir -p " + file + "/entry'"}
+	n.run(t, "start", resources.OK, params)
+	n.run(t, "stop", resources.ErrGeneric, params)
+}
+
 // The check's result is the node's attribute after as many in a row as rise and fall say; without an attribute it is the resource's own.
 func TestCheck(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "well")
