@@ -121,11 +121,8 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
 }
 
-// A node may use up rideOutsInARow. Each second of beats earns earnedBack seconds back (rule W7).
-const (
-	rideOutsInARow = 3
-	earnedBack     = 4
-)
+// Each second of beats earns earnedBack seconds back (rule W7).
+const earnedBack = 4
 
 // countAbsence accounts for the time since a node's previous beat.
 func (h *Health) countAbsence(now time.Duration, n *examined) {

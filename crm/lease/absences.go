@@ -1,0 +1,32 @@
+package lease
+
+import "time"
+
+// Absences adds up for how long a node was out of contact, and forgives that with time (rule W7 in DESIGN.md). The zero value has none.
+//
+// Keep the result of [Absences.With] when an absence has ended. While one lasts, ask
+// With(lastContact, now, rideOut).Excessive(rideOut) and keep nothing.
+type Absences struct {
+	sum   time.Duration // what was not forgiven yet when the last absence ended
+	ended time.Duration
+}
+
+const (
+	// rideOutsInARow is how many whole ride-outs a node may use without a break.
+	rideOutsInARow = 3
+	// contactPerAbsence seconds of contact make up for one second of absence. So the sum grows only for a node that is away
+	// for more than a sixth of the time.
+	contactPerAbsence = 5
+)
+
+// With returns the sum after one more absence. However long that was, it counts as one ride-out at most.
+// The sum is bounded too, so that a node is soon forgiven after a repair.
+func (a Absences) With(from, to, rideOut time.Duration) Absences {
+	contact := max(from-a.ended, 0)
+	unforgiven := max(a.sum-contact/contactPerAbsence, 0)
+	length := min(max(to-from, 0), rideOut)
+	return Absences{sum: min(unforgiven+length, (rideOutsInARow+1)*rideOut), ended: to}
+}
+
+// Excessive says whether the absences amounted to a failure at the end of the last one.
+func (a Absences) Excessive(rideOut time.Duration) bool { return a.sum > rideOutsInARow*rideOut }
