@@ -25,6 +25,7 @@ import (
 	"systole/agents/internal/proc"
 	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -160,7 +161,7 @@ func (s server) run(ctx context.Context, c process.Command) error {
 func (s server) makeDirectories() error {
 	for _, dir := range []string{filepath.Dir(s.pidfile), s.path(s.runtimeDir)} {
 		if dir != "" && !strings.Contains(dir, "${") { // Apache names a variable that is missing
-			if err := os.MkdirAll(dir, 0o755); err != nil {
+			if err := nofollow.MkdirAll(dir, 0o755); err != nil {
 				return err
 			}
 		}
@@ -171,7 +172,7 @@ func (s server) makeDirectories() error {
 		return nil
 	}
 	uid, _ := strconv.Atoi(owner.Uid)
-	return errors.Join(os.MkdirAll(locks, 0o755), os.Lchown(locks, uid, -1))
+	return errors.Join(nofollow.MkdirAll(locks, 0o755), os.Lchown(locks, uid, -1))
 }
 
 func (s server) variable(name string) string {

@@ -20,6 +20,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -174,7 +175,7 @@ func (d files) path(name string) string {
 }
 
 func (d files) get(name string) (string, error) {
-	b, err := os.ReadFile(d.path(name))
+	b, err := nofollow.ReadFile(d.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -194,10 +195,10 @@ func (d files) set(name, state string) error {
 		}
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(d.path(name)), 0o755); err != nil {
+	if err := nofollow.MkdirAll(filepath.Dir(d.path(name)), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(d.path(name), []byte(state+"\n"), 0o644)
+	return nofollow.WriteFile(d.path(name), []byte(state+"\n"), 0o644)
 }
 
 // memory keeps states of a virtual node.

@@ -2,9 +2,11 @@ package filesystem
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/nofollow"
 	"systole/agents/process"
 )
 
@@ -74,7 +77,10 @@ func work(verb string, args []string) error {
 	case "locking":
 		return printLocking(args[0])
 	case "mkdir":
-		return os.MkdirAll(args[0], 0o755)
+		return nofollow.MkdirAll(args[0], 0o755)
+	case "reach":
+		_, err := nofollow.Stat(args[0])
+		return err
 	case "realpath":
 		path, err := filepath.EvalSymlinks(args[0])
 		if err == nil {
@@ -84,7 +90,7 @@ func work(verb string, args []string) error {
 	case "read":
 		return readSome(args[0])
 	case "write":
-		return writeTest(args[0])
+		return writeTest(args[0], args[len(args)-1])
 	}
 	return fmt.Errorf("unknown child process operation %q", verb)
 }
@@ -154,13 +160,36 @@ func readSome(path string) error {
 	return nil
 }
 
-// writeTest writes a file to the disk or server and reads it back.
-func writeTest(file string) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
+// createStatusFile makes a new file, whatever had its name. If a user of the file system has put a link or anything else in the way, the
+// file is a nameless one in the top directory: the file system works, so the monitor must not fail.
+func createStatusFile(file, top string) (*os.File, error) {
+	if obstructed(file, top) {
+		file = filepath.Join(top, ".systole-"+rand.Text())
+		defer nofollow.Remove(file)
 	}
+	if err := nofollow.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return nil, err
+	}
+	if err := nofollow.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return nofollow.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+}
+
+func obstructed(file, top string) bool {
+	for dir := filepath.Dir(file); len(dir) > len(top); dir = filepath.Dir(dir) {
+		if info, err := os.Lstat(dir); err == nil && !info.IsDir() {
+			return true
+		}
+	}
+	info, err := os.Lstat(file)
+	return err == nil && info.IsDir()
+}
+
+// writeTest writes a file below the top directory of a mount to the disk or server, and reads it back.
+func writeTest(file, top string) error {
 	want := fmt.Sprintf("%d %d\n", os.Getpid(), time.Now().UnixNano())
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+	f, err := createStatusFile(file, top)
 	if err != nil {
 		return err
 	}

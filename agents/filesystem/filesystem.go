@@ -72,6 +72,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
+	configured := c.dir
 	p, err := a.locate(ctx, &c)
 	switch {
 	case err != nil:
@@ -86,6 +87,11 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	}
 	if err := a.awaitDevice(ctx, c, op); err != nil {
 		return err
+	}
+	if c.dir != configured {
+		if _, err := a.try(ctx, "reach", configured); err != nil {
+			return fmt.Errorf("cannot use the mount point: %w", err)
+		}
 	}
 	if !c.real { // it does not exist
 		if _, err := a.try(ctx, "mkdir", c.dir); err != nil {
@@ -278,7 +284,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 		}
 	}
 	if op.CheckLevel >= 20 && c.writable() {
-		if _, err := a.try(ctx, "write", c.statusFile(op)); err != nil {
+		if _, err := a.try(ctx, "write", c.statusFile(op), c.dir); err != nil {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}

@@ -2,16 +2,21 @@ package httpd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"systole/agents/nofollow"
 )
 
 // This file is the small web server of the agent httpd. It runs in a process of its own: the agent starts this program
@@ -87,7 +92,7 @@ func (s serving) end() {
 // handler returns the page, or the files below root if that is set.
 func handler(page, root, node, identity string) http.Handler {
 	page = strings.ReplaceAll(page, "%n", node)
-	files := http.FileServer(http.Dir(root))
+	files := http.FileServer(docroot(root))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Served-By", node)
 		switch {
@@ -100,4 +105,20 @@ func handler(page, root, node, identity string) http.Handler {
 			fmt.Fprint(w, page)
 		}
 	})
+}
+
+// docroot is like [http.Dir] for a server that runs as root.
+type docroot string
+
+func (d docroot) Open(name string) (http.File, error) {
+	f, err := nofollow.Open(filepath.Join(string(d), filepath.Clean("/"+name)))
+	switch {
+	case errors.Is(err, nofollow.ErrLink):
+		return nil, fs.ErrPermission
+	case errors.Is(err, syscall.ENOTDIR):
+		return nil, fs.ErrNotExist
+	case err != nil:
+		return nil, err
+	}
+	return f, nil
 }

@@ -27,6 +27,7 @@ import (
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -169,7 +170,7 @@ func (s server) start(ctx context.Context) error {
 // begin opens the socket and starts the server's process on it. Until that answers, which takes as long as
 // a big program needs to begin, requests are answered from here: clients wait for nothing.
 func (s server) begin(ctx context.Context, said *process.Transcript) error {
-	if err := os.MkdirAll(filepath.Dir(s.pidfile), 0o755); err != nil {
+	if err := nofollow.MkdirAll(filepath.Dir(s.pidfile), 0o755); err != nil {
 		return err
 	}
 	l, err := s.listen(ctx)
@@ -193,7 +194,7 @@ func (s server) begin(ctx context.Context, said *process.Transcript) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(s.pidfile, []byte(strconv.Itoa(pid)+"\n"), 0o644); err != nil {
+	if err := nofollow.WriteFile(s.pidfile, []byte(strconv.Itoa(pid)+"\n"), 0o644); err != nil {
 		unix.Kill(pid, unix.SIGKILL)
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -151,12 +152,12 @@ func (r *replica) saveBacklog(ctx context.Context, c *session, within time.Durat
 	if err != nil || !self.Applied.Covers(self.Received) {
 		return err
 	}
-	return os.WriteFile(r.drainedFile(), []byte(self.Applied.String()), 0o600)
+	return nofollow.WriteFile(r.drainedFile(), []byte(self.Applied.String()), 0o600)
 }
 
 // wasDrained tells whether the last stop left no backlog, and how far the instance was then. It says so once.
 func (s server) wasDrained() (Position, bool) {
-	text, unread := os.ReadFile(s.drainedFile())
+	text, unread := nofollow.ReadFile(s.drainedFile())
 	at, unparsed := ParsePosition(string(text))
 	return at, errors.Join(unread, unparsed, os.Remove(s.drainedFile())) == nil
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"systole/agents/nofollow"
 )
 
 // How a former primary of MySQL leaves out what nobody confirmed. After a crash the server commits the prepared transactions that
@@ -85,12 +87,12 @@ func ignoreEnd(err error) error {
 
 // cutLog cuts what is not among the kept transactions off the newest binary log, and saves it in a file beside it.
 func (s server) cutLog(set settings, kept gtidSet) (saved string, err error) {
-	index, err := os.ReadFile(s.inData(cmp.Or(set["log-bin-index"], set["log-bin"]+".index")))
+	index, err := nofollow.ReadFile(s.inData(cmp.Or(set["log-bin-index"], set["log-bin"]+".index")))
 	if err != nil {
 		return "", err
 	}
 	names := strings.Split(strings.TrimSpace(string(index)), "\n")
-	log, err := os.OpenFile(s.inData(names[len(names)-1]), os.O_RDWR, 0)
+	log, err := nofollow.OpenFile(s.inData(names[len(names)-1]), os.O_RDWR, 0)
 	if err != nil {
 		return "", err
 	}

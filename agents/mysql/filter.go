@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+
+	"systole/agents/nofollow"
 )
 
 // A replica that has had a filter lacks writes that its position says it has, and goes on lacking them when the filter is gone.
@@ -20,7 +22,7 @@ func (r *replica) filteredAttr() string { return r.name() + "-filtered" }
 
 // marked is the filter that the data is marked with; "" if it has no mark.
 func (s server) marked() string {
-	text, err := os.ReadFile(s.markFile())
+	text, err := nofollow.ReadFile(s.markFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
@@ -32,7 +34,7 @@ func (s server) mark(filter string) error {
 	if filter == "" || s.marked() != "" {
 		return nil
 	}
-	f, err := os.OpenFile(s.markFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644)
+	f, err := nofollow.OpenFile(s.markFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -83,7 +84,7 @@ func (s server) settings(ctx context.Context) (settings, error) {
 	set.printed(text)
 	set.options(slices.Concat(s.clone, s.args))
 	file := filepath.Join(s.datadir, "mysqld-auto.cnf")
-	if text, err := os.ReadFile(file); err == nil && spelled(set["persisted-globals-load"]) != "OFF" {
+	if text, err := nofollow.ReadFile(file); err == nil && spelled(set["persisted-globals-load"]) != "OFF" {
 		if err := set.persisted(text); err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
@@ -164,7 +165,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Chown(s.datadir, owner.uid, owner.gid); err != nil {
+	if err := nofollow.Chown(s.datadir, owner.uid, owner.gid); err != nil {
 		return fmt.Errorf("cannot change the owner of the mysql data directory: %w", err)
 	}
 	options := slices.Concat(s.configuration(), s.args)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -36,7 +37,7 @@ func (r *replica) placeCopy(ctx context.Context) error {
 	if logged, err := c.word(ctx, "SELECT @@global.gtid_binlog_pos"); err != nil || logged != "" { // it has gone on since
 		return err
 	}
-	text, err := os.ReadFile(files[0])
+	text, err := nofollow.ReadFile(files[0])
 	if err != nil {
 		return err
 	}

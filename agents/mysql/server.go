@@ -22,6 +22,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -93,7 +94,7 @@ func (s server) prepare(ctx context.Context) error {
 		if _, err := os.Stat(dir); err == nil {
 			continue
 		}
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chown(dir, owner.uid, owner.gid)); err != nil {
+		if err := errors.Join(nofollow.MkdirAll(dir, 0o755), nofollow.Chown(dir, owner.uid, owner.gid)); err != nil {
 			return fmt.Errorf("cannot create a directory for mysql: %w", err)
 		}
 	}
@@ -178,7 +179,7 @@ func size(path string) int64 {
 }
 
 func tail(path string, from int64) []byte {
-	f, err := os.Open(path)
+	f, err := nofollow.Open(path)
 	if err != nil {
 		return nil
 	}

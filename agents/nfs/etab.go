@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/nofollow"
 )
 
 // export is one line of etab: a directory for one client (rpc.mountd(8)). The
@@ -49,7 +50,7 @@ func parseEtab(text string) (exports []export, err error) {
 // readEtab is what is exported. A table from before this boot means nothing as long
 // as no server has read it: the power went while exports were in it.
 func (p paths) readEtab() ([]export, error) {
-	text, err := os.ReadFile(p.state("etab"))
+	text, err := nofollow.ReadFile(p.state("etab"))
 	switch {
 	case os.IsNotExist(err):
 		return nil, nil
@@ -68,7 +69,7 @@ func (p paths) openEtab() error {
 	if n, _ := p.threads(); n == 0 && p.stale() {
 		flags |= os.O_TRUNC
 	}
-	f, err := os.OpenFile(p.state("etab"), flags, 0o644)
+	f, err := nofollow.OpenFile(p.state("etab"), flags, 0o644)
 	if err != nil {
 		return fmt.Errorf("cannot open the export table: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/nofollow"
 )
 
 // bound tells whether the recovery directory is where the server looks for it; other
@@ -74,7 +75,7 @@ func (a *Server) recall(s server) error {
 // forgetExports empties etab: what is in it was exported by another node or before
 // this boot, and whoever exports it now says so again.
 func (a *Server) forgetExports() error {
-	if err := os.WriteFile(a.paths.state("etab"), nil, 0o644); err != nil {
+	if err := nofollow.WriteFile(a.paths.state("etab"), nil, 0o644); err != nil {
 		return fmt.Errorf("cannot clear the export table: %w", err)
 	}
 	return nil
@@ -85,7 +86,7 @@ func (a *Server) forgetExports() error {
 func (a *Server) furnish(infodir string) error {
 	for _, dir := range []string{"", "nfsdcld", "v4recovery", "sm", "sm.bak"} {
 		path := filepath.Join(infodir, dir)
-		if err := os.MkdirAll(path, 0o755); err != nil {
+		if err := nofollow.MkdirAll(path, 0o755); err != nil {
 			return fmt.Errorf("cannot set up the recovery directory: %w", err)
 		}
 		var st unix.Stat_t
@@ -97,7 +98,7 @@ func (a *Server) furnish(infodir string) error {
 		}
 	}
 	for _, file := range []string{"rmtab", "etab"} {
-		f, err := os.OpenFile(filepath.Join(infodir, file), os.O_CREATE|os.O_RDONLY, 0o644)
+		f, err := nofollow.OpenFile(filepath.Join(infodir, file), os.O_CREATE|os.O_RDONLY, 0o644)
 		if err != nil {
 			return fmt.Errorf("cannot set up the recovery directory: %w", err)
 		}

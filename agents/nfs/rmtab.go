@@ -3,12 +3,12 @@ package nfs
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/nofollow"
 )
 
 // rmtab is rpc.mountd's list of NFS 3 mounts, lines CLIENT:PATH:COUNT. The lines of
@@ -69,8 +69,8 @@ func union(a, b []string) []string {
 
 // readLines is the lines of a file that are not empty; none without the file.
 func readLines(file string) (lines []string, err error) {
-	text, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
+	text, err := nofollow.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) { // a client's link must not keep the export from starting
 		return nil, nil
 	}
 	for l := range strings.Lines(string(text)) {
@@ -87,9 +87,5 @@ func writeLines(file string, lines []string) error {
 	if text != "" {
 		text += "\n"
 	}
-	next := file + ".new"
-	if err := os.WriteFile(next, []byte(text), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(next, file)
+	return nofollow.WriteFile(file, []byte(text), 0o644)
 }

@@ -27,6 +27,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/upkeep"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -251,7 +252,7 @@ func (s server) reload(ctx context.Context) error {
 
 func (s server) makeDirectories() error {
 	for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
-		if err := os.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
+		if err := nofollow.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
 			return fmt.Errorf("cannot create a directory for php-fpm: %w", err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -153,7 +154,7 @@ func initialise(v resources.Values) error {
 	if _, err := os.Lstat(v.String("file")); v.String("content") == "" || err == nil && !v.Bool("overwrite") {
 		return nil
 	}
-	f, err := os.OpenFile(v.String("file"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o644)
+	f, err := nofollow.OpenFile(v.String("file"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o644)
 	if err != nil {
 		return err
 	}
@@ -191,7 +192,7 @@ var leadingNumber = regexp.MustCompile(`^\s*([-+]?(?:0[xX][0-9a-fA-F]+|[0-9]+))`
 
 // number reads the number with which a file begins.
 func number(path string) (int, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	f, err := nofollow.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

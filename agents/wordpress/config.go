@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -26,7 +27,7 @@ const written = "// Written by ocf:systole:wordpress; changes are lost."
 
 // configure writes the configuration, then the secrets that make it work.
 func (s site) configure() error {
-	old, err := os.ReadFile(s.config)
+	old, err := s.read(s.config)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot read the wordpress configuration: %w", err)
 	}
@@ -38,7 +39,7 @@ func (s site) configure() error {
 		return fmt.Errorf("cannot create the directory for the wordpress secret file: %w", err)
 	}
 	if text := s.configText(); text != string(old) && !s.foreignConfig() {
-		if err := renameio.WriteFile(s.config, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
+		if err := nofollow.WriteFile(s.config, []byte(text), 0o644); err != nil {
 			return fmt.Errorf("cannot write the wordpress configuration: %w", err)
 		}
 	}
@@ -56,13 +57,13 @@ func (s site) configure() error {
 
 // foreignConfig says whether somebody else has written the configuration file. Such a file is never overwritten.
 func (s site) foreignConfig() bool {
-	text, _ := os.ReadFile(s.config) // the callers report a file that cannot be read
+	text, _ := s.read(s.config) // the callers report a file that cannot be read
 	return len(text) > 0 && !bytes.Contains(text, []byte(written))
 }
 
 // checkConfig returns an error unless both files are as they should be. An edit is only a warning, because a restart would erase it.
 func (s site) checkConfig() error {
-	config, err1 := os.ReadFile(s.config)
+	config, err1 := s.read(s.config)
 	secret, err2 := os.ReadFile(s.secretFile)
 	switch err := errors.Join(err1, err2); {
 	case err != nil:
@@ -170,6 +171,23 @@ func (s site) writable() error {
 		return fmt.Errorf("the uploads directory %s is not writable by user %s: %w", s.uploads, s.user, err)
 	}
 	return nil
+}
+
+// read reads one of the site's files. Behind a link that root must not follow, it reads with the rights of PHP's user.
+func (s site) read(path string) ([]byte, error) {
+	text, err := nofollow.ReadFile(path)
+	if !errors.Is(err, nofollow.ErrLink) {
+		return text, err
+	}
+	uid, gid, err := s.ids()
+	if err != nil {
+		return nil, err
+	}
+	err = as(uid, gid, func() (err error) {
+		text, err = os.ReadFile(path)
+		return err
+	})
+	return text, err
 }
 
 // as runs f with another user's rights over files (setfsuid(2) holds for one thread).

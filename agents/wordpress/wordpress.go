@@ -301,7 +301,7 @@ var versionLine = regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([^'"]+)['"]`)
 
 // version is that of the site's files here.
 func (s site) version() (string, error) {
-	text, err := os.ReadFile(filepath.Join(s.docroot, "wp-includes/version.php"))
+	text, err := s.read(filepath.Join(s.docroot, "wp-includes/version.php"))
 	if err != nil {
 		return "", ocferr.Errorf(resources.ErrInstalled, "cannot read the site files: %w; is WordPress installed, and is its file system mounted?", err)
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strconv"
 	"strings"
 
 	"systole/agents/check"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 )
 
@@ -80,7 +80,7 @@ func (q *question) file(context.Context) (answer, error) {
 }
 
 func readNumber(path string) (int, error) {
-	f, err := os.Open(path)
+	f, err := nofollow.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -19,6 +18,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -163,7 +163,7 @@ func (d Daemon) clear(ctx context.Context, session int) error {
 	if _, inUse := d.named(); inUse {
 		return nil
 	}
-	if err := os.Remove(d.PIDFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := nofollow.Remove(d.PIDFile); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, nofollow.ErrLink) {
 		return fmt.Errorf("cannot remove the stale pid file: %w", err)
 	}
 	return nil

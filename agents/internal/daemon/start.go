@@ -16,6 +16,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -148,7 +149,7 @@ func (d Daemon) loggedSince(from int64) string {
 	if d.logged() <= from { // a device or a pipe has no size
 		return ""
 	}
-	f, err := os.Open(d.Log)
+	f, err := nofollow.Open(d.Log)
 	if err != nil {
 		return ""
 	}

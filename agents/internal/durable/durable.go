@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/nofollow"
 )
 
 const (
@@ -28,10 +30,6 @@ const (
 
 // Ensure makes new files below a directory synchronous.
 func Ensure(ctx context.Context, dir string) error {
-	dir, err := filepath.EvalSymlinks(dir)
-	if err != nil {
-		return err
-	}
 	var mount unix.Statfs_t
 	if err := unix.Statfs(dir, &mount); err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
@@ -41,7 +39,7 @@ func Ensure(ctx context.Context, dir string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreWithin)
 	defer cancel()
-	if err := restore(ctx, dir, searchDepth); err != nil {
+	if err := restore(ctx, dir+"/", searchDepth); err != nil {
 		return fmt.Errorf("a power cut would lose the latest uploads in %s (%w); add sync to the options of its file system", dir, err)
 	}
 	return nil
@@ -59,7 +57,7 @@ func delaysWrites(mount unix.Statfs_t) bool {
 // restore looks for directories without the attribute down to a depth, and to any depth below one that lacks it. A parent gets the
 // attribute last, so the next call finishes an interrupted one.
 func restore(ctx context.Context, path string, depth int) error {
-	dir, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	dir, err := nofollow.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return err
 	}

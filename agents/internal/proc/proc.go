@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/nofollow"
 )
 
 // Process is one living process (a zombie is not).
@@ -175,7 +177,7 @@ func Describe(p Process) string {
 
 // ReadPIDFile is the pid in a file; 0 when there is no file or no pid in it.
 func ReadPIDFile(path string) int {
-	f, err := os.Open(path)
+	f, err := nofollow.Open(path)
 	if err != nil {
 		return 0
 	}

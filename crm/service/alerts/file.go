@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"systole/agents/nofollow"
 )
 
 func validFile(t Target) error {
@@ -18,7 +20,7 @@ func validFile(t Target) error {
 
 // appendLine adds the event to a file, which it makes. A pipe that nobody reads is an error, not a reason to wait.
 func appendLine(_ context.Context, c Call) error {
-	f, err := os.OpenFile(c.Recipient, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o640)
+	f, err := nofollow.OpenFile(c.Recipient, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o640)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"systole/agents/nofollow"
 	"systole/crm/view/readiness"
 )
 
@@ -173,6 +174,9 @@ func (t *tree) read(path string) (f file, err error) {
 	if err != nil {
 		return file{}, err
 	}
+	if _, err := nofollow.Stat(filepath.Dir(t.root + path)); err != nil {
+		return file{}, err
+	}
 	switch info.Mode().Type() {
 	case fs.ModeDir:
 		f.Kind = Directory
@@ -199,7 +203,7 @@ func contents(name string, info fs.FileInfo) ([]byte, error) {
 	if info.Size() > maxFileBytes {
 		return nil, fmt.Errorf("%s is larger than %d MiB; list only configuration files", name, maxFileBytes>>20)
 	}
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := nofollow.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/nofollow"
 )
 
 // This file changes one path, atomically and durably.
@@ -20,7 +22,7 @@ const staged = ".systole-copy~"
 
 // write makes a path what f says, whatever it is now.
 func write(name string, f file) error {
-	dir, err := os.OpenRoot(filepath.Dir(name))
+	dir, err := nofollow.OpenRoot(filepath.Dir(name))
 	if err != nil {
 		return err
 	}
@@ -53,9 +55,18 @@ func replace(dir *os.Root, name string, f file) error {
 		return err
 	}
 	if exists && (old.IsDir() || f.Kind == Directory) { // a plain rename refuses that
-		return unix.Renameat2(unix.AT_FDCWD, filepath.Join(dir.Name(), staged), unix.AT_FDCWD, filepath.Join(dir.Name(), name), unix.RENAME_EXCHANGE)
+		return exchange(dir, staged, name)
 	}
 	return dir.Rename(staged, name)
+}
+
+func exchange(dir *os.Root, a, b string) error {
+	d, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return unix.Renameat2(int(d.Fd()), a, int(d.Fd()), b, unix.RENAME_EXCHANGE)
 }
 
 func stage(dir *os.Root, f file) error {
@@ -86,7 +97,7 @@ func fill(dir *os.Root, name string, flags int, f file) error {
 	if err != nil {
 		return err
 	}
-	out, err := dir.OpenFile(name, flags, 0o600)
+	out, err := nofollow.OpenFile(filepath.Join(dir.Name(), name), flags|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return err
 	}
@@ -117,7 +128,7 @@ func makePrivate(dir string) error {
 }
 
 func syncDir(name string) error {
-	dir, err := os.Open(name)
+	dir, err := nofollow.Open(name)
 	if err != nil {
 		return err
 	}
