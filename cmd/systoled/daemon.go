@@ -297,7 +297,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
-	setup := &fencesetup.Server{Node: d.id.Node, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
+	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	setupAdmin, setupPeers := setup.Handlers()
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}

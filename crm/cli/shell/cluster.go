@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
+
 	"systole/conf"
 	"systole/conf/release"
 	"systole/crm/api"
@@ -257,7 +258,7 @@ func joinFlags(fs *pflag.FlagSet) {
 	fs.String("token-file", "", "read the token from `FILE` (- for standard input)")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
-	fs.Bool("witness", false, "join as a witness, which votes but runs no resources")
+	fs.Bool("witness", false, "join as a witness, which votes but runs no resources; root on a witness amounts to root on every node")
 	fs.Bool("start", false, "also enable and start systoled")
 	fs.BoolP("yes", "y", false, "same as --start (for crmsh compatibility)")
 	fs.StringP("cluster-node", "c", "", "the `HOST` to join (for crmsh compatibility)")

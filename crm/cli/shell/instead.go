@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/exit"
 )
 
@@ -47,7 +48,7 @@ var substitutes = []substitute{
 	{"cluster init", "-q --quiet", beQuiet},
 	{"cluster join", "-q --quiet", beQuiet},
 	{"cluster remove", "-q --quiet", beQuiet},
-	{"cluster remove", "--qdevice", "quorum devices are not supported: if the cluster has a witness (a node that only votes), remove it by name, like any other node"},
+	{"cluster remove", "--qdevice", "quorum devices are not supported: if the cluster has a witness (a node that runs no resources), remove it by name, like any other node"},
 	{"cluster join", "-i --interface", "specify this node's address with `--bind`, once for each link"},
 	{"cluster join", "-w --watchdog", "set watchdog in systole.conf"},
 	{"configure", "cibstatus", tryFailures},

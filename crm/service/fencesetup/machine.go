@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/crm/control/fencing"
 	"systole/crm/service/cluster"
@@ -102,7 +103,7 @@ func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
 }
 
 func read(_ context.Context, path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := nofollow.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -117,10 +118,10 @@ type rawEdit struct {
 
 // write can be repeated. It keeps a file's mode, and a symbolic link that leads to it.
 func (s *Server) write(ctx context.Context, e rawEdit) (none struct{}, _ error) {
+	current, err := read(ctx, e.Path)
 	if target, err := filepath.EvalSymlinks(e.Path); err == nil {
 		e.Path = target
 	}
-	current, err := read(ctx, e.Path)
 	switch {
 	case err != nil || slices.Equal(current, e.After):
 		return none, err

@@ -24,6 +24,15 @@ type side struct {
 	live    string // the kernel's settings; "" while the resource is down
 }
 
+// sideOf takes what the script mirror-show has printed.
+func sideOf(said string) (_ side, isSide bool) {
+	parts := strings.Split(said, "\x00")
+	if len(parts) != 4 {
+		return side{}, false
+	}
+	return side{parts[0], parts[1], parts[2], parts[3]}, true
+}
+
 func (p *Plan) planMirrors(ctx context.Context) error {
 	for _, r := range p.view.Resources() {
 		if r.Type != "drbd" {
@@ -36,20 +45,25 @@ func (p *Plan) planMirrors(ctx context.Context) error {
 	return nil
 }
 
+// mirrorOf returns DRBD's name for the mirror that has some parameters, and its main configuration file.
+func mirrorOf(params map[string]string) (name, conf string) {
+	return params["drbd_resource"], cmp.Or(params["drbdconf"], "/etc/drbd.conf")
+}
+
 func (p *Plan) planMirror(ctx context.Context, params map[string]string) error {
-	name, conf := params["drbd_resource"], cmp.Or(params["drbdconf"], "/etc/drbd.conf")
+	name, conf := mirrorOf(params)
 	sides := 0
 	for _, node := range p.Nodes {
 		said, err := p.Machines.Run(ctx, node, Script{"mirror-show", []string{conf, name}})
 		if err != nil {
 			return err
 		}
-		parts := strings.Split(said, "\x00")
-		if len(parts) != 4 { // the node is not a side of this mirror
+		s, isSide := sideOf(said)
+		if !isSide {
 			continue
 		}
 		sides++
-		if err := p.planSide(ctx, node, conf, name, side{parts[0], parts[1], parts[2], parts[3]}); err != nil {
+		if err := p.planSide(ctx, node, conf, name, s); err != nil {
 			return err
 		}
 	}

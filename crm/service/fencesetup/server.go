@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/service/cluster"
 	"systole/resources"
@@ -27,6 +29,7 @@ const requestWithin = scriptWithin + 10*time.Second
 // Server is a daemon's part in a setup.
 type Server struct {
 	Node string
+	CIB  func() *cib.CIB
 	// Fence runs an agent, and takes the secrets out of what it says.
 	Fence func(context.Context, fencing.Call) resources.Result
 	// Peers is an HTTP client whose URL host is a node name.
@@ -34,6 +37,8 @@ type Server struct {
 	Log   *slog.Logger
 
 	lock lock
+	// mirrorFiles are the paths that drbdadm has named. If an edit spoils one, drbdadm no longer does, but the edit must be undone.
+	mirrorFiles sync.Map
 }
 
 // addressed is a request for a node.
@@ -47,8 +52,8 @@ func (s *Server) Handlers() (admin, peers http.Handler) {
 	mux := http.NewServeMux()
 	relayed := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+"ask", relay(s, relayed, "ask", s.ask))
-	mux.Handle("POST "+AdminPrefix+"read", relay(s, relayed, "read", read))
-	mux.Handle("POST "+AdminPrefix+"write", relay(s, relayed, "write", s.write))
+	mux.Handle("POST "+AdminPrefix+"read", relay(s, relayed, "read", s.readAdmitted))
+	mux.Handle("POST "+AdminPrefix+"write", relay(s, relayed, "write", s.writeAdmitted))
 	mux.Handle("POST "+AdminPrefix+"run", relay(s, relayed, "run", run))
 	mux.Handle("POST "+AdminPrefix+"lock", relay(s, relayed, "lock", s.lock.claim))
 	return api.RootOnly("set up fencing", mux), relayed

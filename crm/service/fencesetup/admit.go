@@ -1,0 +1,59 @@
+package fencesetup
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"time"
+
+	"systole/conf"
+	"systole/crm/effective"
+)
+
+// This file keeps requests to the files that a setup needs. It takes nothing but the path from whoever asks.
+
+var usualFile = regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
+
+func (s *Server) readAdmitted(ctx context.Context, path string) ([]byte, error) {
+	if err := s.admit(ctx, path); err != nil {
+		return nil, err
+	}
+	return read(ctx, path)
+}
+
+func (s *Server) writeAdmitted(ctx context.Context, e rawEdit) (none struct{}, _ error) {
+	if err := s.admit(ctx, e.Path); err != nil {
+		return none, err
+	}
+	return s.write(ctx, e)
+}
+
+func (s *Server) admit(ctx context.Context, path string) error {
+	if path == conf.Path || usualFile.MatchString(path) {
+		return nil
+	}
+	s.findMirrorFiles(ctx)
+	if _, found := s.mirrorFiles.Load(path); found {
+		return nil
+	}
+	return fmt.Errorf("%q is not a file of the fencing setup, which uses only %s, /etc/modules-load.d and DRBD's resource files", path, conf.Path)
+}
+
+// findMirrorFiles asks drbdadm where the cluster's mirrors are defined.
+func (s *Server) findMirrorFiles(ctx context.Context) {
+	if s.CIB == nil {
+		return
+	}
+	view := effective.Read(s.CIB().Root(), time.Now())
+	for _, r := range view.Resources() {
+		if r.Type != "drbd" {
+			continue
+		}
+		name, config := mirrorOf(view.Params(r, nil))
+		said, _ := run(ctx, Script{"mirror-show", []string{config, name}}) // the setup runs it too, and reports a failure
+		here, _ := sideOf(said)
+		if place := definedAt.FindStringSubmatch(here.own); place != nil {
+			s.mirrorFiles.Store(place[1], true)
+		}
+	}
+}
