@@ -152,7 +152,7 @@ func (r *replica) saveBacklog(ctx context.Context, c *session, within time.Durat
 	if err != nil || !self.Applied.Covers(self.Received) {
 		return err
 	}
-	return nofollow.WriteFile(r.drainedFile(), []byte(self.Applied.String()), 0o600)
+	return nofollow.Replace(r.drainedFile(), []byte(self.Applied.String()), 0o600)
 }
 
 // wasDrained tells whether the last stop left no backlog, and how far the instance was then. It says so once.

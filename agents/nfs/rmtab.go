@@ -87,5 +87,5 @@ func writeLines(file string, lines []string) error {
 	if text != "" {
 		text += "\n"
 	}
-	return nofollow.WriteFile(file, []byte(text), 0o644)
+	return nofollow.Replace(file, []byte(text), 0o644)
 }

@@ -96,8 +96,18 @@ func inParent(path string, act func(dir *os.Root, name string) error) error {
 	return err
 }
 
-// WriteFile replaces a file in one step, or a link that has its name. The umask does not apply.
+// WriteFile is like [os.WriteFile].
 func WriteFile(path string, text []byte, perm fs.FileMode) error {
+	f, err := OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Close())
+}
+
+// Replace replaces a file in one step, or a link that has its name. The umask does not apply.
+func Replace(path string, text []byte, perm fs.FileMode) error {
 	return inParent(path, func(dir *os.Root, name string) error {
 		next := ".systole-" + rand.Text()
 		f, err := dir.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)

@@ -50,16 +50,16 @@ func TestWhichLinksAreFollowed(t *testing.T) {
 
 func TestNothingChangesBehindALink(t *testing.T) {
 	enterTree(t)
-	_, truncated := OpenFile("theirs/file", os.O_WRONLY|os.O_TRUNC, 0)
+	truncated := WriteFile("theirs/file", nil, 0o600)
 	_, created := OpenFile("theirs/new", os.O_WRONLY|os.O_CREATE, 0o600)
 	for i, err := range []error{
-		truncated, created, WriteFile("theirs/dir/file", nil, 0o600), MkdirAll("theirs/dir/a/b", 0o755), Chown("theirs/dir", 1234, 0), Remove("theirs/dir/file"),
+		truncated, created, Replace("theirs/dir/file", nil, 0o600), MkdirAll("theirs/dir/a/b", 0o755), Chown("theirs/dir", 1234, 0), Remove("theirs/dir/file"),
 	} {
 		if !errors.Is(err, ErrLink) {
 			t.Errorf("change %d: got %v, want a refusal", i, err)
 		}
 	}
-	if err := errors.Join(WriteFile("theirs/file", nil, 0o600), MkdirAll("theirs/current/a/b", 0o755), Remove("theirs/v1/a/b")); err != nil {
+	if err := errors.Join(Replace("theirs/file", nil, 0o600), MkdirAll("theirs/current/a/b", 0o755), Remove("theirs/v1/a/b")); err != nil {
 		t.Error(err)
 	}
 	entries, _ := os.ReadDir("private")

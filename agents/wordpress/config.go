@@ -39,7 +39,7 @@ func (s site) configure() error {
 		return fmt.Errorf("cannot create the directory for the wordpress secret file: %w", err)
 	}
 	if text := s.configText(); text != string(old) && !s.foreignConfig() {
-		if err := nofollow.WriteFile(s.config, []byte(text), 0o644); err != nil {
+		if err := nofollow.Replace(s.config, []byte(text), 0o644); err != nil {
 			return fmt.Errorf("cannot write the wordpress configuration: %w", err)
 		}
 	}
