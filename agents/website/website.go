@@ -25,7 +25,7 @@ var Metadata = resources.Metadata{
 	Name: "website", Version: "1.0", API: "1.0",
 	Short: "Watches a web application",
 	Long: "Watches a web application that has its own configuration, such as an imported WordPress site. The resource is degraded if the front page " +
-		"does not render, or if the certificate is about to expire. The agent never causes a restart. " +
+		"does not render, if the site's installer is open, or if the certificate is about to expire. The agent never causes a restart. " +
 		"While the resource runs, the file /run/systole-website/RESOURCE exists, which a cron job can test for.",
 	Parameters: []resources.Parameter{
 		{Name: "url", Type: resources.ParamString, Required: true, Short: "Address of the site",
@@ -115,7 +115,7 @@ func (s site) checkFront(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.pages.Flaw(front, time.Now())
+	return ocferr.Warnings(s.checkInstaller(ctx), s.checkRoot(ctx, front), s.pages.Flaw(front, time.Now()))
 }
 
 func remove(marker string) error {

@@ -1,8 +1,13 @@
 package website
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,6 +37,37 @@ func TestABrokenPageIsOnlyAWarning(t *testing.T) {
 		status.Store(step.status)
 		if got := agent.Execute(t.Context(), resources.Op{Resource: "app", Action: step.action, Interval: time.Second, Params: params}); got.Code != step.want {
 			t.Errorf("%+v: got %+v", step, got)
+		}
+	}
+}
+
+func TestAnExposedSiteIsDegraded(t *testing.T) {
+	const form = `<form id="setup" method="post">`
+	for want, c := range map[string]struct{ file, text, redirect string }{
+		"installer is open":             {file: "/wp-admin/install.php", text: form},
+		"take over":                     {file: "/wp/wp-admin/install.php", text: form, redirect: "/wp/wp-admin/install.php"},
+		"leads to the site's installer": {file: "/index.php", redirect: "/core/install.php"},
+		"webroot=public":                {file: "/public/index.php"},
+		"<nil>":                         {file: "/wp-admin/install.php", text: "Already Installed"},
+	} {
+		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == c.file:
+				fmt.Fprint(w, c.text)
+			case r.URL.Path == "/" && c.redirect != "":
+				http.Redirect(w, r, c.redirect, http.StatusFound)
+			default:
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}))
+		t.Cleanup(web.Close)
+		dir := t.TempDir()
+		s, err := read(map[string]string{"url": "http://example.com", "address": web.Listener.Addr().String(), "directory": dir})
+		if err := errors.Join(err, os.MkdirAll(filepath.Dir(dir+c.file), 0o755), os.WriteFile(dir+c.file, nil, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.checkFront(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%+v: got %v, want %q", c, err, want)
 		}
 	}
 }

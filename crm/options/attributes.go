@@ -43,6 +43,7 @@ var metaAttributes = []resources.Parameter{
 	truth("shared-data", "true", "Set to false if the resource writes no data that another node uses, so that two-node-takeover=addresses may take it over. "+
 		"It counts only for agents that the cluster does not know; a database or a file system always has shared data"),
 	choice("target-role", "Started", "The state in which the cluster should keep the resource", "Started", "Stopped", "Promoted", "Unpromoted"),
+	text("template-edition", "", "The version of the template's files that a site has; crm template sets it"),
 }
 
 // operationAttributes are what can be said of an operation.

@@ -33,12 +33,13 @@ const (
 	Link        Kind = "link"        // one of the links to another node is broken
 	Undelivered Kind = "alert"       // an alert cannot be delivered
 	Failed      Kind = "failed"      // a resource keeps failing, or a failure has banned it from a node
+	Outdated    Kind = "outdated"    // a template has made the site, and has had a security fix since
 	Moved       Kind = "moved"       // a move or ban was not taken back
 	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NoFailover, NotReady, Files, Drill, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NoFailover, NotReady, Files, Drill, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"time"
 )
 
@@ -51,12 +52,29 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 	switch {
 	case err != nil:
 		return page, err
+	case page.OpenInstaller() != nil:
+		return page, page.OpenInstaller()
+	case installerPath.MatchString(page.Path), installerPath.MatchString(page.Location):
+		return page, errors.New("the front page leads to the site's installer; " + findTables)
 	case page.Status >= http.StatusBadRequest && !private:
 		return page, page.Failure("the front page")
 	case bytes.HasPrefix(page.Body, []byte("<?php")):
 		return page, errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
 	}
 	return page, nil
+}
+
+var installerPath = regexp.MustCompile(`/(install(er|ation)?(/index)?|setup-config)\.php\b`)
+
+const findTables = "check the site's database name and table prefix, or restore its database"
+
+// OpenInstaller returns an error if the page is WordPress's installer, ready for whoever comes first.
+func (p Page) OpenInstaller() error {
+	hasForm := bytes.Contains(p.Body, []byte(`<form id="setup"`))
+	if p.Status == http.StatusOK && hasForm && installerPath.MatchString(p.Path) {
+		return errors.New("any visitor can take over the site, because its installer is open; " + findTables)
+	}
+	return nil
 }
 
 // Failure says that a page does not render, with WordPress's own words for its most frequent faults.

@@ -42,6 +42,7 @@ var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
 // Page is one response.
 type Page struct {
+	Path        string // after redirects
 	Status      int
 	Location    string
 	Body        []byte
@@ -68,6 +69,7 @@ func (s Site) Get(ctx context.Context, path string) (Page, error) {
 	target := first
 	for range maxRedirects {
 		page, err := request(ctx, target)
+		page.Path = target.Path
 		if err != nil || !page.redirects() {
 			return page, err
 		}

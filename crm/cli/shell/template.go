@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/cib"
 	"systole/crm/cli"
 	"systole/crm/cli/ra"
@@ -64,7 +65,7 @@ func templateCommand(t *template.Template) *command {
 			passwordFileFlag(fs)
 			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
 			if t.Updates() {
-				fs.Bool("update", false, "bring a running site up to date, or change its host, aliases or app; shows the differences and keeps your edits")
+				fs.Bool("update", false, "bring a running site up to date, or change its host, aliases, app or webroot; shows the differences and keeps your edits")
 			}
 		}
 		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +

@@ -13,6 +13,7 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 	"github.com/google/renameio/v2"
 
+	"systole/crm/cli/site"
 	"systole/crm/cli/template"
 	"systole/crm/clitext"
 	"systole/crm/exit"
@@ -58,6 +59,9 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	for _, step := range u.Steps() {
 		s.io.Printf("Then: %s.\n", step.What)
 	}
+	if u.Active && u.To.Lamp().OwnApp {
+		s.io.Println("Then: close the files that hold the database password to this machine's other users.")
+	}
 	if s.set.dryRun {
 		return nil
 	}
@@ -71,7 +75,7 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 		return err
 	}
 	if u.Active {
-		if err := s.commitConfiguration(ctx, u); err != nil {
+		if err := s.updateShared(ctx, u); err != nil {
 			return fmt.Errorf("%w\nthe update is not finished; fix this error, and run the command again", err)
 		}
 	}
@@ -79,6 +83,15 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 		return err
 	}
 	return s.running(ctx, u.To)
+}
+
+// updateShared changes what both machines have in common.
+func (s *setup) updateShared(ctx context.Context, u template.Update) error {
+	files := site.Site{Lamp: u.To.Lamp(), Dir: site.Dir}
+	if err := files.HidePasswords(); err != nil {
+		return err
+	}
+	return s.commitConfiguration(ctx, u)
 }
 
 func (s *setup) tellSkipped(where string, skipped []string) {

@@ -35,7 +35,7 @@ func websiteCommands() []*command {
 	return []*command{
 		{
 			name: "import", args: "DIRECTORY DUMP", short: "Bring in an existing WordPress or other PHP site", min: 2, max: 2, run: onSite(siteImport),
-			long: "Run this on the active machine of a lamp-pair site with app=own. DIRECTORY is the document root, and DUMP is an SQL dump, which may be " +
+			long: "Run this on the active machine of a lamp-pair site with app=own. DIRECTORY has all of the site's files, and DUMP is an SQL dump, which may be " +
 				"compressed with gzip. The database and its user are created as wp-config.php names them. Tables are converted to InnoDB.",
 			flags: func(fs *pflag.FlagSet) {
 				yes(fs)
@@ -227,6 +227,10 @@ func (c *call) openSite(ctx context.Context) (site.Site, error) {
 		return site.Site{}, exit.Errorf(exit.NoSuch, "this machine has no web site; set one up with crm template lamp-pair --apply")
 	}
 	lamp, err := template.ReadLamp(answers)
+	if err != nil {
+		return site.Site{}, err
+	}
+	served, err := lamp.ReadServed(readIfExists)
 	param := func(r effective.Resource, name string) string {
 		value := view.Params(r, nil)[name]
 		if value != secret.Reference {
@@ -237,7 +241,7 @@ func (c *call) openSite(ctx context.Context) (site.Site, error) {
 		return string(stored.Value)
 	}
 	s := site.Site{
-		Lamp: lamp, Dir: site.Dir, Socket: site.Socket,
+		Lamp: lamp, Served: served, Force: c.set.force, Dir: site.Dir, Socket: site.Socket,
 		Root: site.Account{User: "root", Password: param(db, "test_passwd")},
 		WordPress: site.Account{
 			Database: cmp.Or(param(app, "db_name"), "wordpress"), User: cmp.Or(param(app, "db_user"), "wordpress"), Password: param(app, "db_password"),

@@ -98,14 +98,48 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 		return exit.With(exit.NoInput, err)
 	}
 	return s.replace(ctx, func(ctx context.Context, incoming string) error {
-		if exists(filepath.Join(backup, dumpFile)) {
-			return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
+		if err := unpack(ctx, backup, incoming); err != nil {
+			return err
 		}
-		if err := run(exec.CommandContext(ctx, "tar", "--record-size=1M", "-xf", backup, "-C", incoming)); err != nil {
-			return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
+		if err := secureUnpacked(incoming); err != nil {
+			return err
+		}
+		if tree := filepath.Join(incoming, ownDir); s.OwnApp && exists(tree) {
+			return s.checkExposure(tree)
 		}
 		return nil
 	})
+}
+
+func unpack(ctx context.Context, backup, incoming string) error {
+	if exists(filepath.Join(backup, dumpFile)) {
+		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
+	}
+	if err := run(exec.CommandContext(ctx, "tar", "--record-size=1M", "-xf", backup, "-C", incoming)); err != nil {
+		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
+	}
+	return nil
+}
+
+// secureUnpacked takes back the directory, which gets the owner and mode of an unpacked backup, and the files that root will read.
+func secureUnpacked(incoming string) error {
+	if err := errors.Join(os.Chown(incoming, os.Geteuid(), -1), os.Chmod(incoming, 0o700)); err != nil {
+		return err
+	}
+	for _, name := range []string{dumpFile, accountFile} {
+		path := filepath.Join(incoming, name)
+		info, err := os.Lstat(path)
+		if err != nil { // checkKind says what is missing
+			continue
+		}
+		if !info.Mode().IsRegular() {
+			return exit.Errorf(exit.DataErr, "%s in the backup is not a regular file; replace it with a copy", name)
+		}
+		if err := os.Chmod(path, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeLarge makes a file that only root can read, whole or not at all. It writes large blocks, because each write may be synchronous.

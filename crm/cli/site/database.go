@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	driver "github.com/go-sql-driver/mysql"
 
+	"systole/agents/nofollow"
 	"systole/crm/exit"
 )
 
@@ -54,7 +54,7 @@ func (s Site) accountIn(dir string) (a Account, err error) {
 	if !s.OwnApp {
 		return s.WordPress, nil
 	}
-	text, err := os.ReadFile(filepath.Join(dir, accountFile))
+	text, err := nofollow.ReadFile(filepath.Join(dir, accountFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return Account{}, nil
 	}
@@ -168,7 +168,7 @@ func (s Site) dump(ctx context.Context, database, path string) error {
 
 // load replaces an account's database with a dump. For qualifier, see [adaptDump].
 func (s Site) load(ctx context.Context, db server, a Account, path, qualifier string) (converted int, err error) {
-	file, err := os.Open(path)
+	file, err := nofollow.Open(path)
 	if err != nil {
 		return 0, err
 	}

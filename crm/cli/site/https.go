@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/agents/nofollow"
 	"systole/crm/cli/template"
 	"systole/crm/exit"
 )
@@ -64,8 +65,8 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 
 // UseCertificate turns HTTPS on with a certificate that the owner has, and renews.
 func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) error {
-	chain, err1 := os.ReadFile(chainPath)
-	key, err2 := os.ReadFile(keyPath)
+	chain, err1 := nofollow.ReadFile(chainPath)
+	key, err2 := nofollow.ReadFile(keyPath)
 	if err := errors.Join(err1, err2); err != nil {
 		return exit.With(exit.NoInput, err)
 	}
@@ -79,7 +80,7 @@ func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) err
 func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	link := s.path(tlsDir)
 	before, _ := os.Readlink(link) // there may be none yet
-	if err := os.MkdirAll(s.path(certificatesDir), 0o700); err != nil {
+	if err := nofollow.MkdirAll(s.path(certificatesDir), 0o700); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp(s.path(certificatesDir), time.Now().Format("20060102-"))

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/nofollow"
+	"systole/agents/website"
 	"systole/crm/exit"
 )
 
@@ -28,12 +30,20 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if info, err := os.Stat(dump); err != nil || !info.Mode().IsRegular() {
 		return exit.Errorf(exit.NoInput, "%s is not a file; specify the site's SQL dump", dump)
 	}
-	if path, _ := realPath(dump); within(dir, path) {
+	dump, err = realPath(dump)
+	if err != nil {
+		return exit.With(exit.NoInput, err)
+	}
+	if within(dir, dump) {
 		return exit.Errorf(exit.Unsafe, "anyone could download %s from the site; move it out of %s", dump, dir)
 	}
-	if !exists(filepath.Join(dir, "index.php")) && exists(filepath.Join(dir, "public")) {
-		s.Say("This application must be served from " + s.path(ownDir, "public") + "; set that as the document root in the web server's systole-site files.")
+	if !hasIndex(dir) && !hasIndex(s.docroot(dir)) && website.PublicDir(dir) == "" {
+		return exit.Errorf(exit.NoInput, "%s has no index.php; specify the unpacked directory that the old web server served", dir)
 	}
+	if err := s.checkExposure(dir); err != nil {
+		return err
+	}
+	s.mentionArchives(dir)
 	a, err = s.accountOf(dir, a)
 	if err != nil {
 		return err
@@ -63,11 +73,6 @@ func checkDocroot(dir string) (string, error) {
 	if err != nil {
 		return "", exit.With(exit.NoInput, err)
 	}
-	pages, _ := fs.Glob(os.DirFS(dir), "index.*") // the patterns are valid
-	public, _ := fs.Glob(os.DirFS(dir), "public/index.php")
-	if pages == nil && public == nil {
-		return "", exit.Errorf(exit.NoInput, "%s has no index.php; specify the unpacked directory that the old web server served", dir)
-	}
 	return dir, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -84,6 +89,9 @@ func checkDocroot(dir string) (string, error) {
 func checkLink(dir, path string) error {
 	target, err := os.Readlink(path)
 	leaves := filepath.IsAbs(target) || !within(dir, filepath.Join(filepath.Dir(path), target))
+	if end, err := filepath.EvalSymlinks(path); err == nil && !within(dir, end) { // by way of another link
+		leaves = true
+	}
 	if leaves {
 		return exit.Errorf(exit.DataErr, "%s is a link to %s, which would not fail over; replace the link with a copy (cp -aL)", path, target)
 	}
@@ -94,7 +102,7 @@ func checkLink(dir, path string) error {
 func checkServerSettings(path string) error {
 	foreignPHP := regexp.MustCompile(`(?i)^\s*(SetHandler|AddHandler|AddType)\s+\S*(php-?\d|lsphp|fcgi)`)
 	prepends := regexp.MustCompile(`^\s*(php_value\s+)?auto_prepend_file[\s='"]+/`)
-	text, err := os.ReadFile(path)
+	text, err := nofollow.ReadFile(path)
 	for i, line := range strings.Split(string(text), "\n") {
 		switch {
 		case foreignPHP.MatchString(line):
@@ -111,23 +119,42 @@ func realPath(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if _, err := nofollow.Stat(path); err != nil {
+		return "", err
+	}
 	return filepath.EvalSymlinks(path)
 }
 
 func within(dir, path string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-// settingsIn returns nothing for a site that is not WordPress.
-func settingsIn(docroot string) map[string]string {
-	php, _ := os.ReadFile(filepath.Join(docroot, "wp-config.php"))
-	return readSettings(string(php))
+// configPath is where WordPress looks for wp-config.php: in the document root, and then above it.
+func (s Site) configPath(tree string) string {
+	path := filepath.Join(s.docroot(tree), "wp-config.php")
+	above := filepath.Join(s.docroot(tree), "../wp-config.php")
+	if !exists(path) && within(tree, above) && exists(above) {
+		return above
+	}
+	return path
 }
 
-func (s Site) accountOf(docroot string, given Account) (Account, error) {
-	config := filepath.Join(docroot, "wp-config.php")
-	if exists(filepath.Join(docroot, "wp-load.php")) && !exists(config) {
+// configIn returns the text of wp-config.php, or "" for a site that is not WordPress. It follows no link out of the site.
+func (s Site) configIn(tree string) string {
+	path := s.configPath(tree)
+	if target, err := filepath.EvalSymlinks(path); err == nil && within(tree, target) {
+		path = target
+	}
+	php, _ := nofollow.ReadFile(path)
+	return string(php)
+}
+
+func (s Site) settingsIn(tree string) map[string]string { return readSettings(s.configIn(tree)) }
+
+func (s Site) accountOf(tree string, given Account) (Account, error) {
+	config := s.configPath(tree)
+	if exists(filepath.Join(s.docroot(tree), "wp-load.php")) && !exists(config) {
 		return Account{}, exit.Errorf(exit.NoInput, "%s is missing; copy it from the old server, where it may be in the directory above", config)
 	}
-	settings := settingsIn(docroot)
+	settings := s.settingsIn(tree)
 	local := []string{"", "localhost", "localhost:3306", "127.0.0.1", "127.0.0.1:3306", "localhost:" + s.Socket, "localhost:/var" + s.Socket}
 	if host := settings["DB_HOST"]; !slices.Contains(local, host) {
 		return Account{}, exit.Errorf(exit.DataErr, "%s would go on using the database at %s; set DB_HOST to localhost", config, host)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/nofollow"
 	"systole/crm/exit"
 )
 
@@ -72,7 +74,7 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 	if err := s.tryDump(ctx, db, account.Database); err != nil {
 		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
 	}
-	return account, nil
+	return account, s.hidePasswordsIn(incoming)
 }
 
 // checkKind refuses a backup that this site's web server would not serve.
@@ -93,7 +95,7 @@ func (s Site) checkKind() error {
 
 func (s Site) tryDump(ctx context.Context, db server, database string) (err error) {
 	path := s.path(incomingDir, dumpFile)
-	file, err := os.Open(path)
+	file, err := nofollow.Open(path)
 	if err != nil {
 		return err
 	}
@@ -108,16 +110,13 @@ func (s Site) tryDump(ctx context.Context, db server, database string) (err erro
 		return err
 	}
 	tables, err := db.column(ctx, selectTables, scratch)
-	prefix, isWordPress := settingsIn(s.path(incomingDir, ownDir))["table_prefix"]
 	switch {
 	case err != nil:
 		return err
 	case tables == nil:
 		return errors.New("it has no tables; make it again")
-	case isWordPress && !slices.Contains(tables, prefix+"options"):
-		return fmt.Errorf("it has no table %soptions; check $table_prefix in wp-config.php, and that this is the site's dump", prefix)
 	}
-	return nil
+	return s.checkInstalled(ctx, db, tables)
 }
 
 // stopAndSave stops the web server, and then dumps the site's database, and any other that is about to be overwritten, into a new directory.
@@ -169,11 +168,8 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 			return err
 		}
 	}
-	compiled, _ := filepath.Glob(s.path(compiledDir, "*")) // PHP would keep using one whose replacement has the same time
-	for _, dir := range compiled {
-		if err := os.RemoveAll(dir); err != nil {
-			return err
-		}
+	if err := s.forgetCompiled(); err != nil {
+		return err
 	}
 	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
 	if converted > 0 {
@@ -181,6 +177,23 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	}
 	if err == nil && !hadCertificate && s.HasCertificate() {
 		return s.Cluster.SetURL(ctx, s.secureURL())
+	}
+	return err
+}
+
+// forgetCompiled empties PHP's file cache. PHP would keep using a script whose replacement has the same time.
+func (s Site) forgetCompiled() error {
+	cache, err := nofollow.OpenRoot(s.path(compiledDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
+	entries, err := fs.ReadDir(cache.FS(), ".")
+	for _, e := range entries {
+		err = errors.Join(err, cache.RemoveAll(e.Name()))
 	}
 	return err
 }

@@ -43,7 +43,10 @@ const (
 // Site is the site on this machine.
 type Site struct {
 	template.Lamp
+	Served      template.Served
 	Dir, Socket string
+	// Force accepts content that may not fit the web server's configuration.
+	Force bool
 	// Root is the database server's administrator.
 	Root Account
 	// WordPress is the account of the distribution's WordPress. An own site keeps its account among its files.

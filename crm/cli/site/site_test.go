@@ -77,7 +77,10 @@ const (
 	config = `<?php define('DB_NAME', 'my-blog'); define('DB_USER', 'me'); define('DB_PASSWORD', 'it\'s'); $table_prefix = 'x_';`
 	tables = "USE elsewhere;\nCREATE TABLE x_options (option_name CHAR(9), option_value CHAR(99)) ENGINE=MyISAM ROW_FORMAT=FIXED;\n" +
 		"CREATE TABLE x_posts (post_content TEXT) ENGINE=Aria;\nCREATE DEFINER=`gone`@`%` VIEW shown AS SELECT * FROM `my-blog`.x_posts;\n"
+	installed = tables + "INSERT INTO x_options VALUES ('siteurl', 'http://blog.example');\n"
 )
+
+func computed(prefix string) string { return strings.Replace(config, "'x_'", prefix, 1) }
 
 // bring imports a site whose index.php and whose only post have some text.
 func (w *world) bring(text, config, dump string) error {
@@ -115,14 +118,17 @@ func TestReplace(t *testing.T) {
 	w.must(err, os.WriteFile(cut, whole[:len(whole)-9], 0o600))
 
 	for want, err := range map[string]error{
-		"at line 5":            w.bring("bad", config, tables+"nonsense;"),
-		"denied":               w.bring("bad", config, tables+"DELETE FROM mysql.db;"),
-		"no table y_options":   w.bring("bad", strings.Replace(config, "x_", "y_", 1), tables),
-		`database user "root"`: w.bring("bad", strings.Replace(config, "'me'", "'root'", 1), tables),
-		"set DB_HOST":          w.bring("bad", config+"define('DB_HOST', 'db.example');", tables),
-		"--db-name":            w.bring("bad", "", tables),
-		"is damaged":           w.Restore(t.Context(), cut),
-		"would be lost":        w.Backup(t.Context(), w.path("backup")),
+		"at line 5":             w.bring("bad", config, tables+"nonsense;"),
+		"denied":                w.bring("bad", config, tables+"DELETE FROM mysql.db;"),
+		"no table y_options":    w.bring("bad", strings.Replace(config, "x_", "y_", 1), tables),
+		`database user "root"`:  w.bring("bad", strings.Replace(config, "'me'", "'root'", 1), tables),
+		"set DB_HOST":           w.bring("bad", config+"define('DB_HOST', 'db.example');", tables),
+		"--db-name":             w.bring("bad", "", tables),
+		"no site in wp_options": w.bring("bad", computed("getenv_docker('WORDPRESS_TABLE_PREFIX', 'wp_')"), installed),
+		"computes its table":    w.bring("bad", computed("prefix()"), installed),
+		"is not installed":      w.bring("bad", computed("prefix()"), tables),
+		"is damaged":            w.Restore(t.Context(), cut),
+		"would be lost":         w.Backup(t.Context(), w.path("backup")),
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) || w.stops != 1 {
 			t.Errorf("got %v, want %q; the site was stopped %d times", err, want, w.stops)
@@ -130,7 +136,7 @@ func TestReplace(t *testing.T) {
 	}
 	w.serves(first)
 
-	w.must(w.bring("second", config, tables))
+	w.must(w.bring("second", computed("getenv('PREFIX') ?: 'x_'"), installed))
 	w.serves("second")
 	kept := func() []string {
 		dirs, _ := filepath.Glob(w.path(previousPrefix + "*"))
@@ -150,4 +156,15 @@ func TestReplace(t *testing.T) {
 	}
 	w.must(w.Restore(t.Context(), kept()[0]))
 	w.serves("second")
+
+	account := `{"database": "my-blog", "user": "me"}`
+	for want, files := range map[string][]string{
+		"has no siteurl": {"www/index.php", "www/wp-load.php", "www/wp-config.php=" + config},
+		"webroot=web":    {"www/web/index.php"},
+	} {
+		backup := treeOf(t, append(files, accountFile+"="+account, dumpFile+"="+tables)...)
+		if err := w.Restore(t.Context(), backup); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a restore of %s: got %v, want %q", files, err, want)
+		}
+	}
 }

@@ -15,7 +15,7 @@ import (
 func (s Site) wordpressTable(a Account, name string) string {
 	prefix, found := s.TablePrefix, true
 	if s.OwnApp {
-		prefix, found = settingsIn(s.path(ownDir))["table_prefix"]
+		prefix, found = s.settingsIn(s.path(ownDir))["table_prefix"]
 	}
 	if !found || a.Database == "" {
 		return ""
@@ -29,7 +29,7 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	if options == "" || !s.OwnApp {
 		return
 	}
-	settings := settingsIn(s.path(ownDir))
+	settings := s.settingsIn(s.path(ownDir))
 	setting := func(constant, option string) string {
 		if value, defined := settings[constant]; defined {
 			return value
@@ -41,7 +41,7 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	case err != nil || home.Host == "":
 	case !slices.Contains(s.Names, home.Host):
 		s.Say("The site calls itself " + home.String() + ". To serve that name, run crm template lamp-pair --update host=" + home.Hostname() +
-			"; to rename the site, set WP_HOME and WP_SITEURL in " + s.path(ownDir, "wp-config.php") + ".")
+			"; to rename the site, set WP_HOME and WP_SITEURL in " + s.configPath(s.path(ownDir)) + ".")
 	case home.Scheme == "https" && !s.HasCertificate():
 		s.Say("The site expects HTTPS; run crm site https.")
 	}

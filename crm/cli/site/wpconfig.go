@@ -45,3 +45,16 @@ func unquote(literal string) (value string, plain bool) {
 	}
 	return strings.NewReplacer(`\\`, `\`, `\'`, `'`).Replace(value), true
 }
+
+// defaultPrefix returns the table prefix that applies unless an environment variable names another, as in a container's wp-config.php.
+func defaultPrefix(php string) (prefix string, found bool) {
+	const (
+		variable = `(?:\w*env\w*\s*\(|\$_(?:ENV|SERVER)\[)\s*['"]\w+['"]\s*`
+		fallback = `(?:,|[)\]]\s*\?[?:])\s*['"](\w*)['"][\s)]*;`
+	)
+	all := regexp.MustCompile(`(?m)(?:^|;|<\?php)\s*\$table_prefix\s*=\s*`+variable+fallback).FindAllStringSubmatch(php, -1)
+	if len(all) != 1 {
+		return "", false
+	}
+	return all[0][1], true
+}

@@ -49,6 +49,9 @@ func (t *Template) saved(text string) map[string]string {
 			answers[name] = value
 		}
 	}
+	if answers["app"] == "own" && answers["webroot"] == "" { // 1.1.0 had no other
+		answers["webroot"] = "."
+	}
 	t.implyAfterCrash(answers) // 1.0.0 did not save it
 	return answers
 }

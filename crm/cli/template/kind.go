@@ -70,6 +70,8 @@ var (
 	}}
 	pathPattern = regexp.MustCompile(`^(/[A-Za-z0-9._+-]+)+$`)
 
+	subdirectory = matching("a subdirectory", `^(\.|\w[\w.-]*(/\w[\w.-]*)*)$`, "public")
+
 	device  = matching("a network device", `^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$`, "eth0")
 	user    = matching("a user", `^[A-Za-z_][A-Za-z0-9_-]{0,31}$`, "www-data")
 	size    = matching("a size with its unit", `^[1-9][0-9]{0,5}[KMG]$`, "512M")

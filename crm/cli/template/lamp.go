@@ -19,6 +19,7 @@ const (
 	ChallengeDir = "/var/www/systole-acme"
 	// databaseDir exists only on the active machine.
 	databaseDir = "/srv/site/mysql"
+	ownDir      = "/srv/site/www"
 )
 
 // Where distributions install the programs.
@@ -105,8 +106,8 @@ func lampValues(v values) values {
 	v["docroot"] = v["wordpress"]
 	v["content"] = "/srv/site/wp-content"
 	if v["app"] == "own" {
-		v["docroot"] = "/srv/site/www"
-		v["content"] = "/srv/site/www/wp-content"
+		v["docroot"] = path.Join(ownDir, v["webroot"])
+		v["content"] = v["docroot"] + "/wp-content"
 	}
 	server := "/etc/apache2 /etc/php/*/apache2"
 	if v["web"] == "nginx" {
@@ -143,13 +144,18 @@ const LampAnswers = inspect.AnswersDir + "/" + lampPair
 func ReadLamp(answers string) (Lamp, error) {
 	t, _ := Find(lampPair)
 	site, err := t.Render(t.saved(answers), "")
-	v := site.values
+	return site.Lamp(), err
+}
+
+// Lamp describes a site of lamp-pair.
+func (s Site) Lamp() Lamp {
+	v := s.values
 	return Lamp{
 		Outdated: v["edition"] == firstEdition, OwnApp: v["app"] == "own",
 		Address: host(v["address"]), Names: append([]string{v["host"]}, items(v["aliases"])...),
 		Nginx: v["web"] == "nginx", WebUser: v["web_user"], Database: v["database"], MySQL: isMySQL(v["database"]),
 		values: v,
-	}, err
+	}
 }
 
 // CheckTLSHost refuses to move visitors to Apache's second virtual host while it lacks lines that the owner has added to the first.

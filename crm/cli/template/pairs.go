@@ -98,6 +98,8 @@ var pairs = []*Template{
 			Variable{Name: "aliases", Meaning: "the site's other host names", Default: "none", kind: hostAliases, asked: never},
 			Variable{Name: "app", Meaning: "what the site runs: a new WordPress from the distribution, or your own site, which crm site import brings in",
 				Default: "wordpress", kind: oneOf("wordpress", "own"), asked: never},
+			Variable{Name: "webroot", Meaning: "the subdirectory of your own site that visitors may see, such as public; \".\" is the whole site", Default: ".",
+				kind: subdirectory, asked: never, when: "app=own"},
 			Variable{Name: "title", Meaning: "the title of the new site", Default: "WordPress", kind: title, asked: never, when: "app=wordpress"},
 			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never, when: "app=wordpress"},
 			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail, when: "app=wordpress"},
@@ -106,7 +108,7 @@ var pairs = []*Template{
 			Variable{Name: "database", Meaning: "the database server binary: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
 			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never, when: "app=wordpress"},
 			Variable{Name: "edition", Meaning: "the version of the template's files; --update raises it", Default: latestEdition,
-				kind: oneOf(firstEdition, latestEdition), asked: never, recorded: true},
+				kind: oneOf(firstEdition, secondEdition, latestEdition), asked: never, recorded: true},
 			afterCrashVariable, deadlineVariable),
 	},
 }

@@ -17,17 +17,22 @@ import (
 
 // This file renders a site for two machines. It has too many variants to be an example with other literals, so its files are Go templates.
 
-//go:embed sites edition1
+//go:embed sites edition1 edition2
 var siteFiles embed.FS
 
 var (
 	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*") })
-	// firstTexts have the files of lamp-pair's first edition in place of today's.
-	firstTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition1/*") })
+	// formerTexts have the files of lamp-pair's earlier editions in place of today's.
+	formerTexts = map[string]func() *text.Template{
+		firstEdition:  sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition2/*", "edition1/*") }),
+		secondEdition: sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition2/*") }),
+	}
 )
 
 func parseTexts(patterns ...string) *text.Template {
 	functions := text.FuncMap{"split": items, "host": host, "mysql": isMySQL, "script": fencesetup.ScriptText}
+	functions["private"] = privatePatterns
+	functions["installer"] = func() string { return installerPattern }
 	return text.Must(text.New("").Option("missingkey=error").Funcs(functions).ParseFS(siteFiles, patterns...))
 }
 
@@ -45,8 +50,8 @@ type values map[string]string
 // render fills in a file of sites/. The tests render all of them in all variants, so an error is a bug.
 func (v values) render(name string) string {
 	texts := siteTexts
-	if v["edition"] == firstEdition {
-		texts = firstTexts
+	if former, found := formerTexts[v["edition"]]; found {
+		texts = former
 	}
 	var b strings.Builder
 	if err := texts().ExecuteTemplate(&b, name, v); err != nil {

@@ -17,11 +17,12 @@ import (
 // The editions of lamp-pair. Whoever changes a released text in sites/ adds an edition, and keeps the old text as in edition1/.
 const (
 	firstEdition  = "1" // release 1.0.0
-	latestEdition = "2"
+	secondEdition = "2" // release 1.1.0
+	latestEdition = "3"
 )
 
 // changeable are the variables that a running site can change.
-var changeable = []string{"host", "aliases", "app"}
+var changeable = []string{"host", "aliases", "app", "webroot"}
 
 // Updates says whether a running site of this template can be updated.
 func (t *Template) Updates() bool { return t.Name == lampPair }
@@ -54,9 +55,12 @@ func (t *Template) Update(c Cluster, node string, changes map[string]string, tod
 	maps.Copy(answers, changes)
 	answers["edition"] = latestEdition
 	for _, v := range t.Variables {
-		if strings.HasPrefix(v.when, "app=") && answers["app"] == "own" {
+		if v.when == "app=wordpress" && answers["app"] == "own" {
 			delete(answers, v.Name)
 		}
+	}
+	if answers["app"] != "own" && changes["webroot"] == "" {
+		delete(answers, "webroot")
 	}
 	to, err := t.Render(answers, today)
 	if err != nil {

@@ -156,3 +156,36 @@ func TestOrderOfAnUpdate(t *testing.T) {
 		t.Errorf("b does not follow a: %v\n%s", err, second.Finish().File.Text)
 	}
 }
+
+func TestSecondEditionGetsTheRulesAndKeepsItsRoot(t *testing.T) {
+	everyVariant([][]string{{"apache", "nginx"}, {ownDir, ownDir + "/web"}, {".", "web"}}, nil, func(chosen []string) {
+		c := firstSite(chosen[0])
+		for i := range c.Machines {
+			c.Machines[i].Answers = "edition=2\napp=own\nweb=" + chosen[0] + "\n"
+		}
+		u, err := update(c, "a", "webroot="+chosen[2])
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := webFiles[chosen[0]][0]
+		edited := strings.Replace(u.From.text(f), ownDir, chosen[1], 1)
+		merged, skipped := mergeText(u.From.text(f), edited, u.To.text(f))
+		served, _ := u.To.Lamp().ReadServed(func(string) (string, error) { return merged, nil })
+		want := chosen[2]
+		if chosen[1] != ownDir {
+			want = "web"
+		}
+		if strings.Contains(edited, installerPattern) || !served.ClosesInstaller() || served.Root != want || skipped != nil {
+			t.Errorf("%s: the root is %q, skipped %q, and got\n%s", chosen, served.Root, skipped, merged)
+		}
+	})
+}
+
+func FuzzRootIn(f *testing.F) {
+	f.Add("DocumentRoot \"/srv/site/www/../public/\"\n")
+	f.Fuzz(func(t *testing.T, config string) {
+		if root := rootIn(config, "."); !filepath.IsLocal(root) {
+			t.Errorf("%q is outside the site", root)
+		}
+	})
+}

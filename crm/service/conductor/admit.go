@@ -69,7 +69,7 @@ func (c *Conductor) refuseUnready(ctx context.Context) error {
 	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if p.Kind != problem.Undelivered && p.Kind != problem.Drill {
+		if !slices.Contains([]problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated}, p.Kind) {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}

@@ -64,6 +64,7 @@ func Find(f Facts) []problem.Problem {
 	if !c.cutOff {
 		c.failover()
 		c.failedDrill()
+		c.outdatedSite()
 	}
 	c.fencedOften()
 	c.reassure()

@@ -42,10 +42,12 @@ func TestSite(t *testing.T) {
 		t.Run(web, func(t *testing.T) {
 			s := begin(t)
 			s.apply(web)
+			s.update()
 			s.checkPages()
 			s.measureFailovers()
 			s.checkModules()
 			s.bringApplication()
+			s.bringFramework()
 		})
 	}
 }
@@ -115,8 +117,8 @@ func (s *site) apply(web string) {
 		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
 	}
 	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
-	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
+		crm template lamp-pair --apply --yes edition=2 web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
+	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes edition=2 || crm configure show site
 		crm -F resource param data set fstype none
 		crm -F resource param data set options bind
 		crm -F resource param data set device `+disks+`/site
@@ -134,6 +136,13 @@ func (s *site) active() *netlab.Node {
 	return nil
 }
 
+// update follows the advice of crm health for a site that release 1.1.0 has made.
+func (s *site) update() {
+	active := s.active()
+	s.sh(active, "until crm health | grep 'lamp-pair --update'; do sleep 1; done; crm template lamp-pair --update --yes")
+	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+}
+
 func (s *site) checkPages() {
 	active := s.active()
 	s.sh(active, `cd /srv/site/wp-content
@@ -145,13 +154,14 @@ func (s *site) checkPages() {
 		"/":                         "200",
 		"/wp-admin":                 "301",
 		"/wp-admin/":                "302",
+		"/wp-admin/install.php":     "403",
 		"/.htaccess":                "403",
 		"/wp-content/uploads/2026/": "403",
 
 		"/wp-content/uploads/2026/01/a.png":           "200",
 		"/wp-content/plugins/akismet/_inc/akismet.js": "200",
 		"/wp-content/plugins/mine/a.php":              "202",
-		"/wp-content/uploads/a.php":                   "200 or 403",
+		"/wp-content/uploads/a.php":                   "403",
 		"/wp-content/vault/a.zip":                     "403",
 		"/wp-content//vault/below/a.zip":              "403",
 		"/wp-content/uploads/shop/below/a.png":        "403",
@@ -210,6 +220,21 @@ func (s *site) bringApplication() {
 		if !strings.Contains(got, want) {
 			s.Errorf("want %q in:\n%s", want, got)
 		}
+	}
+}
+
+// bringFramework imports an application that is served from a subdirectory.
+func (s *site) bringFramework() {
+	const bring = "cd /tmp; echo right | crm site import --yes --db-name shop --db-user seller framework shop.sql 2>&1"
+	active := s.active()
+	s.sh(active, "cd /tmp; mkdir framework; mv shop framework/public; echo private > framework/notes.txt; "+bring+" | grep webroot=public")
+	s.sh(active, `chmod 644 /srv/site/www/index.php
+		crm template lamp-pair --update --yes webroot=public
+		stat -c %a /srv/site/www/index.php | grep 640`)
+	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	got := s.sh(active, bring+"; curl -s "+url+"/notes.txt; stat -c ' %a' /srv/site/www/public/index.php")
+	if want := "imported and running.\ntea 640"; !strings.HasSuffix(got, want) {
+		s.Errorf("want %q at the end of:\n%s", want, got)
 	}
 }
 

@@ -1,11 +1,16 @@
 # Adds what /srv/site lacks besides the database.
 umask 022
 cd /srv/site
+for link in $(find sessions opcache .htaccess settings.php -maxdepth 0 -type l ! -user root 2>/dev/null); do
+	echo "/srv/site/$link is a symbolic link that root has not made; remove it" >&2
+	exit 1
+done
 install -d -m 700 -o {{.web_user}} -g {{.web_user}} sessions opcache
 {{- if eq .app "own"}}
-if [ ! -e www ]; then
-	install -d -o {{.web_user}} -g {{.web_user}} www
-	echo 'This site is not set up yet.' >www/index.php
+[ -e www ] || install -d -o {{.web_user}} -g {{.web_user}} www
+if [ -z "$(ls -A {{.docroot}} 2>/dev/null)" ]; then
+	setpriv --reuid="$(stat -Lc %u www)" --regid="$(stat -Lc %g www)" --clear-groups \
+		sh -ec 'mkdir -p {{.docroot}}; echo "This site is not set up yet." >{{.docroot}}/index.php'
 fi
 {{- else}}
 if [ ! -e wp-content ]; then

@@ -1,0 +1,55 @@
+package website
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/visitor"
+)
+
+// This file notices a site that offers visitors more than it should.
+
+// PublicDir returns the subdirectory from which a PHP application is meant to be served, or "" if it has none.
+func PublicDir(tree string) string {
+	if has(tree, "index.php") && has(tree, "wp-config.php") { // WordPress's subdirectories are its owner's pages
+		return ""
+	}
+	for _, dir := range []string{"public", "web", "webroot", "public_html", "htdocs", "httpdocs", "docroot", "html", "www", "pub"} {
+		if has(tree, dir+"/index.php") || has(tree, dir+"/app.php") {
+			return dir
+		}
+	}
+	return ""
+}
+
+func has(tree, name string) bool {
+	_, err := os.Lstat(filepath.Join(tree, name))
+	return tree != "" && err == nil
+}
+
+// checkRoot tells a site that is closed on purpose from one whose front page is a level further down.
+func (s site) checkRoot(ctx context.Context, front visitor.Page) error {
+	public := PublicDir(s.directory)
+	if front.Status != http.StatusForbidden || public == "" {
+		return nil
+	}
+	page, err := s.pages.Get(ctx, "/"+public+"/index.php")
+	if err != nil || page.Status == http.StatusForbidden || page.Status == http.StatusNotFound {
+		return err
+	}
+	return ocferr.Lastingf("the web server publishes all of %s, including private files; make %s/ the document root "+
+		"(with lamp-pair: crm template lamp-pair --update webroot=%[2]s)", s.directory, public)
+}
+
+// checkInstaller does not rely on the front page, which may come from a cache.
+func (s site) checkInstaller(ctx context.Context) error {
+	const script = "/wp-admin/install.php"
+	if !has(s.directory, PublicDir(s.directory)+script) {
+		return nil
+	}
+	page, _ := s.pages.Get(ctx, script) // a server may refuse it by closing the connection
+	return page.OpenInstaller()
+}

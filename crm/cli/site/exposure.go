@@ -1,0 +1,101 @@
+package site
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"systole/agents/nofollow"
+	"systole/agents/website"
+	"systole/crm/exit"
+)
+
+// This file refuses a site of which the web server would publish more than its old server did.
+
+func (s Site) docroot(tree string) string { return filepath.Join(tree, s.Served.Root) }
+
+func hasIndex(dir string) bool {
+	pages, _ := fs.Glob(os.DirFS(dir), "index.*") // the pattern is valid
+	return pages != nil
+}
+
+// checkExposure takes the directory that is to become www.
+func (s Site) checkExposure(tree string) error {
+	if s.Force {
+		return nil
+	}
+	if err := checkRoot(tree, s.Served.Root); err != nil {
+		return err
+	}
+	usesTLS := s.HasCertificate() || exists(s.path(incomingDir, tlsDir))
+	if usesTLS && s.Served.TLSRoot != s.Served.Root {
+		return exit.Errorf(exit.Unsafe, "HTTPS would serve another directory than HTTP; on both machines, correct DocumentRoot in systole-site-tls.conf")
+	}
+	if s.Nginx {
+		return s.checkClosedFolders(s.docroot(tree))
+	}
+	return nil
+}
+
+func checkRoot(tree, served string) error {
+	const remedy = "on both machines, first run crm template lamp-pair --update webroot=%s, or go on regardless with crm -F"
+	public := website.PublicDir(tree)
+	docroot := filepath.Join(tree, served)
+	switch {
+	case public != "" && docroot == tree:
+		return exit.Errorf(exit.Unsafe, "the web server would publish all of this application, but its document root is %s/; "+remedy, public, public)
+	case docroot != tree && !hasIndex(docroot) && served != public:
+		return exit.Errorf(exit.DataErr, "the document root is %s/, where this application has no index.php; "+remedy, served, cmp.Or(public, "."))
+	}
+	return nil
+}
+
+// checkClosedFolders looks outside wp-content, where nginx's configuration does not heed an .htaccess.
+func (s Site) checkClosedFolders(docroot string) error {
+	var rules []string
+	err := fs.WalkDir(os.DirFS(docroot), ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case path == contentDir && entry.IsDir():
+			return fs.SkipDir
+		case path == "." || !entry.IsDir():
+			return nil
+		case strings.HasPrefix(entry.Name(), "."), strings.Contains(s.Served.Rules, " /"+path+"/ "):
+			return fs.SkipDir
+		}
+		if text, _ := nofollow.ReadFile(filepath.Join(docroot, path, ".htaccess")); closesFolder(string(text)) { // most have none
+			rules = append(rules, "location ^~ /"+path+"/ { return 403; }")
+			return fs.SkipDir
+		}
+		return nil
+	})
+	if err != nil || rules == nil {
+		return err
+	}
+	return exit.Errorf(exit.Unsafe, "nginx would publish folders that an .htaccess closes; add these lines to systole-site.conf on both machines, "+
+		"or go on regardless with crm -F:\n    %s", strings.Join(rules, "\n    "))
+}
+
+func closesFolder(htaccess string) bool {
+	if htaccess == "" {
+		return false
+	}
+	forSomeFiles := regexp.MustCompile(`(?is)<Files(Match)?\s[^>]*\w[^>]*>.*?</Files`)
+	denies := regexp.MustCompile(`(?im)^\s*(deny\s+from\s+all|require\s+(all\s+denied|valid-user))`)
+	return denies.MatchString(forSomeFiles.ReplaceAllString(htaccess, ""))
+}
+
+// mentionArchives cannot refuse them: an archive may be a download, or a copy of the whole site.
+func (s Site) mentionArchives(tree string) {
+	archive := regexp.MustCompile(`(?i)\.(zip|tar|tgz|tar\.\w+|7z|rar)$`)
+	entries, _ := os.ReadDir(s.docroot(tree)) // this is only advice
+	for _, e := range entries {
+		if archive.MatchString(e.Name()) {
+			s.Say("Visitors may be able to download " + e.Name() + "; if it is private, move it out of " + s.docroot(s.path(ownDir)) + ".")
+		}
+	}
+}
