@@ -47,7 +47,7 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 	} {
 		t.Run(c.server, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child",
-				"sh", "-e", "testdata/serve.sh", c.server, rendered(t, c.answers), c.docroot, c.content)
+				"sh", "-e", "testdata/serve.sh", c.server, rendered(t, c.answers+" host=blog.example.org"), c.docroot, c.content)
 			cmd.Stdin = strings.NewReader(requests())
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", c.answers, err, out)
@@ -60,9 +60,13 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 func rendered(t *testing.T, words string) string {
 	s := site{T: t}
 	lamp, _ := template.Find("lamp-pair")
-	answers, err1 := lamp.Answers(strings.Fields(words + " host=blog.example.org"))
-	made, err2 := lamp.Render(answers, "2026-01-01")
-	s.must(err1, err2)
+	answers := map[string]string{}
+	for word := range strings.FieldsSeq(words) {
+		name, value, _ := strings.Cut(word, "=")
+		answers[name] = value
+	}
+	made, err := lamp.Render(answers, "2026-01-01")
+	s.must(err)
 	dir := t.TempDir()
 	for _, f := range made.Files {
 		s.must(os.WriteFile(filepath.Join(dir, filepath.Base(f.Path)), []byte(f.Text), 0o644))

@@ -42,7 +42,7 @@ func TestSite(t *testing.T) {
 		t.Run(web, func(t *testing.T) {
 			s := begin(t)
 			s.apply(web)
-			s.update()
+			s.update(web)
 			s.checkPages()
 			s.measureFailovers()
 			s.checkModules()
@@ -117,8 +117,8 @@ func (s *site) apply(web string) {
 		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
 	}
 	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes edition=2 web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
-	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes edition=2 || crm configure show site
+		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
+	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
 		crm -F resource param data set fstype none
 		crm -F resource param data set options bind
 		crm -F resource param data set device `+disks+`/site
@@ -136,9 +136,15 @@ func (s *site) active() *netlab.Node {
 	return nil
 }
 
-// update follows the advice of crm health for a site that release 1.1.0 has made.
-func (s *site) update() {
+// update makes the site as release 1.1.0 did, and follows the advice of crm health.
+func (s *site) update(web string) {
+	former, err := os.ReadFile(rendered(s.T, fmt.Sprintf("edition=2 web=%s address=%s", web, stage.VIP.Addr())) + "/systole-site.conf")
+	s.must(err, os.WriteFile(disks+"/former.conf", former, 0o644))
+	for _, n := range s.Nodes {
+		s.sh(n, "cp "+disks+"/former.conf /etc/"+web+"*/*/systole-site.conf; sed -i 's/^edition=.*/edition=2/' /etc/systole/templates/lamp-pair")
+	}
 	active := s.active()
+	s.sh(active, "crm resource meta site delete template-edition; crm resource reload web")
 	s.sh(active, "until crm health | grep 'lamp-pair --update'; do sleep 1; done; crm template lamp-pair --update --yes")
 	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
 }
