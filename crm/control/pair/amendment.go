@@ -147,7 +147,7 @@ func (s Scope) withoutSwitches(e *cib.Element) *cib.Element {
 	return e.WithChildren(kept...)
 }
 
-// Resume returns the first scope of a later branch, as after a reload. What an amendment has stopped is still this machine's
+// Resume widens the scope of a later branch, as after a restart of the daemon. What an earlier branch has stopped is still this machine's
 // own, unless the peer may have taken it, or has been heard to be alone.
 func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope {
 	s.Own = maps.Clone(s.Own)

@@ -145,8 +145,21 @@ func (f Facts) mayResume() bool {
 	case !f.peerIsAbsent():
 		return f.Compared && f.Peer != Listening && !f.Peer.Sole()
 	}
+	return f.nobodyServes()
+}
+
+// nobodyServes says that this machine has listened on a network that works, and has found the addresses free.
+func (f Facts) nobodyServes() bool {
 	connected := (f.TieBreaker == Answered || f.Neighbour == Answered) && !f.NoCarrier
 	return f.Idle && connected && f.Addresses == Unanswered
+}
+
+// Unreplaced says that there is no sign of a peer that an administrator has let take over while this machine's daemon was stopped.
+func (f Facts) Unreplaced() bool {
+	if f.Contact == Silent {
+		return f.nobodyServes()
+	}
+	return f.Peer.Apart()
 }
 
 // home is the state of a machine that shares the log with its peer.

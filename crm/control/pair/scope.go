@@ -29,6 +29,12 @@ type Scope struct {
 	Limit
 }
 
+// Equal compares two scopes of one machine.
+func (s Scope) Equal(other Scope) bool {
+	sameReach := s.Takes == other.Takes && s.GivesUp == other.GivesUp && s.Contested == other.Contested
+	return sameReach && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
+}
+
 // Limit narrows what a machine takes or gives up during the ride-out.
 type Limit struct {
 	OnlyQuick bool

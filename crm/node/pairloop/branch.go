@@ -11,8 +11,6 @@ import (
 	"systole/crm/control/pair"
 	"systole/crm/effective"
 	"systole/crm/model"
-	"systole/resources"
-	"systole/resources/executor"
 )
 
 // This file begins and ends the branch, keeps its scope (rule P6), and cleans up after it (rule P9).
@@ -35,7 +33,11 @@ func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 		}
 	}
 	scope := d.State.Scope(*was, d.Facts, d.Ripe)
-	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp && scope.Contested == was.Contested && scope.Limit == was.Limit {
+	if len(p.dormant) > 0 && d.Facts.Unreplaced() {
+		scope = scope.Resume(p.dormant, effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now()), d.Facts)
+		p.dormant = nil
+	}
+	if scope.Equal(*was) {
 		return
 	}
 	p.change(func() { p.scope = &scope })
@@ -53,19 +55,15 @@ func (p *Partner) beginBranch(f pair.Facts, n news, peer string) *pair.Scope {
 			return nil
 		}
 	}
-	scope, record := &pair.Scope{Self: p.cfg.Name, Peer: peer, Own: map[string]bool{}}, command.RecordOf(c, p.cfg.Name)
-	for _, a := range p.cfg.Executor.Active() {
-		// A failed probe makes a resource active too, although the peer may have it.
-		if last := record.History(a.ID).Last(); a.Role >= executor.RoleStarted || last.Running() || last.Action() == resources.ActionStart {
-			scope.Own[a.ID] = a.Role == executor.RolePromoted
-		}
-	}
+	scope := &pair.Scope{Self: p.cfg.Name, Peer: peer, Own: p.owns(command.RecordOf(c, p.cfg.Name))}
 	earlier := p.amended()
 	if earlier.Boot != 0 {
 		c, _ = command.Apply(c, p.replaying(c, earlier))
 		*scope = scope.Resume(earlier.Own, effective.Read(c.Root(), time.Now()), f)
 	}
+	p.dormant = nil
 	if p.dirty() {
+		p.dormant = p.owned()
 		for _, e := range p.forgetting(c) {
 			c, _ = command.Apply(c, e)
 		}
@@ -93,6 +91,9 @@ func (p *Partner) markDirty() error {
 	defer func() { <-p.writing }()
 	if p.dirty() || p.cfg.Without == pair.ProbeAgain {
 		return nil
+	}
+	if err := p.saveOwned(); err != nil {
+		return err
 	}
 	err := p.mark(noteDirty, true)
 	p.change(func() { p.marks.Dirty = err == nil })
@@ -172,6 +173,17 @@ func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
 	return append(entries, command.ForgetAll(id, p.entry("")))
 }
 
+// doubting returns the entries that have the peer probed for what a live migration may have brought there. Only this machine's history
+// tells of the migration, so they must come before that is deleted.
+func (p *Partner) doubting(c *cib.CIB) (entries []command.Entry) {
+	for _, doubt := range command.Doubtful(c, p.cfg.Name, "") {
+		if target := command.RecordOf(c, doubt.Node); target.Online {
+			entries = append(entries, command.ForgetHistory(target.ID, doubt.Resource, p.entry("")))
+		}
+	}
+	return entries
+}
+
 // forget has the log forget this machine's history, so that the next DC probes everything here.
 func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 	p.insist(ctx, "recording this node's changes in the replicated log", func() error {
@@ -190,7 +202,7 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 		if err != nil {
 			return err
 		}
-		for _, e := range p.forgetting(c) {
+		for _, e := range append(p.doubting(c), p.forgetting(c)...) {
 			if err := p.cfg.Commit(ctx, e); err != nil {
 				return err
 			}

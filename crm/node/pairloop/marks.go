@@ -34,6 +34,7 @@ type Marks struct {
 	pair.History
 
 	amended amended
+	owned   map[string]bool
 }
 
 // ReadMarks reads the marks for a run of the daemon.
@@ -51,6 +52,9 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 	}
 	if err == nil {
 		m.amended, err = readAmended(s, boot)
+	}
+	if err == nil {
+		m.owned, err = readOwned(s, boot)
 	}
 	return m, err
 }

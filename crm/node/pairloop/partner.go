@@ -117,6 +117,7 @@ type loop struct {
 	jobs     jobs
 	stepped  time.Duration        // when the last step was made
 	carried  []command.AttrChange // what the last branch has changed
+	dormant  map[string]bool      // what an earlier branch owned, until this one resumes it
 	settings settings
 	sparing  sparing
 }

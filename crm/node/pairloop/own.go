@@ -1,0 +1,74 @@
+package pairloop
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"systole/crm/command"
+	"systole/crm/consensus/store"
+	"systole/crm/control/controller"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// This file finds out what is this machine's own on a branch (rule P6), and keeps that for a daemon that is stopped and started meanwhile.
+
+// owns returns [pair.Scope.Own] for a branch that begins with this record.
+func (p *Partner) owns(record command.NodeRecord) map[string]bool {
+	own := map[string]bool{}
+	for _, a := range p.cfg.Executor.Active() {
+		history := record.History(a.ID)
+		last := history.Last()
+		// A failed probe makes a resource active too, although the peer may have it.
+		startedHere := a.Role >= executor.RoleStarted || last.Running() || last.Action() == resources.ActionStart
+		// Even a migration that has failed may have reached the peer.
+		mayHaveLeft := a.Leaving || history.Migration(resources.ActionMigrateTo).Exists()
+		if startedHere && !mayHaveLeft {
+			own[a.ID] = a.Role == executor.RolePromoted
+		}
+	}
+	return own
+}
+
+const noteOwned = "owned"
+
+// owned is the note. It is written before the mark Dirty, and holds as long as that does, because no DC moves anything meanwhile.
+type owned struct {
+	Boot uint64          `json:"boot"`
+	Own  map[string]bool `json:"own"`
+}
+
+func readOwned(s *store.Store, boot uint64) (map[string]bool, error) {
+	text, err := s.TextNote(noteOwned)
+	if err != nil || len(text) == 0 {
+		return nil, err
+	}
+	var note owned
+	if err := json.Unmarshal(text, &note); err != nil {
+		return nil, fmt.Errorf("cannot read which resources ran here without the peer: %w", err)
+	}
+	if note.Boot != boot {
+		return nil, nil
+	}
+	return note.Own, nil
+}
+
+// saveOwned notes nothing as owned if there is no branch.
+func (p *Partner) saveOwned() error {
+	note := owned{Boot: controller.Boot(p.cfg.Incarnation)}
+	if scope := p.Regime().Scope; scope != nil {
+		note.Own = scope.Own
+	}
+	text, err := json.Marshal(note)
+	if err != nil {
+		return err
+	}
+	p.change(func() { p.marks.owned = note.Own })
+	return p.cfg.Store.SetTextNote(noteOwned, text)
+}
+
+func (p *Partner) owned() map[string]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.marks.owned
+}
