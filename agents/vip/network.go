@@ -33,6 +33,8 @@ type Attachment struct {
 	Down, Loopback bool
 	// Neighbours are the hosts and default routers that the device reaches directly.
 	Neighbours []string
+	// Received is the device's count of incoming packets.
+	Received uint64
 }
 
 // Of returns the attachment for an IPaddr2 resource, or that of the default route if params is nil. hosts are possible neighbours.
@@ -50,7 +52,11 @@ func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
 		return Attachment{}
 	}
 	n.devices.Store(c.ip, p.device())
-	return Attachment{Device: p.device(), Down: c.linked(p) != nil, Loopback: p.device() == loopback, Neighbours: p.neighbours(hosts)}
+	a := Attachment{Device: p.device(), Down: c.linked(p) != nil, Loopback: p.device() == loopback, Neighbours: p.neighbours(hosts)}
+	if counts := p.link.Attrs().Statistics; counts != nil {
+		a.Received = counts.RxPackets
+	}
+	return a
 }
 
 // lostDevice finds the device of an address that has no route: the last one, or one with an address in the same subnet.

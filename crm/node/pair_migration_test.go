@@ -46,6 +46,7 @@ func partDuringMigration(t *testing.T, takes time.Duration, reported resources.C
 	a.change(t, api.CIBOperation{Op: api.OpDelete, Section: "constraints", XML: `<rsc_location id="move"/>`}) // a guest that seems stopped starts on a
 	time.Sleep(500 * time.Millisecond)
 	c.sever()
+	c.world.change(func() { delete(c.world.active["vip"], "a") }) // after this repair the log forgets the source's history
 	time.Sleep(5 * time.Second)
 	c.net.HealAll()
 	c.together()

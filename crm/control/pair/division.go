@@ -64,3 +64,16 @@ func (d dependencies) ceded(reach Reach, taker string) ids {
 		return movable[r.ID] && !onBoth && !mounted
 	})
 }
+
+// UsersOf returns the managed primitives that must stop before the data among some instances does.
+func UsersOf(v *effective.View, instances []string) division.IDs {
+	data := ids{}
+	for _, instance := range instances {
+		if r, ok := v.Resource(instance); ok && risk.MayShareData(v, r) {
+			data[r.ID] = true
+		}
+	}
+	d := readDependencies(v)
+	dependents := d.Dependents.From(data)
+	return d.Where(func(r effective.Resource) bool { return dependents[r.ID] && managed(v, r) })
+}

@@ -12,6 +12,8 @@ type Duties struct {
 	Withhold bool
 	// Look asks for surveys of the network to decide by, Rehearse for those that prepare for a failure.
 	Look, Rehearse bool
+	// Ping asks for [Ping].
+	Ping bool
 	// Fence asks for one attempt to fence the peer, and for calling it off when it is no longer set.
 	Fence bool
 	// AskPower asks for [Power].
@@ -35,7 +37,8 @@ func (s State) Duties(f Facts) Duties {
 		Arm:      s.arms(f),
 		Ignore:   f.Armed || outsideTheLog || aboutToArm || s.leads(),
 		Withhold: s == Listening || (s.leads() && !f.Compared),
-		Look:     s.Apart() || s == Listening || bootsAlone,
+		Look:     s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
+		Ping:     s.needsFoothold(f),
 		Rehearse: s == Together,
 		Fence:    s.mayFence(f) && f.Due,
 		Meet:     (s.Apart() || s == Meeting) && f.Contact == InTouch,
@@ -90,7 +93,9 @@ func (n Names) Settle(mine, its Pulse, duplicates bool) Settlement {
 	peerIsUndecided := peer.Secluded() && peer != Meeting
 	switch {
 	case its.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
-		return n.settleWithStopping(mine, its, duplicates)
+		return StayApart
+	case mine.State.Apart() && peer == Together && duplicates: // it has stood still, and meets as soon as it hears of this branch
+		return StayApart
 	case mine.State != Meeting, peerIsUndecided:
 		return AskAgain
 	case peer == Alone:
@@ -99,7 +104,7 @@ func (n Names) Settle(mine, its Pulse, duplicates bool) Settlement {
 		return AskAgain
 	case !duplicates:
 		return ShareTheLog
-	case peer == Meeting && n.heavier(mine.Weight, its.Weight):
+	case peer == Meeting && n.keepsItsCopy(mine, its):
 		return AskAgain
 	}
 	return StopDuplicates

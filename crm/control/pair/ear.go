@@ -96,6 +96,7 @@ func (e *Ear) Hear(now time.Duration, p Pulse) {
 func (e *Ear) Learn(now time.Duration, p Pulse) {
 	e.other = now
 	if e.Last.before(p.Stamp) {
+		p.Verdicts = e.Last.Verdicts
 		e.Last = p
 	}
 }
@@ -126,6 +127,8 @@ type Hearing struct {
 	Contact Contact
 	// Lasts is how long the two stay in touch unless another pulse comes.
 	Lasts time.Duration
+	// Excused says that they count as in touch only because the peer has a restart grant.
+	Excused bool
 	// Unheard is the age of a pulse that the peer is known to have heard (rule P17). Unlike the contact, it includes a pause of this machine.
 	Unheard time.Duration
 	// Heard is the peer's newest pulse; zero before the first.
@@ -154,6 +157,7 @@ func (e *Ear) Hearing(now, grace time.Duration, n Names) Hearing {
 	switch {
 	case h.Lasts > 0:
 		h.Contact = InTouch
+		h.Excused = h.Lasts <= span-e.timing.DetectWithin
 	case e.Silence(now) < span:
 		h.Contact = OneWay
 	}

@@ -57,6 +57,8 @@ type Facts struct {
 	PeerBusy bool
 	// PeerReturns says that the peer may run something that the log lacks, and still has time to say what.
 	PeerReturns bool
+	// PeerMayCount says that a peer that is restarting may be waiting for its takeover already, unheard (rule P17).
+	PeerMayCount bool
 	// Current says that the peer sent that pulse after it had heard that this machine does not resign (rule P5).
 	Current bool
 	// Older says that the peer sends no pulses: it runs a release before 1.0.0.
@@ -76,8 +78,10 @@ type Facts struct {
 	Due bool
 	// Survey is the newest one, but a network that has been away counts only after a while. Without a tie-breaker, TieBreaker is Answered.
 	Survey
-	// Spared says that this machine keeps its services although no tie-breaker answers (rule P14).
+	// Spared says that this machine keeps its services although no tie-breaker answers (rules P14 and P22).
 	Spared bool
+	// Withdrawn says that this machine neither sends nor hears pulses, so that its peer takes over (rule P23).
+	Withdrawn bool
 	// Outclaimed says that somebody else answers for an address of this machine, which must give way.
 	Outclaimed bool
 	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).

@@ -47,6 +47,6 @@ func (p *parting) follow(elapsed time.Duration, was State, moved bool, o Observa
 			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}
 		}
 	}
-	p.quiet = p.quiet && inTime && mayMeet && !moved && !d.Duties.Fence
+	p.quiet = p.quiet && inTime && mayMeet && !moved && !d.Duties.Fence && !d.Facts.Withdrawn
 	d.Facts.RidingOut = p.quiet
 }

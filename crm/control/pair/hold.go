@@ -43,6 +43,15 @@ func readHold(e *cib.Element) (Hold, bool) {
 	return h, effective.ParseRole(h.Role) == effective.RolePromoted && cib.Equal(e, h.Element())
 }
 
+func hasHold(configuration *cib.Element) bool {
+	for location := range configuration.Child("constraints").Each("rsc_location") {
+		if _, ok := readHold(location); ok {
+			return true
+		}
+	}
+	return false
+}
+
 // Holds are those that a branch has taken.
 type Holds []Hold
 

@@ -43,6 +43,7 @@ type Observation struct {
 	AllLinksSilent bool
 	Disowned       bool
 	Survey         Survey
+	Ping           Ping
 	// Rehearsal is what the third hosts answered while the two were together.
 	Rehearsal Survey
 
@@ -127,11 +128,16 @@ type Machine struct {
 	stalled     time.Duration // for how long the shared log has not worked
 	applied     uint64        // its index when it last did
 	ordered     countdown     // the peer's silence may be the work of a fencing that was ordered
+	withdrawal  countdown     // rule P23
 
 	disk     diskStall
 	stops    peerStops
 	parting  parting
 	takeover takeover
+	foothold foothold
+	exposure exposure
+	flapping flapping
+	verdicts Verdicts
 	race     race
 }
 
@@ -164,9 +170,17 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		Seat: o.Seat, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, Talk: o.Talk,
 		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), Without: m.without,
 	}
+	f.PeerMayCount = o.peerMayCount()
+	if f.PeerMayCount && o.Survey.TieBreaker == Unanswered {
+		o.Contact = Silent
+	}
 	m.judgeLog(elapsed, o, &f)
 	m.judgePeer(elapsed, o, &f)
+	m.judgeFlapping(elapsed, o, &f)
 	m.takeover.judgeNetwork(elapsed, o, &f, *m.timing)
+	m.foothold.follow(elapsed, was, o, f, *m.timing)
+	f.Spared = (m.takeover.spared(o) || m.foothold.holds) && !f.Withdrawn
+	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
 
@@ -185,6 +199,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		o.Order.RideOut = 0
 	}
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
+	m.verdicts.Reachability = m.exposure.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
 	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
 	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls && !peerIsStopping, o, *m.timing)
 
@@ -193,7 +208,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
 	d.Duties.Force = m.takeover.forces(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)
-	d.Curfew = m.state.curfew(o, *m.timing)
+	d.Curfew = m.state.curfew(m.foothold, o, *m.timing)
 	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.standing.Weight
 	m.parting.follow(elapsed, was, moved, o, &d, *m.timing)
 	d.Pulse.RidingOut = d.Facts.RidingOut
@@ -256,9 +271,17 @@ func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
 	}
 }
 
+// judgeFlapping is both sides of rule P23.
+func (m *Machine) judgeFlapping(elapsed time.Duration, o Observation, f *Facts) {
+	m.withdrawal.run(elapsed, o.mustWithdraw(m.verdicts), o.withdrawsFor(*m.timing))
+	f.Withdrawn = !m.withdrawal.over() && o.Seat == Voter
+	m.verdicts.PeerFlaps = m.flapping.follow(elapsed, o, *f, *m.timing)
+}
+
 func (m *Machine) pulse(o Observation) Pulse {
 	return Pulse{
 		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
 		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.Heard.Stamp,
+		Verdicts: m.verdicts,
 	}
 }

@@ -39,7 +39,7 @@ var mutants = []mutant{
 	{"a tie-breaker is a sign of death", "race.go", "TieBreaker == Answered && o.Survey.Vacant", "TieBreaker == Answered", whoFirst},
 	{"a primary weighs nothing", "race.go", "s.Promoted++", "", "crm/control/pair.TestWeight"},
 	{"it arms without a committed seat", "machine.go", "leased && o.Committed &&", "leased &&", "crm/control/pair.TestArming"},
-	{"both yield an address", "takeover.go", " && (!o.lower() || k.claim.over())", "", "crm/control/pair.TestWhoYieldsAnAddress"},
+	{"both yield an address", "takeover.go", " && k.claim.over()", "", "crm/control/pair.TestWhoYieldsAnAddress"},
 
 	{"only names count", "race.go", "cmp.Compare(own.Active, its.Active), ", "", survives},
 	{"signs need no third host", "race.go", " && o.Survey.Neighbour == Answered", "", survives},

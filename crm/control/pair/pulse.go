@@ -29,6 +29,7 @@ type Pulse struct {
 	DiskHangs, RidingOut bool
 	History              History
 	Stops                Stops
+	Verdicts
 	// Since is when the sender last went alone, in Unix nanoseconds. Only release 1.0.0 goes by it.
 	Since uint64
 	// Echo is the newest pulse that the sender has heard and acted on, Deaf how long ago that came.
@@ -49,7 +50,7 @@ type Head struct {
 	Deaf   time.Duration
 }
 
-// Tail is the rest.
+// Tail is what release 1.1.0 has added.
 type Tail struct {
 	State                                        State
 	HasAddress, HasThirdHost, Busy, NoTieBreaker bool
@@ -59,7 +60,14 @@ type Tail struct {
 	Stops                                        Stops
 }
 
-// Split takes a pulse apart for sending.
+// Verdicts are the rest. They travel only in datagrams, because earlier releases refuse a meeting with a field that they do not know.
+type Verdicts struct {
+	Reachability Reachability
+	// PeerFlaps says that the receiver's absences have added up to a failure (rule P23).
+	PeerFlaps bool
+}
+
+// Split takes a pulse apart for sending, without its verdicts.
 func (p Pulse) Split() (Head, Tail) {
 	head := Head{p.Stamp, p.State, p.Weight, p.Dirty, p.Since, p.Echo, p.Deaf}
 	switch p.State {
@@ -91,11 +99,12 @@ func (h Head) Join(tail *Tail) Pulse {
 // pulseKind is the first byte of a pulse. Releases before 1.0.0 take it for a version of crm/lease that they do not know.
 const pulseKind = 'P'
 
-// Encode makes the datagram: the fields of head and tail in their order.
+// Encode makes the datagram: the fields of head, tail and verdicts in their order.
 func (p Pulse) Encode() []byte {
 	head, tail := p.Split()
 	b, _ := binary.Append([]byte{pulseKind}, binary.BigEndian, head) // all fields have a fixed size
 	b, _ = binary.Append(b, binary.BigEndian, tail)
+	b, _ = binary.Append(b, binary.BigEndian, p.Verdicts)
 	return b
 }
 
@@ -113,8 +122,11 @@ func Decode(b []byte) (Pulse, error) {
 		return Pulse{}, fmt.Errorf("a pair heartbeat of %d bytes is malformed", len(b))
 	}
 	var tail Tail
-	if _, err := binary.Decode(b[1+n:], binary.BigEndian, &tail); err != nil {
+	rest := b[1+n:]
+	if n, err = binary.Decode(rest, binary.BigEndian, &tail); err != nil {
 		return head.Join(nil), nil
 	}
-	return head.Join(&tail), nil
+	p := head.Join(&tail)
+	_, _ = binary.Decode(rest[n:], binary.BigEndian, &p.Verdicts) // release 1.1.0 sends none
+	return p, nil
 }

@@ -34,6 +34,11 @@ func TestPulseOnTheWire(t *testing.T) {
 	if got, err := Decode([]byte(head)); !got.Brief || got.State != Alone || got.Weight != p.Weight || err != nil {
 		t.Errorf("a pulse of 1.0.0 is read as %+v, %v", got, err)
 	}
+	if got, err := Decode([]byte(want)); got != p || err != nil {
+		t.Errorf("a pulse of 1.1.0 is read as %+v, %v", got, err)
+	}
+	p.Verdicts = Verdicts{Reachability: Reachable, PeerFlaps: true}
+	want += "\x02\x01"
 	if got := p.Encode(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
 	}

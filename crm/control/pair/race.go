@@ -19,7 +19,7 @@ func (n Names) lower() bool { return n.Self < n.Peer }
 // Weight is how much a machine runs.
 type Weight struct{ Promoted, Active uint32 }
 
-// heavier says whether this machine is the one to survive a partition, and to keep what runs on both.
+// heavier says whether this machine is the one to survive a partition.
 func (n Names) heavier(own, its Weight) bool {
 	return cmp.Or(cmp.Compare(own.Promoted, its.Promoted), cmp.Compare(own.Active, its.Active), cmp.Compare(n.Peer, n.Self)) > 0
 }

@@ -118,7 +118,7 @@ func (r Report) ByItself() bool {
 		return false
 	}
 	takesMore := r.TakesIn > 0 || (r.State == Provisional && r.Facts.Limit.OnlyQuick && r.Facts.MayTake())
-	return r.Facts.RidingOut || takesMore || r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
+	return r.Facts.RidingOut || r.Facts.Withdrawn || takesMore || r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
 }
 
 // WholeSeconds rounds a wait up.
@@ -176,6 +176,8 @@ func (r Report) Sentence() string {
 		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " + joinAgain
 	case s.Sole():
 		text = "%[1]s is running alone, and accepts configuration changes. If it fails before %[2]s is back, all services go down."
+	case f.Withdrawn:
+		text = "%[1]s has broken off contact so that %[2]s takes over, because %[1]s keeps dropping off the network. Check its cable, switch port and host."
 	case r.whoStops() != "":
 		text = r.whoStops()
 	case r.TakesIn > 0:

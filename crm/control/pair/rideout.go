@@ -13,6 +13,12 @@ func (o Observation) missedAfter(t lease.Timing) time.Duration {
 	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
 }
 
+// peerMayCount is [Facts.PeerMayCount]. The peer's new daemon cannot know for how long this machine honours the grant.
+func (o Observation) peerMayCount() bool {
+	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.Heard.NoTieBreaker
+	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
+}
+
 // keepsFor is how much longer a machine that gives up may keep what is not quick. Its own record may not have reached the peer.
 func (o Observation) keepsFor(t lease.Timing) time.Duration {
 	span := min(o.Promise.RideOut.Span, o.Heard.RideOut)
@@ -34,12 +40,20 @@ type Curfew struct {
 }
 
 // curfew applies to a machine that gives up its data, or has yet to find out whether it must.
-func (s State) curfew(o Observation, t lease.Timing) Curfew {
-	undecided := o.Unheard > o.missedAfter(t) && !o.Survey.done()
-	if o.Settings.Takeover == Everything && (s.givesUp() || undecided) {
-		return Curfew{Set: true, In: o.keepsFor(t)}
+func (s State) curfew(h foothold, o Observation, t lease.Timing) Curfew {
+	missed := o.Unheard > o.missedAfter(t) || o.peerMayCount()
+	undecided := missed && !o.Survey.done()
+	in := o.keepsFor(t)
+	switch {
+	case o.Settings.Takeover != Everything:
+		return Curfew{}
+	case s.givesUp(), undecided:
+	case h.holds:
+		in = max(in, time.Duration(h.left))
+	default:
+		return Curfew{}
 	}
-	return Curfew{}
+	return Curfew{Set: true, In: in}
 }
 
 // diskStall is a time in which writes hang on either machine.

@@ -42,6 +42,8 @@ type Settings struct {
 	DeviceDelay, PeerDeviceDelay time.Duration
 	// ByDisk says that a fence device writes to a shared disk (sbd).
 	ByDisk bool
+	// Pinned says that the services may be unable to change machines: one is in standby or in maintenance, or its mirror is outdated.
+	Pinned bool
 	// Until is when a rule about the date changes an option; zero for never.
 	Until time.Time
 }
@@ -69,10 +71,12 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	configuration := root.Child("configuration")
 	o := options.Read(configuration, now)
 	s := Read(o)
+	nodes := readNodes(root, now)
+	s.Pinned = slices.ContainsFunc(nodes, inMaintenance) || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
 	switch {
 	case o.Maintenance():
 		s.Fencing, s.Takeover = false, Nothing
-	case s.Takeover > Nothing && nodeInMaintenance(root, now):
+	case slices.ContainsFunc(nodes, inMaintenance):
 		s = s.withNodeInMaintenance()
 	}
 	s.Until = o.Until
@@ -97,10 +101,14 @@ func (s Settings) withNodeInMaintenance() Settings {
 	return s
 }
 
-// nodeInMaintenance leaves the resources unread: there may be thousands, and a pulse must not be late.
-func nodeInMaintenance(root *cib.Element, now time.Time) bool {
+// readNodes leaves the resources unread: there may be thousands, and a pulse must not be late.
+func readNodes(root *cib.Element, now time.Time) []effective.Attributes {
 	configuration := root.Child("configuration")
 	nodes := configuration.WithChildren(slices.Collect(configuration.Each("nodes"))...)
 	v := effective.Read(root.ReplaceChild(slices.Index(root.Children(), configuration), nodes), now)
-	return slices.ContainsFunc(v.Nodes(), func(node effective.Attributes) bool { return effective.InMaintenance(node) })
+	return v.Nodes()
 }
+
+func inMaintenance(node effective.Attributes) bool { return effective.InMaintenance(node) }
+
+func inStandby(node effective.Attributes) bool { return cib.True(node[standby]) }

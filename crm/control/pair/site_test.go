@@ -208,6 +208,7 @@ func (s *site) observe(i int) Observation {
 	}
 	o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span = s.rideOut[i], s.rideOut[1-i]
 	o.Unheard = me.unheard
+	o.Ping.Answered = me.duties.Ping && s.tieBreaker && s.pings(i)
 	if me.duties.AskPower {
 		o.Power = Power{PeerOff: s.saysOff[1-i], SelfOn: !s.saysOff[i]}
 	}
@@ -261,6 +262,7 @@ func (s *site) work(i int) {
 		again = d.State != was || d.Duties.Look != me.duties.Look || (d.Duties.AskPower && !me.duties.AskPower)
 		me.machine.parted = 0 // they would grow for ever
 		me.machine.parting = parting{}
+		me.machine.flapping = flapping{}
 		d.Pulse.RidingOut = false
 		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
 		me.heard, me.sent = o.Heard, d.Pulse

@@ -49,15 +49,3 @@ func (s *peerStops) excuses(elapsed time.Duration, o Observation, t lease.Timing
 	late := s.lasted > max(o.PeerPromise.GiveUp+t.Patience, lease.StallPatience)
 	return o.Contact == InTouch && !s.meeting.over() && !late && o.Heard.Stops != StopFailed
 }
-
-// settleWithStopping is [Names.Settle] when only the peer reports stops.
-func (n Names) settleWithStopping(mine, its Pulse, duplicates bool) Settlement {
-	yields := its.Stops == StopFailed || !n.heavier(mine.Weight, its.Weight)
-	switch {
-	case !duplicates, !yields:
-		return StayApart
-	case mine.State != Meeting:
-		return AskAgain
-	}
-	return StopDuplicates
-}

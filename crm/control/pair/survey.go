@@ -31,6 +31,8 @@ type Survey struct {
 	InUse Claim
 	// Masked says that the peer may not recognise this machine by any of its addresses.
 	Masked bool
+	// Received counts the packets that have come in on the uplinks.
+	Received uint64
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }
@@ -43,6 +45,8 @@ type Attachment struct {
 	Down, Loopback bool
 	// Neighbours are the tie-breakers and default routers that the device reaches directly.
 	Neighbours []string
+	// Received is the device's count of incoming packets.
+	Received uint64
 }
 
 // Uplinks are the attachments by which a machine serves its clients. A cable that leads only to the peer is not among them.
@@ -73,6 +77,14 @@ func ChooseUplinks(addresses []Attachment, defaultRoute Attachment) (u Uplinks) 
 // NoCarrier is [Survey.NoCarrier]. One network that works is enough.
 func (u Uplinks) NoCarrier() bool {
 	return len(u) > 0 && !slices.ContainsFunc(u, func(a Attachment) bool { return !a.Down })
+}
+
+// Received is [Survey.Received].
+func (u Uplinks) Received() (sum uint64) {
+	for _, a := range u {
+		sum += a.Received
+	}
+	return sum
 }
 
 // Neighbour is a third host, and the device that reaches it.

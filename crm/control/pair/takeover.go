@@ -16,7 +16,7 @@ type takeover struct {
 	// outlasted says that a tie-breaker has answered since the peer fell silent.
 	outlasted bool
 
-	claim    countdown // until the machine with the lower name gives way to another claimant
+	claim    countdown // until it gives way to another claimant
 	announce countdown // until it tells the network again meanwhile
 
 	allowed time.Duration // for how long rule P7 has held
@@ -40,14 +40,14 @@ func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, 
 	if !s.done() {
 		*k = takeover{ceded: k.ceded, out: k.out}
 	}
-	k.tieBreaker.run(elapsed, s.TieBreaker == Unanswered, t.Patience)
+	k.tieBreaker.run(elapsed, s.TieBreaker == Unanswered || f.Withdrawn, t.Patience)
 	k.neighbour.run(elapsed, s.Neighbour == Unanswered, t.Patience)
 	k.carrier.run(elapsed, s.NoCarrier, t.Patience)
 	switch {
-	case len(o.Settings.TieBreakers) == 0:
-		s.TieBreaker = Answered
 	case !k.tieBreaker.over():
 		s.TieBreaker = Unanswered
+	case len(o.Settings.TieBreakers) == 0:
+		s.TieBreaker = Answered
 	}
 	if !k.neighbour.over() {
 		s.Neighbour = Unanswered
@@ -56,10 +56,20 @@ func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, 
 	f.Survey = s
 
 	k.outlasted = o.Contact == Silent && (k.outlasted || (s.done() && s.TieBreaker == Answered))
-	f.Spared = k.spared(o)
+}
 
-	k.claim.run(elapsed, !s.Claimed, claimWait(t))
-	f.Outclaimed = s.Claimed && (!o.lower() || k.claim.over())
+// outclaimed is [Facts.Outclaimed]. A machine that has taken the data, and has served it, waits until the other has had its time to give way.
+func (k *takeover) outclaimed(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
+	var wait time.Duration
+	if o.lower() {
+		wait += claimWait(t)
+	}
+	tookData := k.ripe && o.Settings.Takeover == Everything
+	if tookData && r == Reachable {
+		wait += 2 * claimWait(t)
+	}
+	k.claim.run(elapsed, !o.Survey.Claimed, wait)
+	return o.Survey.Claimed && k.claim.over()
 }
 
 // spared is rule P14.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"systole/crm/consensus/transport"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
+	"systole/crm/effective"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -53,13 +55,25 @@ func (p *Partner) silenced(a *executor.Active) bool {
 	return risk.Of(a.Op.Agent) == risk.Address && ended && !r.Policy().Keeps() && !r.Spares(a.ID)
 }
 
-// exclusive lists the active resources that may exist only once, in the order in which they must stop: addresses, then the newest.
-func (p *Partner) exclusive() []*executor.Active {
+// exclusive lists the active resources that may exist only once.
+func (p *Partner) exclusive() (all []*executor.Active) {
+	for _, a := range p.running() {
+		switch anonymous := a.Op.Meta["clone"] != "" && a.Op.Meta["globally_unique"] != "true"; {
+		case anonymous && a.Role != executor.RolePromoted:
+		case a.Leaving: // the peer's copy is the same one
+		default:
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// running lists the active resources that have not failed, in the order in which they must stop: addresses, then the newest.
+func (p *Partner) running() []*executor.Active {
 	var addresses, others []*executor.Active
 	for _, a := range slices.Backward(p.cfg.Executor.Active()) {
-		switch anonymous := a.Op.Meta["clone"] != "" && a.Op.Meta["globally_unique"] != "true"; {
-		case anonymous && a.Role != executor.RolePromoted, a.Role == executor.RoleUnknown && a.InFlight == "":
-		case a.Leaving: // the peer's copy is the same one
+		switch {
+		case a.Role == executor.RoleUnknown && a.InFlight == "":
 		case risk.Of(a.Op.Agent) == risk.Address:
 			addresses = append(addresses, a)
 		default:
@@ -121,8 +135,18 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 		return pair.Unreached
 	}
 	p.hear(n.Peer, theirs.pulse(), (*pair.Ear).Learn)
-	twice := slices.DeleteFunc(p.exclusive(), func(a *executor.Active) bool { return !slices.Contains(theirs.Runs, a.ID) })
-	switch n.Settle(mine.pulse(), theirs.pulse(), len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
+	var twice []string
+	for _, a := range p.exclusive() {
+		if slices.Contains(theirs.Runs, a.ID) {
+			twice = append(twice, a.ID)
+		}
+	}
+	own, its := mine.pulse(), theirs.pulse()
+	p.mu.Lock()
+	own.Verdicts = p.sent.Verdicts
+	its.Verdicts = p.ear.Last.Verdicts
+	p.mu.Unlock()
+	switch n.Settle(own, its, len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
 	case pair.ShareTheLog:
 		return pair.Settled
 	case pair.StayApart:
@@ -132,23 +156,34 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 			return pair.Settled
 		}
 	case pair.StopDuplicates:
-		p.stop(ctx, twice, n.Peer)
+		p.stop(ctx, p.withUsers(twice), n.Peer)
 	}
 	return pair.Unsettled
+}
+
+// withUsers returns some instances and those that use their data, in the order in which they must stop. The peer may have started only part of a site.
+func (p *Partner) withUsers(instances []string) []*executor.Active {
+	v := effective.Read(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
+	users := pair.UsersOf(v, instances)
+	return slices.DeleteFunc(p.running(), func(a *executor.Active) bool {
+		r, configured := v.Resource(a.ID)
+		uses := configured && users[r.ID]
+		return !uses && !slices.Contains(instances, a.ID)
+	})
 }
 
 // stop stops resources one after the other. Their results wait for the log, and a DC that planned before would see them on both machines.
 func (p *Partner) stop(ctx context.Context, twice []*executor.Active, peer string) {
 	_ = p.markDirty() // they must stop even if the disk takes no writes
 	for _, a := range twice {
-		p.cfg.Log.Warn("a resource is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)
+		p.cfg.Log.Warn("a resource, or one that it needs, is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)
 		op := a.Op
 		op.Action, op.Interval, op.Timeout = resources.ActionStop, 0, a.StopTimeout
 		if err := p.cfg.Executor.Execute(ctx, executor.Order{Op: op}); err != nil {
 			return // the next talk finds it again
 		}
 		wake.Until(ctx, p.cfg.Timing.Beat/4, func() bool {
-			return !slices.ContainsFunc(p.exclusive(), func(still *executor.Active) bool { return still.ID == a.ID })
+			return !slices.ContainsFunc(p.running(), func(still *executor.Active) bool { return still.ID == a.ID })
 		})
 	}
 }

@@ -47,6 +47,9 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	}
 
 	o.Settings = p.settingsOf(c, o.Names)
+	if n.pinged > 0 {
+		o.Ping = pair.Ping{Answered: true, Age: max(0, now-n.pinged)}
+	}
 	o.Committed = p.cfg.Store.Committed()
 	o.WriteAge = p.cfg.Store.WriteAge()
 	o.Leased, o.Policy = p.cfg.Right.Granting()

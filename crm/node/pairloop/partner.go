@@ -92,6 +92,7 @@ type news struct {
 	disowned bool
 	talk     pair.Talk
 	survey   pair.Survey
+	pinged   time.Duration // see keepPinging; 0 for never
 	power    pair.Power
 	tail     *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt   uint64
@@ -214,7 +215,7 @@ func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.
 	if f.Seat == pair.NoPair && from != "" {
 		p.listenTo(from)
 	}
-	if from != p.peer {
+	if from != p.peer || f.Withdrawn {
 		return
 	}
 	was := p.ear.Last.State
@@ -238,7 +239,7 @@ func (p *Partner) listenTo(peer string) {
 func (p *Partner) Overhear(from string, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if from == p.peer {
+	if from == p.peer && !p.decision.Facts.Withdrawn {
 		p.ear.Overhear(p.cfg.Clock(), incarnation)
 	}
 }

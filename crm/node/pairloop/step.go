@@ -31,7 +31,7 @@ func (p *Partner) step() time.Duration {
 	p.keepSpared(pair.Taker{Name: o.Peer, Reach: d.Duties.Hold, Brief: o.Heard.Brief}, n.view(p.cfg.Store.Snapshot()))
 
 	peerExpectsOne := o.Heard.State != pair.Unpaired && p.silence() < p.cfg.Timing.Beat // it has not heard of a third node yet
-	if paired || peerExpectsOne {
+	if (paired || peerExpectsOne) && !d.Facts.Withdrawn {
 		p.pulse(o.Peer, d.Pulse)
 	}
 	if report.News(before) {
@@ -127,6 +127,7 @@ func (p *Partner) carryOut(d pair.Decision, o pair.Observation, n news) {
 	p.jobs.keep("shared", d.State == pair.Together, p.keepShared)
 	p.jobs.keep("fork", o.Seat == pair.OnlyVoter, p.readFork)
 	p.jobs.keep("look", duties.Look, func(ctx context.Context) { p.look(ctx, o.Peer, o.Settings) })
+	p.jobs.keep("ping", duties.Ping, func(ctx context.Context) { p.keepPinging(ctx, o.Settings.TieBreakers) })
 	p.jobs.keep("rehearse", duties.Rehearse, p.rehearse)
 	p.jobs.keep("study", duties.Rehearse, func(ctx context.Context) { p.study(ctx, o.Peer) })
 	p.jobs.keep("fence", duties.Fence, func(ctx context.Context) { p.fence(ctx, o.Peer, d.FenceWithin) })

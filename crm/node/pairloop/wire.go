@@ -77,6 +77,7 @@ func (p *Partner) look(ctx context.Context, peer string, settings pair.Settings)
 		s.Neighbour = resolved()
 		after, _ := p.uplinks(addresses, nil)
 		s.NoCarrier = uplinks.NoCarrier() || after.NoCarrier()
+		s.Received = after.Received()
 		grace = t.DetectWithin / 2
 		p.tell(ctx, func() {
 			p.cfg.Wire.SetProxies(g.Excused(probes, settings.Takeover))
@@ -207,6 +208,25 @@ func (p *Partner) ping(ctx context.Context, hosts []string) pair.Answer {
 		return pair.Answered
 	}
 	return pair.Unanswered
+}
+
+// keepPinging notes when the newest ping was sent that a tie-breaker has answered (rule P22).
+func (p *Partner) keepPinging(ctx context.Context, hosts []string) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	for ctx.Err() == nil {
+		for _, host := range hosts {
+			all.Go(func() {
+				asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.DetectWithin)
+				defer cancel()
+				sent := p.cfg.Clock()
+				if p.cfg.Wire.Ping(asking, host) {
+					p.tell(ctx, func() { p.pinged = max(p.pinged, sent) })
+				}
+			})
+		}
+		wake.Sleep(ctx, pair.PingEvery(p.cfg.Timing))
+	}
 }
 
 // askAtOnce is how many addresses are asked for at the same time.

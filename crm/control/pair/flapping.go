@@ -1,0 +1,85 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file turns absences that add up into a failover (rule P23). The healthy machine only says so. The other one then behaves as if its
+// network had stayed down, so the failover needs no rule of its own.
+
+// flapping is a machine's account of those absences of its peer that have cost clients the service.
+type flapping struct {
+	now      time.Duration
+	peerBoot uint64
+	absences lease.Absences
+	absence  absence
+}
+
+// absence is the present one; zero while the two are in touch.
+type absence struct {
+	lasted time.Duration
+	// vacant says that the peer's addresses went unanswered. connected and disconnected say that this machine's network was seen to work, and to fail.
+	vacant, connected, disconnected bool
+}
+
+// follow lets time pass, and returns [Verdicts.PeerFlaps].
+func (a *flapping) follow(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
+	span := o.PeerPromise.RideOut.Span
+	if !f.Armed || f.Withdrawn || o.PeerBoot != a.peerBoot {
+		*a = flapping{peerBoot: o.PeerBoot}
+		return false
+	}
+	a.now += elapsed
+	if o.Contact == InTouch {
+		if a.absence.isPeersFault(o) {
+			a.absences = a.absences.With(a.now-a.absence.lasted-t.DetectWithin, a.now, span)
+		}
+		a.absence = absence{}
+	} else {
+		a.absence.follow(elapsed, o)
+	}
+	began := a.now - a.absence.lasted
+	excessive := a.absences.With(began, began, span).Excessive(span)
+	if excessive && a.absence.lasted > t.DetectWithin+2*span { // it has withdrawn, and gets a fresh start when it returns
+		a.absences = lease.Absences{}
+	}
+	return excessive
+}
+
+func (a *absence) follow(elapsed time.Duration, o Observation) {
+	a.lasted += elapsed
+	thirdHost := o.Survey.Neighbour
+	if len(o.Settings.TieBreakers) > 0 {
+		thirdHost = o.Survey.TieBreaker
+	}
+	a.connected = a.connected || thirdHost == Answered
+	a.disconnected = a.disconnected || thirdHost == Unanswered || o.Survey.NoCarrier
+	a.vacant = a.vacant || o.Survey.Vacant
+}
+
+// isPeersFault is false if only the link was down, or this machine's network too, or if the peer served nobody.
+func (a absence) isPeersFault(o Observation) bool {
+	admitted := o.Heard.State == Isolated && o.Heard.Busy && !o.Order.Heavier && !o.Order.Unsure
+	return a.connected && !a.disconnected && (a.vacant || admitted)
+}
+
+// mustWithdraw says whether this machine accepts the peer's verdict. It does not if it has the same one of the peer, or if nothing would fail over.
+func (o Observation) mustWithdraw(own Verdicts) bool {
+	blamed := o.Contact == InTouch && !o.Excused && o.Heard.PeerFlaps && !own.PeerFlaps
+	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.Pinned
+	return blamed && failsOver && o.Armed && o.Seat == Voter && o.Runs.Active > 0
+}
+
+// withdrawsFor is long enough for the peer to take over. It ends because the peer may fail to.
+func (o Observation) withdrawsFor(t lease.Timing) time.Duration {
+	span := 2*(t.DetectWithin+o.leavesFor()) + t.Patience // one ride-out until the addresses fall silent, and one of the peer's
+	if o.Settings.Takeover == Everything {
+		span += o.Promise.GiveUp
+	}
+	if o.Settings.Fencing {
+		span += (unsureRounds + 2) * o.Settings.turns(t).round()
+	}
+	return span
+}

@@ -1,0 +1,67 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file finds out whether clients could reach a machine while the two were apart. That decides which of two copies stays (rule P8).
+
+// Reachability is a machine's own verdict on that. The numbers travel in pulses.
+type Reachability uint8
+
+// The verdicts.
+const (
+	Unrated Reachability = iota // by a release before 1.2.0
+	Unreachable
+	Reachable
+)
+
+// exposure weighs the recent time on a working network against that without one, so the moment in which a network returns decides nothing.
+type exposure struct {
+	balance  time.Duration
+	received uint64
+	traffic  countdown // the last packet counts as a sign of a network for this long
+}
+
+// follow lets time pass. The verdict stands still once the two copies have noticed each other.
+func (e *exposure) follow(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
+	e.traffic.run(elapsed, e.received > 0 && o.Survey.Received > e.received, t.Patience)
+	e.received = o.Survey.Received
+	stoodStill := elapsed > t.DetectWithin
+	switch {
+	case !s.Secluded(), o.Settings.Takeover == Nothing:
+		*e = exposure{}
+	case gaveUp:
+		e.balance = -t.Patience
+	case stoodStill:
+		e.balance -= elapsed
+	case o.Contact == InTouch, o.Survey.Claimed, !o.Survey.done():
+	case e.connected(o.Survey):
+		e.balance += elapsed
+	default:
+		e.balance -= elapsed
+	}
+	e.balance = max(-t.Patience, min(e.balance, t.Patience))
+	if e.balance > 0 {
+		return Reachable
+	}
+	return Unreachable
+}
+
+// connected goes by incoming packets only if there is no third host to ask.
+func (e exposure) connected(s Survey) bool {
+	if s.TieBreaker == Unasked && s.Neighbour == Unasked {
+		return !e.traffic.over()
+	}
+	return s.TieBreaker == Answered || s.Neighbour == Answered
+}
+
+// keepsItsCopy says whether this machine, and not its peer, keeps what runs on both.
+func (n Names) keepsItsCopy(mine, its Pulse) bool {
+	if its.Reachability == Unrated || its.Reachability == mine.Reachability {
+		return n.heavier(mine.Weight, its.Weight)
+	}
+	return mine.Reachability == Reachable
+}
