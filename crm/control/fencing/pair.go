@@ -23,17 +23,36 @@ func Share(from, target string) float64 {
 
 // PairDelay is how long the devices wait at most, in one attempt of a node to fence its peer.
 func PairDelay(v *effective.View, from, target string) (sum time.Duration) {
-	s := Read(v, target, []string{from}).ByPower()
+	for _, d := range Read(v, target, []string{from}).pairDevices(target) {
+		sum += d.wait(target, Share(from, target))
+	}
+	return sum
+}
+
+// PairTimeout is the longest timeout of a call that must end within the node's turn.
+func PairTimeout(v *effective.View, from, target string) (longest time.Duration) {
+	s := Read(v, target, []string{from})
+	for _, d := range s.pairDevices(target) {
+		if !d.isSBD() {
+			longest = max(longest, d.Timeout("reboot", s.timeout), d.Timeout("off", s.timeout))
+		}
+	}
+	return longest
+}
+
+// pairDevices are those that an attempt to fence the peer may use.
+func (s Setup) pairDevices(target string) (all []Device) {
+	s = s.ByPower()
 	for _, d := range s.Devices {
 		used := d.Knows(target) != No
 		if s.Topology {
 			used = slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Contains(l.Devices, d.ID) })
 		}
 		if used && len(d.Nodes) > 0 {
-			sum += d.wait(target, Share(from, target))
+			all = append(all, d)
 		}
 	}
-	return sum
+	return all
 }
 
 // Suffices says whether a call is meant to cut its target's power, and needs no other device for that.

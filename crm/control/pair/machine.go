@@ -83,6 +83,8 @@ type Decision struct {
 	TakesIn time.Duration
 	// FenceWithin is how soon an attempt to fence must reach the device; after that the turn is too far gone.
 	FenceWithin time.Duration
+	// TurnLasts is for how much longer a fence agent of this machine may run; 0 outside its turns.
+	TurnLasts time.Duration
 	// Curfew is for [Duties.Hold].
 	Curfew Curfew
 	// Hiccup is one to report now, unless its length is 0.
@@ -195,9 +197,11 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		m.parted, elapsed = 0, 0
 	}
 	m.parted += elapsed
-	if o.PeerBoot > m.peerBoot { // it is not armed, so it takes no turns
+	peerHasRebooted := o.PeerBoot > m.peerBoot // it is not armed, so it takes no turns
+	if peerHasRebooted {
 		o.Order.RideOut = 0
 	}
+	m.race.unopposed = peerHasRebooted || (o.Contact == InTouch && o.Heard.Stops != NoStops)
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
 	m.verdicts.Reachability = m.exposure.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
 	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
@@ -205,6 +209,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 
 	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
+	d.TurnLasts = m.race.turn
 	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
 	d.Duties.Force = m.takeover.forces(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)

@@ -26,11 +26,14 @@ const (
 	onTime   = "crm/control/pair.TestDataIsTakenAtTheDeadline"
 	killsAt  = "crm/control/pair.TestWhenAnIsolatedMachineKills"
 	kills    = "crm/node.TestPairKillsBeforeTheDeadline"
+	hanging  = "crm/control/pair.TestEveryStoryWithDevicesThatHang"
+	migrates = "crm/node.TestPairPartsDuringALiveMigration"
 	holds    = "crm/control/pair.TestWhichHoldsABranchTakes"
 )
 
 const (
 	keeper    = "../../node/leaseholder/"
+	loop      = "../../node/pairloop/"
 	sbdDevice = "../../../agents/fence/sbd/device.go"
 )
 
@@ -45,9 +48,13 @@ var mutants = []mutant{
 	{"signs need no third host", "race.go", " && o.Survey.Neighbour == Answered", "", survives},
 	{"a carrier does not count", "race.go", "wait += t.round()", "", survives},
 	{"there is no truce", "race.go", "case !may, !r.truce.over():", "case !may:", whoFirst},
-	{"there are no turns", "race.go", "t.open(phase, o.Order)", "(true || t.open(phase, o.Order))", inTime},
+	{"there are no turns", "turns.go", "if o.Opens {\n\t\t\tbegins = 0", "if true {\n\t\t\tbegins = 0", hanging},
+	{"an attempt begins late in its turn", "race.go", "t.open(phase, o.Order)", "true", whoFirst},
+	{"an attempt outlasts its turn", "race.go", "case r.unopposed:", "case true:", hanging},
+	{"a slow device never has time", "turns.go", "timeout: s.DeviceTimeout", "timeout: 0", hanging},
+	{"an unplugged machine has long turns", "race.go", "case o.Survey.NoCarrier:", "case false:", "crm/control/pair.TestUnpluggedMachineLosesWithASlowDevice"},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
-	{"devices have no delay", "race.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
+	{"devices have no delay", "turns.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
 	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/control/pair.TestTwoThatAreSureAgreeOnTheOrder"},
 	{"a glimpse leaves it sure", "race.go", "o.Order.Unsure = true", "", "crm/control/pair.TestGlimpseOfThePeer"},
 	{"two fencings run at once", "race.go", " && !o.DeviceBusy", "", "crm/control/pair.TestOneFencingAtATime"},
@@ -88,6 +95,14 @@ var mutants = []mutant{
 	{"it shares the log while it stops", "stops.go", "case !o.MustSettle,", "case true,", "crm/node.TestPairStartsNothingThatALateMachineCannotStop"},
 	{"a disk may not stall", "machine.go", "!f.DiskStalls && m.stalled", "m.stalled", "crm/control/pair.TestStalledDisk"},
 	{"a disk may stall for ever", "rideout.go", " && s.lasted < lease.StallPatience", "", "crm/control/pair.TestStalledDisk"},
+
+	{"a guest that is leaving is its own", loop + "own.go", "!mayHaveLeft", "(true || mayHaveLeft)", migrates},
+	{"a migration's target is not probed", loop + "branch.go", "target.Online", "false", migrates},
+	{"it resumes beside its successor", "facts.go", "\t\treturn f.nobodyServes()", "\t\treturn true", "crm/node.TestWaitingMachineResumesAfterARestart"},
+	{"a restart grant hides isolation", "machine.go", "o.Contact = Silent", "", "crm/node.TestIsolatedMachineStopsWhileItsPeerReloads"},
+	{"the last machine rides out for ever", "foothold.go", "(h.holds && connected)", "h.holds", "crm/control/pair.TestHowLongAFootholdLasts"},
+	{"any answer renews the ride-out", "foothold.go", "h.steady == surveyed", "connected", "crm/control/pair.TestHowLongAFootholdLasts"},
+	{"a switch that flaps is the peer's fault", "flapping.go", " && !a.disconnected", "", "crm/control/pair.TestWhoIsBlamedForFlapping"},
 
 	{"deadline: any is kept", "deadline.go", "max(deadline, shortest)", "deadline", onTime},
 	{"deadline: the ride-out is added", "deadline.go", "min(r.Span, b.RideOut)", "max(r.Span, b.RideOut)", onTime},

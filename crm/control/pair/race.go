@@ -82,32 +82,6 @@ func (o Observation) peerLooksDead() bool {
 	return o.Contact == Silent && (byLinks || byTieBreaker)
 }
 
-// turns are the times of one round, in which each machine has one turn.
-type turns struct {
-	own, peers time.Duration
-	opening    time.Duration // the first part of a turn, in which an attempt may begin
-}
-
-func (s Settings) turns(t lease.Timing) turns {
-	delay := max(s.Delay, time.Second, t.Heartbeat) // the opening must last for some steps
-	return turns{own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay, opening: delay / 3}
-}
-
-func (t turns) round() time.Duration { return t.own + t.peers }
-
-// open says whether an attempt may begin at a moment of the round.
-func (t turns) open(phase time.Duration, o Order) bool {
-	if !o.Opens {
-		phase -= t.peers
-	}
-	return 0 <= phase && phase < t.opening
-}
-
-// shifted returns the moment of the round if the turns begin later.
-func (t turns) shifted(phase, by time.Duration) time.Duration {
-	return (phase + t.round() - by%t.round()) % t.round()
-}
-
 // Power is what the fence devices have reported since the peer fell silent. It is no proof.
 type Power struct{ PeerOff, SelfOn bool }
 
@@ -146,12 +120,15 @@ const (
 type race struct {
 	contact   Contact
 	noCarrier bool
-	phase     time.Duration // within the round
+	phase     time.Duration // within the cycle
 	allowed   time.Duration // for how long nothing has barred the fencing
 	truce     countdown     // the time to meet
 	pause     countdown
 	lastPause time.Duration
 	fencing   bool
+	turn      time.Duration // [Decision.TurnLasts]
+	// unopposed says that the peer is known to fence nobody.
+	unopposed bool
 	// glimpsed says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
 	// was in touch, and counts the turns from then.
 	glimpsed bool
@@ -170,7 +147,7 @@ type race struct {
 // newRace begins with a truce only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
-// advance lets time pass. It returns what is left of the ride-out, and the moment of the round.
+// advance lets time pass. It returns what is left of the ride-out, and the moment of the cycle.
 func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
 	t := o.Settings.turns(timing)
 	span := o.Order.RideOut
@@ -193,7 +170,7 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 	waited := min(elapsed, max(0, span-r.ridden))
 	r.ridden += waited
 	r.allowed = min(r.allowed+elapsed-waited, unsureRounds*t.round())
-	r.phase = (r.phase + elapsed) % t.round()
+	r.phase = (r.phase + elapsed) % t.cycle()
 	if o.Order.Unsure { // so may the peer be, with another span
 		return span - r.ridden, r.phase
 	}
@@ -222,14 +199,28 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	}
 	r.pause.run(elapsed, o.AttemptEnded, r.lastPause)
 
+	r.turn = r.turnLasts(t, left, phase, o)
 	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
 	switch {
 	case !may, !r.truce.over():
 		r.fencing, r.allowed = false, 0
 	case r.riding:
 		r.fencing = r.fencing || (ready && t.early(left, r.ordered, o))
-	case ready && r.allowed >= t.headStart(o) && t.open(phase, o.Order):
+	case ready && r.turn > 0 && r.allowed >= t.headStart(o) && t.open(phase, o.Order):
 		r.fencing = true
 	}
 	return r.fencing
+}
+
+// turnLasts is [Decision.TurnLasts].
+func (r *race) turnLasts(t turns, untilFirst, phase time.Duration, o Observation) time.Duration {
+	switch {
+	case r.unopposed:
+		return horizon
+	case r.riding:
+		return t.leftEarly(untilFirst, o.Order)
+	case o.Survey.NoCarrier: // it serves nobody, so it must not be the first to have time for a slow device
+		return min(t.left(phase, o.Order), t.short().left(phase%t.round(), o.Order))
+	}
+	return t.left(phase, o.Order)
 }

@@ -40,6 +40,8 @@ type Settings struct {
 	Delay time.Duration
 	// DeviceDelay is how long the devices wait before they fence the peer, PeerDeviceDelay before they fence this machine.
 	DeviceDelay, PeerDeviceDelay time.Duration
+	// DeviceTimeout is the longest that a device may take to fence either machine.
+	DeviceTimeout time.Duration
 	// ByDisk says that a fence device writes to a shared disk (sbd).
 	ByDisk bool
 	// Pinned says that the services may be unable to change machines: one is in standby or in maintenance, or its mirror is outdated.

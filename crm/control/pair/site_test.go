@@ -25,6 +25,8 @@ type layout struct {
 	links       int
 	deviceDelay [2]time.Duration // before each machine's attempt reaches the device
 	deviceTime  time.Duration    // from then until the power goes, whatever happens meanwhile
+	login       time.Duration    // for how long an agent must run before it sends its command
+	timeout     time.Duration
 	active      int              // the machine that has the site at first
 	rideOut     [2]time.Duration // in each machine's record
 	quick       bool             // the address
@@ -74,6 +76,7 @@ type session struct {
 	proof               Source
 	attempt             time.Duration // for how long it has been fencing
 	attemptEnded        bool
+	agent               time.Duration // for how long its agent has been running
 	unheard             time.Duration
 	pause, slept        time.Duration // how long it will stand still, and how far its clock will have moved then
 	runs, own           [database + 1]bool
@@ -87,6 +90,7 @@ type site struct {
 	segregated  bool // both reach the gateway, but no frame passes between them
 	gatewayMute bool // it drops pings
 	devicesFail bool
+	devicesHang bool    // agents wait for them
 	saysOff     [2]bool // the devices' status, even of a machine that is on
 	drifted     bool    // a clock has stood still
 	maintenance bool
@@ -191,6 +195,7 @@ func (s *site) observe(i int) Observation {
 		Hearing: Hearing{Heard: me.heard, Current: true}, Talk: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
 		Rehearsal: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
 	}
+	o.Settings.DeviceTimeout = s.timeout
 	if s.tieBreaker {
 		o.Settings.TieBreakers = gateway
 	}
@@ -344,15 +349,20 @@ func (s *site) askDevice(i int) {
 	me := &s.hosts[i]
 	switch {
 	case !me.duties.Fence:
-		me.attempt = 0
-		return
-	case me.attempt != s.deviceDelay[i]:
+		me.attempt, me.agent = 0, 0
+	case me.attempt < s.deviceDelay[i]:
+		me.attempt += tick
+	case s.commands[1-i] > 0, me.pause > 0:
+	case me.machine.race.turn == 0: // it tries again in its next turn
+		me.agent = 0
 	case s.devicesFail:
 		me.attemptEnded = true
+	case s.devicesHang:
+	case me.agent < s.login:
+		me.agent += tick
 	default:
 		s.commands[1-i] = s.deviceTime
 	}
-	me.attempt += tick
 }
 
 func (s *site) runDevices() {

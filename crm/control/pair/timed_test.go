@@ -113,7 +113,7 @@ func (s *site) idle() string {
 	for i, me := range s.hosts {
 		peer := s.hosts[1-i]
 		mustTake := s.state(1-i) == Isolated && me.armed && s.pings(i)
-		mustFence := s.fencing && !s.devicesFail && me.armed && s.pings(i) && !peer.daemon
+		mustFence := s.fencing && !s.devicesFail && !s.devicesHang && me.armed && s.pings(i) && !peer.daemon
 		for v := address; v <= s.takeover; v++ {
 			if mustTake && peer.own[v] && !peer.runs[v] && !me.runs[v] {
 				return "one has given up what the other does not take"

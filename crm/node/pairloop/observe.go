@@ -97,12 +97,14 @@ func (p *Partner) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
 	if c != s.of || expired {
 		read := pair.Configure(c.Root(), now)
 		read.DeviceDelay, read.PeerDeviceDelay = s.DeviceDelay, s.PeerDeviceDelay
+		read.DeviceTimeout = s.DeviceTimeout
 		s.Settings, s.of = read, c
 	}
 	if s.Fencing && p.decision.State.Secluded() && c.Configuration() != s.devices {
 		v := effective.Read(c.Root(), now)
 		s.DeviceDelay = fencing.PairDelay(v, n.Self, n.Peer)
 		s.PeerDeviceDelay = fencing.PairDelay(v, n.Peer, n.Self)
+		s.DeviceTimeout = max(fencing.PairTimeout(v, n.Self, n.Peer), fencing.PairTimeout(v, n.Peer, n.Self))
 		s.devices = c.Configuration()
 	}
 	return s.Settings

@@ -45,7 +45,7 @@ type Config struct {
 	Commit func(context.Context, command.Entry) error
 	// Query is Call without the test of the connection.
 	Query func(ctx context.Context, node, path string, in, out any) error
-	// Fence runs the fence devices; it calls [Partner.BeginFencing].
+	// Fence runs the fence devices; it calls [Partner.BeginFencing] and [Partner.Turn].
 	Fence func(ctx context.Context, target, reason string) error
 	// AwaitOff returns true as soon as the devices report that a node is off. SeenOn asks once whether this one is on.
 	AwaitOff func(ctx context.Context, node string) bool
@@ -77,6 +77,7 @@ type Partner struct {
 	scope       *pair.Scope   // nil without a branch
 	pause       time.Duration // of a restart without a grant
 	curfew      time.Duration // on the clock; 0 for none
+	turnEnds    time.Duration // on the clock
 	tieBreakers []string
 	rehearsed   rehearsed
 	studied     studied

@@ -107,6 +107,25 @@ func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) 
 	})
 }
 
+// Turn waits for this machine's turn to fence, and returns a context that ends with it (rule P13).
+func (p *Partner) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
+	p.await(ctx, func() bool { return p.turnEnds > p.cfg.Clock() })
+	turn, end := context.WithCancel(ctx)
+	go func() {
+		defer end()
+		for left := p.turnLasts(); left > 0 && turn.Err() == nil; left = p.turnLasts() {
+			wake.Sleep(turn, min(left, p.cfg.Timing.Beat)) // a step may move the end
+		}
+	}()
+	return turn, end
+}
+
+func (p *Partner) turnLasts() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.turnEnds - p.cfg.Clock()
+}
+
 func (p *Partner) fenceReason() string {
 	p.mu.Lock()
 	f := p.decision.Facts

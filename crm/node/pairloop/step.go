@@ -99,6 +99,7 @@ func (p *Partner) publish(d pair.Decision, o pair.Observation) pair.Report {
 		p.jobs.end("power")
 		p.power = pair.Power{}
 	}
+	p.turnEnds = p.stepped + d.TurnLasts
 	p.curfew = 0
 	if d.Curfew.Set {
 		p.curfew = p.stepped + d.Curfew.In

@@ -1,0 +1,89 @@
+package pair
+
+import (
+	"iter"
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file is the timetable of rule P13. Both machines compute the same one, and it never gives a moment to both.
+
+// turns are the times of the first round, in which each machine has one turn. The turns of later rounds are longer, until a device
+// has its whole timeout. Then the cycle begins again.
+type turns struct {
+	own, peers time.Duration
+	// opening is the first part of a turn, in which an attempt may begin. An equal part at its end lets a command take effect.
+	opening time.Duration
+	timeout time.Duration
+}
+
+func (s Settings) turns(t lease.Timing) turns {
+	delay := max(s.Delay, time.Second, t.Heartbeat) // the opening must last for some steps
+	return turns{own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay, opening: delay / 3, timeout: s.DeviceTimeout}
+}
+
+func (t turns) round() time.Duration { return t.own + t.peers }
+
+// extensions has what each round adds to both turns. They are multiples of the first round, so that attempts begin only when
+// a peer with release 1.1.0 expects them.
+func (t turns) extensions() iter.Seq[time.Duration] {
+	usable := min(t.own, t.peers) - t.opening
+	return func(yield func(time.Duration) bool) {
+		extra := time.Duration(0)
+		for yield(extra) && usable+extra < min(t.timeout, horizon) {
+			extra = 2*extra + t.round()
+		}
+	}
+}
+
+func (t turns) cycle() (sum time.Duration) {
+	for extra := range t.extensions() {
+		sum += t.round() + 2*extra
+	}
+	return sum
+}
+
+// shifted returns the moment of the cycle if the turns begin later.
+func (t turns) shifted(phase, by time.Duration) time.Duration {
+	return (phase + t.cycle() - by%t.cycle()) % t.cycle()
+}
+
+// open says whether a moment of the cycle is in an opening of this machine, if all rounds were like the first.
+func (t turns) open(phase time.Duration, o Order) bool {
+	phase %= t.round()
+	if !o.Opens {
+		phase -= t.peers
+	}
+	return 0 <= phase && phase < t.opening
+}
+
+// left is for how much longer this machine's agents may run at a moment of the cycle; 0 outside its turns.
+func (t turns) left(phase time.Duration, o Order) time.Duration {
+	for extra := range t.extensions() {
+		begins := t.peers + extra
+		if o.Opens {
+			begins = 0
+		}
+		ends := begins + t.own + extra - t.opening
+		if begins <= phase && phase < ends {
+			return ends - phase
+		}
+		phase -= t.round() + 2*extra
+	}
+	return 0
+}
+
+// leftEarly is left for an attempt before the first turn (rule P16).
+func (t turns) leftEarly(untilFirst time.Duration, o Order) time.Duration {
+	if o.Opens {
+		return untilFirst + t.left(0, o)
+	}
+	return max(0, untilFirst-t.opening)
+}
+
+// short returns the timetable without longer rounds.
+func (t turns) short() turns {
+	t.timeout = 0
+	return t
+}
