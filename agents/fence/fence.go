@@ -30,6 +30,8 @@ import (
 type Config struct {
 	SbinDir string // default /usr/sbin
 	RunDir  string // remembers which devices were started here; default /run/resource-agents
+	// Nodes says how many nodes check the same devices; nil means at most two.
+	Nodes func() int
 }
 
 const prefix = "fence_"
@@ -48,6 +50,8 @@ type Call struct {
 	Target, Port, NodeID string
 	// Boot is the newest known boot of the target. Only sbd needs it.
 	Boot uint64
+	// Check is set if the call only tests the device.
+	Check Check
 }
 
 // Agent is one fence agent. It is safe for concurrent use.
@@ -59,6 +63,8 @@ type Agent struct {
 	mu   sync.Mutex // guards meta: a leaf cache, since asking costs a Python start
 	meta *resources.Metadata
 	doc  []byte
+
+	logins sync.Map // from loginKey to *login
 }
 
 // Find looks an agent up by its type, as in "fence_ipmilan".
@@ -123,7 +129,10 @@ func (a *Agent) metadata(ctx context.Context) (*resources.Metadata, []byte, erro
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
 func (a *Agent) exec(ctx context.Context, input string, urgent bool) (process.Exit, error) {
-	exit, err := process.Run(ctx, process.Command{Path: a.path, Env: environment, Stdin: []byte(input), Urgent: urgent})
+	if ctx.Err() != nil {
+		return process.Exit{}, fmt.Errorf("the fence agent was not started: %w", context.Cause(ctx))
+	}
+	exit, err := process.Run(ctx, process.Command{Path: a.path, Env: environment, Stdin: []byte(input), Urgent: urgent, Abrupt: urgent})
 	if err == nil && exit.Killed {
 		err = fmt.Errorf("the fence agent did not finish in time: %w", context.Cause(ctx))
 	}
@@ -145,7 +154,7 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 		return resources.Result{Stdout: doc}
 	}
 	if c.Action != "reboot" || meta.Offers("reboot") {
-		return a.once(ctx, meta, c)
+		return a.sparingly(ctx, meta, c, func() resources.Result { return a.once(ctx, meta, c) })
 	}
 	c.Action = word(c.Params, "off")
 	res := a.once(ctx, meta, c)
@@ -296,7 +305,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	marker := filepath.Join(a.cfg.run(), "stonith-"+strings.ReplaceAll(cmp.Or(op.Instance, op.Resource), "/", "_"))
 	switch op.Action {
 	case resources.ActionStart:
-		res := a.monitor(ctx, op.Params)
+		res := a.monitor(ctx, op.Params, Asked)
 		if res.Code == resources.OK && res.Status == resources.StatusDone {
 			if err := mark(marker); err != nil {
 				return failure(ctx, err)
@@ -315,7 +324,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if op.IsProbe() {
 			return resources.Result{}
 		}
-		return a.monitor(ctx, op.Params)
+		return a.monitor(ctx, op.Params, Routine)
 	case resources.ActionValidateAll:
 		return a.Use(ctx, Call{Params: op.Params, Action: "validate-all"})
 	}
@@ -326,13 +335,13 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 const monitorTries = 2
 
 // monitor asks the device whether it works. All tries share the operation's timeout.
-func (a *Agent) monitor(ctx context.Context, params map[string]string) resources.Result {
+func (a *Agent) monitor(ctx context.Context, params map[string]string, check Check) resources.Result {
 	tries, err := strconv.Atoi(params["pcmk_monitor_retries"])
 	if err != nil {
 		tries = monitorTries
 	}
 	for {
-		res := a.Use(ctx, Call{Params: params, Action: word(params, "monitor")})
+		res := a.Use(ctx, Call{Params: params, Action: word(params, "monitor"), Check: check})
 		if tries--; tries <= 0 || res.Status != resources.StatusDone || res.Code != resources.ErrGeneric {
 			return res
 		}

@@ -52,6 +52,8 @@ type Command struct {
 	Said *Transcript
 	// Urgent is for what others wait for to be safe: it goes before whatever keeps the machine busy.
 	Urgent bool
+	// Abrupt is for a program of [Run] that must not act after the end of the context: it gets KILL at once.
+	Abrupt bool
 	// Alike is for a part of this program's own work: it keeps the priority of this program, from its first thread on.
 	Alike bool
 	// Service is for a program that is the service of a resource, or leaves it behind. Where systemd runs it is in the
@@ -110,7 +112,7 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 		stderr.finish()
 		return Exit{}, fmt.Errorf("cannot run %s: %w", c.Path, err)
 	}
-	killed, err := await(ctx, cmd)
+	killed, err := c.await(ctx, cmd)
 	exit := Exit{Code: -1, Killed: killed, Took: time.Since(began)}
 	if err == nil {
 		exit.read(cmd.ProcessState)
@@ -186,7 +188,7 @@ func (c Command) cmd(attr *syscall.SysProcAttr) *exec.Cmd {
 }
 
 // await waits for the exit; when ctx is done first it ends the whole group.
-func await(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
+func (c Command) await(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
 	exited := make(chan struct{})
 	go func() {
 		cmd.Wait() // the state is in cmd; output goes to files, so there is no other error
@@ -196,6 +198,9 @@ func await(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
 	case <-exited:
 		return false, nil
 	case <-ctx.Done():
+	}
+	if c.Abrupt {
+		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
 	if !endGroup(cmd.Process.Pid, exited) {
 		return true, ErrStuck

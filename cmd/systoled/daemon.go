@@ -293,7 +293,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare,
-		Fence:   fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence,
+		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
 		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
@@ -328,7 +328,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
-		IsProxy: d.networks.IsProxy, Manages: late.manages,
+		IsProxy: d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
 		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{

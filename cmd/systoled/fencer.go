@@ -7,6 +7,7 @@ import (
 	"systole/agents"
 	"systole/agents/fence"
 	"systole/crm/control/fencing"
+	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 	"systole/resources"
 )
@@ -20,11 +21,26 @@ type fencer struct {
 	log     *slog.Logger
 }
 
+// checks are the purposes for which a failing login is spared.
+var checks = map[fencing.Purpose]fence.Check{fencing.RoutineCheck: fence.Routine, fencing.AskedCheck: fence.Asked, fencing.Watching: fence.Polling}
+
+// fenceConfig tells the agents how many nodes log in to the devices. A witness does not.
+func fenceConfig(members func() []cluster.Member) fence.Config {
+	return fence.Config{Nodes: func() (n int) {
+		for _, m := range members() {
+			if !m.Witness {
+				n++
+			}
+		}
+		return n
+	}}
+}
+
 // Fence implements node.Fencer.
 func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	// A device whose password is not known is tried without: fencing must not wait for it.
 	res := f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
-		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port, Boot: c.Boot()})
+		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port, Boot: c.Boot(), Check: checks[c.Purpose()]})
 	})
 	if res.Output != "" && (res.Code == resources.ErrGeneric || res.Status != resources.StatusDone) {
 		f.log.Warn("last output of the fence agent", "device", c.Device.ID, "action", c.Action, "target", c.Target, "output", res.Output)

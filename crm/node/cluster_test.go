@@ -163,6 +163,9 @@ func (w *world) Kill(_ context.Context, op resources.Op) error {
 
 // Fence implements Fencer: it switches a machine off.
 func (w *world) Fence(ctx context.Context, c fencing.Call) resources.Result {
+	if c.Action == "metadata" {
+		return resources.Result{}
+	}
 	if c.Action == "status" && w.saysOn.Load() {
 		return resources.Result{}
 	}

@@ -44,6 +44,7 @@ type fences struct {
 	regime    func() pair.Regime
 
 	fencer     Fencer
+	power      *fencing.Switchboard
 	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
 	proofs     proofs
 	gateway    *gateway
@@ -73,6 +74,9 @@ func (f *fences) lastRun(node string) uint64 {
 func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reason string) (done controller.FenceDone, delegate string) {
 	if client == ownClient && r.Action != "on" { // a pair fences a silent peer, even one that is silent because it is being fenced on request
 		reason = cmp.Or(command.RecordOf(f.cib(), r.Target).FenceRequest(), reason)
+	}
+	if client != ownClient || askedByUser(command.RecordOf(f.cib(), r.Target)) {
+		r.Purpose = fencing.Requested
 	}
 	r.Reason = cmp.Or(reason, "an administrator asked for it")
 	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
@@ -114,6 +118,11 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 		}
 	}
 	return done, delegate
+}
+
+// askedByUser says whether "crm node fence" has marked a node.
+func askedByUser(r command.NodeRecord) bool {
+	return r.FenceRequest() != "" && r.Attribute(command.AttrTerminateFor) == ""
 }
 
 // whyCancelled says why the cluster has called a fencing off. boot and heard are what the partner knew of the target when it began.
@@ -239,13 +248,18 @@ func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
 	if f.fencer == nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Reason: "this node cannot run fence devices"}
 	}
+	return f.power.Use(ctx, call)
+}
+
+// agent runs a fence agent once.
+func (f *fences) agent(ctx context.Context, call fencing.Call) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	res := f.fencer.Fence(ctx, call)
 	private := redact.Recorded(f.lastKnown().Root(), nil) // fencing must not wait for an agent's metadata
 	res = redact.Result(res, redact.Among(call.Device.Params, private(resources.AgentID{Class: resources.ClassStonith, Type: call.Device.Agent})))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		res = res.Late(call.Timeout, "stonith-timeout, or the device's pcmk_"+call.Action+"_timeout")
+		res = res.Late(call.Timeout, "stonith-timeout, or the device's "+call.TimeoutParam())
 	}
 	return res
 }

@@ -37,10 +37,11 @@ type lookout struct {
 	cib     func() *cib.CIB
 	regime  func() pair.Regime
 
-	view    *overview
-	history *history
-	teller  *alerts.Teller // nil without alerts
-	peers   caller
+	view      *overview
+	history   *history
+	teller    *alerts.Teller // nil without alerts
+	peers     caller
+	stayedOff func() []problem.Problem
 
 	forecaster forecaster
 	recent     atomic.Pointer[verdict] // the last one, whoever has asked for it
@@ -107,7 +108,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 // own are the problems that only this node sees.
 func (l *lookout) own() []problem.Problem {
 	v := l.view
-	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
+	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(),
 		l.fault("disk", "The disk on node "+l.name+" is full or hung", l.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+l.name+" has discarded configuration changes", v.discarded()...))
 	if r := l.regime(); r.Paired {

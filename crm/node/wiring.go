@@ -14,6 +14,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/division"
+	"systole/crm/control/fencing"
 	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/crm/node/pairloop"
@@ -161,6 +162,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, regime: n.regime,
 		proofs: n.partner, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: untold}
+	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
 	courier := &courier{name: n.name, cib: n.cib,
 		rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
@@ -182,7 +184,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		history: history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.api.lookout = &lookout{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, regime: n.regime,
-		view: n.api.overview, history: history, teller: n.alerts, peers: fences.peers}
+		view: n.api.overview, history: history, teller: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
 	vetting := &vetting{name: n.name, timing: n.timing, store: n.store,
 		fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), obstacles: map[string]obstacle{}}
 	n.api.overview.vetting = vetting

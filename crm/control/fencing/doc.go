@@ -5,7 +5,8 @@
 //
 // [Read] is pure, and asks crm/effective. [Fence] runs one request and blocks; the
 // caller owns its goroutine, the [History] and the [Turns]. Devices are run by a [Runner],
-// which crm/node implements here and on other nodes.
+// which crm/node implements here and on other nodes. On each node, a [Switchboard] ends a reboot as soon as the
+// target is off, and switches it on in the background. A device with a [Misreport] on record proves nothing.
 //
 // Names and defaults are Pacemaker's (pacemaker-fenced(7), "pcmk_*").
 package fencing

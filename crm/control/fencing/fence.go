@@ -22,7 +22,12 @@ type Call struct {
 	Timeout      time.Duration
 	// Reason is that of the request. Earlier releases refuse a field that they do not know, so it travels apart.
 	Reason string `json:"-"`
+
+	partOf string // the action whose timeout applies, if that is not Action
 }
+
+// TimeoutParam names the device's parameter that sets the call's timeout.
+func (c Call) TimeoutParam() string { return "pcmk_" + cmp.Or(c.partOf, c.Action) + "_timeout" }
 
 // Runner uses a device on one of its Nodes, and says on which.
 type Runner func(ctx context.Context, c Call) (r resources.Result, node string)
@@ -42,6 +47,8 @@ type Request struct {
 	Correction Correction
 	// Reason is for the records of the node that runs a device.
 	Reason string
+	// Purpose is Requested, or zero for an automatic fencing.
+	Purpose Purpose
 	// Recheck is asked after the delays, until a device has acted. It may wait, and its error calls the fencing off. nil goes ahead.
 	Recheck func(context.Context) error
 }
@@ -81,6 +88,10 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 		if !able {
 			continue
 		}
+		if f.Action != "on" && s.misreports(d, f.Target) {
+			problems = append(problems, f.refuse(ctx, d.ID))
+			continue
+		}
 		if err = f.device(ctx, d, f.Action); err == nil {
 			return f.delegate, nil
 		}
@@ -102,7 +113,8 @@ type fencing struct {
 	setup     Setup
 	wait      time.Duration // before the next device
 	delegate  string
-	calledOff error // by Recheck
+	calledOff error    // by Recheck
+	toRestore []Device // of the current level
 }
 
 // unfence gives the target its disks back. It uses every device that can cut the target off, whatever the topology says, and
@@ -224,6 +236,10 @@ func (f *fencing) ask(ctx context.Context, question string, c Call, isAnswer fun
 // all, then on by all: with two power supplies anything else is no reboot. Once
 // all have switched off the target is fenced, whatever comes of switching on.
 func (f *fencing) level(ctx context.Context, l Level) error {
+	if id := f.setup.discredited(l, f.Target); id != "" && f.Action != "on" {
+		return f.refuse(ctx, id)
+	}
+	f.toRestore = nil
 	action := f.Action
 	if action == "reboot" && len(l.Devices) > 1 {
 		action = "off"
@@ -233,14 +249,29 @@ func (f *fencing) level(ctx context.Context, l Level) error {
 			return err
 		}
 	}
-	if action != f.Action {
-		for _, id := range l.Devices {
-			if !f.setup.ways(id)[0].storage { // disks come back when the target has joined again
-				_ = f.named(ctx, id, "on")
-			}
-		}
+	for _, d := range f.toRestore {
+		f.run(ctx, f.call(d, "on").For(Restoring))
 	}
 	return nil
+}
+
+// refuse is the failure of a device that has misreported the target, unless the fencing is no longer wanted.
+func (f *fencing) refuse(ctx context.Context, device string) error {
+	return cmp.Or(f.await(ctx, Device{}), errDiscredited(device, f.Target))
+}
+
+func (f *fencing) call(d Device, action string) Call {
+	return Call{Device: d, Target: f.Target, Port: d.Port(f.Target), Timeout: f.Timeout, Reason: f.Reason}.as(action).For(f.Purpose)
+}
+
+// mayRestore says, before a device of a level switches the target off, whether it may switch it on afterwards.
+func (f *fencing) mayRestore(ctx context.Context, off Call) bool {
+	found := guestState(ctx, off, func(ctx context.Context, c Call) resources.Result {
+		res, _ := f.run(ctx, c)
+		return res
+	})
+	// Even on request, only the host that had the guest starts it. Disks come back when the target has joined again.
+	return found == guestOn || found == noGuest && !off.Device.storage
 }
 
 // named uses a device that a level names. Where its parameters depend on the node, those that know the target count.
@@ -278,10 +309,11 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 	if err := f.await(ctx, d); err != nil {
 		return err
 	}
-	call := Call{Device: d, Action: d.Action(action), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout(action, f.Timeout), Reason: f.Reason}
+	call := f.call(d, action)
 	if d.storage && call.Action == "reboot" { // off and on again would give a running node its disks back
 		call.Action = d.Action("off")
 	}
+	restores := f.Action == "reboot" && action == "off" && f.mayRestore(ctx, call)
 	var res resources.Result
 	for range d.Tries(action) {
 		var node string
@@ -291,6 +323,9 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 		}
 		if ok(res) {
 			f.delegate = node
+			if restores {
+				f.toRestore = append(f.toRestore, d)
+			}
 			return nil
 		}
 		if ctx.Err() != nil {

@@ -26,7 +26,7 @@ func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfencea
 		switch {
 		case !s.CutsPower() || len(usable) == 0:
 			means, unfenceable = pair.NoProof, append(unfenceable, node)
-		case !slices.ContainsFunc(usable, func(d Device) bool { return !down(st, d.ID) }):
+		case !slices.ContainsFunc(usable, func(d Device) bool { return !down(st, d.ID) && !s.misreports(d, node) }):
 			means, unfenceable = max(means, pair.FailedDevice), append(unfenceable, node)
 		}
 	}

@@ -58,9 +58,8 @@ func (s Setup) pairDevices(target string) (all []Device) {
 // Suffices says whether a call is meant to cut its target's power, and needs no other device for that.
 func (s Setup) Suffices(c Call) bool {
 	ways := s.ways(c.Device.ID)
-	cuts := c.Action == c.Device.Action("off") || c.Action == c.Device.Action("reboot")
 	alone := !s.Topology || slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Equal(l.Devices, []string{c.Device.ID}) })
-	return cuts && alone && len(ways) > 0 && !ways[0].storage
+	return c.cuts() && alone && len(ways) > 0 && !ways[0].storage
 }
 
 // LastWordWithin is how long a device may take to report a reboot when its target is back. An agent only has to see that the power is

@@ -10,9 +10,10 @@ import (
 // SeenOff says whether the devices report that a node has no power: all devices of one level, or without levels any device that can fence it.
 // That is a reason to fence the node at once, and never a proof.
 func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
-	f := fencing{Request: Request{Target: target}, setup: s, run: run}
+	watching := func(ctx context.Context, c Call) (resources.Result, string) { return run(ctx, c.For(Watching)) }
+	f := fencing{Request: Request{Target: target}, setup: s, run: watching}
 	reportsOff := func(d Device) bool {
-		if d.Knows(target) == No || d.isSBD() {
+		if d.Knows(target) == No || d.isSBD() || s.misreports(d, target) {
 			return false
 		}
 		res := f.ask(ctx, "status", Call{Device: d, Target: target, Port: d.Port(target)}, onOrOff)

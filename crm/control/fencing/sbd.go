@@ -2,7 +2,6 @@ package fencing
 
 import (
 	"fmt"
-	"maps"
 	"strconv"
 	"time"
 
@@ -22,10 +21,7 @@ func (c Call) WithBoot(bootOf func(node string) uint64) Call {
 	if !c.Device.isSBD() || c.Target == "" {
 		return c
 	}
-	params := map[string]string{}
-	maps.Copy(params, c.Device.Params)
-	params[paramBoot] = strconv.FormatUint(bootOf(c.Target), 10)
-	c.Device.Params = params
+	c.Device = c.Device.with(paramBoot, strconv.FormatUint(bootOf(c.Target), 10))
 	return c
 }
 

@@ -29,6 +29,8 @@ type Setup struct {
 	timeout time.Duration
 	// storage are the devices that cut nodes off from shared disks, as the target itself would run them.
 	storage []Device
+	// attributes are those of all nodes.
+	attributes []effective.Attributes
 }
 
 // Level is one level of the topology: all of its devices must succeed.
@@ -48,7 +50,7 @@ func ReadOwn(v *effective.View, node string) Setup { return readFor(v, node, []s
 
 func readFor(v *effective.View, target string, online []string) Setup {
 	nodes := v.Nodes()
-	s := Setup{timeout: v.Options().Span("stonith-timeout"), Nodes: len(nodes)}
+	s := Setup{timeout: v.Options().Span("stonith-timeout"), Nodes: len(nodes), attributes: nodes}
 	exact := caseMatters(v.Config.Nodes)
 	var runners []effective.Attributes
 	for _, node := range online {

@@ -19,7 +19,7 @@ type Turns struct {
 // Around returns a Runner whose calls wait for their turn. The wait does not count towards a call's timeout.
 func (t *Turns) Around(run Runner) Runner {
 	return func(ctx context.Context, c Call) (resources.Result, string) {
-		if c.Action == actionMetadata { // the agent answers that without its device
+		if c.Action == actionMetadata || c.Purpose() == Restoring { // these are answered without the device
 			return run(ctx, c)
 		}
 		if c.Device.corrected { // the turn may be held by an attempt that hangs on the wrong address

@@ -17,6 +17,9 @@ import (
 // That the device does not know the target is a fault only if no other device does.
 func Verify(ctx context.Context, s Setup, d Device, target string, timeout time.Duration, run Runner) error {
 	f := fencing{Request: Request{Target: target, Timeout: timeout}, setup: s, run: run}
+	if d.Params["pcmk_status_retries"] == "" { // a login may fail only twice, and the next check needs the second try
+		d = d.with("pcmk_status_retries", "1")
+	}
 	able, err := f.verify(ctx, d)
 	if able || err != nil {
 		return err
@@ -46,9 +49,6 @@ func (s Setup) DevicesFor(target string) (all []Device) {
 	return all
 }
 
-// powerless are agents whose status says nothing about a machine's power.
-var powerless = []string{"fence_dummy", "fence_watchdog", "fence_kdump", "fence_heuristics_ping"}
-
 // verify says whether a device that works is one for the target.
 func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	agent, err := f.agent(ctx, d)
@@ -68,7 +68,7 @@ func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	case able && knowsPower:
 		res = f.ask(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff)
 		if onOrOff(res) && !ok(res) {
-			return able, fmt.Errorf("it reports that %s is off, although that node is running, so it may control another machine", f.Target)
+			return able, Misreport{f.Target}
 		}
 	case agent.Offers(d.Action("monitor")):
 		res = f.ask(ctx, "monitor", Call{Device: d}, ok)

@@ -22,7 +22,7 @@ func Ways(v *effective.View, target string, survivors []string, paired bool) (wa
 		}
 	}
 	for _, l := range levels {
-		var way forecast.Way
+		way := forecast.Way{Discredited: s.discredited(l, target)}
 		for _, id := range l.Devices {
 			device := forecast.Device{ID: id}
 			for _, d := range s.ways(id) {

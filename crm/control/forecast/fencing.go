@@ -33,6 +33,8 @@ func (c *Cluster) fencing(target string, survivors []string) fencing {
 	for _, w := range ways {
 		i := slices.IndexFunc(w.Devices, c.unusable)
 		switch {
+		case w.Discredited != "":
+			f.obstacle = Cause{Reason: DeviceWrong, Subject: w.Discredited, Node: target}
 		case i < 0:
 			f.ways = append(f.ways, w)
 		case len(w.Devices[i].Nodes) > 0:

@@ -46,6 +46,8 @@ func (s Service) Wait() time.Duration { return time.Duration(s.WaitMS) * time.Mi
 
 // Way is one way to fence a node.
 type Way struct {
+	// Discredited is a device that has reported the running node as off, so that this way is no proof.
+	Discredited string `json:"-"`
 	// Devices are the fence devices that must all succeed.
 	Devices []Device `json:"devices"`
 }
@@ -97,6 +99,7 @@ const (
 	UnknownService Reason = "unknown-service"     // an address is tied to Subject, which may hold shared data
 	NoDevice       Reason = "no-fence-device"     // nothing can fence Node; without Node, there is no device at all
 	DeviceFailed   Reason = "fence-device-failed" // Subject
+	DeviceWrong    Reason = "fence-device-wrong"  // Subject, Node
 	Joining        Reason = "joining"             // the nodes have yet to agree on their rules
 	Offline        Reason = "offline"             // Node
 	Standby        Reason = "standby"             // Node

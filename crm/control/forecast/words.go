@@ -37,6 +37,7 @@ var wordings = map[Reason]wording{
 	Outdated: {"DRBD has marked the disk on NODE as outdated",
 		"DRBD deletes the constraint SUBJECT after the resync. Delete it yourself only if COMMAND shows both disks as UpToDate.", "drbdadm status"},
 	DeviceFailed:  {"the fence device SUBJECT has failed", "Fix the cause, then run COMMAND.", "crm resource cleanup SUBJECT"},
+	DeviceWrong:   {"the fence device SUBJECT reports that NODE is off, although it is running", "Point the device at the right machine or host, then run COMMAND.", "crm health --check"},
 	Joining:       {"a node is still joining", "If this lasts, check COMMAND.", "crm cluster status"},
 	Offline:       {clause: "NODE is offline", remedy: "Bring NODE back."},
 	Standby:       {"NODE is in standby", "Run COMMAND when the node is ready.", "crm node online NODE"},

@@ -16,7 +16,11 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
+	"systole/crm/control/fencing"
+	"systole/crm/effective"
 	"systole/crm/problem"
 	"systole/crm/service/cluster"
 	"systole/crm/status"
@@ -32,6 +36,8 @@ const (
 	syncWithin   = time.Minute
 	// offWithin is how long a node may still answer after its device has reported the reset.
 	offWithin = 10 * time.Second
+	// offPrecision is how often a node is asked while its power is being cut.
+	offPrecision = 100 * time.Millisecond
 )
 
 type bootRequest struct {
@@ -94,6 +100,36 @@ func occupied(s *status.Status, node string) error {
 		}
 	}
 	return nil
+}
+
+// timedFence also measures when the power goes, which may be before or after the device's answer, and judges that for a pair.
+func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string, _ error) {
+	doc := r.CIB()
+	measuring, stop := context.WithCancel(ctx)
+	lasted := make(chan time.Duration)
+	go func() { lasted <- r.lasts(measuring, round.Node) }()
+	err := r.fence(ctx, round)
+	stop()
+	took := <-lasted
+	if err != nil {
+		return "", err
+	}
+	if len(command.NodeNames(doc)) == 2 {
+		view := effective.Read(doc.Root(), time.Now())
+		r.tooSlow = fencing.TooSlow(view, round.Node, took-fencing.PairDelay(view, r.Node, round.Node))
+	}
+	return fmt.Sprintf("off after %.1f s", took.Seconds()), nil
+}
+
+// lasts asks a node until ctx is done, and returns for how long its present boot has answered.
+func (r *run) lasts(ctx context.Context, node string) (lasted time.Duration) {
+	began := time.Now()
+	for wake.Sleep(ctx, offPrecision) {
+		if boot, _ := r.bootOf(ctx, node, bootRequest{}); boot == r.boot {
+			lasted = time.Since(began)
+		}
+	}
+	return lasted + offPrecision
 }
 
 // fence resets the node, whatever stonith-action is. If the node is the DC, the request dies with it, so only the effect counts.

@@ -28,6 +28,7 @@ type run struct {
 	online     []string         // the nodes that must stay online
 	boot       string           // of the node that is being fenced
 	fenced     []string
+	tooSlow    string        // a warning about the fence device
 	retreatsTo string        // after a failed step, only failures on this node count
 	longest    time.Duration // of the interruptions
 }
@@ -99,6 +100,9 @@ func (r *run) carryOut(request context.Context, plan drill.Plan) Progress {
 	summary := fmt.Sprintf("longest interruption %.1f s", r.longest.Seconds())
 	if r.fenced != nil {
 		summary += ", fenced " + strings.Join(r.fenced, ", ")
+	}
+	if r.tooSlow != "" {
+		summary += "; warning: " + r.tooSlow
 	}
 	return r.finish(request, drill.Passed, summary)
 }

@@ -38,7 +38,7 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	case drill.Empty:
 		err = r.empty(ctx, s.Round)
 	case drill.Fence:
-		err = r.fence(ctx, s.Round)
+		return r.timedFence(ctx, s.Round)
 	case drill.Rejoin:
 		err = r.rejoin(ctx, s.Round)
 	case drill.AwaitReady:

@@ -203,6 +203,7 @@ func (p *Plan) test(ctx context.Context) error {
 	}
 	for _, d := range p.Devices {
 		for _, target := range d.targets {
+			var slowest time.Duration
 			for _, from := range d.runners {
 				began := time.Now()
 				answer, err := p.ask(ctx, from, d, "status", target)
@@ -213,10 +214,22 @@ func (p *Plan) test(ctx context.Context) error {
 					return exit.Errorf(exit.Unsatisfied, "%s reports that %s is off, although that node is running; check which machine it controls", d.ID, target)
 				}
 				p.Person.Tell(fmt.Sprintf("Tested from %s: %s reports that %s is on (%.1f s).", from, d.ID, target, time.Since(began).Seconds()))
+				if from != target {
+					slowest = max(slowest, time.Since(began))
+				}
 			}
+			p.warnIfSlow(target, slowest)
 		}
 	}
 	return nil
+}
+
+// warnIfSlow judges a pair's device by the time of a status query.
+func (p *Plan) warnIfSlow(target string, status time.Duration) {
+	warning := fencing.TooSlow(p.view, target, fencing.Device{Agent: p.Kind.agent}.EstimateOff(status))
+	if warning != "" && p.Voters <= 2 {
+		p.Person.Tell("Warning: " + warning + `. This is an estimate; "crm cluster drill --fence" measures it.`)
+	}
 }
 
 func (p *Plan) ask(ctx context.Context, from string, d Device, action, target string) (Answer, error) {

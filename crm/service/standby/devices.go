@@ -19,7 +19,7 @@ import (
 const (
 	// deviceWithin is enough for a slow BMC, and ends before "crm health --check" gives up.
 	deviceWithin = 40 * time.Second
-	// deviceEvery is the least pause between two logins that nobody has asked for: many devices lock an account after a few failures.
+	// deviceEvery is the least pause between two checks that nobody has asked for. agents/fence backs off further if a login fails.
 	deviceEvery = time.Minute
 	// askers is how many nodes ask about each target, so that a large cluster does not use up a BMC's sessions.
 	askers = 2
@@ -62,11 +62,17 @@ func (in *inspector) askDevice(ctx context.Context, d readiness.Duty) readiness.
 		if !in.Gate.soon(ctx, verify) {
 			return f.With(readiness.Unanswered, "the node is busy with other operations")
 		}
-		if fault != nil {
+		switch {
+		case f.Verdict == readiness.CannotFence, fault == errTargetSilent:
+		case fault == nil:
+			f = f.With(readiness.Passed, "")
+		default:
 			f.Peer = target
-			return f.With(readiness.CannotFence, fault.Error())
+			f = f.With(readiness.CannotFence, fault.Error())
+			if !isMisreport(fault) { // a misreport concerns one target, and the others need their own verdicts
+				return f
+			}
 		}
-		f = f.With(readiness.Passed, "")
 	}
 	return f
 }
@@ -75,7 +81,9 @@ func (in *inspector) verifyDevice(ctx context.Context, id, target string) error 
 	setup := fencing.Read(effective.Read(in.read.Root(), time.Now()), target, []string{in.Node})
 	for _, d := range setup.DevicesFor(target) {
 		if d.ID == id {
-			return fencing.Verify(ctx, setup, d, target, deviceWithin, in.runDevice)
+			fault := in.crossCheck(ctx, target, func() error { return fencing.Verify(ctx, setup, d, target, deviceWithin, in.runDevice) })
+			in.recordVerdict(ctx, d, target, fault)
+			return fault
 		}
 	}
 	return nil // it has just been deleted
@@ -84,7 +92,7 @@ func (in *inspector) verifyDevice(ctx context.Context, id, target string) error 
 func (in *inspector) runDevice(ctx context.Context, call fencing.Call) (resources.Result, string) {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
-	return in.Fence(ctx, call.WithBoot(in.bootOf)), in.Node
+	return in.Fence(ctx, call.WithBoot(in.bootOf).For(in.purpose)), in.Node
 }
 
 func (in *inspector) bootOf(node string) uint64 {

@@ -11,6 +11,7 @@ import (
 
 	"systole/agents/footprint"
 	"systole/crm/cib"
+	"systole/crm/control/fencing"
 	"systole/crm/service/samefiles"
 	"systole/crm/view/readiness"
 	"systole/resources"
@@ -32,6 +33,7 @@ type inspector struct {
 	busy bool
 	// sparesDevices says that the fence devices are not asked in this round.
 	sparesDevices bool
+	purpose       fencing.Purpose
 	surveys       map[string]survey // by node
 	listeners     func() []footprint.Listener
 }

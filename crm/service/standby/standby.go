@@ -1,7 +1,7 @@
 // Package standby checks from time to time that this node could take over the resources that run elsewhere.
 //
-// The goroutine of [Checker.Run] owns the findings, and publishes them as problems. It never starts a resource and never writes
-// to the CIB. crm/view/readiness decides what is checked, and has the DESIGN.md.
+// The goroutine of [Checker.Run] owns the findings, and publishes them as problems. It never starts a resource, and writes
+// to the CIB only that a fence device misreports a node. crm/view/readiness decides what is checked, and has the DESIGN.md.
 package standby
 
 import (
@@ -17,6 +17,8 @@ import (
 
 	"systole/agents/footprint"
 	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/fencing"
 	"systole/crm/problem"
 	"systole/crm/service/samefiles"
 	"systole/crm/view/readiness"
@@ -55,6 +57,9 @@ type Config struct {
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
 	// Fence is not behind the Gate either.
 	Fence Fencer
+	// Answers says whether another node is running at this moment.
+	Answers func(ctx context.Context, node string) bool
+	Propose func(context.Context, command.Entry) (command.Reply, error)
 	// Workers lists the members except witnesses; Peers is an HTTP client whose URL host is a node name.
 	Workers func() []string
 	Peers   *http.Client
@@ -152,6 +157,10 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 	}()
 	in := inspector{Config: c.cfg, suspected: c.suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.sparesDevices = time.Since(c.devicesAsked) < deviceEvery
+	in.purpose = fencing.RoutineCheck
+	if patience == 0 {
+		in.purpose = fencing.AskedCheck
+	}
 	in.refresh()
 	for _, d := range slices.Concat(in.duties, in.deviceDuties()) {
 		if due(d.Key) && ctx.Err() == nil {

@@ -1,0 +1,176 @@
+package fence
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/resources"
+)
+
+// This file keeps checks from locking a device's account. vCenter, for one, locks it after five failed logins in three minutes, and
+// agents print the same error for a wrong password as for a device that is down.
+
+// Check says why a device is checked. The zero value is no check, and is never held back.
+type Check uint8
+
+// The checks.
+const (
+	// Routine is periodic. It backs off further with each failure.
+	Routine Check = iota + 1
+	// Asked is a start, or a user's request. It is held back only as far as the account needs.
+	Asked
+	// Polling is repeated quickly. It pauses after one failure, and never waits for another check.
+	Polling
+)
+
+const (
+	// A node fails at most twice within lockWindow, so a pair stays below five.
+	lockWindow     = 200 * time.Second
+	longestBackOff = 4 * lockWindow
+)
+
+// login is the state of one account with one password, for all devices that use it.
+type login struct {
+	turn chan struct{} // holds a token while a check is running
+
+	mu       sync.Mutex
+	worked   time.Time
+	failures int // since then
+	// last and beforeLast are the times of the newest failures.
+	last, beforeLast time.Time
+	failure          resources.Result
+	failedCheck      Check
+}
+
+// loginKey changes with everything that may repair a login.
+type loginKey [sha256.Size]byte
+
+// connectionParams say, beside loginParams, where and how an agent logs in.
+var connectionParams = regexp.MustCompile(`^(ip|ipaddr|ipport|target|cipher|lanplus|auth|privlvl|hexadecimal_kg|secure|notls|` +
+	`(ssl|ssh|snmp|tls|inet|api|auth|redfish).*|.*(sudo|_prompt|_path|login_timeout))$`)
+
+// loginFiles are the parameters that name a file with credentials.
+var loginFiles = []string{"identity_file", "password_script", "passwd_script"}
+
+// keyOf returns false for a device without credentials.
+func keyOf(params map[string]string) (_ loginKey, logsIn bool) {
+	parts := map[string]string{}
+	for name, value := range params {
+		isCredential := slices.Contains(loginParams, name)
+		logsIn = logsIn || isCredential
+		if isCredential || connectionParams.MatchString(name) {
+			parts[name] = value
+		}
+	}
+	for _, name := range loginFiles {
+		for path := range strings.FieldsSeq(params[name]) {
+			if info, err := os.Stat(path); err == nil {
+				parts[name] += info.ModTime().String()
+			}
+		}
+	}
+	return sha256.Sum256(fmt.Appendf(nil, "%q", parts)), logsIn
+}
+
+// loginOf returns nil for a device without credentials.
+func (a *Agent) loginOf(params map[string]string) *login {
+	key, logsIn := keyOf(params)
+	if !logsIn {
+		return nil
+	}
+	l, _ := a.logins.LoadOrStore(key, &login{turn: make(chan struct{}, 1)})
+	return l.(*login)
+}
+
+// sparingly runs the agent, unless the call is a check whose answer another check of the same login has given.
+func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call, run func() resources.Result) resources.Result {
+	l := a.loginOf(c.Params)
+	if l == nil || c.Action == "validate-all" {
+		return run()
+	}
+	asked := time.Now()
+	if c.Check == Routine || c.Check == Asked {
+		select {
+		case l.turn <- struct{}{}:
+			defer func() { <-l.turn }()
+		case <-ctx.Done():
+			return failure(ctx, fmt.Errorf("another check of the same login did not finish in time: %w", context.Cause(ctx)))
+		}
+	}
+	if c.Check != 0 {
+		crowded := a.cfg.Nodes != nil && a.cfg.Nodes() > 2
+		if res, known := l.answer(c, asked, crowded); known {
+			return res
+		}
+	}
+	res := run()
+	switch {
+	case res.Status == resources.StatusDone && (res.Code == resources.OK || res.Code == statusOff):
+		l.succeed()
+	case c.Check != 0 && ctx.Err() != context.Canceled && mayBeRefusal(meta, res):
+		l.fail(c.Check, res)
+	}
+	return res
+}
+
+var (
+	unreachable = regexp.MustCompile(`(?i)connection refused|no route to host|network is unreachable|certificate verify failed`)
+	unknownPlug = regexp.MustCompile(`(?i)plug is not available`)
+	aboutALogin = regexp.MustCompile(`(?i)log ?in|authenticat|unauthori|password|denied`)
+)
+
+// mayBeRefusal says whether the device may have counted a failure as a wrong password.
+func mayBeRefusal(meta *resources.Metadata, res resources.Result) bool {
+	loggedIn := meta.Offers("list") && unknownPlug.MatchString(res.Output) // a BMC's agent prints the same for a wrong password
+	ran := res.Code == resources.ErrGeneric && res.Status != resources.StatusError
+	return ran && !loggedIn && !unreachable.MatchString(res.Output)
+}
+
+// answer returns the result of a check that need not or must not log in.
+func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Result, known bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failures == 0 {
+		return resources.Result{}, c.Action == "monitor" && l.worked.After(asked)
+	}
+	next := l.nextTry(c.Check, crowded)
+	reason := fmt.Sprintf("%s; to avoid an account lockout, this login is not checked again before %s UTC, unless its settings change",
+		l.failure.Reason, next.UTC().Format(time.TimeOnly))
+	return resources.Result{Code: resources.ErrGeneric, Reason: reason}, time.Now().Before(next)
+}
+
+// nextTry needs the lock. crowded says that more than two nodes share the account's patience.
+func (l *login) nextTry(c Check, crowded bool) time.Time {
+	// Polling happens during network faults, so its failure must not fail the next monitor.
+	looksRefused := l.failedCheck != Polling && aboutALogin.MatchString(l.failure.Output)
+	switch {
+	case c == Routine && l.failures > 1:
+		return l.last.Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
+	case c == Polling, crowded && looksRefused:
+		return l.last.Add(lockWindow)
+	}
+	return l.beforeLast.Add(lockWindow)
+}
+
+func (l *login) succeed() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.worked = time.Now()
+	l.failures = 0
+	l.last, l.beforeLast = time.Time{}, time.Time{}
+}
+
+func (l *login) fail(c Check, res resources.Result) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failures++
+	l.last, l.beforeLast = time.Now(), l.last
+	l.failedCheck, l.failure = c, res
+}

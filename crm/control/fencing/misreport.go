@@ -1,0 +1,61 @@
+package fencing
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"systole/crm/effective"
+)
+
+// This file takes no proof from a device that has called a running node off. The standby checks record that in a transient node
+// attribute, so every node knows it, also after a reload.
+
+// Misreport is the fault of a device that reports a running node as off.
+type Misreport struct{ Target string }
+
+func (m Misreport) Error() string {
+	return fmt.Sprintf("it reports that %s is off, although that node is running, so it may control another machine", m.Target)
+}
+
+// whereabouts are the parameters that select a machine.
+var whereabouts = []string{"ip", "ipaddr", "ipport", "plug", "port", "target", "systems_uri", "pve_node", "nodename"}
+
+// MisreportAttribute returns the attribute that records a [Misreport], on any node. Its value stands for the machine that the device
+// controls, so a corrected device counts at once.
+func (d Device) MisreportAttribute(target string) (name, value string) {
+	h := fnv.New64a()
+	fmt.Fprintln(h, d.Agent, d.Port(target))
+	for _, param := range whereabouts {
+		fmt.Fprintln(h, d.Params[param])
+	}
+	return "#misreported-" + target + "-by-" + d.ID, fmt.Sprintf("%x", h.Sum64())
+}
+
+// misreports says whether a [Misreport] of the device is on record.
+func (s Setup) misreports(d Device, target string) bool {
+	name, value := d.MisreportAttribute(target)
+	return slices.ContainsFunc(s.attributes, func(node effective.Attributes) bool { return node[name] == value })
+}
+
+// discredited returns a device that keeps a level from being proof, or "". A level may have a device for each host of a virtual
+// machine. All but one of those report it as off, and are right.
+func (s Setup) discredited(l Level, target string) string {
+	var devices []Device
+	for _, id := range l.Devices {
+		devices = append(devices, s.ways(id)...)
+	}
+	for _, d := range devices {
+		hostsIt := func(other Device) bool { return other.ID != d.ID && other.isVirtual() && !s.misreports(other, target) }
+		hostedElsewhere := d.isVirtual() && slices.ContainsFunc(devices, hostsIt)
+		if s.misreports(d, target) && !hostedElsewhere {
+			return d.ID
+		}
+	}
+	return ""
+}
+
+func errDiscredited(device, target string) error {
+	return fmt.Errorf("device %s proves nothing, because it reported that %s was off while that node was running; "+
+		"correct the device, or power the node off yourself and run stonith_admin --confirm %[2]s", device, target)
+}

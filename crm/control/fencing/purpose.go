@@ -1,0 +1,45 @@
+package fencing
+
+import "maps"
+
+// Purpose tells the node that runs a device why it is used. The zero value is a fencing that the cluster has begun.
+type Purpose string
+
+// The purposes.
+const (
+	Requested    Purpose = "requested"     // a fencing that a user has asked for
+	Restoring    Purpose = "restoring"     // the "on" that ends a reboot; nobody waits for it
+	Watching     Purpose = "watching"      // a status that may shorten the wait for a silent node
+	RoutineCheck Purpose = "routine-check" // a periodic standby check
+	AskedCheck   Purpose = "asked-check"   // a standby check that a user has asked for
+)
+
+// paramPurpose travels among the parameters, because earlier releases refuse a field that they do not know.
+const paramPurpose = "pcmk_purpose"
+
+// For returns the call with a purpose.
+func (c Call) For(p Purpose) Call {
+	if p != c.Purpose() {
+		c.Device = c.Device.with(paramPurpose, string(p))
+	}
+	return c
+}
+
+// Purpose returns what [Call.For] has set.
+func (c Call) Purpose() Purpose { return Purpose(c.Device.Params[paramPurpose]) }
+
+// with returns a copy of the device in which one parameter is set.
+func (d Device) with(name, value string) Device {
+	params := map[string]string{}
+	maps.Copy(params, d.Params)
+	params[name] = value
+	d.Params = params
+	return d
+}
+
+// as returns another action on the same target, in the device's own word and with that action's timeout.
+func (c Call) as(action string) Call {
+	c.Action = c.Device.Action(action)
+	c.Timeout = c.Device.Timeout(action, c.Timeout)
+	return c
+}

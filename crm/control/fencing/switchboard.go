@@ -1,0 +1,115 @@
+package fencing
+
+import (
+	"context"
+	"time"
+
+	"systole/resources"
+)
+
+// This file turns a reboot into an "off", which is the proof, and an "on" that nobody waits for. That happens on the node that runs the
+// device, because the DC may be the target.
+
+// Switchboard runs the devices of one node. It is safe for concurrent use.
+type Switchboard struct {
+	agent  func(context.Context, Call) resources.Result
+	refute func(context.Context, Call) bool
+	*restorer
+}
+
+// NewSwitchboard makes one, which switches nothing on before its Run. agent runs a fence agent once, within the call's timeout.
+// refute is asked when a device has reported a call's target as off, and says whether that node is running.
+func NewSwitchboard(agent func(context.Context, Call) resources.Result, refute func(context.Context, Call) bool) *Switchboard {
+	return &Switchboard{agent, refute, newRestorer(agent)}
+}
+
+// Use carries out a call. A reboot has succeeded as soon as the target is off.
+func (s *Switchboard) Use(ctx context.Context, c Call) resources.Result {
+	if c.Purpose() == Restoring {
+		s.restore(c)
+		return resources.Result{}
+	}
+	if !c.cuts() {
+		return s.agent(ctx, c)
+	}
+	defer s.holdBack(c)()
+	isPlainReboot := c.Action == "reboot" && c.Device.Params["pcmk_reboot_action"] == ""
+	if isPlainReboot && c.Device.switchesPower() {
+		return s.reboot(ctx, c)
+	}
+	res := s.agent(ctx, c)
+	if ok(res) {
+		s.forget(c)
+	}
+	return res
+}
+
+// cuts says whether the call is meant to fence its target.
+func (c Call) cuts() bool {
+	return c.Target != "" && (c.Action == c.Device.Action("off") || c.Action == c.Device.Action("reboot"))
+}
+
+func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
+	res := s.agent(ctx, Call{Device: c.Device, Action: actionMetadata, Timeout: c.Timeout})
+	if !ok(res) {
+		return res
+	}
+	agent, err := resources.ParseMetadata(res.Stdout)
+	if err != nil {
+		return s.agent(ctx, c)
+	}
+	found := guestState(ctx, c, s.agent)
+	switch {
+	case found == guestOff && s.refute(ctx, c):
+		return resources.Result{Code: resources.ErrGeneric, Reason: Misreport{c.Target}.Error()}
+	case found == guestOff && !found.mayStart(c):
+		s.leaveOff(c, "The virtual machine was already off, so the cluster did not start it.")
+		return resources.Result{}
+	}
+	off, on := c, c.as("on")
+	var divisible bool
+	if off.Action, on.Action, divisible = c.Device.halves(agent); !divisible {
+		return s.agent(ctx, c)
+	}
+	off.partOf = c.Action
+	res = s.agent(ctx, off)
+	switch {
+	case !ok(res):
+	case found.mayStart(c):
+		s.restore(on)
+	default:
+		s.leaveOff(c, "The device did not report whether the virtual machine had been running, so the cluster did not start it.")
+	}
+	return res
+}
+
+// guest is the state in which a fencing has found a virtual machine.
+type guest uint8
+
+const (
+	noGuest guest = iota // the machine is physical
+	guestOn
+	guestOff
+	guestUnknown
+)
+
+// guestStateWithin bounds the delay of a fencing by a status that hangs.
+const guestStateWithin = 20 * time.Second
+
+// guestState asks only once, and only a hypervisor: in a pair, the time until the power is cut is scarce.
+func guestState(ctx context.Context, c Call, agent func(context.Context, Call) resources.Result) guest {
+	if !c.Device.isVirtual() {
+		return noGuest
+	}
+	c.Timeout = min(c.Timeout, guestStateWithin)
+	switch res := agent(ctx, c.as("status")); {
+	case ok(res):
+		return guestOn
+	case onOrOff(res):
+		return guestOff
+	}
+	return guestUnknown
+}
+
+// mayStart says whether a reboot may end with "on". That would resume a hibernated machine, or start a second copy of a migrated one.
+func (g guest) mayStart(c Call) bool { return g == noGuest || g == guestOn || c.Purpose() == Requested }

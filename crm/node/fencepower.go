@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/control/fencing"
+	"systole/crm/problem"
+)
+
+// This file compares what fence devices say about a machine's power with what the cluster sees.
+
+// answersWithin is how long a running node may take to answer an empty request.
+const answersWithin = 3 * time.Second
+
+// Answers says whether another node's daemon answers a request now.
+func (n *Node) Answers(ctx context.Context, node string) bool {
+	return n.api.fences.answers(ctx, node, answersWithin)
+}
+
+func (f *fences) answers(ctx context.Context, node string, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // every release answers it
+}
+
+// refute says whether a node that a device has just reported as off is running, and records that misreport.
+func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
+	if !f.stillAnswers(ctx, call.Target) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	defer cancel()
+	name, value := call.Device.MisreportAttribute(call.Target)
+	e := command.OwnEntry(command.KindAttrs, f.name, time.Now())
+	e.Attrs = &command.Attrs{Node: f.name, Changes: []command.AttrChange{{Name: name, Value: value}}}
+	if _, err := f.gateway.propose(ctx, e); err != nil {
+		f.log.Warn("cannot record that a fence device reports a running node as off", "device", call.Device.ID, "err", err)
+	}
+	return true
+}
+
+// stillAnswers is for a fencing, so it does not wait for a node that is known to be silent.
+func (f *fences) stillAnswers(ctx context.Context, node string) bool {
+	silent := f.heart.misses(node)
+	if f.regime().Needs(node) {
+		_, heard := f.proofs.Heard(node)
+		silent = !heard
+	}
+	return !silent && f.answers(ctx, node, min(f.timing.DetectWithin, time.Second))
+}
+
+// stayedOff lists the machines that this node has fenced and not switched on again.
+func (f *fences) stayedOff() []problem.Problem {
+	c := f.cib()
+	return f.power.Problems(f.name, func(node string) bool {
+		return slices.Contains(command.NodeNames(c), node) && !command.RecordOf(c, node).Online
+	})
+}
