@@ -16,13 +16,14 @@ type Mode int
 
 // The modes.
 const (
-	SwitchOK    Mode = iota
-	SwitchSlow       // does it after SwitchDelay
-	SwitchFails      // does nothing and returns an error
-	SwitchLies       // does nothing, but returns success
+	SwitchOK       Mode = iota
+	SwitchSlow          // does it after SwitchDelay
+	SwitchFails         // does nothing and returns an error
+	SwitchLies          // does nothing, but returns success
+	SwitchStaysOff      // cuts the power, and cannot restore it
 )
 
-func (m Mode) String() string { return [...]string{"ok", "slow", "fail", "lies"}[m] }
+func (m Mode) String() string { return [...]string{"ok", "slow", "fail", "lies", "stays off"}[m] }
 
 // SwitchDelay is how long the slow switch waits before it acts.
 const SwitchDelay = 3 * time.Second
@@ -125,6 +126,9 @@ func (s *Switch) act(mode Mode, call line.FenceCall) line.FenceAnswer {
 	}
 	if call.Action == "off" {
 		return line.FenceAnswer{}
+	}
+	if mode == SwitchStaysOff {
+		return line.FenceAnswer{Code: fenceFailed, Err: "the machine does not power on"}
 	}
 	// Like a real power switch, it does not wait for the node's boot.
 	if err := n.switchOn(); err != nil && !n.Running() {

@@ -16,7 +16,31 @@ type deviceFaults struct {
 	lag    time.Duration // how long the power lasts after that; the command cannot be called back meanwhile
 	late   time.Duration // how long after the power cut the device answers
 	status powerStatus
+	start  startFault
 }
+
+// startFault is what a device does when it is to switch a machine on.
+type startFault int
+
+const (
+	obeys startFault = iota
+	refusesToStart
+	waitsInVain // the machine stays off, as with a dead mainboard
+)
+
+// hypervisor is the device of virtual machines. Systole knows such agents by their names.
+const hypervisor kind = "fence_virt_sim"
+
+// device is a hypervisor in half of the runs with drawn faults. The stories expect that fencing starts a dead machine.
+func (c *cluster) device() kind {
+	if c.opts.story == nil && c.opts.Seed%4 >= 2 {
+		return hypervisor
+	}
+	return device
+}
+
+const deviceMetadata = `<resource-agent name="fence_sim"><actions>
+<action name="on"/><action name="off"/><action name="reboot"/><action name="status"/></actions></resource-agent>`
 
 // powerStatus is what a device says when it is asked whether a machine is on.
 type powerStatus int
@@ -29,6 +53,9 @@ const (
 
 // deviceTime is how long a perfect device takes.
 const deviceTime = 100 * time.Millisecond
+
+// bootTime is how long a machine needs after a device has switched it on.
+const bootTime = 2 * time.Second
 
 // fencer calls the fencing devices for one run of a daemon.
 type fencer struct {
@@ -45,15 +72,12 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	}
 	switch c.Action {
 	case "off", "reboot":
+	case "metadata":
+		return resources.Result{Stdout: []byte(deviceMetadata)}
 	case "status":
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		m := w.machines[c.Target]
-		off := m == nil || !m.on
-		if w.fence.status == alwaysOff || w.fence.status == truthful && off {
-			return resources.Result{Code: 2} // off (fence agent API)
-		}
-		return resources.Result{}
+		return w.powerStatus(c)
+	case "on":
+		return w.switchOn(ctx, c)
 	default:
 		return resources.Result{}
 	}
@@ -81,7 +105,7 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 		target.powerOff()
 		time.Sleep(faults.late)
 		if c.Action == "reboot" {
-			target.comeBack(time.Now().Add(2 * time.Second))
+			target.comeBack(time.Now().Add(bootTime))
 		}
 	})
 	if faults.lag == 0 { // this kind of device reports a success even to a caller that has given up
@@ -93,6 +117,62 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	case <-ctx.Done():
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
 	}
+}
+
+func (w *world) powerStatus(c fencing.Call) resources.Result {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m := w.machines[c.Target]
+	status := w.fence.status
+	isProof := kind(c.Device.Agent) == hypervisor && c.Purpose() != fencing.Watching
+	if isProof { // no cluster is safe from a lie here that no check has seen before
+		status = truthful
+	}
+	if m == nil || status == alwaysOff || status == truthful && !m.on {
+		return resources.Result{Code: 2} // off (fence agent API)
+	}
+	if isProof {
+		m.foundOn = time.Now()
+	}
+	return resources.Result{}
+}
+
+func (w *world) switchOn(ctx context.Context, c fencing.Call) resources.Result {
+	w.mu.Lock()
+	m, fault := w.machines[c.Target], w.fence.start
+	if m != nil && m.hibernated && c.Purpose() != fencing.Requested {
+		w.fail("fencing has resumed the hibernated %s", m.name)
+	}
+	w.mu.Unlock()
+	if fault == waitsInVain {
+		<-ctx.Done()
+	}
+	if m == nil || fault != obeys {
+		w.note("a fenced machine stayed off")
+		return resources.Result{Code: resources.ErrGeneric, Reason: "the machine does not power on"}
+	}
+	if !m.isOn() {
+		m.comeBack(time.Now().Add(bootTime))
+	}
+	return resources.Result{}
+}
+
+// fencingLasts covers a fencing with all its tries to switch the machine on.
+const fencingLasts = 30 * time.Second
+
+// hibernate stops a virtual machine until the administrator discards its saved state and boots it. It returns false during a
+// fencing of that machine, which the manual calls unsafe.
+func (m *machine) hibernate(until time.Time) bool {
+	w := m.c.world
+	w.mu.Lock()
+	safe := time.Since(m.foundOn) > fencingLasts
+	m.hibernated = safe
+	w.mu.Unlock()
+	if safe {
+		m.comeBack(until)
+		m.powerOff()
+	}
+	return safe
 }
 
 func (w *world) setDevices(f deviceFaults) {

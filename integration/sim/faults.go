@@ -61,6 +61,8 @@ const (
 	hiccupOfAll   fault = "a hiccup of all"
 	slowStops     fault = "slow stops"
 	falseStatus   fault = "fencing devices report a false status"
+	staysOff      fault = "a machine dies, and no device can switch it on"
+	hibernation   fault = "hibernated"
 )
 
 var faultWeights = []struct {
@@ -73,6 +75,7 @@ var faultWeights = []struct {
 	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
 	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
 	{hiccup, 12}, {hiccupOfAll, 3}, {slowStops, 2}, {falseStatus, 2},
+	{staysOff, 2}, {hibernation, 3},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -114,7 +117,9 @@ func (c *cluster) knows(f fault) bool {
 		return c.links > 1 && c.takeover == pair.Nothing
 	case offside, deadCard, clientsBack, orderly, cablesPulled, switchReboot, divided, pingsDropped, deafness, nodeWork:
 		return c.paired()
-	case deviceDelay, falseStatus:
+	case hibernation:
+		return c.fencing && c.device() == hypervisor
+	case deviceDelay, falseStatus, staysOff:
 		return c.fencing
 	case deviceLag:
 		return c.paired() && c.fencing
@@ -146,6 +151,12 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		c.world.setAgents(agentFaults{stops: c.between(0, 800*time.Millisecond)})
 	case falseStatus:
 		c.world.setDevices(deviceFaults{fails: float64(c.rng.IntN(2)) / 2, status: draw(c, []powerStatus{alwaysOn, alwaysOff})})
+	case hibernation:
+		return victim.hibernate(later(15 * time.Second))
+	case staysOff:
+		c.world.setDevices(deviceFaults{start: draw(c, []startFault{refusesToStart, waitsInVain})})
+		victim.comeBack(later(15 * time.Second))
+		victim.powerOff()
 	case powerCut:
 		victim.comeBack(later(8 * time.Second))
 		victim.powerOff()

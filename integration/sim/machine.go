@@ -50,6 +50,9 @@ type machine struct {
 	shot      shot // the last one that has cut its power
 	hitAt     time.Time
 
+	hibernated bool
+	foundOn    time.Time // by a fencing
+
 	run struct { // the files in /run: a power cut deletes them
 		state runState
 		kept  runKeeper
@@ -153,7 +156,7 @@ func (m *machine) powerOn(first *cib.CIB) {
 	m.run.kept.erase()
 	w := m.c.world
 	w.mu.Lock()
-	m.on = true
+	m.on, m.hibernated = true, false
 	m.boot++
 	m.guard.open = false
 	w.mu.Unlock()

@@ -114,7 +114,7 @@ func (c *cluster) resources() string {
 	var b strings.Builder
 	b.WriteString(`<resources>`)
 	if c.fencing {
-		b.WriteString(`<primitive id="pdu" class="stonith" type="fence_sim"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(slices.Sorted(maps.Keys(c.machines)), " ") + `"/></instance_attributes></primitive>`)
+		b.WriteString(`<primitive id="pdu" class="stonith" type="` + string(c.device()) + `"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(slices.Sorted(maps.Keys(c.machines)), " ") + `"/></instance_attributes></primitive>`)
 	}
 	for _, s := range c.services {
 		b.WriteString(s.xml())

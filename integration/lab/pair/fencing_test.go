@@ -2,9 +2,13 @@ package pair
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/editor"
+	"systole/integration/lab/ipmisim"
 	"systole/integration/lab/stage"
 	releases "systole/integration/namespaces/stage"
 )
@@ -56,4 +60,42 @@ END`)
 	m.must(active.AwaitOff(t.Context()))
 	m.until(standby, "head -n 1 /dev/drbd0 | grep kept")
 	m.run(standby, "crm history events; stonith_admin --history "+active.Name+" | grep 'successful: delegate=watchdog'")
+}
+
+// TestMainboardDies kills the active machine of the README's WordPress for good. Its BMC accepts "power on", and nothing happens.
+func TestMainboardDies(t *testing.T) {
+	m := newMachines(t, "apache2", "mariadb")
+	m.DetectWithin = m.Lab.DetectWithin(3 * time.Second)
+	for _, n := range m.Nodes {
+		m.blankDisk(n, 416)
+	}
+	m.boot("rm /usr/sbin/nginx" + offline)
+	m.apply(m.form(), "address="+address.String())
+	setup := "crm cluster fencing setup ipmi --yes --password-file - username=cluster cipher=3"
+	for i, n := range m.Nodes {
+		bmc := fmt.Sprint("10.77.0.20", i+1)
+		ipmisim.Start(t, ipmisim.Chassis{IsOn: n.Running, Off: n.PowerCut, On: func() error { return nil }}, "lab0", bmc)
+		setup += " " + n.Name + ".ip=" + bmc
+	}
+	m.until(m.a, "sleep 1; grep UpToDate/UpToDate /proc/drbd")
+	m.run(m.a, "echo "+ipmisim.Password+" | "+setup)
+	m.healthyOn(m.a)
+
+	const text = "Written just before the end"
+	author := editor.New("http://"+address.String(), editor.Account{User: "admin", Password: m.adminPassword()}, commandTime)
+	m.must(author.Login(t.Context()))
+	id, err := author.Post(t.Context(), "Last words", text, 0)
+	m.must(err)
+	m.a.PowerCut()
+	died := time.Now()
+
+	article := fmt.Sprint("/?p=", id)
+	m.until(m.b, "sleep 1; curl -sfL --max-time 30 'http://"+address.String()+article+"' | grep -q '"+text+"'")
+	page, err := author.Read(t.Context(), article)
+	if err != nil || !strings.Contains(string(page), text) {
+		t.Fatalf("a visitor does not get the article: %v", err)
+	}
+	t.Logf("the article is served %.1f s after the machine died", time.Since(died).Seconds())
+	m.until(m.b, "sleep 2; crm health | grep 'Node a has stayed off'")
+	m.run(m.b, "stonith_admin --history a | grep successful; crm history events | tail -n 30; ! crm health")
 }

@@ -338,6 +338,10 @@ func fence(s bench) {
 	if got := s.fenceB("off"); got != 0 || time.Since(began) < lab.SwitchDelay || s.b.Running() {
 		s.Errorf("the slow switch: exit %d after %v, power %v", got, time.Since(began), s.b.Running())
 	}
+	s.Switch.Set(lab.SwitchStaysOff)
+	if got := s.fenceB("on"); got != 1 || s.b.Running() {
+		s.Errorf("a machine that stays off: exit %d, power %v", got, s.b.Running())
+	}
 	s.Switch.Set(lab.SwitchOK)
 	s.must(s.b.Boot(s.Context()))
 }

@@ -1,86 +1,32 @@
 package systemd
 
 import (
-	"errors"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 
+	"systole/integration/lab/ipmisim"
 	"systole/integration/namespaces/netlab"
 )
 
-// bmcPassword is that of the user "cluster", whom docs/start.md names.
-const bmcPassword = "open-sesame"
+const bmcPassword = ipmisim.Password
 
-// bmc is OpenIPMI's simulator of a BMC, wired to the power of a machine.
+// bmc is the simulated BMC of a machine.
 type bmc struct {
-	machine *machine
-	cuts    atomic.Int32 // how often it has cut the power
+	cuts atomic.Int32 // how often it has cut the power
 }
-
-// bmcConf is an ipmi_lan(5). It needs the address, the program that switches the power, and the password.
-const bmcConf = `name "bmc"
-set_working_mc 0x20
-startlan 1
-  addr %s 623
-  priv_limit admin
-  allowed_auths_admin md5
-  guid a123456789abcdefa123456789abcdef
-endlan
-chassis_control "%s"
-user 2 true "cluster" "%s" admin 10 md5
-`
-
-// bmcCommands are an ipmi_sim_cmd(5): one controller, which is a chassis device.
-const bmcCommands = "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02\nmc_enable 0x20\n"
 
 // startBMC gives a machine a BMC at an address of the lab's bridge, until the test ends.
 func startBMC(t *testing.T, m *machine, address string) *bmc {
 	t.Helper()
-	b := &bmc{machine: m}
-	wire := httptest.NewServer(b)
-	t.Cleanup(wire.Close)
-	dir := t.TempDir()
-	conf, commands, chassis := filepath.Join(dir, "lan.conf"), filepath.Join(dir, "commands"), filepath.Join(dir, "chassis")
-	sim := exec.Command("ipmi_sim", "-n", "-c", conf, "-f", commands, "-s", dir)
-	if err := errors.Join(
-		os.WriteFile(conf, fmt.Appendf(nil, bmcConf, address, chassis, bmcPassword), 0o600),
-		os.WriteFile(commands, []byte(bmcCommands), 0o600),
-		os.WriteFile(chassis, fmt.Appendf(nil, "#!/bin/sh\nexec curl -sf --noproxy '*' %s/$1/$2/$3\n", wire.URL), 0o700),
-		exec.Command("ip", "address", "add", address+"/32", "dev", netlab.Bridge).Run(),
-		sim.Start(),
-	); err != nil {
-		t.Fatalf("the BMC of %s: %v", m.name, err)
+	b := &bmc{}
+	isOn := func() bool {
+		on, _ := m.state()
+		return on
 	}
-	t.Cleanup(func() {
-		sim.Process.Kill()
-		sim.Wait()
-	})
-	return b
-}
-
-// ServeHTTP carries out what the simulator asks of the chassis.
-func (b *bmc) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch r.URL.Path {
-	case "/get/power/":
-		if on, _ := b.machine.state(); on {
-			fmt.Fprintln(w, "power:1")
-		} else {
-			fmt.Fprintln(w, "power:0")
-		}
-	case "/set/power/0":
+	off := func() {
 		b.cuts.Add(1)
-		b.machine.switchOff()
-	case "/set/power/1":
-		if err := b.machine.switchOn(); err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-		}
-	default:
-		http.NotFound(w, r)
+		m.switchOff()
 	}
+	ipmisim.Start(t, ipmisim.Chassis{IsOn: isOn, Off: off, On: m.switchOn}, netlab.Bridge, address)
+	return b
 }

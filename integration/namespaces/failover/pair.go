@@ -50,9 +50,9 @@ func inTurn(steps ...step) step {
 }
 
 // The stand-in for a fence device reports success after deviceTakes. It switches nothing: the trial has cut the power already.
-// It answers a question for the status at once.
+// It answers a question for the status at once, with "off" also for a running node. Only under this name is that tolerated.
 const (
-	deviceAgent = "fence_stand_in"
+	deviceAgent = "fence_dummy"
 	deviceTakes = 500 * time.Millisecond
 )
 

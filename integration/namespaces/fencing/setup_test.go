@@ -30,8 +30,10 @@ type pair struct {
 	dir         string
 	certificate []byte // of the HTTPS stand-ins, for example.com
 
-	mu   sync.Mutex // of the power
-	cuts string     // the machines that have lost it
+	mu     sync.Mutex // of the power
+	cuts   string     // the machines that have lost it
+	quirks quirks
+	starts string // the machines that a device was told to start
 }
 
 func begin(t *testing.T) *pair {
@@ -71,7 +73,8 @@ func (p *pair) must(err error) {
 func (p *pair) power(machine, on, off string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if n := p.Node(machine); n != nil && n.Running() {
+	time.Sleep(p.quirks.thinks)
+	if n := p.Node(machine); n != nil && n.Running() && machine != p.quirks.elsewhere {
 		return on
 	}
 	return off
@@ -80,8 +83,12 @@ func (p *pair) power(machine, on, off string) string {
 func (p *pair) switchTo(machine string, on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	time.Sleep(p.quirks.takes)
+	if on {
+		p.starts += machine
+	}
 	switch n := p.Node(machine); {
-	case on == n.Running():
+	case on == n.Running(), p.quirks.refuses, on && p.quirks.staysOff:
 	case !on:
 		p.cuts += machine
 		n.PowerCut()
