@@ -83,6 +83,9 @@ func OpenRoot(dir string) (*os.Root, error) {
 
 // inParent acts on the last part of a path.
 func inParent(path string, act func(dir *os.Root, name string) error) error {
+	if path == "" { // which Clean would turn into the working directory
+		return &fs.PathError{Op: "open", Err: unix.ENOENT}
+	}
 	path = filepath.Clean(path)
 	dir, err := OpenRoot(filepath.Dir(path))
 	if err != nil {
