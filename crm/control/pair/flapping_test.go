@@ -55,8 +55,8 @@ func TestWithdrawalNeedsASuccessorAndEnds(t *testing.T) {
 		o.Runs.Active = 1
 		o.Heard.PeerFlaps = true
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
-		if got := m.Step(0, o).Facts.Withdrawn; got != c.withdraws {
-			t.Errorf("%s: withdrawn is %v", name, got)
+		if d := m.Step(0, o); d.Facts.Withdrawn != c.withdraws || d.State.Apart() != c.withdraws {
+			t.Errorf("%s: withdrawn is %v in the state %s", name, d.Facts.Withdrawn, d.State)
 		}
 		o.Contact = Silent
 		if m.Step(2*time.Minute, o).Facts.Withdrawn {

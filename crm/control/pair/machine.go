@@ -172,13 +172,14 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		Seat: o.Seat, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, Talk: o.Talk,
 		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), Without: m.without,
 	}
+	m.judgeFlapping(elapsed, o, &f)
 	f.PeerMayCount = o.peerMayCount()
-	if f.PeerMayCount && o.Survey.TieBreaker == Unanswered {
+	grantIsVoid := f.PeerMayCount && o.Survey.TieBreaker == Unanswered
+	if grantIsVoid || f.Withdrawn {
 		o.Contact = Silent
 	}
 	m.judgeLog(elapsed, o, &f)
 	m.judgePeer(elapsed, o, &f)
-	m.judgeFlapping(elapsed, o, &f)
 	m.takeover.judgeNetwork(elapsed, o, &f, *m.timing)
 	m.foothold.follow(elapsed, was, o, f, *m.timing)
 	f.Spared = (m.takeover.spared(o) || m.foothold.holds) && !f.Withdrawn
