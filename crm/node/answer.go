@@ -125,6 +125,7 @@ func (h *heart) promiseTo(m lease.Renew) {
 // answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
 func (h *heart) answer(b lease.Beat) {
 	now := h.clock()
+	b.Stalled = b.Stalled && h.rideOut > 0
 	h.admit(now, b)
 	if h.detector == nil || h.withheld[b.Node] > 0 {
 		return

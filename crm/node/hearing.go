@@ -19,6 +19,7 @@ type hearing struct {
 	beat        uint64        // sequence of the newest
 	losses      int           // how often it was lost in this term
 	restart     bool          // it asks for a restart grant
+	stalled     bool          // its disk
 }
 
 // hearings has the hearing of each node. The heart writes it, and other parts read it.
@@ -53,6 +54,11 @@ func (h *heart) survey(ask []string) controller.Hearing {
 		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat, NoDoubt: h.rules.noDoubt}
 	if late := time.Duration(h.late.Load()); late > 0 {
 		found.Punctual = now - late
+	}
+	for name, of := range h.heard.all() {
+		if of.stalled {
+			found.Stalled = append(found.Stalled, name)
+		}
 	}
 	return found
 }

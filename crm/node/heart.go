@@ -69,6 +69,7 @@ type heart struct {
 	beating  bool       // between the beginning and the end of run
 	snap     store.Snapshot
 	options  options.Options // of snap
+	rideOut  time.Duration   // of snap
 	dc       store.DC
 	detector *lease.Detector // nil while not DC
 	health   *lease.Health   // nil while not the leader
@@ -206,7 +207,8 @@ func (h *heart) read() {
 func (h *heart) learn() {
 	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
-	h.store.TolerateStalls(h.snap.Index > 0 && h.options.RideOut() > 0 && command.AllRideOut(h.snap.CIB))
+	h.rideOut = rideOutOf(h.snap.CIB)
+	h.store.TolerateStalls(h.toleratesStalls())
 	h.promise()
 	h.changed()
 	if h.detector == nil {
@@ -327,6 +329,7 @@ func (h *heart) withhold(node string) (release func()) {
 func (h *heart) follow() {
 	elected := h.dc.Elected
 	h.dc = h.store.DC()
+	h.store.TolerateStalls(h.toleratesStalls())
 	now := h.clock()
 	end := time.Duration(0)
 	if h.dc.Apart || h.dc.Active && !h.regime().PlansNothing {
@@ -426,7 +429,7 @@ func (h *heart) publishHeard(now time.Duration) {
 	out := make(map[string]hearing, len(h.nodes))
 	for _, name := range h.nodes {
 		if b, at, ok := h.detector.Heard(name); ok {
-			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, h.detector.Losses(name), b.Record.Restart > 0}
+			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, h.detector.Losses(name), b.Record.Restart > 0, b.Stalled}
 		}
 	}
 	h.heard.Store(&out)

@@ -136,3 +136,12 @@ func hiccup(node string, length, rideOut time.Duration) command.Told {
 	return command.Told{Kind: string(api.EventNode), Time: time.Now(), Warning: true, Nodes: []string{node},
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }
+
+// toleratesStalls says whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
+// while its disk stalls. So until then it asks for patience as a follower, and the DC decides.
+func (h *heart) toleratesStalls() bool {
+	if h.snap.Index == 0 {
+		return h.dc.Elected == 0
+	}
+	return h.rideOut > 0
+}

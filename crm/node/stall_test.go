@@ -1,13 +1,17 @@
 package node
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/consensus/store"
 	"systole/crm/lease"
+	"systole/crm/service/cluster"
 )
 
 // growOnDisks makes a cluster without fencing in which r1 runs on the DC a.
@@ -139,4 +143,51 @@ func TestStalledNodeHoldsUpNoRecovery(t *testing.T) {
 		c.runsOn("db", "a")
 		c.neverTwice()
 	})
+}
+
+// A daemon that has not applied its log yet knows no options, and a new node has no log at all.
+func TestStallJustAfterABoot(t *testing.T) {
+	for name, boot := range map[string]func(c *testCluster) *testNode{
+		"cold start": func(c *testCluster) *testNode {
+			for _, n := range c.nodes {
+				n.powerOff()
+			}
+			time.Sleep(2 * time.Second)
+			for _, n := range c.nodes {
+				n.start(nil)
+			}
+			return c.nodes["c"]
+		},
+		"join": func(c *testCluster) *testNode {
+			n := &testNode{c: c, name: "d", disk: store.NewMemory()}
+			c.nodes[n.name] = n
+			n.start(nil)
+			n.disk.Hang(true)
+			if err := c.dc().Host().Admit(c.t.Context(), cluster.Entrant{Name: n.name, Addr: n.addr(), RaftID: n.Store().ID(), Protocol: cluster.Protocol}); err != nil {
+				c.t.Error(err)
+			}
+			return n
+		},
+	} {
+		for stall, fenced := range map[time.Duration]bool{55 * time.Second: false, 80 * time.Second: true} {
+			t.Run(fmt.Sprint(name, "/", stall), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, _ := patient(t, true)
+					n := boot(c)
+					n.disk.Hang(true)
+					time.Sleep(10 * time.Second)
+					if len(c.world.where("db")) != 1 {
+						t.Errorf("the site waits for the disk: %v", c.dc().Controller().Pending())
+					}
+					time.Sleep(stall - 10*time.Second)
+					n.disk.Hang(false)
+					time.Sleep(5 * time.Second)
+					if got := c.world.count("fence "+n.name) > 0; got != fenced {
+						t.Errorf("fenced = %v:\n%s", got, strings.Join(c.dc().story(t), "\n"))
+					}
+					c.runsOn("db", "b")
+				})
+			})
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/transition"
 )
 
@@ -30,6 +31,7 @@ const (
 type suspect struct {
 	Fence
 	doubt doubt
+	since time.Time // when the transition reached it
 	until time.Time // the end of asking
 }
 
@@ -48,7 +50,7 @@ func (c *Controller) startFencing(a *transition.Action) {
 		return
 	}
 	f.ForSilence = !c.record(a.Node).Online
-	c.run.suspects = append(c.run.suspects, &suspect{Fence: f})
+	c.run.suspects = append(c.run.suspects, &suspect{Fence: f, since: c.now})
 	c.run.surveyAt = c.now
 	if m.life.present() {
 		c.spare(a.Node) // it is back, and the CIB does not show that yet
@@ -97,6 +99,8 @@ func (c *Controller) heard(h Hearing) {
 // weigh returns what the fencing of a suspect waits for next.
 func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	switch {
+	case c.joinsWithStalledDisk(s, h):
+		s.until = c.now.Add(firstBeat)
 	case s.doubt == asking && c.now.Before(s.until):
 		return asking
 	case s.doubt == asking && s.ForSilence && h.hears(s.Target) && c.now.Before(s.until.Add(firstBeat)):
@@ -119,6 +123,12 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 		s.until = c.now.Add(h.DetectWithin)
 	}
 	return asking
+}
+
+// joinsWithStalledDisk says whether a new node answers, and may still take time to store the log.
+func (c *Controller) joinsWithStalledDisk(s *suspect, h Hearing) bool {
+	stalls := h.hears(s.Target) && slices.Contains(h.Stalled, s.Target)
+	return stalls && !c.record(s.Target).Seen && c.now.Sub(s.since) < lease.StallPatience
 }
 
 // spare takes back the fencing of a node that was wanted for its loss and has not been ordered yet.

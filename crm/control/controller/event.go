@@ -128,6 +128,8 @@ type Hearing struct {
 	// Ages has the time since the last sign of life for each node that was heard in this term. The beats of a node
 	// that does not work are no sign of life.
 	Ages map[string]time.Duration
+	// Stalled are the nodes whose last beat said that their disks stall.
+	Stalled []string
 	// InOffice is how long this node has been DC, Punctual how long ago it was last held up or without its lease.
 	InOffice, Punctual time.Duration
 	Voters             quorum.Voters
