@@ -6,6 +6,8 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/scheduler"
+	"systole/crm/status"
+	"systole/integration/scheduler/world"
 )
 
 // A witness only votes: it would refuse every order, so nothing is asked of it, and nobody waits for its answer.
@@ -29,5 +31,30 @@ func TestWitnessIsAskedNothing(t *testing.T) {
 	}
 	if !started {
 		t.Error("r is not started")
+	}
+}
+
+func TestLostWitnessIsUncleanOnlyIfItMayRunSomething(t *testing.T) {
+	const (
+		cluster = "node a\nprimitive r ocf:pacemaker:Dummy\n@node a\n@node w lost\n"
+		witness = "node w attributes standby=true witness=true resource-discovery-enabled=false\n" + cluster
+		started = witness + "@op w r start 0\n"
+	)
+	for text, unclean := range map[string]bool{
+		witness:                                      false,
+		witness + "@op w r monitor 7\n":              false,
+		started + "@op w r stop 0\n":                 false,
+		started:                                      true,
+		started + "@op w r stop 1\n":                 true,
+		started + "@op w r monitor=10000 7\n":        true,
+		witness + "@op w r start 193 pending\n":      true,
+		witness + "@op a r migrate_to 0 to=w\n":      true,
+		witness + "@attr w terminate true\n":         true,
+		"node w attributes witness=true\n" + cluster: true,
+	} {
+		w, _ := status.Unpack(parseWorld(t, text), world.Now).Node("w")
+		if w.Unclean != unclean || w.Online {
+			t.Errorf("unclean = %v, online = %v:\n%s", w.Unclean, w.Online, text)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/score"
@@ -89,7 +90,7 @@ func (m *maker) membership() {
 		switch {
 		case n.IsRemote():
 		case n.State == nil:
-			n.Unseen, n.Unclean = true, n.Kind != Ping && m.Options.StartupFencing
+			n.Unseen, n.Unclean = true, n.Kind != Ping && m.Options.StartupFencing && !m.idleWitness(n)
 			n.Standby, n.Maintenance = false, false // these are modes of a node that the cluster has seen
 		case n.Kind == Member:
 			m.judge(n, readTestimony(n.State))
@@ -114,6 +115,7 @@ func (m *maker) judge(n *Node, t testimony) {
 	n.Shutdown = asked != "" && asked != "0"
 	n.Expected = t.expected == yes && !n.Shutdown
 	switch {
+	case t.controller == no && m.idleWitness(n): // it is simply offline
 	case cib.True(n.State.Get("unproven")):
 		n.Unproven = true
 		if by, err := strconv.ParseInt(n.State.Get("proof-by"), 10, 64); err == nil && by > 0 {
@@ -142,6 +144,11 @@ func (m *maker) judge(n *Node, t testimony) {
 	if !n.Online || n.Shutdown {
 		n.Score = banned
 	}
+}
+
+// idleWitness tells whether a node needs no fencing when it is lost.
+func (m *maker) idleWitness(n *Node) bool {
+	return n.DiscoveryOff && command.IsIdleWitness(m.Source, n.Name)
 }
 
 func (m *maker) believe(n *Node, t testimony) {

@@ -9,7 +9,7 @@ const (
 	unheard   life = iota // nothing is known in this term: what the CIB says holds
 	ready                 // it has acknowledged the term and takes orders
 	leaving               // it was told to leave, after everything had stopped there
-	dismissed             // it was told to leave and is gone, with or without a last word
+	dismissed             // it was told to leave and is gone, with or without a last word; or it is a lost witness that ran nothing
 	left                  // it has stopped everything by itself and said so
 	claimed               // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
 	suspected             // it does not answer, and the DC waits for its ride-out
@@ -37,6 +37,7 @@ const (
 	silenceRefused             // the log did not take the record of what is silenced: that waits for the proof too
 	isProven                   // [NodeProven]
 	isFenced                   // a successful [FenceDone] for its present boot
+	isExcused                  // see witness.go
 	turns                      // the number of turns
 )
 
@@ -50,9 +51,9 @@ var transitions = [lives]map[turn]life{
 	claimed:   {joins: ready, isFenced: fenced},
 	suspected: {joins: ready, isFenced: fenced, leaves: left, isLost: lost, lapses: lapsed},
 	lapsed:    {joins: ready, isFenced: fenced, leaves: left, isLost: lost, silenceRefused: suspected},
-	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven},
-	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven},
-	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed},
+	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven, isExcused: dismissed},
+	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven, isExcused: dismissed},
+	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isExcused: dismissed},
 	fenced:    {joins: ready},
 }
 

@@ -8,18 +8,18 @@ import (
 // Every turn in every state. The columns are the turns in their order; "." means that the state stays.
 func TestLife(t *testing.T) {
 	for l, row := range [lives]string{
-		unheard:   "ready .       .     left      claimed suspected .      lost      .        .         .      fenced",
-		ready:     ".     leaving .     left      .       suspected .      lost      .        .         .      fenced",
-		leaving:   "ready .       ready dismissed .       dismissed .      dismissed .        .         .      fenced",
-		dismissed: "ready .       .     .         claimed .         .      .         .        .         .      fenced",
-		left:      "ready .       .     .         claimed .         .      lost      .        .         .      fenced",
-		claimed:   "ready .       .     .         .       .         .      .         .        .         .      fenced",
-		suspected: "ready .       .     left      .       .         lapsed lost      .        .         .      fenced",
-		lapsed:    "ready .       .     left      .       .         .      lost      .        suspected .      fenced",
-		lost:      "ready .       .     left      claimed .         .      .         silenced .         proven fenced",
-		silenced:  "ready .       .     left      claimed .         .      lost      .        lost      proven fenced",
-		proven:    "ready .       .     left      claimed .         .      .         .        .         .      fenced",
-		fenced:    "ready .       .     .         .       .         .      .         .        .         .      .",
+		unheard:   "ready .       .     left      claimed suspected .      lost      .        .         .      fenced .",
+		ready:     ".     leaving .     left      .       suspected .      lost      .        .         .      fenced .",
+		leaving:   "ready .       ready dismissed .       dismissed .      dismissed .        .         .      fenced .",
+		dismissed: "ready .       .     .         claimed .         .      .         .        .         .      fenced .",
+		left:      "ready .       .     .         claimed .         .      lost      .        .         .      fenced .",
+		claimed:   "ready .       .     .         .       .         .      .         .        .         .      fenced .",
+		suspected: "ready .       .     left      .       .         lapsed lost      .        .         .      fenced .",
+		lapsed:    "ready .       .     left      .       .         .      lost      .        suspected .      fenced .",
+		lost:      "ready .       .     left      claimed .         .      .         silenced .         proven fenced dismissed",
+		silenced:  "ready .       .     left      claimed .         .      lost      .        lost      proven fenced dismissed",
+		proven:    "ready .       .     left      claimed .         .      .         .        .         .      fenced dismissed",
+		fenced:    "ready .       .     .         .       .         .      .         .        .         .      .      .",
 	} {
 		for n := range turns {
 			if got, want := life(l).after(n).String(), strings.Replace(strings.Fields(row)[n], ".", life(l).String(), 1); got != want {

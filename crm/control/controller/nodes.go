@@ -185,6 +185,8 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		if m.life == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencing()
 		}
+	case !orderly && c.idleWitness(name): // see excuseWitness
+		s.Expected = true
 	case orderly, m.life == proven && !c.fencing():
 		s.Clear = true
 	default:
@@ -233,6 +235,7 @@ const RestartBits = 16
 // writeNodes proposes the node states that the CIB does not show yet, each once.
 func (c *Controller) writeNodes() {
 	for _, name := range command.NodeNames(c.cib) {
+		c.excuseWitness(name)
 		s, ok := c.desired(name)
 		if !ok || c.record(name).Shows(s.NodeUpdate) || c.proposing(s) {
 			continue
@@ -264,10 +267,11 @@ func (c *Controller) waitingFor(now time.Time) []string {
 	fences := c.fencing()
 	for _, name := range command.NodeNames(c.cib) {
 		unseen := c.lifeOf(name) == unheard
+		wouldBeFenced := fences && !c.record(name).Seen && !c.idleWitness(name)
 		switch s, known := c.desired(name); {
 		case unseen && name == c.node:
 			out = append(out, name+": this node is the DC, but has no lease (permission to run resources) yet")
-		case unseen && fences && !c.record(name).Seen && now.Before(c.grace):
+		case unseen && wouldBeFenced && now.Before(c.grace):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):
 			out = append(out, name+": its new state is being written to the CIB")

@@ -98,6 +98,9 @@ func (c *cluster) offline(n *status.Node) {
 	case c.Now.Sub(r.Fenced.At) < time.Hour:
 		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
 	}
+	if command.IsIdleWitness(c.s.Source, n.Name) {
+		left = "It is a witness and needs no fencing, but the cluster lacks its vote"
+	}
 	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
 		left = c.Pair.Sentence()
 	}
