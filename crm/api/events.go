@@ -63,6 +63,8 @@ type HistoryEvent struct {
 	Problem *problem.Problem `json:"problem,omitempty"`
 	// Left is true if the node left the cluster cleanly, for events of the kind "node".
 	Left bool `json:"left,omitempty"`
+	// Hiccup is true if the node was out of contact and returned within ride-out, for events of the kind "node".
+	Hiccup bool `json:"hiccup,omitempty"`
 	// MonitorFailed is true if a recurring monitor has found a failure, for events of the kind "resource".
 	MonitorFailed bool `json:"monitor_failed,omitempty"`
 	// Action is the action, such as "start" or "monitor", for events of the kind "resource".

@@ -6,7 +6,7 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 and W7 in DESIGN.md).
+// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 in DESIGN.md).
 // Its verdicts only withhold leases. Safety never depends on them.
 
 // Trouble is what keeps a node that answers from working.
@@ -23,6 +23,7 @@ const (
 	LogRefused          // it answers that it cannot store them
 	Ignored             // its beats count for nothing: see [Detector.Ignores]
 	DiskStalled         // its beats say that a write to its disk hangs
+	Flapping            // its absences have added up
 )
 
 // Standing is the verdict about a node.
@@ -57,18 +58,20 @@ type Health struct {
 
 	stalled    bool          // the leader's own disk
 	unwritable time.Duration // when there was last no majority that could write
+	judged     time.Duration // when Judge last ran
+	cutOff     time.Duration // when this leader was last held up, or without a working majority
 }
 
 // examined is what Health knows about one node.
 type examined struct {
 	Replication
+	attendance
 	beat    Beat          // the last one received
 	beatAt  time.Duration // when
 	acked   time.Duration // when a beat last showed that the node hears this leader
 	heard   time.Duration // when any datagram last came
 	back    time.Duration // since when datagrams have come without a gap of D
 	stalled time.Duration // when a beat last said that its disk stalls
-	absent  time.Duration // how much of its ride-outs it has used, and not earned back
 	ignored bool          // the last beat
 	broken  bool
 
@@ -105,7 +108,9 @@ func (h *Health) Forget(node string) { delete(h.nodes, node) }
 func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n := h.node(b.Node)
 	h.hear(n, now)
-	h.countAbsence(now, n)
+	if b.Term >= h.term && b.Unanswered == 0 {
+		h.attend(n, now)
+	}
 	if b.Incarnation != n.beat.Incarnation {
 		n.wanted = now
 	}
@@ -121,29 +126,12 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
 }
 
-// Each second of beats earns earnedBack seconds back (rule W7).
-const earnedBack = 4
-
-// countAbsence accounts for the time since a node's previous beat.
-func (h *Health) countAbsence(now time.Duration, n *examined) {
-	gap := now - n.beatAt
-	if h.recent(now, n.beatAt) {
-		n.absent = max(n.absent-earnedBack*gap, 0)
-	} else {
-		n.absent += min(gap, n.beat.Record.RideOut.Span)
-	}
-}
-
-// flaps says whether a node is silent again after it has used up its ride-outs.
-func (h *Health) flaps(now time.Duration, n *examined) bool {
-	return n.absent > rideOutsInARow*n.beat.Record.RideOut.Span && !h.recent(now, n.beatAt)
-}
-
 // Observe notes what the store knows about another node.
 func (h *Health) Observe(node string, r Replication) {
 	n := h.node(node)
 	n.Replication = r
 	h.hear(n, r.Renewed)
+	h.attend(n, r.Renewed)
 }
 
 func (h *Health) hear(n *examined, at time.Duration) {
@@ -254,14 +242,14 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	flows := func(name string) bool { return h.troubled(now, h.node(name)) < patience/2 }
 	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
 	sound := voters.Met(works)
+	h.judgeAttendance(now, voters, works)
 	var suspicion time.Duration // the newest beginning of trouble that may be this node's own fault
 	for _, n := range h.nodes {
 		switch troubled := h.troubled(now, n); {
 		case n.broken:
 			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
-		case (troubled >= patience || h.flaps(now, n)) && sound && !h.timing.rules.neverBroken:
+		case troubled >= patience && sound && !h.timing.rules.neverBroken:
 			n.broken, n.wanted = true, now
-			n.absent = 0
 		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
 			suspicion = max(suspicion, n.failing, n.back)
 		}
@@ -301,7 +289,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 // Standing is the present verdict about a node.
 func (h *Health) Standing(now time.Duration, node string) Standing {
 	switch n := h.node(node); {
-	case n.broken:
+	case n.broken, n.flapping:
 		return Broken
 	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.young(now) && !n.beat.Unreached):
 		return Working
@@ -309,13 +297,15 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 	return Untried
 }
 
-// Trouble is what people should be told about a node, and for how long it has lasted. A node that is silent has none.
+// Trouble is what people should be told about a node, and for how long it has lasted. A node that stays silent has none.
 func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration) {
 	n := h.node(node)
 	troubled := h.troubled(now, n)
 	switch {
 	case h.recent(now, n.beatAt) && n.ignored:
 		return Ignored, 0
+	case n.flapping && now-n.contact < h.timing.Patience+n.rideOut():
+		return Flapping, 0
 	case h.recent(now, n.beatAt) && n.beatAt-n.acked >= h.timing.DetectWithin/2:
 		return Deaf, now - n.acked
 	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now) &&

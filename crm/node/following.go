@@ -28,7 +28,8 @@ func (h *heart) examine() {
 		return
 	}
 	now := h.clock()
-	for _, name := range h.fabric.Peers() {
+	peers := h.fabric.Peers()
+	for _, name := range peers {
 		h.health.Observe(name, h.store.Replication(h.dc.Term, name))
 		if h.checker.suspects(name) {
 			h.health.Suspect(name)
@@ -41,6 +42,12 @@ func (h *heart) examine() {
 	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
 		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
+	}
+	if h.detector == nil {
+		return
+	}
+	for _, name := range peers { // a flapping node is judged while it sends no beats
+		h.detector.Stands(name, h.health.Standing(now, name))
 	}
 }
 
@@ -68,6 +75,7 @@ func (h *heart) admit(now time.Duration, b lease.Beat) {
 	}
 	if h.expected[b.Node].gone { // it need not wait for the next round
 		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
+		h.health.Gone(b.Node)
 	}
 	h.detector.Stands(b.Node, h.health.Standing(now, b.Node))
 }
@@ -118,6 +126,7 @@ var troubles = [...]string{
 	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk on %[1]s hung, or is the network dropping full-sized packets (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk on %[1]s full or broken?",
 	lease.DiskStalled: "Node %[1]s is not storing cluster changes, because its disk has stalled: check the storage of %[1]s.",
+	lease.Flapping:    "Node %[1]s keeps losing contact with the DC %[2]s, and may run resources again after 30 s without an interruption: check the cable, NIC and switch port of %[1]s, and whether systoled keeps crashing there.",
 	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 

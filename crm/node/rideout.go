@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
@@ -13,6 +12,7 @@ import (
 	"systole/crm/control/fencing"
 	"systole/crm/effective"
 	"systole/crm/lease"
+	"systole/crm/service/events"
 )
 
 // This file connects the second deadline (crm/lease/DESIGN.md) with the configuration, the fence devices and the events.
@@ -133,7 +133,7 @@ func (h *heart) tellHiccup(node string, length time.Duration) {
 }
 
 func hiccup(node string, length, rideOut time.Duration) command.Told {
-	return command.Told{Kind: string(api.EventNode), Time: time.Now(), Warning: true, Nodes: []string{node},
+	return command.Told{Kind: events.ToldHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }
 

@@ -10,12 +10,12 @@ import (
 
 // This file counts what keeps happening. The CIB has only the last fencing, and fail counts say nothing about time.
 
-// Past counts the recent failures and fencings.
+// Past counts the recent failures, fencings and hiccups.
 func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	past := &health.Past{Failures: map[health.Site]int{}, FailedActions: map[health.Site]int{}, Fencings: map[string]int{},
-		LastFailed: map[health.Attempt]bool{}}
+		LastFailed: map[health.Attempt]bool{}, Hiccups: map[string]int{}}
 	for i := range j.events {
 		e := &j.events[i]
 		if e.Action != "" && len(e.Resources) == 1 && len(e.Nodes) == 1 {
@@ -24,6 +24,10 @@ func (j *Journal) Past(now time.Time) *health.Past {
 		switch {
 		case e.Kind == api.EventFencing && len(e.Nodes) == 0: // the fencing history was deleted
 			clear(past.Fencings)
+		case e.Hiccup && now.Sub(e.Time).Abs() < health.HiccupsWithin:
+			for _, node := range e.Nodes {
+				past.Hiccups[node]++
+			}
 		case len(e.Nodes) != 1:
 		case e.Automatic && now.Sub(e.Time) < health.FencingsWithin:
 			past.Fencings[e.Nodes[0]]++

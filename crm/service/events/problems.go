@@ -21,10 +21,18 @@ func Announcement(p problem.Problem, now time.Time) command.Told {
 	return command.Told{Kind: string(api.EventProblem), Time: now, Warning: !p.Over(), Text: p.String(), Nodes: p.Nodes, Resources: p.Resources, Problem: &p}
 }
 
+// ToldHiccup is the kind under which a node reports a hiccup. Earlier releases would drop a log entry with a new field.
+const ToldHiccup = "hiccup"
+
 // ofTold is something that a node has told, as an event.
 func ofTold(t command.Told) api.HistoryEvent {
-	return api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
+	e := api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
 		Nodes: t.Nodes, Resources: t.Resources, Problem: t.Problem}
+	if t.Kind == ToldHiccup {
+		e.Kind = api.EventNode
+		e.Hiccup = true
+	}
+	return e
 }
 
 // Note records events here that the log cannot take now. It returns them with ids, which put them behind the newest

@@ -67,6 +67,7 @@ func Find(f Facts) []problem.Problem {
 		c.outdatedSite()
 	}
 	c.fencedOften()
+	c.hiccups()
 	c.reassure()
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found

@@ -13,12 +13,13 @@ import (
 
 // This file finds what has healed each time, but keeps happening, and what only seems to have healed.
 
-// A failure or a fencing is recurring if it has happened recurringCount times on one node within its period.
+// A failure, a fencing or a hiccup is recurring if it has happened recurringCount times on one node within its period.
 // That of fencings is long enough to catch a nightly backup.
 const (
 	recurringCount = 3
 	FailuresWithin = time.Hour
 	FencingsWithin = 7 * 24 * time.Hour
+	HiccupsWithin  = 10 * time.Minute
 )
 
 // Past is what the event history adds to the CIB.
@@ -31,6 +32,8 @@ type Past struct {
 	LastFailed map[Attempt]bool
 	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
 	Fencings map[string]int
+	// Hiccups counts, by node, the absences within [HiccupsWithin] that were ridden out.
+	Hiccups map[string]int
 }
 
 // Site is a primitive on a node.
@@ -112,4 +115,25 @@ func (c *cluster) fencedOften() {
 		}
 		c.add(p)
 	}
+}
+
+// hiccups makes one problem for all nodes, because they may share its cause.
+func (c *cluster) hiccups() {
+	if c.Past == nil {
+		return
+	}
+	var nodes []string
+	for _, id := range c.s.NodesByName {
+		if name := c.s.NameOf(id); c.Past.Hiccups[name] >= recurringCount {
+			nodes = append(nodes, name)
+		}
+	}
+	if nodes == nil {
+		return
+	}
+	c.add(problem.Problem{Kind: problem.Machine, Subject: "hiccups", Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: nodes,
+		Summary: "The cluster keeps losing contact with " + some(nodes),
+		Cause:   fmt.Sprintf("There were at least %d short outages in the last %.0f minutes, which clients may have noticed too", recurringCount, HiccupsWithin.Minutes()),
+		Command: "crm history events --node " + nodes[0],
+		Remedy:  "Check cables, NICs and switches, and whether virtual machines are being paused; %s lists the outages. This warning clears by itself."})
 }

@@ -1,0 +1,64 @@
+package lease
+
+import (
+	"time"
+
+	"systole/crm/quorum"
+)
+
+// This file decides when a node that keeps returning within its ride-out has failed all the same (rule W7 in DESIGN.md).
+
+// steadyFor is how long a flapping node must stay in contact before it gets leases again. With the default ride-out, absences
+// that are further apart do not add up.
+const steadyFor = 30 * time.Second
+
+// attendance is what Health knows about the absences of one node.
+type attendance struct {
+	absences Absences
+	contact  time.Duration // when datagrams last got through in both directions
+	returned time.Duration // when its last absence ended
+	flapping bool
+}
+
+func (n *examined) rideOut() time.Duration { return n.beat.Record.RideOut.Span }
+
+// attend notes a contact with a node.
+func (h *Health) attend(n *examined, at time.Duration) {
+	if sum, absent := h.absentUntil(n, at); absent {
+		n.absences = sum
+		n.returned = at
+	}
+	n.contact = max(n.contact, at)
+}
+
+// absentUntil returns a node's absences with the time since the last contact, and whether that is an absence. It is none
+// if the node has announced it, or as long as it may be the fault of this leader or of the whole network.
+func (h *Health) absentUntil(n *examined, at time.Duration) (Absences, bool) {
+	from := max(n.contact, h.cutOff)
+	announced := n.beat.Leaving || n.beat.Record.Restart > 0
+	absent := at-from >= h.timing.DetectWithin && !announced && !h.heldUp(at)
+	return n.absences.With(from, at, n.rideOut()), absent
+}
+
+func (h *Health) heldUp(now time.Duration) bool { return now-h.judged > h.timing.DetectWithin/2 }
+
+// judgeAttendance decides which nodes flap. None does if the others are no majority without it.
+func (h *Health) judgeAttendance(now time.Duration, voters quorum.Voters, works func(node string) bool) {
+	if h.heldUp(now) || !voters.Met(works) {
+		h.cutOff = now
+	}
+	h.judged = now
+	for name, n := range h.nodes {
+		sum, absent := h.absentUntil(n, now)
+		steady := h.recent(now, n.contact) && now-n.returned >= steadyFor
+		switch {
+		case n.flapping:
+			n.flapping = !steady && voters.MetWithout(name, works)
+		case absent && sum.Excessive(n.rideOut()):
+			n.flapping = voters.MetWithout(name, works)
+		}
+	}
+}
+
+// Gone forgets the absences of a node whose resources were taken over. One that flaps must still become steady first.
+func (h *Health) Gone(node string) { h.node(node).absences = Absences{} }
