@@ -79,3 +79,46 @@ func TestRetryWaitsForTheStop(t *testing.T) {
 		t.Errorf("want only a stop:\n%s", plan)
 	}
 }
+
+// The database works on a, and web has failed on both nodes. Either pause may end first.
+func TestRetryMovesNothing(t *testing.T) {
+	const (
+		cluster = "node a\nnode b\nproperty stonith-enabled=false\n@node a\n@node b\nprimitive web ocf:pacemaker:Dummy meta failure-retry=1s priority=1\n"
+		loose   = "primitive db ocf:pacemaker:Stateful\n@op a db start 0\n"
+		db      = loose + "rsc_defaults resource-stickiness=100\n"
+		ip      = "primitive ip ocf:pacemaker:Dummy\n@op a ip start 0\n"
+		primary = db + "clone dbs db meta promotable=true\n@op a db promote 0\n@op b db start 0\n@attr a master-db 10\n@attr b master-db 10\n"
+	)
+	for name, c := range map[string]struct{ text, node string }{
+		"mandatory":   {db + "colocation c inf: web db\n", "a"},
+		"advisory":    {db + "colocation c 500: web db\n", "a"},
+		"reverse":     {db + "colocation c 500: db web\n", "a"},
+		"apart":       {db + "colocation c -inf: web db\n", "b"},
+		"repels":      {db + "colocation c -inf: db web\n", "b"},
+		"chain":       {db + ip + "colocation c inf: web ip\ncolocation d inf: ip db\n", "a"},
+		"set":         {db + ip + "colocation c inf: db ip web\n", "a"},
+		"group":       {db + ip + "group g db ip\ncolocation c inf: web g\n", "a"},
+		"promoted":    {primary + "colocation c inf: web dbs:Promoted\n", "a"},
+		"via address": {primary + ip + "colocation c inf: web ip\ncolocation d inf: ip dbs:Promoted\n", "a"},
+		"clone":       {db + "clone dbs db meta clone-max=1\ncolocation c inf: web dbs\n", "a"},
+		"preference":  {db + "colocation c inf: web db\nlocation l web 500: b\n", "a"},
+		"balance":     {loose, "b"},
+		"last chance": {db + "clone webs web\ncolocation c 500: db webs\n", "b"},
+	} {
+		for _, code := range []int{1, 6} {
+			for _, counts := range [][2]string{{"1", "3"}, {"3", "1"}} {
+				root := parseWorld(t, cluster+c.text+failedStarts("a", code, counts[0])+failedStarts("b", code, counts[1]))
+				var plan string
+				for _, after := range []time.Duration{2 * time.Second, time.Minute} {
+					plan = lines(scheduler.Schedule(root, world.Now.Add(after), scheduler.Options{}))
+					if strings.Contains(plan, "_stop_0@") || strings.Contains(plan, "_demote_0@") {
+						t.Errorf("%s, exit status %d, failures %v: something moves after %v:\n%s", name, code, counts, after, plan)
+					}
+				}
+				if !strings.Contains(plan, "_start_0@"+c.node) {
+					t.Errorf("%s, exit status %d, failures %v: no retry on %s:\n%s", name, code, counts, c.node, plan)
+				}
+			}
+		}
+	}
+}

@@ -17,7 +17,8 @@ const mostDoublings = 4
 type retry struct {
 	res   ResID
 	node  NodeID
-	wants []int // the bans in Wants that belong to it, while the status is being made
+	wants []int  // the bans in Wants that belong to it, while the status is being made
+	bans  []Want // those that were taken out of Wants
 	stage retryStage
 	at    time.Time // when the pause ends
 }
@@ -26,7 +27,7 @@ type retry struct {
 type retryStage uint8
 
 const (
-	held     retryStage = iota // on-fail asks for something else than a restart
+	held     retryStage = iota // on-fail asks for something else than a restart, or see [Status.WithOnly]
 	stopping                   // its stop has not succeeded yet
 	pausing
 	retried // it runs again
@@ -66,14 +67,46 @@ func (s *Status) MayRetry() bool {
 	return slices.ContainsFunc(s.retries, func(x retry) bool { return !s.lifted(x) })
 }
 
+// Retry is a new attempt to start a failed primitive on a node.
+type Retry struct {
+	Res  ResID
+	Node NodeID
+}
+
+// DueRetries are those whose pause is over. Their bans are lifted, but the scheduler may keep some with [Status.WithOnly].
+func (s *Status) DueRetries() (due []Retry) {
+	for _, x := range s.retries {
+		if s.due(x) {
+			due = append(due, Retry{x.res, x.node})
+		}
+	}
+	return due
+}
+
+// WithOnly returns the status in which all other due retries are off, so that their bans are in force.
+func (s *Status) WithOnly(allowed []Retry) *Status {
+	only := *s
+	only.retries = slices.Clone(s.retries)
+	only.Wants = slices.Clip(s.Wants)
+	for i, x := range s.retries {
+		if s.due(x) && !slices.Contains(allowed, Retry{x.res, x.node}) {
+			only.retries[i].stage = held
+			only.Wants = append(only.Wants, x.bans...)
+		}
+	}
+	return &only
+}
+
 // alike tells whether two primitives share their failures, as the instances of an anonymous clone do.
 func (s *Status) alike(a, b ResID) bool {
 	return a == b || !s.Resources[a].Unique && s.Resources[a].BaseID == s.Resources[b].BaseID
 }
 
 func (s *Status) lifted(x retry) bool {
-	return x.stage == retried || s.pauses(x) && !s.Now.Before(x.at)
+	return x.stage == retried || s.due(x)
 }
+
+func (s *Status) due(x retry) bool { return s.pauses(x) && !s.Now.Before(x.at) }
 
 func (s *Status) pauses(x retry) bool { return x.stage == pausing && s.planned(x) }
 
@@ -143,10 +176,11 @@ func (ev *Evaluator) TimesFailed(r ResID, n NodeID, task resources.Action) int32
 
 // liftBans drops the bans by exit codes whose pause is over, and asks for a recheck at the end of the other pauses.
 func (m *maker) liftBans() {
-	for _, x := range slices.Backward(m.retries) {
+	for at, x := range slices.Backward(m.retries) {
 		switch {
 		case m.lifted(x):
 			for _, i := range slices.Backward(x.wants) {
+				m.retries[at].bans = append(m.retries[at].bans, m.Wants[i])
 				m.Wants = slices.Delete(m.Wants, i, i+1)
 			}
 		case m.pauses(x):

@@ -26,7 +26,7 @@ func Scheduler() Planner {
 		r := scheduler.Schedule(c.Root(), now, scheduler.Options{Memory: &memory})
 		known = memory
 		awaitProbes(r.Graph, r.Status)
-		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Status.MayRetry() && stops(r.Graph)}, r.Status), nil
+		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry() && stops(r.Graph)}, r.Status), nil
 	}
 }
 

@@ -54,6 +54,8 @@ type Options struct {
 	Memory *status.Memory
 	// Others stand for resources that share the cluster and are not in the status.
 	Others Others
+
+	pinned *Placement // what stays in that placement has infinite stickiness; may be nil
 }
 
 // Wish is one thing that speaks for or against a node.
@@ -126,6 +128,22 @@ func (p *Placement) Managed(r status.ResID) bool {
 
 // Place decides about all resources.
 func Place(s *status.Status, options Options) *Placement {
+	due := s.DueRetries()
+	if len(due) == 0 {
+		return placeAll(s, options)
+	}
+	if options.Others != nil {
+		options.Others.Unsure()
+	}
+	t := tryRetries(s, options.Memory, due)
+	options.pinned = t.options.pinned
+	return placeAll(s.WithOnly(t.allowed), options)
+}
+
+// Status is the one that was placed. It lacks the retries that would move something.
+func (p *Placement) Status() *status.Status { return p.s }
+
+func placeAll(s *status.Status, options Options) *Placement {
 	p := newRun(s, options)
 	p.wishes()
 	p.translate()

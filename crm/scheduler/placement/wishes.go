@@ -119,6 +119,9 @@ func (p *run) stickiness() {
 			(p.s.Options.Symmetric || p.tables[i][r.Active[0]] != absent) {
 			p.wish(r.Index, r.Active[0], r.Stickiness, 0, reason(ByStickiness, "stickiness"))
 		}
+		if pinned := p.options.pinned; pinned != nil && pinned.keeps(r) {
+			p.wish(r.Index, r.Active[0], infinity, 0, reason(ByStickiness, "it stays while another resource is retried"))
+		}
 	}
 }
 

@@ -64,11 +64,15 @@ func (c *cluster) runsAgain(f status.Failure) bool {
 
 // nextRetry is when failure-retry starts a resource again after one of these failures; zero if it will not.
 func (c *cluster) nextRetry(failed []status.Failure) (next time.Time) {
+	s := c.s
+	if len(s.DueRetries()) > 0 {
+		s = c.scheduled().plan.Placement.Status()
+	}
 	for _, f := range failed {
-		if c.s.BanLifted(f.Res, f.Node) {
+		if s.BanLifted(f.Res, f.Node) {
 			return c.Now
 		}
-		next = earlier(next, c.s.NextRetry(f.Res, f.Node))
+		next = earlier(next, s.NextRetry(f.Res, f.Node))
 	}
 	return next
 }

@@ -1,0 +1,94 @@
+package placement
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file keeps failure-retry from moving what works (crm/status/DESIGN.md, "Retries"). A lifted ban reaches other resources through
+// colocations, promotions, capacity and the balance. So each retry is tried on paper, and compared with the placement without any.
+
+// trial collects the retries that do no harm.
+type trial struct {
+	s       *status.Status
+	options Options
+	without *Placement
+	allowed []status.Retry
+}
+
+// tryRetries chooses among the due retries. If that leaves a resource without any, the others are pinned to make one possible.
+func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) trial {
+	t := trial{s: s, options: Options{Memory: memory}}
+	t.without = placeAll(s.WithOnly(nil), t.options)
+	t.admitByNode(due)
+
+	pinned := t
+	pinned.options.pinned = t.without
+	pinned.admitByNode(t.lastChances(due))
+	if len(pinned.allowed) > len(t.allowed) {
+		return pinned
+	}
+	return t
+}
+
+// lastChances are the refused retries for which no retry on another node can make up.
+func (t *trial) lastChances(due []status.Retry) []status.Retry {
+	rest := t.s.WithOnly(t.allowed)
+	return slices.DeleteFunc(slices.Clone(due), func(x status.Retry) bool {
+		where := status.NoNode
+		if t.s.Resources[x.Res].Instance != "" {
+			where = x.Node
+		}
+		return !rest.NextRetry(x.Res, where).IsZero()
+	})
+}
+
+func (t *trial) admitByNode(due []status.Retry) {
+	for _, n := range t.s.NodesByName {
+		t.admit(retriesOn(n, due))
+	}
+}
+
+// admit allows as many retries on one node as it can. They must also be harmless without those on other nodes, whose bans return
+// as soon as the resource runs.
+func (t *trial) admit(batch []status.Retry) {
+	if len(batch) == 0 {
+		return
+	}
+	all := slices.Concat(t.allowed, batch)
+	here := retriesOn(batch[0].Node, all)
+	switch {
+	case t.harmless(here) && (len(here) == len(all) || t.harmless(all)):
+		t.allowed = all
+	case len(batch) > 1:
+		t.admit(batch[:len(batch)/2])
+		t.admit(batch[len(batch)/2:])
+	}
+}
+
+func retriesOn(n status.NodeID, all []status.Retry) []status.Retry {
+	return slices.DeleteFunc(slices.Clone(all), func(x status.Retry) bool { return x.Node != n })
+}
+
+// harmless tells whether some retries move, stop or demote nothing that would otherwise stay.
+func (t *trial) harmless(retries []status.Retry) bool {
+	with := placeAll(t.s.WithOnly(retries), t.options)
+	for i := range t.s.Resources {
+		if r := &t.s.Resources[i]; t.without.keeps(r) && !with.keeps(r) && !r.FenceDevice {
+			return false
+		}
+	}
+	return true
+}
+
+// keeps tells whether a primitive that runs stays on its node, and is not demoted.
+func (p *Placement) keeps(r *status.Resource) bool {
+	if r.Kind != model.Primitive || len(r.Active) != 1 {
+		return false
+	}
+	role := p.Role[r.Index]
+	demoted := r.Role == status.RolePromoted && role != status.RolePromoted
+	return p.Node[r.Index] == r.Active[0] && role > status.RoleStopped && !demoted
+}
