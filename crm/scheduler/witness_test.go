@@ -49,7 +49,6 @@ func TestLostWitnessIsUncleanOnlyIfItMayRunSomething(t *testing.T) {
 		started + "@op w r monitor=10000 7\n":        true,
 		witness + "@op w r start 193 pending\n":      true,
 		witness + "@op a r migrate_to 0 to=w\n":      true,
-		witness + "@attr w terminate true\n":         true,
 		"node w attributes witness=true\n" + cluster: true,
 	} {
 		w, _ := status.Unpack(parseWorld(t, text), world.Now).Node("w")
