@@ -15,6 +15,7 @@
 // The seed also draws the option ride-out, and which addresses are quick. Machines are cut off or paused until about one of the two
 // deadlines (hiccups.go), and the clock of a paused one may stand still. pause.go says exactly what may then run twice until it is repaired.
 // A silence within the ride-out must cause no fencing, no stop of data and no failure (hiccupstories.go).
+// Links also flap (flapping.go), and a machine may become a witness and die (witness.go).
 //
 // With some seeds half of the machines begin with the previous release (released.go).
 //

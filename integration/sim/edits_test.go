@@ -19,7 +19,7 @@ const (
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
-// edits break the rules of the second deadline (crm/lease/DESIGN.md).
+// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses and of retries.
 var edits = []edit{
 	{"R1 the policy is due with the lease", "node/leaseholder/right.go", "over := end + reprieve.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
@@ -33,6 +33,12 @@ var edits = []edit{
 	{"R4 any digest will do", "control/controller/rideout.go", "promised != c.quick.ids.Digest()", "false", hiccupStory + "untied"},
 	{"R4 the plan is not frozen", "control/controller/missed.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "refreshed"},
 	{"R5 a node stops in silence", "node/heart.go", "b.Stopping = h.right.Stopping()", "", hiccupStory + "stopping"},
+	{"W7 absences do not add up", "lease/flapping.go", "n.absences = sum", "_ = sum", hiccupStory + "flapping"},
+	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
+	{"W2 no patience after a boot", "node/rideout.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
+	{"a witness needs fencing", "command/witness.go", "if !onlyVotes(root, name) {", "if true {", "integration/sim.TestDeadWitness"},
+	{"a witness is taken for idle", "command/witness.go", " || !r.allStopped()", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
+	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},
 	{"an early loss ends the ride-out", "control/controller/run.go", "case c.hold(a):", "", hiccupStory + "lie"},

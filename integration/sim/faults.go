@@ -59,6 +59,7 @@ const (
 	nodeWork      fault = "node maintenance begins or ends"
 	hiccup        fault = "a hiccup"
 	hiccupOfAll   fault = "a hiccup of all"
+	flapping      fault = "a flapping link"
 	slowStops     fault = "slow stops"
 	falseStatus   fault = "fencing devices report a false status"
 	staysOff      fault = "a machine dies, and no device can switch it on"
@@ -74,7 +75,7 @@ var faultWeights = []struct {
 	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
 	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
 	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
-	{hiccup, 12}, {hiccupOfAll, 3}, {slowStops, 2}, {falseStatus, 2},
+	{hiccup, 12}, {hiccupOfAll, 3}, {flapping, 2}, {slowStops, 2}, {falseStatus, 2},
 	{staysOff, 2}, {hibernation, 3},
 }
 
@@ -145,6 +146,8 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 	switch f {
 	case hiccup:
 		c.beginHiccup(ctx, victim)
+	case flapping:
+		c.beginFlapping(ctx, victim)
 	case hiccupOfAll:
 		c.beginHiccup(ctx, c.everybody()...)
 	case slowStops:

@@ -50,6 +50,7 @@ func TestHiccups(t *testing.T) {
 		"stopping":   trio(true, shortRideOut, backWhileStopping),
 		"delay":      trio(true, shortRideOut, backBeforeFencing(pause)),
 		"lie":        trio(true, shortRideOut, falselySeenOff),
+		"flapping":   trio(true, shortRideOut, flappingLink(activeDC)),
 		"one disk":   trio(true, defaultRideOut, stalledDisks(activeDC, diskPatience*3/4)),
 		"all disks":  trio(true, defaultRideOut, stalledDisks(allMachines, diskPatience*5/4)),
 
@@ -70,4 +71,8 @@ func TestDrawnHiccups(t *testing.T) {
 	for i := range setting(t, "SYSTOLE_SIM_COUNT", count) {
 		tellOnce(t, fmt.Sprint(i), Options{Seed: i, Nodes: int(setting(t, "SYSTOLE_SIM_NODES", 0)), story: drawnHiccup})
 	}
+}
+
+func TestDeadWitness(t *testing.T) {
+	tellOnce(t, "DC", trio(true, shortRideOut, deadWitness(true, false)))
 }

@@ -65,7 +65,7 @@ func drawnHiccup(c *cluster, ctx context.Context) {
 	s, t := draw(c, silences), draw(c, targets)
 	all := []story{shortHiccup(s, t), shortHiccup(s, t), hiccupInTransition(s, t), stalledDisks(t, c.between(time.Second, 20*time.Second))}
 	if !c.paired() {
-		all = append(all, longHiccup(s, t), killedInHiccup(t))
+		all = append(all, longHiccup(s, t), killedInHiccup(t), flappingLink(t))
 	}
 	draw(c, all)(c, ctx)
 }

@@ -31,6 +31,8 @@ type machine struct {
 	rate   float64 // of its clock: 1 is exact
 	dial   atomic.Pointer[dial]
 
+	witness atomic.Bool // its next daemon only votes
+
 	// guarded by world.mu
 	on      bool
 	boot    int
@@ -255,7 +257,7 @@ func (m *machine) start(first *cib.CIB) {
 	nc := node.Config{
 		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: c.planner(),
 		Log:   slog.New(&listener{m: m}),
-		Store: sc,
+		Store: sc, Witness: m.witness.Load(),
 		Alarm: alarm{leaseholder.NewTimerAlarm(), m, ctx}, Ending: alarm{leaseholder.NewTimerAlarm(), m, ctx},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
 		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },

@@ -46,6 +46,8 @@ func (c *cluster) anyStory() story {
 		return c.anyPairStory(withDC)
 	case len(c.names()) == 3 && kind == 2 && !c.mixed():
 		return changeMembers(withDC, c.rng.IntN(2) == 0)
+	case !c.paired() && kind == 3 && !c.mixed() && c.rng.IntN(2) == 0:
+		return deadWitness(withDC, c.rng.IntN(3) == 0)
 	case c.links > 1 && kind == 0:
 		return brokenLink(draw(c, networkDefects), withDC, c.anyLink())
 	case c.links > 1 && kind == 1:
