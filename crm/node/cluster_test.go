@@ -74,6 +74,7 @@ type testNode struct {
 // world is what runs where, and everything agents were asked to do.
 type world struct {
 	answersAfter time.Duration // the fence device reports its success so late
+	unanswered   atomic.Int32  // agents that are waiting for a mute device
 
 	mu     sync.Mutex
 	active map[string]map[string]bool // resource → nodes
@@ -189,6 +190,8 @@ func (w *world) Fence(ctx context.Context, c fencing.Call) resources.Result {
 		}
 	}
 	if w.mute.Load() {
+		w.unanswered.Add(1)
+		defer w.unanswered.Add(-1)
 		<-ctx.Done()
 		return resources.Result{Status: resources.StatusCancelled}
 	}

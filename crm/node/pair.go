@@ -93,7 +93,7 @@ func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), hu
 			if cfg.Witness {
 				return errors.New("a witness runs no resources, so it must not fence the other node")
 			}
-			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power")}
+			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power"), Turn: n.partner.Turn}
 			if done, _ := n.api.fences.fenceNode(ctx, r, ownClient, reason); !done.OK {
 				return errors.New(done.Reason)
 			}

@@ -24,6 +24,7 @@ type Call struct {
 	Reason string `json:"-"`
 
 	partOf string // the action whose timeout applies, if that is not Action
+	turn   PairTurn
 }
 
 // TimeoutParam names the device's parameter that sets the call's timeout.
@@ -49,6 +50,8 @@ type Request struct {
 	Reason string
 	// Purpose is Requested, or zero for an automatic fencing.
 	Purpose Purpose
+	// Turn is nil unless the target may be fencing this node.
+	Turn PairTurn
 	// Recheck is asked after the delays, until a device has acted. It may wait, and its error calls the fencing off. nil goes ahead.
 	Recheck func(context.Context) error
 }
@@ -261,7 +264,7 @@ func (f *fencing) refuse(ctx context.Context, device string) error {
 }
 
 func (f *fencing) call(d Device, action string) Call {
-	return Call{Device: d, Target: f.Target, Port: d.Port(f.Target), Timeout: f.Timeout, Reason: f.Reason}.as(action).For(f.Purpose)
+	return Call{Device: d, Target: f.Target, Port: d.Port(f.Target), Timeout: f.Timeout, Reason: f.Reason, turn: f.Turn}.as(action).For(f.Purpose)
 }
 
 // mayRestore says, before a device of a level switches the target off, whether it may switch it on afterwards.

@@ -33,7 +33,7 @@ func PairDelay(v *effective.View, from, target string) (sum time.Duration) {
 func PairTimeout(v *effective.View, from, target string) (longest time.Duration) {
 	s := Read(v, target, []string{from})
 	for _, d := range s.pairDevices(target) {
-		if !d.isSBD() {
+		if d.needsTurn() {
 			longest = max(longest, d.Timeout("reboot", s.timeout), d.Timeout("off", s.timeout))
 		}
 	}

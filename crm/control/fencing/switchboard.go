@@ -37,7 +37,7 @@ func (s *Switchboard) Use(ctx context.Context, c Call) resources.Result {
 	if isPlainReboot && c.Device.switchesPower() {
 		return s.reboot(ctx, c)
 	}
-	res := s.agent(ctx, c)
+	res := s.cut(ctx, c)
 	if ok(res) {
 		s.forget(c)
 	}
@@ -56,7 +56,7 @@ func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	}
 	agent, err := resources.ParseMetadata(res.Stdout)
 	if err != nil {
-		return s.agent(ctx, c)
+		return s.cut(ctx, c)
 	}
 	found := guestState(ctx, c, s.agent)
 	switch {
@@ -69,10 +69,10 @@ func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	off, on := c, c.as("on")
 	var divisible bool
 	if off.Action, on.Action, divisible = c.Device.halves(agent); !divisible {
-		return s.agent(ctx, c)
+		return s.cut(ctx, c)
 	}
 	off.partOf = c.Action
-	res = s.agent(ctx, off)
+	res = s.cut(ctx, off)
 	switch {
 	case !ok(res):
 	case found.mayStart(c):

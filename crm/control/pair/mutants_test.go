@@ -51,6 +51,7 @@ var mutants = []mutant{
 	{"there are no turns", "turns.go", "if o.Opens {\n\t\t\tbegins = 0", "if true {\n\t\t\tbegins = 0", hanging},
 	{"an attempt begins late in its turn", "race.go", "t.open(phase, o.Order)", "true", whoFirst},
 	{"an attempt outlasts its turn", "race.go", "case r.unopposed:", "case true:", hanging},
+	{"an agent outlasts its turn", "../fencing/race.go", "s.agent(turn, c)", "s.agent(ctx, c)", "crm/node.TestPairAttemptsDoNotPileUp"},
 	{"a slow device never has time", "turns.go", "timeout: s.DeviceTimeout", "timeout: 0", hanging},
 	{"an unplugged machine has long turns", "race.go", "case o.Survey.NoCarrier:", "case false:", "crm/control/pair.TestUnpluggedMachineLosesWithASlowDevice"},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
