@@ -4,6 +4,8 @@ import "systole/resources"
 
 // metaAttributes are what can be said of any resource besides its agent's parameters.
 var metaAttributes = []resources.Parameter{
+	truth("accept-separate-data", "false", "Set to true on a database unit behind a virtual IP if its data is replicated or shared outside the cluster, "+
+		"or may differ between the nodes. This ends the warning in crm health"),
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),

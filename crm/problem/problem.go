@@ -36,10 +36,13 @@ const (
 	Outdated    Kind = "outdated"    // a template has made the site, and has had a security fix since
 	Moved       Kind = "moved"       // a move or ban was not taken back
 	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
+
+	Stray        Kind = "stray"         // a service runs on a node on which the cluster has not started it
+	SeparateData Kind = "separate-data" // a virtual IP moves between databases that each have their own data
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NoFailover, NotReady, Files, Drill, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Stray, SeparateData, NoFailover, NotReady, Files, Drill, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

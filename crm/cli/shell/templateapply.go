@@ -187,6 +187,7 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 func (s *setup) apply(ctx context.Context, name string, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
 	prepared := plan.Steps[here] == nil
+	script := site.Script()
 	switch {
 	case s.set.dryRun:
 		s.tell(site, plan)
@@ -195,6 +196,9 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
 		s.tell(site, plan)
+		if script, err = s.agreedScript(ctx, site, plan); err != nil {
+			return err
+		}
 		question := "Run these steps on " + here + " now (y/n)? "
 		if prepared {
 			question = "Both machines are prepared. Load the configuration now (y/n)? "
@@ -236,7 +240,17 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
 		return err
 	}
-	return s.load(ctx, site)
+	return s.load(ctx, site, script)
+}
+
+// agreedScript returns the configuration to load. Only a person can accept separate databases: after --yes, crm health warns of them.
+func (s *setup) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
+	unit := site.SeparateDatabase()
+	unattended, _ := s.flags.GetBool("yes")
+	if unit == "" || unattended || plan.Loaded {
+		return site.Script(), nil
+	}
+	return site.AcceptingScript(), s.agreed(ctx, "Does "+unit+" replicate its data by itself, or may the two databases differ (y/n)? ")
 }
 
 // prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
@@ -350,9 +364,9 @@ func carryOut(ctx context.Context, step template.Step) error {
 }
 
 // load commits the configuration and waits until the site runs.
-func (s *setup) load(ctx context.Context, site template.Site) error {
+func (s *setup) load(ctx context.Context, site template.Site, script string) error {
 	s.io.Println("Loading the configuration, and waiting for the site to start.")
-	if err := s.subshell().batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
+	if err := s.subshell().batch(ctx, "site.crm", strings.NewReader(script)); err != nil {
 		plan, differs := s.plan(ctx, site)
 		if differs != nil || !plan.Loaded {
 			return err

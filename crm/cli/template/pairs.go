@@ -48,7 +48,7 @@ type debian struct {
 
 var pairs = []*Template{
 	{
-		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit",
+		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit; copies no data",
 		pair: &pairSite{main: []string{"service"}, derive: vipValues, needs: func(v values) needs {
 			return needs{unit: v["service"], disabled: []string{v["service"]}}
 		}},

@@ -17,6 +17,7 @@ const (
 
 // vipValues adds the check that "auto" stands for.
 func vipValues(v values) values {
+	v = v.with("acceptance", "") // see [Site.AcceptingScript]
 	switch {
 	case v["check"] != "auto":
 		return v.with("checked", v["check"])

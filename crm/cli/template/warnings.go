@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 
+	"systole/crm/control/risk"
 	"systole/crm/service/inspect"
 )
 
@@ -26,11 +27,28 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 				"under [Network] in /etc/systemd/network/%s.d/keep.conf, and run networkctl reload", node, nic, path.Base(file))
 		}
 	}
+	if unit := s.SeparateDatabase(); unit != "" {
+		warn("%s is a database, and each machine has its own data, so after a failover clients do not see what they wrote before; "+
+			"crm health warns until you accept that, at the prompt or with: crm resource meta service set %s true", unit, risk.AcceptSeparate)
+	}
 	chosen := s.values["tiebreaker"]
 	if chosen != s.tiebreaker(c) {
 		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property two-node-tiebreaker yourself", chosen)
 	}
 	return warnings
+}
+
+// SeparateDatabase is the site's unit if that is a database, whose data the site does not copy; otherwise "".
+func (s Site) SeparateDatabase() string {
+	if !risk.IsDatabase(s.needs.unit) {
+		return ""
+	}
+	return s.needs.unit
+}
+
+// AcceptingScript is [Site.Script] for a person who has accepted the [Site.SeparateDatabase].
+func (s Site) AcceptingScript() string {
+	return s.values.with("acceptance", " "+risk.AcceptSeparate+"=true").render(s.template.Name + ".crm")
 }
 
 // tiebreaker is the one that the cluster will have when the site is loaded, or "none".

@@ -35,6 +35,9 @@ func TestAdvice(t *testing.T) {
 		want    string
 	}{
 		{usual, stock, "warnings: []"},
+		{usual, stock, "copies no data"},
+		{usual + " service=postgresql@15-main", stock, "postgresql@15-main is a database"},
+		{usual + " service=mariadb runs=once", stock, "mariadb is a database"},
 		{usual, stock, "only if the tie-breaker 192.0.2.1 answers"},
 		{usual + " tiebreaker=none", stock, "There is no tie-breaker"},
 		{usual, ownTiebreaker, "tie-breaker 192.0.2.2 answers"},

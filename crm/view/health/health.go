@@ -61,6 +61,7 @@ func Find(f Facts) []problem.Problem {
 	c.failures()
 	c.degraded()
 	c.holds()
+	c.separateData()
 	if !c.cutOff {
 		c.failover()
 		c.failedDrill()
