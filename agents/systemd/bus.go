@@ -141,6 +141,16 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		return State{}, fmt.Errorf("the state of unit %s is missing from systemd's reply", unit)
 	}
 	st.launch = readLaunch(p)
+	st.ID = property[string](p, "Id")
+	st.Parts = property[[]string](p, "Triggers")
+	if property[string](p, "Type") == "oneshot" {
+		st.Parts = property[[]string](p, "ConsistsOf")
+	}
+	for _, c := range property[[][]any](p, "Conditions") { // name, triggering, negated, argument, outcome
+		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain && field[int32](c, 4) < 0 {
+			st.Unmet = field[string](c, 0) + "=" + field[string](c, 3)
+		}
+	}
 	if job := property[[]any](p, "Job"); len(job) > 0 {
 		st.Job, _ = job[0].(uint32)
 	}

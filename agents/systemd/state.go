@@ -26,6 +26,12 @@ type State struct {
 	Description string
 	Since       time.Time // when it last became active
 
+	ID string // its own name, if it was asked for by an alias
+	// Parts are the units that it activates or, if it has no server of its own, those that are PartOf it.
+	Parts []string
+	// Unmet is the condition because of which its last start was skipped; "" if there is none.
+	Unmet string
+
 	CanReload    bool
 	ReloadResult string // of a service's last reload, with the values of Result
 

@@ -2,8 +2,8 @@
 //
 // A unit that is a resource gets a drop-in below /run/systemd/system while it
 // is active: systemd must not restart it by itself, and at shutdown it must
-// leave it to the cluster daemon, which stops it in its own order. Nothing else
-// is kept; the state of the unit is the state of the resource. A systemd that
+// leave it to the cluster daemon, which stops it in its own order. Apart from that and
+// the [Guards], nothing is kept; the state of the unit is the state of the resource. A systemd that
 // does not answer is asked again until the operation's time is over.
 package systemd
 
@@ -45,6 +45,8 @@ type Config struct {
 	Dial func(context.Context) (Bus, error)
 	// RunDir is for drop-ins; default /run/systemd/system.
 	RunDir string
+	// GuardDir is for the drop-ins of [Guards]; default /etc/systemd/system.control.
+	GuardDir string
 	// Daemon is the unit that must stop before any resource; default systoled.service.
 	Daemon string
 	// PackageLock is locked while packages are installed; default /var/lib/dpkg/lock-frontend.
@@ -209,6 +211,9 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	}
 	if st, err = a.carryOut(ctx, bus, Start); err != nil || st.phase() == running {
 		return err
+	}
+	if st.Unmet != "" {
+		return fmt.Errorf("unit %s did not start, because %s is not met", a.unit, st.Unmet)
 	}
 	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
 }

@@ -48,6 +48,7 @@ import (
 	"systole/crm/service/lvs/directors"
 	"systole/crm/service/lvs/doctor"
 	"systole/crm/service/metrics"
+	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
 	"systole/crm/service/samefiles"
 	"systole/crm/service/secret"
@@ -83,6 +84,7 @@ type daemon struct {
 	secrets  *secret.Server
 	vault    *secret.Vault
 	standby  *standby.Checker
+	mounts   *mountguard.Guard
 	drills   *conductor.Conductor
 	again    atomic.Bool // the program is to be re-executed; see reload.go
 
@@ -236,6 +238,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	}
 	balancing := directors.NewServer(directors.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
 	lookup := d.secrets.Agents(d.agents.Lookup)
+	d.mounts = mountguard.New(mountguard.Config{Name: d.id.Node, StateDir: d.conf.ClusterDir, Node: guardedNode{d}, Lookup: lookup, Log: d.log.With("part", "mounts")})
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
@@ -243,7 +246,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
-		Lookup: gate.Agents(lookup), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
+		Lookup: gate.Agents(d.mounts.Lookup), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
@@ -292,7 +295,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
-		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare,
+		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
 		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
@@ -470,6 +473,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
 	wait.Go(func() { d.standby.Run(ctx) })
+	wait.Go(func() { d.mounts.Run(ctx) })
 	wait.Go(func() { d.keepSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
 	wait.Go(func() { d.obey(ctx, stop) })

@@ -98,19 +98,29 @@ func scopeOf(dir string) (s scope) {
 	if m, ok := s.all.Holding(dir); ok {
 		s.mounts = s.all.Unmounts(m)
 	}
-	s.remote = slices.ContainsFunc(s.all, func(m Mount) bool {
+	s.remote = s.all.remote(dir)
+	return s
+}
+
+func (t Table) remote(dir string) bool {
+	return slices.ContainsFunc(t, func(m Mount) bool {
 		return (m.Type == "nfs" || m.Type == "nfs4" || m.Type == "9p") && (Under(m.Point, dir) || Under(dir, m.Point))
 	})
-	return s
+}
+
+// mountID reads the mount of an open file from its fdinfo.
+func mountID(fdinfo string) (id int, known bool) {
+	text, _ := os.ReadFile(fdinfo)
+	_, rest, _ := strings.Cut(string(text), "mnt_id:")
+	_, err := fmt.Sscan(rest, &id)
+	return id, err == nil
 }
 
 // has tells whether the open file that an fdinfo describes is in the scope. Another namespace has copies of the mounts,
 // with ids of their own, and a busy copy prevents the unmount here.
 func (s scope) has(process, fdinfo string) bool {
-	text, _ := os.ReadFile(fdinfo)
-	_, rest, _ := strings.Cut(string(text), "mnt_id:")
-	var id int
-	if _, err := fmt.Sscan(rest, &id); err != nil || s.mounts == nil {
+	id, known := mountID(fdinfo)
+	if !known || s.mounts == nil {
 		return true
 	}
 	it := func(m Mount) bool { return m.ID == id }

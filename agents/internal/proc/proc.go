@@ -125,6 +125,12 @@ func Is(pid int, kind func(Process) bool) bool {
 	return alive && kind(p)
 }
 
+// Name is [Process.Name], for less than it costs to [Find] the process.
+func Name(pid int) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return string(bytes.TrimSpace(name))
+}
+
 // SessionOf is the session of a process; -1 if there is no such process.
 func SessionOf(pid int) int {
 	session, err := unix.Getsid(pid)

@@ -49,9 +49,7 @@ func (e Eligibility) Allows(r status.ResID, n status.NodeID) bool {
 // narrow bans from a node the dependents of what may not run there. It says whether it has banned any.
 func (e Eligibility) narrow(n status.NodeID) (changed bool) {
 	for _, b := range e.Bonds {
-		sameNode := b.Attribute == "" || b.Attribute == "#uname"
-		binding := sameNode && b.Score >= infinity && b.DependentRole == status.RoleUnknown
-		if binding && e.Allows(b.Dependent, n) && !e.AllowsAs(b.Primary, b.PrimaryRole, n) {
+		if b.Binds() && e.Allows(b.Dependent, n) && !e.AllowsAs(b.Primary, b.PrimaryRole, n) {
 			e.run.tables[b.Dependent][n] = banned
 			changed = true
 		}
@@ -66,4 +64,15 @@ func (e Eligibility) AllowsAs(r status.ResID, role status.Role, n status.NodeID)
 		return false
 	}
 	return e.Allows(r, n)
+}
+
+// Binds says that the dependent runs only on a node of the primary, in whatever role.
+func (b *Bond) Binds() bool {
+	sameNode := b.Attribute == "" || b.Attribute == "#uname"
+	return sameNode && b.Score >= infinity && b.DependentRole == status.RoleUnknown
+}
+
+// Discovers says whether resource-discovery lets the cluster look for a resource on a node.
+func (e Eligibility) Discovers(r status.ResID, n status.NodeID) bool {
+	return r == status.NoRes || e.run.Discovery[r].Allows(n) && e.Discovers(e.run.s.Resources[r].Parent, n)
 }

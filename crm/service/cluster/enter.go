@@ -159,12 +159,16 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	if err := s.o.Dir.retire("node " + self.Node + " left cluster " + self.Cluster + " on " + s.o.Now().UTC().Format(time.DateOnly)); err != nil {
 		return Report{}, err
 	}
+	s.left.Store(true)
 	api.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
 	return Report{Done: []string{
 		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys have been deleted.",
 		"systoled will now exit; run systemctl disable systoled to keep it from starting again.",
 	}}, nil
 }
+
+// Departed says that this node has left its cluster, or has learned that it was removed.
+func (s *Server) Departed() bool { return s.left.Load() || s.removed.Load() || s.disowned.Load() }
 
 // The wait for a DC that takes this node out: some 15 s, for after a hand-over there is none at first.
 const (

@@ -42,6 +42,7 @@ type ServerOptions struct {
 type Server struct {
 	o         ServerOptions
 	changing  sync.Mutex                                      // one change of the cluster's trust at a time; handlers that find it taken refuse
+	left      atomic.Bool                                     // by "crm cluster leave"
 	removed   atomic.Bool                                     // the other nodes refuse this one
 	disowned  atomic.Bool                                     // one of them has gone on without this one; see disowned.go
 	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported

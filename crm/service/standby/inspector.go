@@ -44,7 +44,7 @@ func (in *inspector) refresh() {
 	if now != in.read {
 		in.read = now
 		in.cluster = readiness.Read(now.Root(), time.Now())
-		in.duties = in.cluster.Duties(in.Node)
+		in.duties = slices.Concat(in.cluster.Duties(in.Node), in.cluster.Absences(in.Node))
 	}
 }
 
@@ -52,6 +52,8 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 	switch {
 	case d.Check == readiness.Files:
 		return in.compare(ctx, d)
+	case d.Check == readiness.Stray:
+		return in.lookForStray(ctx, d)
 	case d.Targets != nil:
 		return in.askDevice(ctx, d)
 	}

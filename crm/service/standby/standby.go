@@ -55,6 +55,8 @@ type Config struct {
 	Native  func(resources.AgentID) bool
 	Gate    *Gate
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
+	// Strays returns the units of a resource that run here without the cluster's knowledge.
+	Strays func(ctx context.Context, resource string) ([]string, error)
 	// Fence is not behind the Gate either.
 	Fence Fencer
 	// Answers says whether another node is running at this moment.

@@ -17,6 +17,7 @@ type Check problem.Kind
 const (
 	Validation = Check(problem.NotReady) // the agent's validate-all, and what goes with it
 	Files      = Check(problem.Files)    // the comparison of same-files
+	Stray      = Check(problem.Stray)    // whether a unit runs that should not; the detail of a fault lists the units
 )
 
 // Key identifies a check on one node.
@@ -28,7 +29,7 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, check == Validation || check == Files
+	return Key{check, p.Subject}, check == Validation || check == Files || check == Stray
 }
 
 // Verdict is the outcome of a check.
@@ -98,6 +99,11 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
 	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:
 		return problem.Problem{}, false
+	case f.Check == Stray:
+		p.Summary = f.Resource + " is running on " + f.Node + " outside the cluster's control"
+		p.Cause = "The cluster has not started it there, so it may be working on the wrong data."
+		p.Command = "systemctl disable --now " + f.Detail
+		p.Remedy = fmt.Sprintf("Run %q on %s.", p.Command, f.Node)
 	case f.Check == Files:
 		p.Summary = fmt.Sprintf("The files of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
 		p.Nodes = []string{f.Peer, f.Node}

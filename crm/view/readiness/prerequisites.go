@@ -33,9 +33,17 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 	if c.needs == nil {
 		c.readNeeds()
 	}
+	return c.needs.from(id)
+}
+
+// graph leads from a primitive to those that it depends on.
+type graph map[string][]string
+
+// from returns all that a primitive depends on, directly or not.
+func (g graph) from(id string) map[string]bool {
 	found := map[string]bool{}
 	for queue := []string{id}; len(queue) > 0; queue = queue[1:] {
-		for _, first := range c.needs[queue[0]] {
+		for _, first := range g[queue[0]] {
 			if !found[first] && first != id {
 				found[first] = true
 				queue = append(queue, first)
@@ -46,14 +54,14 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 }
 
 func (c *Cluster) readNeeds() {
-	c.needs = map[string][]string{}
+	c.needs = graph{}
 	for _, b := range c.eligible.Bonds {
 		if b.Score > 0 {
-			c.need(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
+			c.needs.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
 		}
 	}
 	for _, r := range c.ev.Resources() {
-		c.needInTurn(r.Members)
+		c.needs.chain(r.Members)
 	}
 	for _, constraint := range c.s.Config.Constraints {
 		if o, ok := constraint.(*model.Order); ok {
@@ -69,18 +77,18 @@ func (c *Cluster) readOrder(o *model.Order) {
 			sequence = append(sequence, c.ev.Named(name)...)
 		}
 	}
-	c.needInTurn(sequence)
+	c.needs.chain(sequence)
 }
 
-func (c *Cluster) needInTurn(sequence []*model.Resource) {
+func (g graph) chain(sequence []*model.Resource) {
 	for i := 1; i < len(sequence); i++ {
-		c.need(primitivesIn(sequence[i]), primitivesIn(sequence[i-1]))
+		g.link(primitivesIn(sequence[i]), primitivesIn(sequence[i-1]))
 	}
 }
 
-func (c *Cluster) need(dependents, firsts []string) {
+func (g graph) link(dependents, firsts []string) {
 	for _, id := range dependents {
-		c.needs[id] = append(c.needs[id], firsts...)
+		g[id] = append(g[id], firsts...)
 	}
 }
 

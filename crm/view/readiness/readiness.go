@@ -22,7 +22,7 @@ type Cluster struct {
 	s        *status.Status
 	ev       *status.Evaluator
 	eligible placement.Eligibility
-	needs    map[string][]string // see prerequisites.go; nil until a validation fails
+	needs    graph // see prerequisites.go; nil until a validation fails
 }
 
 // Read reads a cib element.
@@ -99,7 +99,20 @@ func (c *Cluster) mountPoint(r *status.Resource, n status.NodeID) string {
 	if agentOf(r).Type != "Filesystem" {
 		return ""
 	}
-	dir := c.ev.Params(r.Index, n)["directory"]
+	return MountPoint(agentOf(r), c.ev.Params(r.Index, n))
+}
+
+// Mounts says whether an agent mounts a file system.
+func Mounts(agent resources.AgentID) bool {
+	return agent.Type == "Filesystem" || IsUnit(agent) && path.Ext(agent.Type) == ".mount"
+}
+
+// MountPoint is where such an agent mounts it; "" if that is no absolute path.
+func MountPoint(agent resources.AgentID, params map[string]string) string {
+	dir := params["directory"]
+	if IsUnit(agent) {
+		dir = unitPath(agent.Type)
+	}
 	if !path.IsAbs(dir) {
 		return ""
 	}

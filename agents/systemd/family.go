@@ -1,0 +1,51 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+)
+
+// This file finds the units that do the work of a resource's unit.
+
+// Member is one of them.
+type Member struct {
+	Unit string // its own name, not an alias
+	// Stopped is false also while it is starting or stopping.
+	Stopped bool
+}
+
+// Family returns a unit and its [State.Parts], except for the parts that are resources themselves. It is empty without systemd.
+func (c Config) Family(ctx context.Context, name string, resources []string) (all []Member, err error) {
+	head, err := c.New(name)
+	if err != nil {
+		return nil, nil // no unit has such a name
+	}
+	bus, err := c.dial(ctx)
+	if errors.Is(err, ErrNoSystemd) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer bus.Close()
+	units := []string{head.unit}
+	for i := 0; i < len(units); i++ {
+		st, err := bus.State(ctx, units[i])
+		if refusal(err) { // systemd does not take the name
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Member{cmp.Or(st.ID, units[i]), st.phase() == stopped})
+		for _, part := range st.Parts {
+			isResource := slices.ContainsFunc(resources, func(other string) bool { return unitName(other) == part })
+			if !isResource && unitName(part) == part && !slices.Contains(units, part) {
+				units = append(units, part)
+			}
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,103 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/google/renameio/v2"
+)
+
+// This file keeps the drop-ins that let a unit start only while its file systems are mounted. They must never stop a unit, or
+// make a start fail: a package's script would fail with it. So they have conditions, and no assertions.
+
+const (
+	// defaultGuardDir is read at boot, and is not among the files that the nodes compare and copy.
+	defaultGuardDir = "/etc/systemd/system.control"
+	// guardName comes after any drop-in that resets the conditions. The package's prerm knows both names.
+	guardName = "zz-systole-mounts.conf"
+)
+
+// Guards are the guards that one daemon has written. They belong to one goroutine at a time.
+type Guards struct {
+	Config
+	// Owner tells the daemons of a machine apart: a demonstration must not remove the guards of the real cluster.
+	Owner string
+
+	unread bool // systemd has yet to read a change
+}
+
+// Set guards each unit with its mount points, and removes all other guards.
+func (g *Guards) Set(ctx context.Context, mountPoints map[string][]string) error {
+	dir := cmp.Or(g.GuardDir, defaultGuardDir)
+	var errs []error
+	old, _ := filepath.Glob(filepath.Join(dir, "*.d", guardName))
+	for _, file := range old {
+		if unit := strings.TrimSuffix(filepath.Base(filepath.Dir(file)), ".d"); len(mountPoints[unit]) == 0 {
+			errs = append(errs, g.remove(file))
+		}
+	}
+	for unit, points := range mountPoints {
+		if len(points) > 0 {
+			errs = append(errs, g.write(filepath.Join(dir, unit+".d", guardName), points))
+		}
+	}
+	if g.unread {
+		err := g.reload(ctx)
+		g.unread = err != nil
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (g *Guards) header() string {
+	return fmt.Sprintf("# Written by Systole (%q) while this unit depends on a file system of the cluster.\n[Unit]\n", g.Owner)
+}
+
+func (g *Guards) write(file string, points []string) error {
+	text := g.header()
+	for _, point := range slices.Compact(slices.Sorted(slices.Values(points))) {
+		if strings.ContainsFunc(point, unicode.IsControl) || strings.TrimRight(point, ` \`) != point {
+			return errors.Join(fmt.Errorf("a unit file cannot name the mount point %q; choose another directory", point), g.remove(file))
+		}
+		text += "ConditionPathIsMountPoint=" + strings.ReplaceAll(point, "%", "%%") + "\n"
+	}
+	if old, _ := os.ReadFile(file); string(old) == text {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	if err := renameio.WriteFile(file, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
+		return err
+	}
+	g.unread = true
+	return nil
+}
+
+func (g *Guards) remove(file string) error {
+	if text, _ := os.ReadFile(file); !strings.HasPrefix(string(text), g.header()) {
+		return nil
+	}
+	if err := os.Remove(file); err != nil {
+		return err
+	}
+	g.unread = true
+	_ = os.Remove(filepath.Dir(file)) // others may have drop-ins there
+	return nil
+}
+
+func (g *Guards) reload(ctx context.Context) error {
+	bus, err := g.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer bus.Close()
+	return bus.Reload(ctx)
+}

@@ -1,0 +1,218 @@
+package readiness
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/control/risk"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/score"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file finds the services that must not run without a file system of the cluster. Unlike a prerequisite, that takes a mandatory constraint.
+
+// Service is a unit or an init script, or another primitive that depends on a file system.
+type Service struct {
+	Probe  resources.Op
+	Mounts []Mount
+}
+
+// Mount is a file system on which a service depends, directly or through other resources.
+type Mount struct {
+	Resource, Dir string
+	Tie           Tie
+}
+
+// Tie is the way in which it does.
+type Tie string
+
+// The ties.
+const (
+	Ordered   Tie = "ordered"   // the file system starts first, but perhaps on another node
+	Colocated Tie = "colocated" // it is on the same node, but may start later
+	Stacked   Tie = "stacked"   // both, as in a group
+)
+
+// Unit is the name of the service for systemd, which also makes units of init scripts; "" for an OCF agent.
+func (s Service) Unit() string {
+	if !knownToSystemd(s.Probe.Agent) {
+		return ""
+	}
+	return s.Probe.Agent.Type
+}
+
+// HasServices says whether [Cluster.Services] may find any. It costs much less than [Read].
+func HasServices(root *cib.Element, now time.Time) bool {
+	return slices.ContainsFunc(effective.Read(root, now).Resources(), func(r effective.Resource) bool {
+		return Mounts(r.Agent()) || knownToSystemd(r.Agent())
+	})
+}
+
+func knownToSystemd(agent resources.AgentID) bool {
+	return IsUnit(agent) || agent.Class == resources.ClassLSB
+}
+
+// Services returns those that the cluster looks for on a node. A ban does not count: "crm resource move" may have made it.
+func (c *Cluster) Services(node string) (all []Service) {
+	n, known := c.s.Node(node)
+	if !known || !works(n) {
+		return nil
+	}
+	primitives := c.probedOn(n)
+	disks := slices.DeleteFunc(slices.Clone(primitives), func(r *status.Resource) bool { return !Mounts(agentOf(r)) })
+	var graphs ties
+	if len(disks) > 0 {
+		graphs = c.readTies()
+	}
+	for _, r := range primitives {
+		s := Service{Probe: c.validateAll(r, n), Mounts: c.mountsOf(r, n, disks, graphs)}
+		s.Probe.Action, s.Probe.CheckLevel = resources.ActionMonitor, 0
+		if s.Unit() != "" || s.Mounts != nil {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// probedOn returns one instance of each primitive.
+func (c *Cluster) probedOn(n *status.Node) (all []*status.Resource) {
+	seen := map[string]bool{}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		plain := r.Kind == model.Primitive && !r.FenceDevice && !r.Orphan && !r.Internal && !c.s.Bundled(r.Index)
+		if plain && !seen[r.BaseID] && c.eligible.Discovers(r.Index, n.Index) {
+			seen[r.BaseID] = true
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func (c *Cluster) mountsOf(r *status.Resource, n *status.Node, disks []*status.Resource, graphs ties) (all []Mount) {
+	agent := agentOf(r)
+	if Mounts(agent) || risk.Of(agent) == risk.Address {
+		return nil
+	}
+	mayUseFiles := knownToSystemd(agent) || risk.Of(agent) == risk.Data
+	after, with := graphs.after.from(r.BaseID), graphs.with.from(r.BaseID)
+	for _, disk := range disks {
+		m := Mount{Resource: disk.BaseID}
+		switch {
+		case after[m.Resource] && with[m.Resource]:
+			m.Tie = Stacked
+		case mayUseFiles && after[m.Resource] && c.eligible.Allows(disk.Index, n.Index):
+			m.Tie = Ordered
+		case mayUseFiles && with[m.Resource] && !graphs.perhapsAfter.from(m.Resource)[r.BaseID]:
+			m.Tie = Colocated
+		default:
+			continue
+		}
+		if m.Dir = MountPoint(agentOf(disk), c.ev.Params(disk.Index, n.Index)); m.Dir != "" {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// unitPath is the directory that a mount unit is named after (systemd.unit(5), "String Escaping"); "" if the name is not valid.
+func unitPath(unit string) string {
+	dir, _ := strconv.Unquote(`"/` + strings.ReplaceAll(strings.TrimSuffix(unit, ".mount"), "-", "/") + `"`)
+	return dir
+}
+
+// ties are the mandatory colocations and orders of starts. perhapsAfter has all other orders too.
+type ties struct{ with, after, perhapsAfter graph }
+
+func (c *Cluster) readTies() ties {
+	t := ties{graph{}, graph{}, graph{}}
+	for _, b := range c.eligible.Bonds {
+		if b.Binds() {
+			t.with.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
+		}
+	}
+	for _, r := range c.ev.Resources() {
+		if len(r.Members) > 1 && effective.TruthOr(c.ev.Meta(r)["ordered"], true) {
+			t.after.chain(r.Members)
+			t.perhapsAfter.chain(r.Members)
+		}
+	}
+	for _, constraint := range c.s.Config.Constraints {
+		if o, ok := constraint.(*model.Order); ok {
+			t.order(c.steps(o), mandatory(o))
+		}
+	}
+	return t
+}
+
+func mandatory(o *model.Order) bool {
+	binding := strings.EqualFold(o.Kind, "mandatory") || o.Kind == "" && score.ParseOr(cmp.Or(o.Score, "1"), 1) != 0
+	return binding && effective.TruthOr(o.RequireAll, true)
+}
+
+// step is an action of some primitives within an order constraint.
+type step struct {
+	ids    []string
+	action string
+}
+
+func (c *Cluster) steps(o *model.Order) (all []step) {
+	add := func(action string, names ...string) {
+		s := step{action: cmp.Or(action, "start")}
+		for _, name := range names {
+			for _, r := range c.ev.Named(name) {
+				s.ids = append(s.ids, primitivesIn(r)...)
+			}
+		}
+		all = append(all, s)
+	}
+	if len(o.Sets) == 0 {
+		add(o.FirstAction, o.First)
+		add(cmp.Or(o.ThenAction, o.FirstAction), o.Then)
+	}
+	for _, set := range o.Sets {
+		if !effective.TruthOr(set.Sequential, true) {
+			add(set.Action, set.Members...)
+			continue
+		}
+		for _, name := range set.Members {
+			add(set.Action, name)
+		}
+	}
+	return all
+}
+
+func (t ties) order(steps []step, mandatory bool) {
+	for i := 1; i < len(steps); i++ {
+		first, then := steps[i-1], steps[i]
+		t.perhapsAfter.link(then.ids, first.ids)
+		firstRuns := first.action == "start" || first.action == "promote"
+		if mandatory && firstRuns && then.action == "start" {
+			t.after.link(then.ids, first.ids)
+		}
+	}
+}
+
+// Absences returns a check of the kind [Stray] for each managed unit that the cluster does not run on a node.
+func (c *Cluster) Absences(node string) (duties []Duty) {
+	n, known := c.s.Node(node)
+	if !known || !works(n) || n.Maintenance || c.s.Options.Maintenance {
+		return nil
+	}
+	runs := map[resources.AgentID]bool{}
+	for _, i := range n.Active {
+		runs[agentOf(&c.s.Resources[i])] = true
+	}
+	for _, r := range c.probedOn(n) {
+		if agent := agentOf(r); knownToSystemd(agent) && r.Managed && !runs[agent] {
+			duties = append(duties, Duty{Key: Key{Stray, r.BaseID}})
+		}
+	}
+	return duties
+}
