@@ -89,7 +89,7 @@ func TestMountWaitsForTheClustersStop(t *testing.T) {
 	for takes, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, time.Hour: resources.DefaultTimeout / 2} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			done := (&machine{knownUntil: began.Add(takes)}).mount(t, t.TempDir())
+			done := (&machine{probe: resources.NotRunning, knownUntil: began.Add(takes)}).mount(t, t.TempDir())
 			if waited := time.Since(began); done != "start fs" || waited != want {
 				t.Errorf("a stop of %v: %q after %v, want the mount after %v", takes, done, waited, want)
 			}

@@ -92,14 +92,15 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	for _, s := range dependents {
 		id := s.Probe.Resource
 		stopping := func() bool { return g.doing(id, resources.ActionStop) || g.runs(id) && ties[id] == readiness.Stacked }
-		switch {
-		case !g.cfg.Node.Manages(id):
-		case g.runs(id) || stopping(): // the scheduler does not order its stop before this start
-			wake.Until(patience, pollEvery, func() bool { return !stopping() })
-		default:
-			if err := g.evict(ctx, patience, s); err != nil {
-				return fmt.Errorf("%s was not mounted: %w", dir, err)
-			}
+		if !g.cfg.Node.Manages(id) {
+			continue
+		}
+		wake.Until(patience, pollEvery, func() bool { return !stopping() }) // the scheduler does not order its stop before this start
+		if g.runs(id) || stopping() {
+			continue
+		}
+		if err := g.evict(ctx, patience, s); err != nil {
+			return fmt.Errorf("%s was not mounted: %w", dir, err)
 		}
 	}
 	return g.kill(ctx, g.look(ctx, dir, dependents...), dir, dependents...)
@@ -198,7 +199,7 @@ func (g *Guard) evict(ctx, patience context.Context, s readiness.Service) error 
 			return err
 		}
 	}
-	if !g.answersProbe(patience, s) {
+	if !g.answersProbe(ctx, s) {
 		return nil
 	}
 	g.cfg.Log.Warn(message, "rsc", s.Probe.Resource)
@@ -234,6 +235,8 @@ func (g *Guard) answersProbe(ctx context.Context, s readiness.Service) bool {
 	if s.Probe.Agent.Class == resources.ClassSystemd {
 		return false
 	}
+	ctx, cancel := share(ctx, 4)
+	defer cancel()
 	res := g.execute(ctx, s.Probe)
 	return !res.Failed(s.Probe) && res.Status == resources.StatusDone && res.Code != resources.NotRunning
 }
