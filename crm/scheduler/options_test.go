@@ -36,7 +36,7 @@ var testedElsewhere = map[string]string{
 	"stonith-max-attempts":     "crm/control/controller.TestStonithMaxAttempts",
 	"stonith-timeout":          "crm/node.TestOptionsTakeEffect",
 	"stonith-watchdog-timeout": "crm/control/controller.TestWaitForAWatchdog",
-	"accept-separate-data":     "crm/view/health.TestFind",
+	"accept-separate-data":     "crm/control/risk.TestSeparateDatabases",
 	"shared-data":              "crm/control/risk.TestSharedData",
 	"takeover-deadline":        "crm/node.TestPairTakesOverAtTheDeadline",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",

@@ -3,6 +3,11 @@ package risk
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/clitext"
+	"systole/crm/effective"
 )
 
 func TestIsDatabase(t *testing.T) {
@@ -15,6 +20,22 @@ func TestIsDatabase(t *testing.T) {
 			if IsDatabase(name) != want {
 				t.Errorf("IsDatabase(%q) is not %v", name, want)
 			}
+		}
+	}
+}
+
+func TestSeparateDatabases(t *testing.T) {
+	for text, want := range map[string]int{
+		"group g vip db": 1,
+		"group g vip db meta accept-separate-data=true": 0,
+		"colocation c -inf: vip db":                     0,
+	} {
+		d := clitext.NewDraft(nil)
+		if err := d.Load("primitive vip ocf:systole:IPaddr2\nprimitive db service:mysql\n"+text, clitext.LoadUpdate); err != nil {
+			t.Fatal(err)
+		}
+		if got := SeparateDatabases(effective.Read(cib.New("cib").Append(d.Configuration()), time.Now())); len(got) != want {
+			t.Errorf("%s: got %d, want %d", text, len(got), want)
 		}
 	}
 }
