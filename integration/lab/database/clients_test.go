@@ -18,7 +18,10 @@ const (
 
 // clients insert rows through the virtual IP, and remember which were acknowledged.
 type clients struct {
-	db *sql.DB
+	database string
+	put      func(ctx context.Context, db *sql.DB, n int) error // writes row n of the table t
+	pause    time.Duration
+	db       *sql.DB
 
 	mu    sync.Mutex
 	next  int
@@ -26,9 +29,14 @@ type clients struct {
 	last  time.Time // when the newest acknowledged insert began
 }
 
-func connect(host string) *sql.DB {
+func insertRow(ctx context.Context, db *sql.DB, n int) error {
+	_, err := db.ExecContext(ctx, "INSERT INTO t VALUES (?)", n)
+	return err
+}
+
+func (c *clients) connect(host string) *sql.DB {
 	cfg := driver.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd, cfg.DBName = "tcp", host+":3306", "shop", "shop", "shop"
+	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd, cfg.DBName = "tcp", host+":3306", "shop", "shop", c.database
 	cfg.Timeout, cfg.InterpolateParams, cfg.Logger = time.Second, true, &driver.NopLogger{}
 	connector, _ := driver.NewConnector(cfg) // it is valid
 	db := sql.OpenDB(connector)
@@ -42,7 +50,7 @@ func (c *clients) write(ctx context.Context) (stop func()) {
 	var all sync.WaitGroup
 	for range writers {
 		all.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(pause) {
+			for ; ctx.Err() == nil; time.Sleep(c.pause) {
 				c.insert(ctx)
 			}
 		})
@@ -57,7 +65,7 @@ func (c *clients) insert(ctx context.Context) {
 	c.next++
 	n, began := c.next, time.Now()
 	c.mu.Unlock()
-	if _, err := c.db.ExecContext(ctx, "INSERT INTO t VALUES (?)", n); err != nil {
+	if err := c.put(ctx, c.db, n); err != nil {
 		return
 	}
 	c.mu.Lock()
@@ -82,8 +90,8 @@ func (c *clients) acknowledged() []int {
 }
 
 // rows reads the table from one server.
-func rows(ctx context.Context, host string) (map[int]bool, error) {
-	db := connect(host)
+func (c *clients) rows(ctx context.Context, host string) (map[int]bool, error) {
+	db := c.connect(host)
 	defer db.Close()
 	found, err := db.QueryContext(ctx, "SELECT n FROM t")
 	if err != nil {

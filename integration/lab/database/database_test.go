@@ -28,13 +28,16 @@ const (
 )
 
 // configuration has long intervals: what is to be noticed at once must not depend on them. Any failure would keep an instance away.
-const configuration = `node a attributes db_mysql_master_IP=10.77.0.11
-node b attributes db_mysql_master_IP=10.77.0.12
-primitive db ocf:systole:mysql \
+const configuration = `primitive db ocf:systole:mysql \
 	params binary=%s config=/srv/my.cnf datadir=/srv/mysql enable_creation=true replication_passwd=secret \
 	op start timeout=180s op stop timeout=120s op promote timeout=30s op demote timeout=120s op notify timeout=90s \
 	op monitor interval=15s timeout=30s role=Promoted op monitor interval=16s timeout=30s role=Unpromoted
 clone dbs db meta promotable=true clone-max=2 notify=true migration-threshold=1
+` + surroundings
+
+// surroundings are what the clone dbs needs: addresses and fencing.
+const surroundings = `node a attributes db_mysql_master_IP=10.77.0.11
+node b attributes db_mysql_master_IP=10.77.0.12
 primitive db-ip ocf:systole:IPaddr2 params ip=` + vip + ` cidr_netmask=24 nic=eth0 op start timeout=60s op stop timeout=60s
 primitive power stonith:fence_lab params pcmk_host_list="a b c" op start timeout=60s
 location not-on-c dbs -inf: c
@@ -79,20 +82,26 @@ type story struct {
 	stopWrites func()
 }
 
-func play(t *testing.T, p product) {
+// newStory defines the machines. They are still off.
+func newStory(t *testing.T, c *clients) story {
 	l := lab.New(t)
 	if _, err := os.Stat("/usr/sbin/mariadbd"); err != nil { // also for its client and its user
 		t.Skip("needs mariadb-server")
 	}
-	s := story{T: t, product: p, clients: &clients{db: connect(vip)}, Cluster: &stage.Cluster{
-		Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")},
-		Prepare: "mkdir /srv/mysql; echo '[mysqld]\nskip-name-resolve\ninnodb_buffer_pool_size=32M\ninnodb_use_native_aio=0\n" + p.settings + "' >/srv/my.cnf",
-	}}
-	defer s.clients.db.Close()
+	s := story{T: t, clients: c, Cluster: &stage.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}}}
+	c.db = c.connect(vip)
+	t.Cleanup(func() { c.db.Close() })
 	for _, n := range s.Nodes[:2] {
 		n.Memory = 768
 		s.must(n.WithDisk(512))
 	}
+	return s
+}
+
+func play(t *testing.T, p product) {
+	s := newStory(t, &clients{database: "shop", put: insertRow, pause: pause})
+	s.product = p
+	s.Prepare = "mkdir /srv/mysql; echo '[mysqld]\nskip-name-resolve\ninnodb_buffer_pool_size=32M\ninnodb_use_native_aio=0\n" + p.settings + "' >/srv/my.cnf"
 	s.must(s.Form(t.Context()))
 	if p.create != nil {
 		s.createOutside()
@@ -141,8 +150,8 @@ func (s story) recovers() {
 	s.stopWrites()
 	s.hasAll(primary)
 	s.await("both servers have the same rows", patience, func() bool {
-		here, err1 := rows(s.Context(), primary.Addr.String())
-		there, err2 := rows(s.Context(), replica.Addr.String())
+		here, err1 := s.clients.rows(s.Context(), primary.Addr.String())
+		there, err2 := s.clients.rows(s.Context(), replica.Addr.String())
 		return err1 == nil && err2 == nil && maps.Equal(here, there)
 	})
 }
@@ -231,7 +240,7 @@ func (s story) member(replica *lab.Node) bool {
 func (s story) hasAll(n *lab.Node) {
 	s.Helper()
 	acked := s.clients.acknowledged()
-	have, err := rows(s.Context(), n.Addr.String())
+	have, err := s.clients.rows(s.Context(), n.Addr.String())
 	s.must(err)
 	s.Logf("%d rows were acknowledged, %s has %d", len(acked), n.Name, len(have))
 	if lost := slices.DeleteFunc(acked, func(row int) bool { return have[row] }); len(lost) > 0 {

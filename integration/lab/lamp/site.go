@@ -75,6 +75,7 @@ func newSite(l *lab.Lab, examples ...string) (*site, error) {
 	s.Pace = editor.Pace{Comment: 300 * time.Millisecond, Writers: 6}
 	s.Owned = story.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
 	s.Keepers, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
+	s.Compare = func(ctx context.Context) error { return story.SameRows(ctx, s.stores[0], s.stores[1]) }
 	return s, nil
 }
 

@@ -2,6 +2,7 @@ package story
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -34,7 +35,7 @@ func DatabasesSound(ctx context.Context, nodes []*lab.Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the databases differ: %v: %w", contents, context.Cause(ctx))
+			return errors.Join(fmt.Errorf("the databases differ: %v: %w", contents, context.Cause(ctx)), keepBinaryLogs(ctx, nodes...))
 		case <-time.After(time.Second):
 		}
 	}

@@ -85,6 +85,7 @@ func (s *Story) Play(f Fault) {
 	from, to := s.Diary.Comments.Gap(began, now)
 	s.Logf("%6.1f s  %-44s reads %5.2f s  writes %5.2f s, from %.2f s to %.2f s  unsure %d  (back after %.0f s, whole %.0f s, read back %.0f s)", time.Since(s.began).Seconds(),
 		r.name, r.reads.Seconds(), r.writes.Seconds(), from.Sub(began).Seconds(), to.Sub(began).Seconds(), r.unsure, back.Sub(began).Seconds(), now.Sub(began).Seconds(), time.Since(began).Seconds())
+	s.compare(f.Name)
 }
 
 // PowerCut cuts a machine's power, and switches it on again when the site works without it.

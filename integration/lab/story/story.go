@@ -46,6 +46,8 @@ type Site struct {
 	// Repaired returns an error while something is still broken after a fault, although the cluster has nothing left
 	// to do: for example while a mirror is not complete. It may be nil.
 	Repaired func(context.Context) error
+	// Compare returns an error if the copies of the data differ. It runs after each fault, while the editor writes. It may be nil.
+	Compare func(context.Context) error
 	// Clean checks databases and file systems at the end, when nobody writes any more. It may be nil.
 	Clean func(context.Context) error
 	// Account is the editor's account. Unless the site is Installed, the editor installs it with this account.
@@ -117,6 +119,7 @@ func (s *Story) End() {
 		ctx, cancel := s.patient()
 		defer cancel()
 		s.Must("at the end", s.Whole(ctx))
+		s.compare("at the end")
 		s.Must("at the end", s.Clean(ctx))
 	}
 	s.blind()
@@ -125,6 +128,17 @@ func (s *Story) End() {
 		lab.Broken(s, what)
 	}
 	s.print()
+}
+
+// compare ends the test if the copies of the data differ.
+func (s *Story) compare(when string) {
+	s.Helper()
+	if s.Compare == nil {
+		return
+	}
+	ctx, cancel := s.Lab.Within(s.Context(), time.Minute)
+	defer cancel()
+	s.Must(when+", comparing the copies", s.Compare(ctx))
 }
 
 // Whole waits until all machines are members, the cluster has nothing left to do, and Repaired returns no error.
