@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/mysql"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -90,6 +91,32 @@ func (r record) Active(ctx context.Context, op resources.Op) ([]string, error) {
 		return nil, err
 	}
 	return activeNodes(doc, cmp.Or(op.Instance, op.Resource))
+}
+
+var _ mysql.Roster = record{}
+
+// Offline are the cluster nodes that are not online.
+func (r record) Offline(ctx context.Context, op resources.Op) (offline []string, err error) {
+	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=nodes")
+	if err != nil {
+		return nil, err
+	}
+	var result struct {
+		Nodes []struct {
+			Name   string `xml:"name,attr"`
+			Type   string `xml:"type,attr"`
+			Online bool   `xml:"online,attr"`
+		} `xml:"nodes>node"`
+	}
+	if err := xml.Unmarshal(doc, &result); err != nil {
+		return nil, fmt.Errorf("cannot parse the output of crm_mon: %w", err)
+	}
+	for _, n := range result.Nodes {
+		if n.Type == "member" && !n.Online {
+			offline = append(offline, n.Name)
+		}
+	}
+	return offline, nil
 }
 
 // Fencing tells whether the cluster fences nodes. crm_mon knows the option's other names, its rules and its default.

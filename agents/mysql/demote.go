@@ -21,6 +21,9 @@ func (r *replica) demote(ctx context.Context) (err error) {
 	}
 	c := r.local()
 	defer c.Close()
+	if closed, err := c.isOn(ctx, readOnly); err == nil && !closed {
+		r.recordEvents(ctx)
+	}
 	if err := r.closeWrites(ctx, c); err != nil {
 		return err
 	}

@@ -3,39 +3,164 @@ package mysql
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
+
+	"systole/agents/internal/upkeep"
 )
 
 // Events of the server's scheduler run as their definers, whom read_only may not bind. A replica gets
 // them parked (DISABLE ON SLAVE), and so they must be on a former primary, or it would write what
-// nobody else has; the new primary is to run them instead.
+// nobody else has. The new primary runs those that were enabled; eventrecord.go knows which.
 
-// parkEvents makes this server's events those of a replica, on this server alone.
-func (c *session) parkEvents(ctx context.Context) error {
+// eventStatus is the same for both dialects.
+type eventStatus string
+
+const (
+	eventEnabled  eventStatus = "ENABLED"
+	eventDisabled eventStatus = "DISABLED"
+	eventParked   eventStatus = "PARKED"
+)
+
+// eventState is the status of one version of an event.
+type eventState struct {
+	status  eventStatus
+	altered string // in Unix seconds; replicas have the same value
+}
+
+type scheduledEvent struct {
+	eventState
+	name, definer string // quoted for a statement
+	originator    string // the id of the server on which it was last altered
+	fresh         bool   // altered in this second, so another change could get the same time
+}
+
+const askEvents = "SELECT event_schema AS db, event_name AS name, definer AS definer, status AS status, originator AS originator, " +
+	"UNIX_TIMESTAMP(last_altered) AS altered, last_altered BETWEEN NOW() AND NOW() + INTERVAL 5 SECOND AS fresh FROM information_schema.events ORDER BY 1, 2"
+
+func (c *session) events(ctx context.Context) (events []scheduledEvent, err error) {
+	if err := c.exec(ctx, "SET SESSION time_zone='+00:00'"); err != nil { // local times are ambiguous once a year
+		return nil, err
+	}
+	rows, err := c.rows(ctx, askEvents)
+	if refusal(err, 1577) { // the server has switched events off altogether
+		return nil, nil
+	}
+	for _, row := range rows {
+		status := eventStatus(row["status"])
+		if slices.Contains(parkedEvent[:], row["status"]) {
+			status = eventParked
+		}
+		events = append(events, scheduledEvent{
+			eventState: eventState{status, row["altered"]},
+			name:       identifier(row["db"]) + "." + identifier(row["name"]), definer: quoteDefiner(row["definer"], c.dialect),
+			originator: row["originator"], fresh: row["fresh"] == "1",
+		})
+	}
+	return events, err
+}
+
+func (c *session) eventsThatAre(ctx context.Context, status eventStatus) ([]scheduledEvent, error) {
+	events, err := c.events(ctx)
+	return slices.DeleteFunc(events, func(e scheduledEvent) bool { return e.status != status }), err
+}
+
+func quoteDefiner(definer string, d dialect) string {
+	at := strings.LastIndexByte(definer, '@')
+	user, host := definer[:max(0, at)], definer[at+1:]
+	if host == "" && d == mariaDB { // a role
+		return identifier(user)
+	}
+	return identifier(user) + "@" + identifier(host)
+}
+
+// alter names the definer, or the agent's account would become it.
+func (e scheduledEvent) alter(to string) string {
+	return "ALTER DEFINER=" + e.definer + " EVENT " + e.name + " " + to
+}
+
+// execUnlogged runs statements on this server alone.
+func (c *session) execUnlogged(ctx context.Context, statements ...string) error {
 	if err := c.exec(ctx, "SET SESSION sql_log_bin=0"); err != nil {
 		return err
 	}
-	return errors.Join(c.alterEvents(ctx, "ENABLED", parkEvent[c.dialect]), c.exec(ctx, "SET SESSION sql_log_bin=1"))
+	err := c.exec(ctx, statements...)
+	return errors.Join(err, c.exec(ctx, "SET SESSION sql_log_bin=1, timestamp=DEFAULT"))
 }
 
-// runEvents makes the parked ones run here; replicas park them again as they hear of it.
-func (c *session) runEvents(ctx context.Context) error {
-	return c.alterEvents(ctx, parkedEvent[c.dialect], "ENABLE")
+// parkEvents makes this server's enabled events those of a replica.
+func (c *session) parkEvents(ctx context.Context) error {
+	events, errs := c.eventsThatAre(ctx, eventEnabled)
+	for _, e := range events {
+		err := c.execUnlogged(ctx, e.alter(parkEvent[c.dialect]))
+		if timedOut(err) {
+			return err
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
 }
 
-func (c *session) alterEvents(ctx context.Context, status, to string) error {
-	events, err := c.rows(ctx, "SELECT event_schema AS db, event_name AS name, definer AS definer FROM information_schema.events WHERE status="+quote(status))
+// restoreEvents gives the parked events the status that they had on the last primary, as far as it is known.
+func (r *replica) restoreEvents(ctx context.Context, c *session, term uint64) (errs error) {
+	events, err := c.eventsThatAre(ctx, eventParked)
+	if len(events) == 0 {
+		return err
+	}
+	record, err := c.eventRecord(ctx)
+	if err != nil {
+		return err
+	}
+	own, err := r.serverIDs(ctx, c, term)
 	if err != nil {
 		return err
 	}
 	for _, e := range events {
-		at := strings.LastIndexByte(e["definer"], '@') // who alters it would become the definer
-		definer := identifier(e["definer"][:max(0, at)]) + "@" + identifier(e["definer"][at+1:])
-		if err := c.exec(ctx, "ALTER DEFINER="+definer+" EVENT "+identifier(e["db"])+"."+identifier(e["name"])+" "+to); err != nil {
-			return err
+		switch record.intended(e, own) {
+		case eventEnabled: // replicas park it again as they hear of it
+			errs = errors.Join(errs, c.exec(ctx, e.alter("ENABLE")))
+		case eventDisabled: // it stays the version that is on record
+			errs = errors.Join(errs, c.execUnlogged(ctx, "SET SESSION timestamp="+e.altered, e.alter("DISABLE")))
+		case eventParked:
 		}
 	}
-	return nil
+	return errs
+}
+
+// serverIDs are those that this node's server may have had before a term.
+func (r *replica) serverIDs(ctx context.Context, c *session, term uint64) ([]string, error) {
+	now, err := c.word(ctx, "SELECT @@global.server_id")
+	ids := []string{now}
+	for earlier := range term {
+		ids = append(ids, fmt.Sprint(serverID(r.op.Node, earlier)))
+	}
+	return ids, err
+}
+
+// checkEvents warns of events that are still parked on a primary.
+func (s server) checkEvents(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+	defer cancel()
+	c := s.local()
+	defer c.Close()
+	replica, err := c.isOn(ctx, readOnly)
+	if replica {
+		return nil
+	}
+	parked, unread := c.eventsThatAre(ctx, eventParked)
+	switch {
+	case err != nil, unread != nil:
+		return upkeep.ErrUnknown
+	case len(parked) == 0:
+		return nil
+	}
+	which := parked[0].name
+	if len(parked) > 1 {
+		which += fmt.Sprintf(" (and %d more)", len(parked)-1)
+	}
+	return fmt.Errorf("the scheduled event %s does not run, because it is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
+		which, parked[0].alter("ENABLE"))
 }
 
 func identifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }

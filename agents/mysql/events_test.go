@@ -39,7 +39,7 @@ func testEventsFollowThePrimary(t *testing.T) {
 		c.settle(replica.op.Node+" holds everything", c.protected(replica.op.Node), primary.op.Node, replica.op.Node)
 		id := primary.word("SELECT @@server_id")
 		primary.awaitWord("SELECT MAX(n) IS NOT NULL AND MAX(n) = (SELECT MAX(n) FROM `shop``s`.t WHERE server = "+id+") FROM `shop``s`.t", "1")
-		if got := primary.word(status); !strings.HasPrefix(got, "ENABLED,") {
+		if got := primary.word(status); got != "ENABLED,DISABLED" {
 			t.Errorf("on the primary %s: %s", primary.op.Node, got)
 		}
 		if got := replica.word(status); strings.Contains(got, "ENABLED,") && !strings.HasPrefix(got, parkedEvent[replica.dialect]+",") {
@@ -68,6 +68,55 @@ func testEventsFollowThePrimary(t *testing.T) {
 	if now := a.word(body); now != made {
 		t.Errorf("the events were\n%s\nand are\n%s", made, now)
 	}
+}
+
+// eventsAre compares the status of all events, in the order of their comments.
+func (m *machine) eventsAre(want string) {
+	m.t.Helper()
+	got := m.word("SELECT GROUP_CONCAT(status ORDER BY event_comment) FROM information_schema.events")
+	if got = strings.ReplaceAll(got, parkedEvent[m.dialect], "PARKED"); got != want {
+		m.t.Fatalf("the events on %s are %s, want %s", m.op.Node, got, want)
+	}
+}
+
+func TestAlteredEvents(t *testing.T) { both(t, testAlteredEvents) }
+
+func testAlteredEvents(t *testing.T) {
+	c, a, b := schedulingPair(t)
+	const odd, daily = "shop.`it's ``ä.\\ ?`", " ON SCHEDULE EVERY 1 DAY "
+	const kept = "SELECT GROUP_CONCAT(definer, time_zone, starts, on_completion ORDER BY event_comment) FROM information_schema.events"
+	a.exec("SET GLOBAL time_zone='+05:00'")
+	a.shop()
+	a.exec("CREATE ROLE clerk")
+	a.exec("CREATE USER 'x@y'@'10.%'")
+	a.exec("CREATE DEFINER=clerk EVENT " + odd + daily + "DISABLE COMMENT '1' DO DO 1")
+	a.exec("CREATE DEFINER='x@y'@'10.%' EVENT shop.two" + daily + "ON COMPLETION PRESERVE COMMENT '2' DO DO 1")
+	a.exec("CREATE EVENT shop.three" + daily + "COMMENT '3' DO DO 1")
+	c.settle("b holds everything", c.protected("b"), "a", "b")
+
+	a.exec("ALTER DEFINER=clerk EVENT " + odd + " ENABLE") // no monitor sees these
+	a.exec("ALTER DEFINER='x@y'@'10.%' EVENT shop.two RENAME TO shop.second DISABLE")
+	made := a.word(kept)
+	a.do(resources.ActionDemote, resources.OK)
+	b.do(resources.ActionPromote, resources.OK)
+	b.eventsAre("ENABLED,DISABLED,ENABLED")
+	if now := b.word(kept); now != made {
+		t.Errorf("the events were\n%s\nand are\n%s", made, now)
+	}
+	c.settle("a holds everything", func() bool { return c.note("a").Role == RoleReplica && c.protected("a")() }, "b", "a")
+
+	b.exec("ALTER EVENT shop.three DISABLE") // the record still says that it is enabled
+	b.kill()
+	c.running("a")
+	a.do(resources.ActionPromote, resources.OK)
+	a.eventsAre("ENABLED,DISABLED,PARKED")
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "`shop`.`three` does not run")
+
+	a.exec("DROP TABLE " + eventTable) // as under a release that kept no record
+	a.kill()
+	a.do(resources.ActionStart, resources.OK)
+	a.do(resources.ActionPromote, resources.OK)
+	a.eventsAre("ENABLED,DISABLED,PARKED")
 }
 
 // A former primary has so many events that some would run before all are parked, and then it would have what the new primary lacks.

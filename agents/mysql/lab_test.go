@@ -30,6 +30,7 @@ type registry struct {
 	kept      map[string]map[string]string // by node
 	transient map[string]map[string]string
 	active    []string
+	offline   []string
 	deaf      bool // there is no DC
 	reads     int  // of kept
 }
@@ -94,6 +95,8 @@ func (g *registry) Kept(context.Context, resources.Op) (map[string]map[string]st
 }
 
 func (g *registry) Active(context.Context, resources.Op) ([]string, error) { return g.active, nil }
+
+func (g *registry) Offline(context.Context, resources.Op) ([]string, error) { return g.offline, nil }
 
 // product is a kind of server, with a data directory as it is made, once for all tests.
 type product struct {

@@ -45,6 +45,12 @@ type Cluster interface {
 	Active(ctx context.Context, op resources.Op) ([]string, error)
 }
 
+// Roster is an optional part of a [Cluster]. Without it, a first promotion does not wait for nodes that are offline.
+type Roster interface {
+	// Offline are the cluster nodes that are not online.
+	Offline(ctx context.Context, op resources.Op) ([]string, error)
+}
+
 // Agent is safe for concurrent use.
 type Agent struct {
 	// Cluster is needed by promotable clones only.

@@ -26,7 +26,11 @@ func (r *replica) promoteOrWait(ctx context.Context) resources.Result {
 		return ocferr.Result(ctx, err)
 	}
 	r.log.Warn("the instance is not promoted yet", "reason", err.Error())
-	if err := r.cluster.Score(ctx, r.op, -1); err != nil {
+	score := -1
+	if isEmpty(err) {
+		score = scoreNever
+	}
+	if err := r.setScore(ctx, score); err != nil {
 		r.log.Info("cannot remove the promotion score", "err", err)
 	}
 	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
@@ -94,6 +98,9 @@ func (r *replica) promote(ctx context.Context) error {
 	v, err := Judge(Facts{Self: r.op.Node, Instances: instances, Notes: notes, Accept: r.accept})
 	if err != nil {
 		return fmt.Errorf("not promoted: %w", err)
+	}
+	if err := r.checkEmpty(ctx, c, self, notes, kept); err != nil {
+		return fmt.Errorf("%w: %w", errLater, err)
 	}
 	if v.Source != r.op.Node {
 		i := slices.IndexFunc(instances, func(i Instance) bool { return i.Node == v.Source })
@@ -171,6 +178,11 @@ func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) erro
 			"CREATE TABLE IF NOT EXISTS "+beatTable+" (id INT PRIMARY KEY, beat BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB"); err != nil {
 			return err
 		}
+		if self.Applied.String() == "" {
+			if err := r.recordOrigin(ctx, c); err != nil {
+				return err
+			}
+		}
 		if self, err = c.instance(ctx, r.op.Node); err != nil { // a replica that has the tables and not yet the row has nothing of its own
 			return err
 		}
@@ -191,7 +203,7 @@ func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) erro
 	if err := c.exec(ctx, "SET GLOBAL read_only=OFF"); err != nil {
 		return err
 	}
-	if err := c.runEvents(ctx); err != nil {
+	if err := r.restoreEvents(ctx, c, v.Term); err != nil {
 		r.log.Warn("cannot enable all of the former primary's scheduled events on this server", "err", err)
 	}
 	return r.cluster.Score(ctx, r.op, scorePrimary)

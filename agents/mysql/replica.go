@@ -40,6 +40,9 @@ func (r *replica) execute(ctx context.Context) resources.Result {
 	case resources.ActionStop:
 		err = r.end(ctx)
 	case resources.ActionMonitor, "status":
+		if r.op.IsProbe() {
+			r.announceTables(ctx)
+		}
 		return r.watchOver(ctx)
 	case resources.ActionPromote:
 		return r.promoteOrWait(ctx)
@@ -63,7 +66,18 @@ const (
 	scorePrimary = 1000
 	scoreIn      = 100
 	scoreBehind  = 10
+	scoreNever   = -1000000 // -INFINITY: unlike a missing score, it outweighs every location constraint
 )
+
+// scoreAttr is the attribute that crm_attribute --promotion sets.
+func (r *replica) scoreAttr() string { return "master-" + r.name() }
+
+func (r *replica) setScore(ctx context.Context, score int) error {
+	if score == scoreNever {
+		return r.cluster.Set(ctx, r.op, r.scoreAttr(), strconv.Itoa(score))
+	}
+	return r.cluster.Score(ctx, r.op, score)
+}
 
 // notes reads what all nodes have on record.
 func (r *replica) notes(ctx context.Context) (notes map[string]Note, kept map[string]map[string]string, err error) {
@@ -340,13 +354,18 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 	if err := Joins(self, from); err != nil {
 		return err
 	}
+	c := r.local()
+	defer c.Close()
+	if self.Term == 0 {
+		if err := r.checkOrigin(ctx, c, from.Node, r.address(from.Node, kept)); err != nil {
+			return err
+		}
+	}
 	if own.Term < from.Term { // from now on it has what others confirmed
 		if err := r.keep(ctx, Note{Role: RoleReplica, Term: from.Term, Nonce: from.Nonce, State: StateOut}); err != nil {
 			return err
 		}
 	}
-	c := r.local()
-	defer c.Close()
 	host, port, err := net.SplitHostPort(r.address(from.Node, kept))
 	if err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
@@ -493,12 +512,20 @@ func (r *replica) examine(ctx context.Context) (primary bool, err error) {
 
 // score sets the promotion score that fits the instance now.
 func (r *replica) score(ctx context.Context) error {
-	self, err := r.askNode(ctx, r.op.Node, nil)
+	c := r.local()
+	defer c.Close()
+	self, err := r.own(ctx, c)
 	if err != nil {
 		return err
 	}
-	notes, _, err := r.notes(ctx)
+	notes, kept, err := r.notes(ctx)
 	if err != nil {
+		return err
+	}
+	switch err := r.checkEmpty(ctx, c, self, notes, kept); {
+	case isEmpty(err):
+		return r.setScore(ctx, scoreNever)
+	case err != nil:
 		return err
 	}
 	return r.cluster.Score(ctx, r.op, scoreOf(self, notes))

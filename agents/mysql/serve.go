@@ -94,6 +94,11 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case now.delay > 0: // it loses nothing by that, and stays a member
 		trouble = fmt.Errorf("this replica is configured with a replication delay of %d seconds, which would also delay a failover; set %s=0", now.delay, sourceDelay[c.dialect])
 	}
+	empty := r.checkEmpty(ctx, c, self, notes, kept)
+	if isEmpty(empty) {
+		score = scoreNever
+	}
+	trouble = cmp.Or(trouble, empty)
 	lag, known := seconds(now.lag)
 	late := known && lag > r.maxLag
 	if err := r.publish(ctx, score, lagText(now.lag), !late && trouble == nil); err != nil {

@@ -34,6 +34,9 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 			return err
 		}
 	}
+	if !stalled {
+		defer r.recordContent(ctx, c, kept) // last, because commits may be waiting for what follows
+	}
 	sight, err := r.look(ctx, c, notes, now)
 	if err != nil {
 		return err
@@ -54,6 +57,14 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 		}
 	}
 	return err
+}
+
+// recordContent leaves word of the primary's tables and events for its successor.
+func (r *replica) recordContent(ctx context.Context, c *session, kept map[string]map[string]string) {
+	if _, err := r.recordTables(ctx, c, kept); err != nil {
+		r.log.Info("cannot record whether the database has tables", "err", err)
+	}
+	r.recordEvents(ctx)
 }
 
 // manage carries out the plan for the members.
@@ -195,8 +206,8 @@ func (r *replica) publish(ctx context.Context, score int, lag string, readable b
 	}
 	now := all[r.op.Node]
 	var errs []error
-	if cmp.Or(now["master-"+r.name()], "-1") != strconv.Itoa(score) { // as crm_attribute --promotion calls it
-		errs = append(errs, r.cluster.Score(ctx, r.op, score))
+	if cmp.Or(now[r.scoreAttr()], "-1") != strconv.Itoa(score) {
+		errs = append(errs, r.setScore(ctx, score))
 	}
 	reader := "0"
 	if readable {

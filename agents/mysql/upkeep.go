@@ -26,19 +26,23 @@ const glanceWithin = 2 * time.Second
 
 func (a Agent) upkeep(s server, op resources.Op) upkeep.Server {
 	files := func() []string { return s.inputs().all() }
+	checks := map[string]upkeep.Check{
+		"datadir":  {Run: func(ctx context.Context) error { return s.overruled(ctx, op) }, Files: files},
+		"settings": {Run: s.checkSettings},
+		"tables":   {Run: s.checkTables, Files: s.schemaDirectories},
+	}
+	if promotable(op) {
+		checks["events"] = upkeep.Check{Run: s.checkEvents}
+	}
 	return upkeep.Server{
 		Dir: a.Dir, Op: op, Reopen: s.reopenLogs, IsData: s.inSchema,
 		PID: func() int {
 			p, _ := s.running()
 			return p.PID
 		},
-		Files: files,
-		Test:  func(ctx context.Context) error { return a.startable(ctx, s, op) },
-		Checks: map[string]upkeep.Check{
-			"datadir":  {Run: func(ctx context.Context) error { return s.overruled(ctx, op) }, Files: files},
-			"settings": {Run: s.checkSettings},
-			"tables":   {Run: s.checkTables, Files: s.schemaDirectories},
-		},
+		Files:  files,
+		Test:   func(ctx context.Context) error { return a.startable(ctx, s, op) },
+		Checks: checks,
 	}
 }
 

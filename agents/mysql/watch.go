@@ -58,7 +58,7 @@ type pulse struct {
 
 // links are the part of a pulse that stays the same while all is well.
 type links struct {
-	source, mark                    string
+	source, mark, events            string
 	replicas, delay                 int
 	connected, applying, confirming bool
 }
@@ -127,10 +127,13 @@ func (s server) pulse(ctx context.Context) (p pulse, err error) {
 	if err != nil {
 		return p, err
 	}
+	var events string
 	if replica, _ := c.isOn(ctx, readOnly); replica {
 		_ = s.mark(now.filter) // it may be gone when the monitor comes, which reports what fails here
+	} else {
+		events = c.eventsDigest(ctx)
 	}
 	confirming, err := c.isOn(ctx, confirms)
-	p.links = links{now.source, s.marked(), len(hosts), now.delay, now.connected, now.applying, confirming}
+	p.links = links{now.source, s.marked(), events, len(hosts), now.delay, now.connected, now.applying, confirming}
 	return p, err
 }

@@ -16,13 +16,13 @@ import (
 	sites "systole/integration/lab/story"
 )
 
-// lampDatabase is the resource of conf/examples/ha-lamp, except that it creates its data directory.
+// lampDatabase is the resource of conf/examples/ha-lamp, except that it creates its data directory and retries sooner.
 const lampDatabase = `primitive db ocf:systole:mysql \
 	params binary=/usr/sbin/mariadbd config=/srv/my.cnf datadir=/srv/mysql enable_creation=true replication_passwd=secret \
 		pid=/run/mysqld/site.pid socket=/run/mysqld/site.sock \
 	op start timeout=120s op stop timeout=120s op promote timeout=120s op demote timeout=120s op notify timeout=90s \
 	op monitor interval=5s timeout=60s role=Promoted op monitor interval=6s timeout=60s role=Unpromoted
-clone dbs db meta promotable=true clone-max=2 notify=true migration-threshold=1 failure-timeout=10s
+clone dbs db meta promotable=true clone-max=2 notify=true migration-threshold=1 failure-timeout=3s
 `
 
 // randomFaults are drawn with equal chances. A machine that the cluster has fenced is switched on again.
