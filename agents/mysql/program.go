@@ -129,6 +129,9 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 	if err := set.unfit(d, atStart); err != nil {
 		return nil, ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters%s)", err, r.config, phrase{"", ", as well as settings saved with SET PERSIST"}[d])
 	}
+	if set["binlog-format"] == "" && d == mariaDB { // it is MySQL's default; DESIGN.md has the reasons
+		r.clone = append(r.clone, "--binlog-format=ROW")
+	}
 	return set, r.hasPlugins(ctx, set)
 }
 

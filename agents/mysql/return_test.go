@@ -287,3 +287,43 @@ func testPrimaryGoesOnWithoutTheDead(t *testing.T) {
 		t.Errorf("the dead replica is a member again: %v", n)
 	}
 }
+
+// Logged as a statement, an update that changes nothing waits for a replica too, but MariaDB does not cut it off its log.
+func TestFormerPrimaryRejoinsAfterAnUpdateWithoutEffect(t *testing.T) {
+	c, a, b := newPair(t)
+	a.shop()
+	a.exec("INSERT INTO shop.t VALUES (1)")
+	b.stopReplica("IO_THREAD")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	_ = a.session().exec(ctx, "UPDATE shop.t SET n = 1") // it times out if it is logged
+	a.kill()
+	c.running("b")
+	b.do(resources.ActionPromote, resources.OK)
+	c.running("a", "b")
+	a.do(resources.ActionStart, resources.OK)
+}
+
+// A configured format stays. During an upgrade, too, one server logs statements and the other rows.
+func TestSwitchBetweenLogFormats(t *testing.T) {
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"], c.machines["b"]
+	a.params["config"] = filepath.Join(a.dir, "my.cnf")
+	if err := os.WriteFile(a.params["config"], []byte("[mysqld]\nbinlog_format=MIXED\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.running("a", "b")
+	a.do(resources.ActionStart, resources.OK)
+	b.do(resources.ActionStart, resources.OK)
+	if got := a.word("SELECT @@binlog_format") + " " + b.word("SELECT @@binlog_format"); got != "MIXED ROW" {
+		t.Fatalf("the formats are %s", got)
+	}
+	a.do(resources.ActionPromote, resources.OK)
+	c.settle("b holds everything", c.protected("b"), "a", "b")
+	a.shop()
+	a.exec("INSERT INTO shop.t VALUES (1)")
+	a.exec("UPDATE shop.t SET n = 1")
+	a.do(resources.ActionDemote, resources.OK)
+	b.do(resources.ActionPromote, resources.OK)
+	c.settle("a holds everything", c.protected("a"), "b", "a")
+}
