@@ -22,9 +22,14 @@ func (c *clone) barred(m *machine, why string) {
 	c.t.Helper()
 	for action, code := range map[resources.Action]resources.Code{resources.ActionPromote: resources.ErrGeneric, resources.ActionMonitor: resources.Degraded} {
 		m.says(action, code, "it is empty", why)
-		if got := c.transient[m.op.Node]["master-db"]; got != strconv.Itoa(scoreNever) {
-			c.t.Errorf("after %s, the score of %s is %s", action, m.op.Node, got)
-		}
+		c.noCandidate(m)
+	}
+}
+
+func (c *clone) noCandidate(m *machine) {
+	c.t.Helper()
+	if got := c.transient[m.op.Node]["master-db"]; got != strconv.Itoa(scoreNever) {
+		c.t.Errorf("the score of %s is %s", m.op.Node, got)
 	}
 }
 
@@ -50,6 +55,7 @@ func testEmptyTwin(t *testing.T) {
 	delete(a.params, "accept_data_loss")
 	b.do(resources.ActionPromote, resources.OK)
 	a.says(resources.ActionMonitor, resources.ErrPerm, "this instance is empty", "to rebuild")
+	c.noCandidate(a)
 
 	b.exec("DROP TABLE " + originTable) // as after a first promotion by a release that did not record it
 	c.settle("a follows", c.protected("a"), "b", "a")
@@ -60,6 +66,7 @@ func testEmptyTwin(t *testing.T) {
 }
 
 func TestDataDoesNotFollowAnEmptyPrimary(t *testing.T) {
+	long(t)
 	c := newClone(t, "a", "b")
 	a, b := c.machines["a"], c.machines["b"]
 	b.withOldData()

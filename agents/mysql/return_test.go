@@ -306,6 +306,7 @@ func TestFormerPrimaryRejoinsAfterAnUpdateWithoutEffect(t *testing.T) {
 
 // A configured format stays. During an upgrade, too, one server logs statements and the other rows.
 func TestSwitchBetweenLogFormats(t *testing.T) {
+	long(t)
 	c := newClone(t, "a", "b")
 	a, b := c.machines["a"], c.machines["b"]
 	a.params["config"] = filepath.Join(a.dir, "my.cnf")

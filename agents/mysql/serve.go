@@ -40,7 +40,7 @@ const backlogWithin = 2 * time.Second
 func (r *replica) serve(ctx context.Context, c *session) error {
 	notFollowing := r.follow(ctx) // the primary may be dead: that is not a fault of this one
 	if d, diverged := errors.AsType[DivergedError](notFollowing); diverged {
-		return errors.Join(r.needsRebuild(d, d.Primary), r.cluster.Score(ctx, r.op, -1))
+		return errors.Join(r.needsRebuild(d, d.Primary), r.setScore(ctx, scoreNever))
 	}
 	notes, kept, err := r.notes(ctx)
 	if err != nil {
@@ -64,7 +64,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	}
 	if now.refused {
 		return errors.Join(r.needsRebuild(fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
-			r.cluster.Score(ctx, r.op, -1))
+			r.setScore(ctx, scoreNever))
 	}
 	if now.applyError != "" && led {
 		return fmt.Errorf("replication of %s has stopped: %s", r, now.applyError)

@@ -121,9 +121,7 @@ func testReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 		if !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "rebuild") {
 			t.Errorf("reason %q", res.Reason)
 		}
-		if got := c.transient["b"]["master-db"]; got != "-1" {
-			t.Errorf("promotion score %q", got)
-		}
+		c.noCandidate(b)
 	}
 }
 
