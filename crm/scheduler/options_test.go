@@ -39,6 +39,7 @@ var testedElsewhere = map[string]string{
 	"accept-separate-data":     "crm/control/risk.TestSeparateDatabases",
 	"shared-data":              "crm/control/risk.TestSharedData",
 	"takeover-deadline":        "crm/node.TestPairTakesOverAtTheDeadline",
+	"template-edition":         "crm/view/health.TestOutdatedSite",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",
 	"two-node-takeover":        "crm/control/risk.TestEverythingDoesNotWaitForFencing",
 	"ride-out":                 "crm/node.TestLongerRideOut",

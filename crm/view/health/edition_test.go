@@ -1,0 +1,23 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"systole/crm/status"
+)
+
+func TestOutdatedSite(t *testing.T) {
+	const site = "primitive db ocf:systole:Dummy params datadir=/srv/site/mysql\ngroup site db"
+	const ofTemplate = "\nlocation site-place site 0: a"
+	for text, want := range map[string]string{
+		site:              "none",
+		site + ofTemplate: `run "crm template lamp-pair --update" on the active machine`,
+		site + " meta template-edition=3" + ofTemplate: "none",
+	} {
+		root := settled(configured(t, threeNodes(t), text))
+		if got := listed(Find(Facts{Now: now, Status: status.Unpack(root, now)})); !strings.Contains(got, want) {
+			t.Errorf("%s:\ngot %s, want %s", text, got, want)
+		}
+	}
+}
