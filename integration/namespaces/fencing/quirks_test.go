@@ -61,7 +61,7 @@ func TestMigratedGuestIsNotFenced(t *testing.T) {
 
 	p.behave(quirks{elsewhere: "a"})
 	p.says("b", "! crm health --check", blocked)
-	p.says("b", "kill -HUP $(pgrep -o -x systoled); sleep 5")
+	p.must(p.Reload(t.Context(), p.Node("b")))
 	p.until("b", "crm cluster status | grep together")
 	p.Node("a").PowerCut()
 	p.until("b", "crm health | grep 'proves nothing'")
