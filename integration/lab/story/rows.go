@@ -16,7 +16,7 @@ const (
 	// dumpRows writes each row of the site's database as one line of rows.sql, among the machine's logs.
 	dumpRows = "mariadb-dump -S /run/mysqld/site.sock --single-transaction --compact --no-create-info --skip-extended-insert --result-file=/lab/%s/rows.sql wordpress"
 	// copyBinaryLogs puts the binary, relay and error logs there too.
-	copyBinaryLogs = "cp /srv/mysql/*-bin.* /srv/mysql/error.log /lab/%s/"
+	copyBinaryLogs = "cp /srv/mysql/*-bin.* /var/log/mysql/error.log /lab/%s/"
 	// shownRows is how many differing rows an error lists.
 	shownRows = 20
 )
