@@ -41,6 +41,9 @@ const bmcCommands = "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 
 // Start adds an address to a network interface, and runs a BMC there until the test ends.
 func Start(t *testing.T, c Chassis, link, address string) {
 	t.Helper()
+	if err := exec.Command("ip", "link", "set", "lo", "up").Run(); err != nil { // it is down in a new network namespace
+		t.Fatalf("the BMC at %s needs the loopback interface: %v", address, err)
+	}
 	wire := httptest.NewServer(c)
 	t.Cleanup(wire.Close)
 	dir := t.TempDir()

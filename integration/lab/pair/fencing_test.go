@@ -70,13 +70,14 @@ func TestMainboardDies(t *testing.T) {
 		m.blankDisk(n, 416)
 	}
 	m.boot("rm /usr/sbin/nginx" + offline)
-	m.apply(m.form(), "address="+address.String())
 	setup := "crm cluster fencing setup ipmi --yes --password-file - username=cluster cipher=3"
 	for i, n := range m.Nodes {
 		bmc := fmt.Sprint("10.77.0.20", i+1)
 		ipmisim.Start(t, ipmisim.Chassis{IsOn: n.Running, Off: n.PowerCut, On: func() error { return nil }}, "lab0", bmc)
+		m.run(m.b, "ipmitool -I lanplus -C 3 -U cluster -P "+ipmisim.Password+" -H "+bmc+" chassis power status")
 		setup += " " + n.Name + ".ip=" + bmc
 	}
+	m.apply(m.form(), "address="+address.String())
 	m.until(m.a, "sleep 1; grep UpToDate/UpToDate /proc/drbd")
 	m.run(m.a, "echo "+ipmisim.Password+" | "+setup)
 	m.healthyOn(m.a)
