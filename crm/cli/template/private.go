@@ -15,5 +15,7 @@ func privatePatterns(scripts string) []string {
 		`(?i)(~|\.(bak|backup|old|orig|save|sw[op]|module|install|theme|twig|ini|env|wpress))$`,
 		`(?i)\.(sql|mysql|dump|sqlite3?|db|log)([._-](\d+|txt|tar|t?gz|bz2|xz|zst|zip|7z|rar|wal))*$`,
 		`(?i)/((backup|dump)[\d._-]*\.(zip|tar|tgz|tar\.\w+|gz)|error_log|auth\.json|composer\.(json|lock)|config/.*\.ya?ml)$`,
+		`(?i)/(id_(rsa|dsa|ecdsa|ed25519)|(server|private|ssl|tls)\.key|privkey\d*\.pem|(docker-)?compose[\w.-]*\.ya?ml)$`,
+		`(?i)/wp-content/(updraft|ai1wm-backups|backups?(-[\w-]+)?)/.`,
 	}
 }
