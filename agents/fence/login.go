@@ -53,7 +53,7 @@ type login struct {
 type loginKey [sha256.Size]byte
 
 // connectionParams say, beside loginParams, where and how an agent logs in.
-var connectionParams = regexp.MustCompile(`^(ip|ipaddr|ipport|target|cipher|lanplus|auth|privlvl|hexadecimal_kg|secure|notls|` +
+var connectionParams = lazily(`^(ip|ipaddr|ipport|target|cipher|lanplus|auth|privlvl|hexadecimal_kg|secure|notls|` +
 	`(ssl|ssh|snmp|tls|inet|api|auth|redfish).*|.*(sudo|_prompt|_path|login_timeout))$`)
 
 // loginFiles are the parameters that name a file with credentials.
@@ -65,7 +65,7 @@ func keyOf(params map[string]string) (_ loginKey, logsIn bool) {
 	for name, value := range params {
 		isCredential := slices.Contains(loginParams, name)
 		logsIn = logsIn || isCredential
-		if isCredential || connectionParams.MatchString(name) {
+		if isCredential || connectionParams().MatchString(name) {
 			parts[name] = value
 		}
 	}
@@ -121,16 +121,16 @@ func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call,
 }
 
 var (
-	unreachable = regexp.MustCompile(`(?i)connection refused|no route to host|network is unreachable|certificate verify failed`)
-	unknownPlug = regexp.MustCompile(`(?i)plug is not available`)
-	aboutALogin = regexp.MustCompile(`(?i)log ?in|authenticat|unauthori|password|denied`)
+	unreachable = lazily(`(?i)connection refused|no route to host|network is unreachable|certificate verify failed`)
+	unknownPlug = lazily(`(?i)plug is not available`)
+	aboutALogin = lazily(`(?i)log ?in|authenticat|unauthori|password|denied`)
 )
 
 // mayBeRefusal says whether the device may have counted a failure as a wrong password.
 func mayBeRefusal(meta *resources.Metadata, res resources.Result) bool {
-	loggedIn := meta.Offers("list") && unknownPlug.MatchString(res.Output) // a BMC's agent prints the same for a wrong password
+	loggedIn := meta.Offers("list") && unknownPlug().MatchString(res.Output) // a BMC's agent prints the same for a wrong password
 	ran := res.Code == resources.ErrGeneric && res.Status != resources.StatusError
-	return ran && !loggedIn && !unreachable.MatchString(res.Output)
+	return ran && !loggedIn && !unreachable().MatchString(res.Output)
 }
 
 // answer returns the result of a check that need not or must not log in.
@@ -149,7 +149,7 @@ func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Resul
 // nextTry needs the lock. crowded says that more than two nodes share the account's patience.
 func (l *login) nextTry(c Check, crowded bool) time.Time {
 	// Polling happens during network faults, so its failure must not fail the next monitor.
-	looksRefused := l.failedCheck != Polling && aboutALogin.MatchString(l.failure.Output)
+	looksRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
 	switch {
 	case c == Routine && l.failures > 1:
 		return l.last.Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
@@ -173,4 +173,9 @@ func (l *login) fail(c Check, res resources.Result) {
 	l.failures++
 	l.last, l.beforeLast = time.Now(), l.last
 	l.failedCheck, l.failure = c, res
+}
+
+// lazily compiles a pattern at its first use, and not at the start of every tool.
+func lazily(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

@@ -17,15 +17,26 @@ import (
 // AcceptSeparate is the meta attribute by which somebody accepts what [SeparateDatabases] finds.
 const AcceptSeparate = "accept-separate-data"
 
-// databaseName allows for what packagers add to a name: a collection, a version, an instance, a port.
-var databaseName = regexp.MustCompile(`^(rh-[a-z]+[0-9]+-|snap\.[a-z0-9-]+\.|container-)?` +
-	`(postgres(ql)?|postgrespro(-[a-z0-9]+)?|postmaster|pgsql|edb-as|mysqld?|mariadbd?|percona|mongodb?|redis|valkey|keydb|` +
-	`slapd|dirsrv|mssql|oracle(-xe|-free)?|db2|firebird|couchdb|couchbase|influxdb?|clickhouse|cassandra|scylla|` +
-	`elasticsearch|opensearch|neo4j|etcd|cockroach(db)?|arangodb|rethinkdb)` +
-	`([-_]?[0-9][0-9.]*(c|ai)?)?(-stack)?([-.](super)?server)?(@.*)?(\.service|\.socket)?$`)
+const databases = "postgres postgresql postgrespro postmaster pgsql edb-as mysql mysqld mariadb mariadbd percona mongod mongodb redis valkey keydb " +
+	"slapd dirsrv mssql oracle oracle-xe oracle-free db2 firebird couchdb couchbase influxd influxdb clickhouse cassandra scylla " +
+	"elasticsearch opensearch neo4j etcd cockroach cockroachdb arangodb rethinkdb"
+
+// Packagers add to a name: a collection before it, and an edition, a version or an instance after it.
+const (
+	packagersPrefix = `^(rh-[a-z]+[0-9]+-|snap\.[a-z0-9-]+\.|container-)?`
+	packagersSuffix = `(pro-[a-z0-9]+)?([-_]?[0-9][0-9.]*(c|ai)?)?(-stack)?([-.](super)?server)?(@.*)?(\.service|\.socket)?$`
+)
 
 // IsDatabase says whether a unit, an init script or a program has the name of a well-known database server.
-func IsDatabase(name string) bool { return databaseName.MatchString(name) }
+// It compiles a pattern only for a likely name, because every tool would pay for a global one at its start.
+func IsDatabase(name string) bool {
+	for server := range strings.FieldsSeq(databases) {
+		if strings.Contains(name, server) && regexp.MustCompile(packagersPrefix+server+packagersSuffix).MatchString(name) {
+			return true
+		}
+	}
+	return false
+}
 
 // SeparateDatabases returns the database units behind a virtual IP that have their own data on each node, unless that was accepted.
 func SeparateDatabases(v *effective.View) (found []effective.Resource) {
