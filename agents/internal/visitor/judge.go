@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"sync"
 	"time"
 )
 
@@ -54,7 +55,7 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 		return page, err
 	case page.OpenInstaller() != nil:
 		return page, page.OpenInstaller()
-	case installerPath.MatchString(page.Path), installerPath.MatchString(page.Location):
+	case installerPath().MatchString(page.Path), installerPath().MatchString(page.Location):
 		return page, errors.New("the front page leads to the site's installer; " + findTables)
 	case page.Status >= http.StatusBadRequest && !private:
 		return page, page.Failure("the front page")
@@ -64,14 +65,16 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 	return page, nil
 }
 
-var installerPath = regexp.MustCompile(`/(install(er|ation)?(/index)?|setup-config)\.php\b`)
+var installerPath = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`/(install(er|ation)?(/index)?|setup-config)\.php\b`)
+})
 
 const findTables = "check the site's database name and table prefix, or restore its database"
 
 // OpenInstaller returns an error if the page is WordPress's installer, ready for whoever comes first.
 func (p Page) OpenInstaller() error {
 	hasForm := bytes.Contains(p.Body, []byte(`<form id="setup"`))
-	if p.Status == http.StatusOK && hasForm && installerPath.MatchString(p.Path) {
+	if p.Status == http.StatusOK && hasForm && installerPath().MatchString(p.Path) {
 		return errors.New("any visitor can take over the site, because its installer is open; " + findTables)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"sync"
 	"time"
 
 	"systole/conf"
@@ -12,7 +13,9 @@ import (
 
 // This file keeps requests to the files that a setup needs. It takes nothing but the path from whoever asks.
 
-var usualFile = regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
+var usualFile = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^/etc/(modules-load\.d/[\w-]+\.conf|drbd\.d/[^/]+\.res|drbd\.conf)$`)
+})
 
 func (s *Server) readAdmitted(ctx context.Context, path string) ([]byte, error) {
 	if err := s.admit(ctx, path); err != nil {
@@ -29,7 +32,7 @@ func (s *Server) writeAdmitted(ctx context.Context, e rawEdit) (none struct{}, _
 }
 
 func (s *Server) admit(ctx context.Context, path string) error {
-	if path == conf.Path || usualFile.MatchString(path) {
+	if path == conf.Path || usualFile().MatchString(path) {
 		return nil
 	}
 	s.findMirrorFiles(ctx)
