@@ -14,10 +14,10 @@ import (
 	"systole/resources"
 )
 
-// This file keeps checks from locking a device's account. vCenter, for one, locks it after five failed logins in three minutes, and
+// This file keeps checks and fencing attempts from locking a device's account. vCenter, for one, locks it after five failed logins in three minutes, and
 // agents print the same error for a wrong password as for a device that is down.
 
-// Check says why a device is checked. The zero value is no check, and is never held back.
+// Check says why a device is used. The zero value is a user's order, and is never held back.
 type Check uint8
 
 // The checks.
@@ -28,25 +28,30 @@ const (
 	Asked
 	// Polling is repeated quickly. It pauses after one failure, and never waits for another check.
 	Polling
+	// Fencing is an attempt that the cluster repeats until it succeeds. Only errors about the login slow it down.
+	Fencing
 )
 
 const (
-	// A node fails at most twice within lockWindow, so a pair stays below five.
+	// A node's checks fail at most twice within lockWindow, so a pair stays below five.
 	lockWindow     = 200 * time.Second
 	longestBackOff = 4 * lockWindow
+	// A fencing also uses up the share of its target, and spreads its tries, because the device may only be restarting.
+	fencingTries      = 4
+	firstFencingPause = 15 * time.Second
+	laterFencingPause = lockWindow / fencingTries
 )
 
 // login is the state of one account with one password, for all devices that use it.
 type login struct {
 	turn chan struct{} // holds a token while a check is running
 
-	mu       sync.Mutex
-	worked   time.Time
-	failures int // since then
-	// last and beforeLast are the times of the newest failures.
-	last, beforeLast time.Time
-	failure          resources.Result
-	failedCheck      Check
+	mu          sync.Mutex
+	worked      time.Time
+	failures    int                     // since then
+	failed      [fencingTries]time.Time // the newest first
+	failure     resources.Result
+	failedCheck Check
 }
 
 // loginKey changes with everything that may repair a login.
@@ -114,6 +119,7 @@ func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call,
 	switch {
 	case res.Status == resources.StatusDone && (res.Code == resources.OK || res.Code == statusOff):
 		l.succeed()
+	case c.Check == Fencing && !aboutALogin().MatchString(res.Output):
 	case c.Check != 0 && ctx.Err() != context.Canceled && mayBeRefusal(meta, res):
 		l.fail(c.Check, res)
 	}
@@ -141,7 +147,7 @@ func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Resul
 		return resources.Result{}, c.Action == "monitor" && l.worked.After(asked)
 	}
 	next := l.nextTry(c.Check, crowded)
-	reason := fmt.Sprintf("%s; to avoid an account lockout, this login is not checked again before %s UTC, unless its settings change",
+	reason := fmt.Sprintf("%s; to avoid an account lockout, this login is not tried again before %s UTC, unless its settings change",
 		l.failure.Reason, next.UTC().Format(time.TimeOnly))
 	return resources.Result{Code: resources.ErrGeneric, Reason: reason}, time.Now().Before(next)
 }
@@ -151,12 +157,29 @@ func (l *login) nextTry(c Check, crowded bool) time.Time {
 	// Polling happens during network faults, so its failure must not fail the next monitor.
 	looksRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
 	switch {
+	case c == Fencing:
+		return l.nextFencing()
 	case c == Routine && l.failures > 1:
-		return l.last.Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
+		return l.failed[0].Add(min(time.Duration(l.failures-1)*lockWindow, longestBackOff))
 	case c == Polling, crowded && looksRefused:
-		return l.last.Add(lockWindow)
+		return l.failed[0].Add(lockWindow)
 	}
-	return l.beforeLast.Add(lockWindow)
+	return l.failed[1].Add(lockWindow)
+}
+
+// nextFencing needs the lock. Checks alone never use up the tries, so a fencing's first login is not delayed.
+func (l *login) nextFencing() time.Time {
+	var pause time.Duration
+	switch {
+	case l.failedCheck != Fencing:
+	case time.Since(l.failed[2]) < lockWindow:
+		pause = laterFencingPause
+	case time.Since(l.failed[1]) < lockWindow:
+		pause = firstFencingPause
+	}
+	spread := l.failed[0].Add(pause)
+	affordable := l.failed[fencingTries-1].Add(lockWindow)
+	return slices.MaxFunc([]time.Time{spread, affordable}, time.Time.Compare)
 }
 
 func (l *login) succeed() {
@@ -164,14 +187,15 @@ func (l *login) succeed() {
 	defer l.mu.Unlock()
 	l.worked = time.Now()
 	l.failures = 0
-	l.last, l.beforeLast = time.Time{}, time.Time{}
+	clear(l.failed[:])
 }
 
 func (l *login) fail(c Check, res resources.Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failures++
-	l.last, l.beforeLast = time.Now(), l.last
+	copy(l.failed[1:], l.failed[:])
+	l.failed[0] = time.Now()
 	l.failedCheck, l.failure = c, res
 }
 

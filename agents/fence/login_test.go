@@ -34,7 +34,7 @@ func TestDevicesShareALogin(t *testing.T) {
 	if n := logins(); n != 2 {
 		t.Errorf("%d failed logins", n)
 	}
-	a.Use(t.Context(), Call{Params: params("a", "wrong"), Action: "off", Target: "a"})
+	a.Use(t.Context(), Call{Params: params("a", "wrong"), Action: "off", Target: "a", Check: Fencing})
 	if logins() != 1 {
 		t.Error("a fencing was held back")
 	}
@@ -53,6 +53,7 @@ func TestLoginsInAnHour(t *testing.T) {
 		{Asked, refusal, 2, 36},
 		{Asked, refusal, 3, 18},
 		{Polling, refusal, 2, 18},
+		{Fencing, "Timed out waiting to power OFF", 2, 360},
 		{Routine, "Connection refused", 2, 360},
 		{Routine, "plug is not available", 2, 360},
 	} {
@@ -72,6 +73,30 @@ func TestLoginsInAnHour(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFencingLocksNoAccount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a Agent
+		var logins []time.Time
+		for range 1200 {
+			for _, check := range []Check{Polling, Routine, Fencing} {
+				a.sparingly(t.Context(), &resources.Metadata{}, Call{Params: map[string]string{"password": "p"}, Check: check}, func() resources.Result {
+					logins = append(logins, time.Now())
+					return resources.Result{Code: resources.ErrGeneric, Output: refusal}
+				})
+			}
+			time.Sleep(time.Second)
+		}
+		if len(logins) < 20 {
+			t.Fatalf("only %d tries in 20 minutes", len(logins))
+		}
+		for i, fifth := range logins[4:] {
+			if span := fifth.Sub(logins[i]); span <= 3*time.Minute {
+				t.Fatalf("five failed logins within %s", span)
+			}
+		}
+	})
 }
 
 func TestCancelledAgentCannotAct(t *testing.T) {

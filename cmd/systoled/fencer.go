@@ -22,7 +22,12 @@ type fencer struct {
 }
 
 // checks are the purposes for which a failing login is spared.
-var checks = map[fencing.Purpose]fence.Check{fencing.RoutineCheck: fence.Routine, fencing.AskedCheck: fence.Asked, fencing.Watching: fence.Polling}
+var checks = map[fencing.Purpose]fence.Check{
+	fencing.Automatic:    fence.Fencing,
+	fencing.RoutineCheck: fence.Routine,
+	fencing.AskedCheck:   fence.Asked,
+	fencing.Watching:     fence.Polling,
+}
 
 // fenceConfig tells the agents how many nodes log in to the devices. A witness does not.
 func fenceConfig(members func() []cluster.Member) fence.Config {

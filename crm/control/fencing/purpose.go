@@ -2,12 +2,13 @@ package fencing
 
 import "maps"
 
-// Purpose tells the node that runs a device why it is used. The zero value is a fencing that the cluster has begun.
+// Purpose tells the node that runs a device why it is used.
 type Purpose string
 
 // The purposes.
 const (
-	Requested    Purpose = "requested"     // a fencing that a user has asked for
+	Automatic    Purpose = ""              // a fencing that the cluster has begun
+	Requested    Purpose = "requested"     // a fencing, or a question of the setup, that a user has asked for
 	Restoring    Purpose = "restoring"     // the "on" that ends a reboot; nobody waits for it
 	Watching     Purpose = "watching"      // a status that may shorten the wait for a silent node
 	RoutineCheck Purpose = "routine-check" // a periodic standby check

@@ -89,7 +89,7 @@ func (s *Server) ask(ctx context.Context, q Question) (Answer, error) {
 	if q.Agent == proxmoxAgent && q.Action == "list" && len(q.Password) > 0 {
 		return listProxmox(ctx, d.Params), nil
 	}
-	call := fencing.Call{Device: d, Action: q.Action, Target: q.Target, Port: q.Target}
+	call := fencing.Call{Device: d, Action: q.Action, Target: q.Target, Port: q.Target}.For(fencing.Requested)
 	res := s.Fence(ctx, call.WithBoot(func(string) uint64 { return q.Boot }))
 	switch done := res.Status == resources.StatusDone; {
 	case done && res.Code == resources.OK:
