@@ -131,6 +131,7 @@ type Machine struct {
 	applied     uint64        // its index when it last did
 	ordered     countdown     // the peer's silence may be the work of a fencing that was ordered
 	withdrawal  countdown     // rule P23
+	reunion     countdown     // the last meeting is too recent for this machine to have overslept since
 
 	disk     diskStall
 	stops    peerStops
@@ -186,6 +187,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
+	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
 
 	if !was.Secluded() {
 		m.standing = o.Runs
@@ -202,6 +204,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	if peerHasRebooted {
 		o.Order.RideOut = 0
 	}
+	m.race.justMet = !m.reunion.over()
 	m.race.unopposed = peerHasRebooted || (o.Contact == InTouch && o.Heard.Stops != NoStops)
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
 	m.verdicts.Reachability = m.exposure.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)

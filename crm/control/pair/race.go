@@ -136,6 +136,8 @@ type race struct {
 	overslept bool
 	// longestStep is the longest time between two steps since the two have been in touch again.
 	longestStep time.Duration
+	// justMet says that the peer was in touch a moment ago, even if the newest echo is from before the meeting.
+	justMet bool
 
 	lost   bool          // the contact, at some time; two that part for another reason have no ride-out
 	ridden time.Duration // how much of the ride-out has passed
@@ -147,6 +149,11 @@ type race struct {
 // newRace begins with a truce only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
+// noticesWithin is how soon after the last contact a machine must miss its peer for their turns to agree. An echo takes some beats.
+func (o Observation) noticesWithin(t lease.Timing) time.Duration {
+	return o.missedAfter(t) + t.Heartbeat + o.Settings.turns(t).opening
+}
+
 // advance lets time pass. It returns what is left of the ride-out, and the moment of the cycle.
 func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
 	t := o.Settings.turns(timing)
@@ -157,12 +164,10 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 	}
 	if o.Contact != InTouch && (r.contact == InTouch || !r.lost) { // the peer notices that at the same time
 		r.phase, r.allowed, r.ridden, elapsed = 0, 0, 0, 0
-		late := o.Unheard - o.missedAfter(timing) - timing.Heartbeat // an echo takes some beats
-		if r.lost {                                                  // a brief contact brings no fresh echo
-			late = min(late, r.longestStep)
-		}
+		oldEcho := o.Unheard != neverHeard && o.Unheard > o.noticesWithin(timing)
+		wasAwake := r.justMet || (r.lost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
 		r.lost = true
-		r.overslept = span > 0 && o.Unheard != neverHeard && late > t.opening
+		r.overslept = span > 0 && oldEcho && !wasAwake
 	}
 	if !r.lost {
 		span = 0

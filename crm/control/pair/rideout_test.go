@@ -202,3 +202,21 @@ func TestForeseenFencingAfterAQuickAddress(t *testing.T) {
 		}
 	}
 }
+
+// The newest echo is from before the first outage in both cases.
+func TestOutageRightAfterAMeeting(t *testing.T) {
+	for pause, overslept := range map[time.Duration]bool{time.Second / 2: false, 5 * time.Second: true} {
+		o := atRest(eitherName[0])
+		o.Order.RideOut, o.Unheard = usualRideOut, 10*time.Second
+		m, _ := Start(lease.Default(), Voter, true, AllRules)
+		m.state, o.Talk = Meeting, Settled
+		if d := m.Step(0, o); d.State != Together {
+			t.Fatalf("after the meeting: %s", d.State)
+		}
+		o.Contact, o.Leased = Silent, false
+		m.Step(pause, o)
+		if m.race.overslept != overslept {
+			t.Errorf("a step of %s: overslept is %t", pause, m.race.overslept)
+		}
+	}
+}
