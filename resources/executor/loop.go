@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/resources"
@@ -39,6 +40,8 @@ type loop struct {
 	delivering bool
 	tasks      sync.WaitGroup
 	unsaved    bool // the last save has failed, and the log says so
+
+	givingUp atomic.Bool // what the machine says, for the stops that run
 }
 
 type watch struct {
@@ -131,6 +134,7 @@ func (l *loop) take(c call) (ended chan struct{}) {
 func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	m, now := l.m, time.Now()
 	m.tick(now)
+	l.givingUp.Store(m.givingUp())
 	if m.dirty {
 		l.save()
 	}
@@ -185,6 +189,7 @@ func (l *loop) send(f func(now time.Time)) {
 func (l *loop) begin(j *job) {
 	ctx, cancel := context.WithCancelCause(resources.WithMark(l.ctx, l.m.owner+"/"+j.res.id))
 	l.running[j] = cancel
+	ctx = l.withOccasion(ctx, j)
 	before, leaving := l.outlived[j.res.id], Order{Op: j.runsWith(), StopTimeout: j.res.stopTimeout}
 	lapses := l.cfg.Lapses()
 	// After a hiccup the DC repeats its orders, but an agent cannot send a resource that has left.

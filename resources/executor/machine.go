@@ -47,6 +47,7 @@ type resource struct {
 	last        resources.Result
 	monitors    []*monitor
 	current     *job
+	failed      time.Time // when its last reported result came, if that is a failure
 	watchAfter  time.Time // after a false alarm the next watch begins at this time
 	noticed     bool      // a watch has reported something; the monitor has not answered yet
 	unvouched   bool      // this run of the daemon has not reported it yet, and must (see Config.Vouches)
@@ -453,6 +454,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 		mon.reported, mon.last, mon.since = true, res, now
 	}
 	j.res.last, j.res.unvouched = res, false
+	j.res.noteOutcome(j.run, res, now)
 	m.touch(j.res)
 	m.report(rep)
 }

@@ -1,0 +1,52 @@
+package executor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/resources"
+)
+
+// This file tells a stop how much of a hurry it is in.
+
+// recoveryWithin is for how long stops are put down to a failure. One that lasts longer is ignored or blocked.
+const recoveryWithin = 30 * time.Second
+
+func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
+	if j.run.Action != resources.ActionStop || j.unorderedStop() {
+		return ctx
+	}
+	occasion := resources.Planned
+	if l.m.recovering(j.began) {
+		occasion = resources.Recovery
+	}
+	return resources.WithOccasion(ctx, func() resources.Occasion {
+		if l.givingUp.Load() || !l.leased() {
+			return resources.Urgent
+		}
+		return occasion
+	})
+}
+
+// unorderedStop says that a job is a stop that no DC has asked for.
+func (j *job) unorderedStop() bool {
+	return j.order.Op.Action == resources.ActionStop && j.order.Key == ""
+}
+
+// givingUp says that the node is stopping resources by itself.
+func (m *machine) givingUp() bool {
+	return m.policy != nil || slices.ContainsFunc(m.queue, (*job).unorderedStop)
+}
+
+func (m *machine) recovering(now time.Time) bool {
+	return slices.ContainsFunc(m.ordered(), func(r *resource) bool { return now.Sub(r.failed) < recoveryWithin })
+}
+
+// noteOutcome remembers a failure that the DC will act on, until the resource's next result.
+func (r *resource) noteOutcome(op resources.Op, res resources.Result, now time.Time) {
+	r.failed = time.Time{}
+	if res.Failed(op) && op.Meta["on_fail"] != "ignore" {
+		r.failed = now
+	}
+}

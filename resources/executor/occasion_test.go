@@ -1,0 +1,58 @@
+package executor
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/resources"
+)
+
+// stopWatcher passes on the contexts of the stops of "vip".
+type stopWatcher struct {
+	resources.Agent
+	stops chan context.Context
+}
+
+func (s stopWatcher) Execute(ctx context.Context, op resources.Op) resources.Result {
+	if op.Action == resources.ActionStop && op.Resource == "vip" {
+		s.stops <- ctx
+	}
+	return s.Agent.Execute(ctx, op)
+}
+
+func TestOccasionOfAStop(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		w.slow["stop vip"] = time.Second
+		n := w.boot("i1", nil, 0)
+		synctest.Wait()
+		agent := stopWatcher{w, make(chan context.Context, 1)}
+		n.cfg.Lookup = func(resources.AgentID) (resources.Agent, error) { return agent, nil }
+		stop := func(key string, want resources.Occasion) context.Context {
+			n.order("start vip")
+			time.Sleep(3 * time.Second)
+			if err := n.Execute(t.Context(), Order{Op: op("stop vip"), Key: key}); err != nil {
+				t.Fatal(err)
+			}
+			ctx := <-agent.stops
+			if got := resources.OccasionOf(ctx); got != want {
+				t.Errorf("the stop %q has the occasion %v, want %v", key, got, want)
+			}
+			return ctx
+		}
+		n.order("start web", "monitor web 1s")
+		stop("move", resources.Planned)
+		stop("", resources.Urgent)
+		w.set(func() { delete(w.up, "web") })
+		stop("after a crash", resources.Recovery)
+		n.order("stop web", "start web")
+		running := stop("after the repair", resources.Planned)
+		go n.StopAll(t.Context(), "test")
+		synctest.Wait()
+		if resources.OccasionOf(running) != resources.Urgent {
+			t.Error("a stop under way has not learned that the node gives up")
+		}
+		time.Sleep(time.Minute)
+	})
+}

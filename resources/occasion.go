@@ -1,0 +1,28 @@
+package resources
+
+import "context"
+
+// Occasion says why a resource is stopped, and so how much time the stop may spend on its clients.
+type Occasion int
+
+// The occasions.
+const (
+	Urgent   Occasion = iota // the node gives up its resources, or nothing is known
+	Recovery                 // the stop was ordered after a failure on this node
+	Planned                  // the stop was ordered while the service works
+)
+
+type occasionKey struct{}
+
+// WithOccasion returns the context for a stop. now must be safe for concurrent use.
+func WithOccasion(ctx context.Context, now func() Occasion) context.Context {
+	return context.WithValue(ctx, occasionKey{}, now)
+}
+
+// OccasionOf returns the occasion of a stop at this moment. Any stop may become [Urgent] while it runs.
+func OccasionOf(ctx context.Context) Occasion {
+	if now, stated := ctx.Value(occasionKey{}).(func() Occasion); stated {
+		return now()
+	}
+	return Urgent
+}
