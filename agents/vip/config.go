@@ -31,6 +31,7 @@ type config struct {
 	interval      time.Duration
 	monitorCount  int
 	refresh       time.Duration
+	drainTimeout  time.Duration
 	background    bool
 	duplicate     string
 	nodad         bool
@@ -50,7 +51,7 @@ func read(params map[string]string) (config, error) {
 		interval: time.Duration(v.Int("arp_interval")) * time.Millisecond, refresh: v.Duration("announce_refresh"),
 		background: v.Bool("arp_bg"), duplicate: v.String("duplicate_check"),
 		nodad: v.Bool("nodad"), noprefixroute: v.Bool("noprefixroute"), preferred: -1, checkLink: v.Bool("link_check"),
-		linkUp: v.Bool("link_up"), flush: v.Bool("flush_routes"),
+		linkUp: v.Bool("link_up"), flush: v.Bool("flush_routes"), drainTimeout: v.Duration("drain_timeout"),
 	}
 	var errs []error
 	problem := func(name, format string, args ...any) {

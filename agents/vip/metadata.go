@@ -39,6 +39,9 @@ var Metadata = resources.Metadata{
 				"When the link is back, the node clears the resource's failures automatically. The carrier check is skipped for tun and tap devices, for empty bridges, and for bridges that contain only tun or tap devices. If this parameter is false, the device only has to exist."},
 		{Name: "link_up", Type: resources.ParamBoolean, Default: "false", Short: "Bring the device up",
 			Long: "If true, a start brings up the device that nic names, unless the device was taken down after it had carried a virtual IP."},
+		{Name: "drain_timeout", Type: resources.ParamTime, Default: "5s", Short: "Time for requests to finish in a planned stop",
+			Long: "A planned stop holds back new TCP connections, waits up to this long for the requests under way, and resets the remaining connections before it removes the address. " +
+				"It never waits for more than a quarter of the stop's timeout. With 0, the address is removed at once and no connection is reset."},
 		{Name: "flush_routes", Type: resources.ParamBoolean, Default: "false", Short: "Flush the routing cache after a stop",
 			Long: "If true, a stop flushes the kernel's routing cache."},
 		{Name: "lvs_ipv6_addrlabel", Type: resources.ParamBoolean, Default: "false", Short: "Do not use the IPv6 address as a source address",

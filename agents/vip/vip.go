@@ -241,6 +241,10 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 			return a.release(ctx, c, p)
 		}
 	}
+	if there {
+		release := a.drain(ctx, c)
+		defer release()
+	}
 	for there { // without nic it may be on several devices
 		if err := a.takeDown(ctx, c, p); err != nil {
 			return err

@@ -1,0 +1,138 @@
+package drain
+
+import (
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/nftables"
+
+	"systole/agents/internal/nstest"
+)
+
+const ms = time.Millisecond
+
+var address = netip.MustParseAddr("192.0.2.10")
+
+func TestInUse(t *testing.T) {
+	spoke := func(client, server time.Duration, in, out uint32) connection {
+		return connection{phase: open, sinceReceived: client, sinceSent: server, segmentsIn: in, segmentsOut: out}
+	}
+	for _, c := range []struct {
+		name string
+		connection
+		lasted time.Duration
+		want   bool
+	}{
+		{"first request", spoke(2000*ms, 2000*ms, 1, 0), 0, true},
+		{"later request", spoke(2000*ms, 4000*ms, 20, 90), 0, true},
+		{"request in the jiffy of the last answer", spoke(900*ms, 900*ms, 21, 20), 0, true},
+		{"TLS ticket after the request", spoke(900*ms, 896*ms, 3, 4), 0, true},
+		{"long poll", spoke(time.Minute, time.Minute, 1, 0), 0, false},
+		{"kept after a page", spoke(300*ms, 300*ms, 1, 1), 0, false},
+		{"never used", spoke(300*ms, 300*ms, 0, 0), 0, false},
+		{"just connected", spoke(0, 0, 0, 0), 0, true},
+		{"download with a rate limit", spoke(time.Minute, 1000*ms, 1, 900), 2000 * ms, true},
+		{"between two queries", spoke(8*ms, 8*ms, 50, 50), 100 * ms, true},
+		{"asks without end", spoke(8*ms, 8*ms, 50, 50), 700 * ms, false},
+		{"slow reader", connection{phase: flushing, unacknowledged: 9, sinceReceived: time.Minute, sinceSent: 2000 * ms}, 0, true},
+		{"client is gone", connection{phase: open, unacknowledged: 9, retransmissions: 2}, 0, false},
+		{"port scan", connection{phase: greeting, retransmissions: 1}, 0, false},
+	} {
+		if got := c.inUse(c.lasted); got != c.want {
+			t.Errorf("%s: in use = %v", c.name, got)
+		}
+	}
+}
+
+// oldKernel has an outgoing connection and a client, whose request is answered at some time.
+type oldKernel struct {
+	answered                   time.Time
+	listErr, holdErr, resetErr error
+	resets                     int
+}
+
+func (k *oldKernel) connections(netip.Addr) ([]connection, error) {
+	if k.listErr != nil {
+		return nil, k.listErr
+	}
+	client := connection{phase: open, local: netip.AddrPortFrom(address, 80), sinceReceived: time.Second, sinceSent: time.Second}
+	if time.Now().Before(k.answered) {
+		client.unread = 1
+	}
+	return []connection{client, {phase: open, local: netip.AddrPortFrom(address, 40000), unread: 1}}, nil
+}
+
+func (*oldKernel) listening(netip.Addr) (map[uint16]bool, error) {
+	return map[uint16]bool{80: true}, nil
+}
+func (k *oldKernel) hold(netip.Addr) (func(), error) { return func() {}, k.holdErr }
+func (k *oldKernel) reset(connection) error {
+	if k.resetErr == nil {
+		k.resets++
+	}
+	return k.resetErr
+}
+
+func TestWaitsNoLongerThanItHelps(t *testing.T) {
+	for name, c := range map[string]struct {
+		oldKernel
+		request, wantTook time.Duration
+		wantResets        int
+	}{
+		"idle":        {oldKernel{}, 0, 0, 1},
+		"no nftables": {oldKernel{holdErr: errors.ErrUnsupported}, time.Second, time.Second, 1},
+		"no destroy":  {oldKernel{resetErr: errors.ErrUnsupported}, time.Second, time.Second, 0},
+		"no tcp_diag": {oldKernel{listErr: errors.ErrUnsupported}, time.Second, 0, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			c.answered = began.Add(c.request)
+			Drain{address, func() bool { return false }, slog.New(slog.DiscardHandler)}.finish(t.Context(), &c.oldKernel, time.Minute)()
+			if took := time.Since(began); took != c.wantTook || c.resets != c.wantResets {
+				t.Errorf("%s: %d resets after %v", name, c.resets, took)
+			}
+		})
+	}
+}
+
+func TestHoldEndsWithItsProcess(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	wantTables := func(n int) {
+		if tables, err := new(nftables.Conn).ListTables(); err != nil || len(tables) != n {
+			t.Fatalf("%d tables, want %d: %v", len(tables), n, err)
+		}
+	}
+	if os.Getenv("HOLDER") != "" {
+		release, err := new(linux).hold(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer release()
+		wantTables(1)
+		syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	}
+	holder := exec.Command("/proc/self/exe", os.Args[1:]...)
+	holder.Env = append(os.Environ(), "HOLDER=1")
+	if out, _ := holder.CombinedOutput(); holder.ProcessState.Exited() {
+		t.Fatalf("the holder was not killed: %s", out)
+	}
+	wantTables(0)
+}
+
+func FuzzParseSocket(f *testing.F) {
+	f.Add(append(make([]byte, sizeofMessage), attribute(attrInfo, make([]byte, 400))...))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if c, ok := parseSocket(b); ok && !c.local.IsValid() {
+			t.Error("a socket without an address")
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package drain
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// This file holds back new connections. It writes its own messages, because google/nftables cannot give a table an owner.
+
+const (
+	tableOwner = 2 // NFT_TABLE_F_OWNER
+	// afterIPVS is a priority in the input hook at which IPVS (99) has taken the packets that it forwards.
+	afterIPVS = 150
+	// closeAfter lets the kernel free the table first. Closing the socket would wait for that, with a lock that the guard's renewals need.
+	closeAfter = time.Second
+	// replyWithin is a formality: the kernel has replied when the request returns.
+	replyWithin = time.Second
+)
+
+func (*linux) hold(addr netip.Addr) (release func(), err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("hold back new connections (needs nftables and Linux 5.12): %w", err)
+		}
+	}()
+	rule, err := dropSYNs(addr)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return nil, err
+	}
+	table, chain := fmt.Appendf(nil, "systole-drain-%x\x00", addr.AsSlice()), []byte("hold\x00")
+	hook := nested(unix.NFTA_CHAIN_HOOK, number(unix.NFTA_HOOK_HOOKNUM, unix.NF_INET_LOCAL_IN), number(unix.NFTA_HOOK_PRIORITY, afterIPVS))
+	err = commit(conn,
+		change(unix.NFT_MSG_NEWTABLE, attribute(unix.NFTA_TABLE_NAME, table), number(unix.NFTA_TABLE_FLAGS, tableOwner)),
+		change(unix.NFT_MSG_NEWCHAIN, attribute(unix.NFTA_CHAIN_TABLE, table), attribute(unix.NFTA_CHAIN_NAME, chain), hook),
+		change(unix.NFT_MSG_NEWRULE, attribute(unix.NFTA_RULE_TABLE, table), attribute(unix.NFTA_RULE_CHAIN, chain), rule))
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return func() {
+		if commit(conn, change(unix.NFT_MSG_DELTABLE, attribute(unix.NFTA_TABLE_NAME, table))) != nil {
+			conn.Close() // which deletes the table too
+			return
+		}
+		time.AfterFunc(closeAfter, func() { conn.Close() })
+	}, nil
+}
+
+// dropSYNs is the rule "ip daddr ADDR iif != lo tcp flags & (syn|ack) == syn drop".
+func dropSYNs(addr netip.Addr) ([]byte, error) {
+	const loopbackIndex, flagsOffset, syn, ack = 1, 13, 0x02, 0x10
+	destination := &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}
+	if addr.Is6() {
+		destination.Offset, destination.Len = 24, 16
+	}
+	is := func(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
+	var list []byte
+	for _, e := range []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, is(familyOf(addr)),
+		destination, is(addr.AsSlice()...),
+		&expr.Meta{Key: expr.MetaKeyIIF, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: binary.NativeEndian.AppendUint32(nil, loopbackIndex)},
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, is(unix.IPPROTO_TCP),
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1},
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{syn | ack}, Xor: []byte{0}}, is(syn),
+		&expr.Verdict{Kind: expr.VerdictDrop},
+	} {
+		data, err := expr.Marshal(unix.NFPROTO_INET, e)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, nested(unix.NFTA_LIST_ELEM, data)...)
+	}
+	return nested(unix.NFTA_RULE_EXPRESSIONS, list), nil
+}
+
+// commit makes changes in one transaction.
+func commit(conn *netlink.Conn, changes ...netlink.Message) error {
+	mark := func(kind netlink.HeaderType) []netlink.Message {
+		return []netlink.Message{{Header: netlink.Header{Type: kind, Flags: netlink.Request}, Data: []byte{0, 0, 0, unix.NFNL_SUBSYS_NFTABLES}}}
+	}
+	if _, err := conn.SendMessages(slices.Concat(mark(unix.NFNL_MSG_BATCH_BEGIN), changes, mark(unix.NFNL_MSG_BATCH_END))); err != nil {
+		return err
+	}
+	if err := conn.SetReadDeadline(time.Now().Add(replyWithin)); err != nil {
+		return err
+	}
+	for range changes {
+		if _, err := conn.Receive(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func change(kind netlink.HeaderType, attributes ...[]byte) netlink.Message {
+	return netlink.Message{
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | kind, Flags: netlink.Request | netlink.Acknowledge | netlink.Create},
+		Data:   append([]byte{unix.NFPROTO_INET, unix.NFNETLINK_V0, 0, 0}, slices.Concat(attributes...)...),
+	}
+}
+
+func attribute(kind uint16, data []byte) []byte {
+	b := binary.NativeEndian.AppendUint16(nil, uint16(unix.NLA_HDRLEN+len(data)))
+	padding := make([]byte, -len(data)&(unix.NLA_ALIGNTO-1))
+	return slices.Concat(binary.NativeEndian.AppendUint16(b, kind), data, padding)
+}
+
+func number(kind uint16, n uint32) []byte {
+	return attribute(kind, binary.BigEndian.AppendUint32(nil, n))
+}
+
+func nested(kind uint16, attributes ...[]byte) []byte {
+	return attribute(unix.NLA_F_NESTED|kind, slices.Concat(attributes...))
+}

@@ -1,0 +1,198 @@
+package vip
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"systole/agents/internal/nstest"
+	"systole/resources"
+)
+
+// site is an address with a web server. Its page /slow takes until answer is closed.
+type site struct {
+	*rig
+	params        []string
+	address       string
+	asked, answer chan struct{}
+	occasion      atomic.Int32
+}
+
+func newSite(r *rig, ip, port string, params ...string) *site {
+	s := &site{rig: r, params: append([]string{"ip=" + ip, "drain_timeout=1m"}, params...), address: net.JoinHostPort(ip, port),
+		asked: make(chan struct{}, 1), answer: make(chan struct{})}
+	s.occasion.Store(int32(resources.Planned))
+	r.run(resources.ActionStart, resources.OK, s.params...)
+	l, err := net.Listen("tcp", ":"+port)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
+		s.asked <- struct{}{}
+		if q.URL.Path == "/slow" {
+			<-s.answer
+		}
+	})}}
+	if port == "443" {
+		server.StartTLS()
+	} else {
+		server.Start()
+	}
+	return s
+}
+
+func (s *site) dial(within time.Duration) (conn net.Conn, err error) {
+	s.w.Do(s.t, func() { conn, err = net.DialTimeout("tcp", s.address, within) })
+	return conn, err
+}
+
+func (s *site) ask(path string) net.Conn {
+	conn, err := s.dial(10 * time.Second)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if conn.RemoteAddr().(*net.TCPAddr).Port == 443 {
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(1)})
+	}
+	conn.SetDeadline(time.Now().Add(8 * time.Second))
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: site\r\n\r\n", path)
+	<-s.asked
+	return conn
+}
+
+// stop begins a stop. wait fails if it lasts nearly as long as a silent request is waited for.
+func (s *site) stop(timeout time.Duration) (wait func()) {
+	done := make(chan resources.Result, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+		defer cancel()
+		ctx = resources.WithOccasion(ctx, func() resources.Occasion { return resources.Occasion(s.occasion.Load()) })
+		done <- s.a.Execute(ctx, op(resources.ActionStop, s.params...))
+	}()
+	return func() {
+		s.t.Helper()
+		select {
+		case res := <-done:
+			if res.Code != resources.OK {
+				s.t.Fatalf("stop: %+v", res)
+			}
+		case <-time.After(6 * time.Second):
+			s.t.Fatal("the stop is still waiting")
+		}
+	}
+}
+
+func (s *site) wantPage(conn net.Conn) net.Conn {
+	s.t.Helper()
+	if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
+		s.t.Fatalf("no page from %s: %v", s.address, err)
+	}
+	return conn
+}
+
+func (s *site) wantReset(conn net.Conn) {
+	s.t.Helper()
+	if _, err := io.ReadAll(conn); !errors.Is(err, syscall.ECONNRESET) {
+		s.t.Fatalf("no reset from %s: %v", s.address, err)
+	}
+}
+
+func (s *site) wantOpen(conn net.Conn) {
+	s.t.Helper()
+	conn.SetDeadline(time.Now().Add(50 * time.Millisecond))
+	if _, err := io.ReadAll(conn); !errors.Is(err, os.ErrDeadlineExceeded) {
+		s.t.Fatalf("the connection with %s has ended: %v", s.address, err)
+	}
+}
+
+func TestPlannedStopFinishesRequests(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	for _, s := range []*site{newSite(r, "192.0.2.10", "80"), newSite(r, "2001:db8::10", "81"), newSite(r, "192.0.2.11", "443")} {
+		slow := s.ask("/slow")
+		idle, err := s.dial(10 * time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		idle.SetDeadline(time.Now().Add(8 * time.Second))
+		wait := s.stop(time.Hour)
+		s.wantReset(idle)
+		if _, err := s.dial(100 * time.Millisecond); !os.IsTimeout(err) {
+			t.Errorf("a new connection to %s is not held back: %v", s.address, err)
+		}
+		if _, err := net.DialTimeout("tcp", s.address, 5*time.Second); err != nil {
+			t.Errorf("a monitor on this machine is held back: %v", err)
+		}
+		close(s.answer)
+		s.wantPage(slow)
+		wait()
+		r.run(resources.ActionStart, resources.OK, s.params...)
+		s.wantPage(s.ask("/"))
+	}
+}
+
+func TestDrainHasAnEnd(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	for timeout, s := range map[time.Duration]*site{
+		time.Hour:       newSite(r, "192.0.2.10", "80", "drain_timeout=100ms"),
+		3 * time.Second: newSite(r, "2001:db8::10", "81"),
+	} {
+		poll := s.ask("/slow")
+		s.stop(timeout)()
+		s.wantReset(poll)
+	}
+	interrupt := func(s *site, by func()) {
+		defer s.ask("/slow").Close()
+		idle := s.wantPage(s.ask("/"))
+		wait := s.stop(time.Hour)
+		s.wantReset(idle)
+		by()
+		wait()
+	}
+	s := newSite(r, "192.0.2.11", "82")
+	interrupt(s, func() { s.occasion.Store(int32(resources.Urgent)) })
+	interrupt(newSite(r, "192.0.2.12", "83"), r.lease.end)
+}
+
+func TestRecoveryResetsOnlyThoseWhoWait(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	s := newSite(newRig(t), "192.0.2.10", "80")
+	s.occasion.Store(int32(resources.Recovery))
+	idle, waiting := s.wantPage(s.ask("/")), s.ask("/slow")
+	s.stop(time.Hour)()
+	s.wantReset(waiting)
+	s.wantOpen(idle)
+}
+
+func TestDrainSparesWhatSurvives(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	for _, s := range []*site{
+		newSite(r, "192.0.2.10", "2049"), newSite(r, "192.0.2.11", "22"),
+		newSite(r, "2001:db8::10", "80", "lvs_support=true"), newSite(r, "192.0.2.12", "81", "drain_timeout=0"),
+	} {
+		conn := s.ask("/slow")
+		s.stop(time.Hour)()
+		s.wantOpen(conn)
+	}
+}
