@@ -183,11 +183,14 @@ sim-mutants: ## break the product on purpose; each break must turn the simulatio
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
 
+# Compressing the package would take over a minute, and each machine would have to unpack it.
+lab: export DPKG_DEB_COMPRESSOR_TYPE = none
+lab: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(WITH_SYSTEMD),go test -c -o bin/ ./agents/process; root=$$($(DEBIAN_ROOT));) \
-	$(if $(filter systemd,$(RUN)),clients=$$($(CLIENTS_ROOT));) \
-	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT));) \
+	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
+	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 

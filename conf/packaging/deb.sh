@@ -71,4 +71,5 @@ Description: Linux-HA cluster resource manager
  those names, this package diverts them.
 CONTROL
 chmod -R u+w,go=rX "$work" # whatever the umask was
+mkdir -p "$out"
 dpkg-deb --root-owner-group --build "$work" "$out/systole_${version}_$arch.deb"

@@ -134,7 +134,7 @@ func (c *console) do(ctx context.Context, req line.Request) (line.Reply, error) 
 	case <-ctx.Done():
 		return line.Reply{}, context.Cause(ctx)
 	}
-	if end, ok := ctx.Deadline(); ok {
+	if end, ok := ctx.Deadline(); ok && req.Timeout == 0 {
 		req.Timeout = time.Until(end) // then the node kills it even if the cancellation does not arrive
 	}
 	ch := make(chan line.Reply, 1)
@@ -213,6 +213,17 @@ func (n *Node) Feed(ctx context.Context, stdin string, argv ...string) (string, 
 // Shell runs a shell script as [Node.Run] does.
 func (n *Node) Shell(ctx context.Context, script string) (string, error) {
 	return n.Run(ctx, "/bin/sh", "-c", script)
+}
+
+// Await has the node repeat a shell script until it succeeds. If that takes longer than within, the error has its last output.
+func (n *Node) Await(ctx context.Context, script string, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within+sendWithin) // the node gives up first
+	defer cancel()
+	r, err := n.do(ctx, line.Request{Argv: []string{"/bin/sh", "-c", script}, Env: n.Env, Repeat: true, Timeout: within})
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, r.Out)
+	}
+	return nil
 }
 
 // Spawn starts a command in the background and returns its process ID in the node. Its output

@@ -103,24 +103,14 @@ func Main(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Broken fails a test because the cluster has broken a safety rule, which a slow machine does not excuse: an address was
-// active on two machines, acknowledged data was lost, or a resource started before the loss of its node was proven.
-func Broken(t interface {
-	Helper()
-	Errorf(string, ...any)
-}, what any) {
-	t.Helper()
-	t.Errorf("SAFETY: %v", what)
-}
-
 // Lab is a set of nodes and segments. Nodes and segments are added by one goroutine.
 type Lab struct {
 	// LAN is the first segment, 10.77.0.0/24. The test itself is connected to it too, with the address
 	// netlab.ClientPrefix on the card netlab.Bridge, so that netlab's Wire and Client work.
 	LAN    *Segment
 	Switch *Switch
+	*Judge
 
-	t        testing.TB
 	ctx      context.Context // ends with the lab
 	end      context.CancelFunc
 	dir      string // logs, in memory
@@ -152,7 +142,7 @@ func New(t testing.TB) *Lab {
 		}
 		t.Skip(why)
 	}
-	l := &Lab{t: t, scratch: scratch, began: time.Now()}
+	l := &Lab{Judge: NewJudge(t, 0), scratch: scratch, began: time.Now()}
 	l.dir = filepath.Join(l.scratch, "logs")
 	l.keep = filepath.Join(os.Getenv(keepEnv), strings.ReplaceAll(t.Name(), "/", "-"))
 	l.share = filepath.Join(l.dir, "share")
@@ -164,7 +154,7 @@ func New(t testing.TB) *Lab {
 	l.running.Go(l.keepLogs)
 	t.Cleanup(l.close)
 	if err := l.measure(l.ctx); err != nil {
-		t.Fatal("lab: ", err)
+		l.GiveUp(t, "lab: %v", err)
 	}
 	return l
 }
@@ -195,7 +185,7 @@ func (l *Lab) prepare() error {
 	return l.LAN.attach("outside", tap)
 }
 
-// close ends all nodes. It keeps the logs and the network capture if the test failed.
+// close ends all nodes. It keeps the logs and the network capture unless the test has passed.
 func (l *Lab) close() {
 	l.end()
 	for _, n := range l.nodes {
@@ -209,7 +199,7 @@ func (l *Lab) close() {
 	l.capture.close()
 	l.log.Close()
 	defer os.RemoveAll(l.scratch)
-	if !l.t.Failed() {
+	if !l.t.Failed() && l.gaps() == "" {
 		os.RemoveAll(l.keep)
 		return
 	}
@@ -234,6 +224,7 @@ func (l *Lab) Node(name string) *Node {
 	n.On(l.LAN, LANPrefix)
 	n.Addr = n.nets[0].prefix.Addr()
 	l.nodes = append(l.nodes, n)
+	l.addMachine()
 	if err := errors.Join(os.MkdirAll(n.dir(), 0o755), n.WithDisk(256)); err != nil {
 		l.t.Fatal("lab:", err)
 	}

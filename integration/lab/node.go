@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -50,6 +51,8 @@ type Node struct {
 	disk   string // the file of its own disk, "" for none
 	nets   []card
 
+	harmed atomic.Bool // see [Node.ExpectFencing]
+
 	mu      sync.Mutex
 	machine *machine // nil while it is off
 	off     time.Time
@@ -73,6 +76,8 @@ type machine struct {
 func (n *Node) dir() string { return filepath.Join(n.lab.share, n.Name) }
 
 func (n *Node) inside(name string) string { return path.Join("/lab", n.Name, name) }
+
+func (n *Node) String() string { return n.Name }
 
 // Running says whether the node is on.
 func (n *Node) Running() bool {

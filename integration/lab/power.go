@@ -9,9 +9,27 @@ import (
 	"time"
 )
 
+// ExpectFencing says that the test gives the cluster a reason to fence the node. Any other fencing of a running node is
+// needless, and goes to the [Judge]. The reason lasts until the node is fenced, or until [Lab.Recovered]. The faults in this
+// file call ExpectFencing themselves.
+func (n *Node) ExpectFencing() { n.harmed.Store(true) }
+
+// Recovered says that all faults are over, and that the cluster has no reason left to fence a node.
+func (l *Lab) Recovered() {
+	for _, n := range l.nodes {
+		n.harmed.Store(false)
+	}
+	l.NextAct()
+}
+
 // PowerCut cuts the node's power. All its processes end at once, also if it is frozen. Everything is lost except
 // its disk. It does nothing if the node is off.
 func (n *Node) PowerCut() {
+	n.ExpectFencing()
+	n.switchOff()
+}
+
+func (n *Node) switchOff() {
 	n.mu.Lock()
 	m := n.machine
 	n.mu.Unlock()
@@ -25,7 +43,10 @@ func (n *Node) PowerCut() {
 // Freeze stops the node's kernel, and so everything in the node. After Thaw it goes on as if no time had passed, except
 // that its clocks are right. Freeze stops only the kernel's own process: that traces the others, and would panic
 // if somebody else stopped them.
-func (n *Node) Freeze() error { return n.signal(syscall.SIGSTOP) }
+func (n *Node) Freeze() error {
+	n.ExpectFencing()
+	return n.signal(syscall.SIGSTOP)
+}
 
 // Thaw ends a Freeze.
 func (n *Node) Thaw() error { return n.signal(syscall.SIGCONT) }
@@ -41,6 +62,7 @@ func (n *Node) signal(s syscall.Signal) error {
 
 // Reboot resets the node, as "reboot -f" does, and waits until it is up again.
 func (n *Node) Reboot(ctx context.Context) error {
+	n.ExpectFencing()
 	if _, err := n.Spawn(ctx, "", "reboot", "-f"); err != nil {
 		return err
 	}
@@ -52,6 +74,7 @@ func (n *Node) Reboot(ctx context.Context) error {
 
 // PullCable disconnects the node from all its segments. Its cards do not notice: they still report a carrier.
 func (n *Node) PullCable() {
+	n.ExpectFencing()
 	for _, c := range n.nets {
 		c.segment.pull(n.Name, true)
 	}
@@ -59,6 +82,8 @@ func (n *Node) PullCable() {
 
 // CutTo loses everything that the node sends to another one, on all segments. The other direction still works.
 func (n *Node) CutTo(other *Node) {
+	n.ExpectFencing()
+	other.ExpectFencing()
 	for _, c := range n.nets {
 		c.segment.block(n.Name, other.Name)
 	}
@@ -78,6 +103,7 @@ func (n *Node) Impair(ctx context.Context, delay time.Duration, loss float64) er
 		_, err := n.Run(ctx, "tc", "qdisc", "del", "dev", "eth0", "root")
 		return err
 	}
+	n.ExpectFencing()
 	if _, err := n.Run(ctx, "modprobe", "sch_netem"); err != nil {
 		return err
 	}

@@ -45,6 +45,8 @@ var slowness = struct {
 	once   sync.Once
 	factor float64
 	err    error
+	// inflated says that this computer was starved during the measurement, so that the targets are too generous.
+	inflated bool
 }{factor: unknown}
 
 // Slowness returns how many times longer work takes here than on the reference machine, at least 1.
@@ -53,6 +55,17 @@ func (l *Lab) Slowness() float64 { return slowness.factor }
 // Long converts a time for the reference machine to the longer time that is needed here.
 func (l *Lab) Long(there time.Duration) time.Duration {
 	return time.Duration(float64(there) * slowness.factor)
+}
+
+// Outage is [Judge.Outage] for a target that was scaled by [Lab.Long]. A factor that stems from a starved computer lets nothing
+// pass that would fail without the factor.
+func (l *Lab) Outage(what string, since time.Time, took, target time.Duration) {
+	l.t.Helper()
+	l.Judge.Outage(what, since, took, target)
+	limit := Tolerance * target
+	if savedByFactor := took < limit && l.Long(took) >= limit; savedByFactor && slowness.inflated {
+		l.Incomplete("this computer was starved while its speed was measured: %s: an outage of %.1f s", what, took.Seconds())
+	}
 }
 
 // Within limits a wait to a time for the reference machine. Each wait needs a limit: without one it lasts until the
@@ -127,13 +140,13 @@ func (l *Lab) memory() int {
 }
 
 // TimeFor says whether a test still has time for a part that takes this long on the reference machine. If not, it
-// prints which part is left out. So a slow machine tests less, but does not fail.
+// records the part as left out, and the test is incomplete.
 func (l *Lab) TimeFor(t *testing.T, what string, there time.Duration) bool {
 	end, limited := t.Deadline()
 	if !limited || time.Until(end) > l.Long(there) {
 		return true
 	}
-	t.Logf("left out, since the time of the test ends in %v: %s", time.Until(end).Round(time.Second), what)
+	l.Incomplete("left out, since the time of the test ends in %v: %s", time.Until(end).Round(time.Second), what)
 	return false
 }
 
@@ -149,6 +162,7 @@ func (l *Lab) measure(ctx context.Context) error {
 			slowness.err = fmt.Errorf("cannot measure how fast the nodes are here: %w", err)
 			return
 		}
+		_, slowness.inflated = l.starved(l.began)
 		var all, there time.Duration
 		for i := range took {
 			all, there = all+took[i], there+reference[i]

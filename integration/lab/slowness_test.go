@@ -48,12 +48,12 @@ func TestTimeFor(t *testing.T) {
 	if !limited {
 		t.Skip("this run has no end")
 	}
-	l := &Lab{}
+	l := &Lab{Judge: &Judge{t: t}}
 	for _, c := range []struct {
 		there time.Duration
 		want  bool
 	}{{0, true}, {time.Until(end), false}} { // the factor is more than 1
-		if got := l.TimeFor(t, "nothing", c.there); got != c.want {
+		if got := l.TimeFor(t, "nothing", c.there); got != c.want || got != (l.gaps() == "") {
 			t.Errorf("time for %v of %v: %t", c.there, time.Until(end), got)
 		}
 	}

@@ -122,7 +122,7 @@ func (s *Switch) act(mode Mode, call line.FenceCall) line.FenceAnswer {
 		}
 	}
 	if call.Action != "on" {
-		n.PowerCut()
+		s.cut(n)
 	}
 	if call.Action == "off" {
 		return line.FenceAnswer{}
@@ -135,4 +135,12 @@ func (s *Switch) act(mode Mode, call line.FenceCall) line.FenceAnswer {
 		return line.FenceAnswer{Code: fenceFailed, Err: err.Error()}
 	}
 	return line.FenceAnswer{}
+}
+
+// cut switches a node off, and has the judge look at it if the test has given no reason.
+func (s *Switch) cut(n *Node) {
+	if expected := n.harmed.Swap(false); !expected && n.Running() && s.lab.ctx.Err() == nil {
+		s.lab.running.Go(func() { s.lab.Missed(time.Now(), "needless fencing: %s was switched off although it worked", n.Name) })
+	}
+	n.switchOff()
 }

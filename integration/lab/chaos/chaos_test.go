@@ -26,7 +26,12 @@ type fault struct {
 	strike func(s site, owner *lab.Node)
 	// moves says that the service must move to the other machine, stays that it must not.
 	moves, stays bool
+	// waits is how long the cluster must wait for a watchdog.
+	waits time.Duration
 }
+
+// takeover is how soon the database is to take rows again once the cluster acts.
+const takeover = 5 * time.Second
 
 // How long one fault takes on the reference machine, with its repair, and how long a new site with its first fault takes.
 const (
@@ -70,6 +75,7 @@ var faults = []fault{
 		time.Sleep(s.longer())
 	}},
 	{name: "disk of the daemon full", strike: func(s site, n *lab.Node) {
+		n.ExpectFencing()
 		s.run(n, "dd if=/dev/zero of=/var/lib/full bs=1M 2>/dev/null; sync")
 		s.run(s.Others(n)[0], "crm_attribute -t crm_config -n cluster-name -v full")
 		time.Sleep(s.longer())
@@ -83,6 +89,7 @@ var faults = []fault{
 // computer it may be too late, and then the cluster is right to fence the machine.
 func (s site) restart(n *lab.Node) {
 	starts := func() int { return strings.Count(n.Log("systoled.log"), `"msg":"node started"`) }
+	n.ExpectFencing() // judged below
 	before, began := starts(), time.Now()
 	s.run(n, "pkill -KILL -x systoled; while pgrep -x systoled >/dev/null; do sleep 0.01; done")
 	s.must(s.StartDaemon(s.Context(), n))
@@ -93,9 +100,9 @@ func (s site) restart(n *lab.Node) {
 	switch {
 	case s.owner() == n:
 	case took > (s.DetectWithin+stage.RideOut)/2:
-		s.Logf("left out, since the daemon needed %v to start: that the service stays", took)
+		s.Lab.Incomplete("left out, since the daemon needed %v to start: that the service stays", took)
 	default:
-		s.Errorf("the service left %s, although its daemon was back after %v", n.Name, took)
+		s.Lab.Missed(began, "the service left %s, although its daemon was back after %v", n.Name, took)
 	}
 }
 
@@ -119,11 +126,11 @@ func TestSharedDisk(t *testing.T) {
 	s := newSite(t, l, shared, fencing+people.crm(), "")
 	s.run(s.Nodes[2], "crm node status-attr w set rack r1")
 	rows := s.suffer(faults)
-	if !t.Failed() {
+	if s.inOrder() {
 		s.told(people)
 	}
-	if !t.Failed() && s.Lab.TimeFor(t, "two machines without the witness", faultTime) {
-		t.Run("two machines without the witness", func(t *testing.T) {
+	if s.inOrder() && s.Lab.TimeFor(t, "two machines without the witness", faultTime) {
+		l.Act(t, "two machines without the witness", func(t *testing.T) {
 			s := s
 			s.T = t
 			rows = append(rows, s.alone())
@@ -148,7 +155,7 @@ func (s site) suffer(faults []fault) (rows []string) {
 		if i > 0 && !s.Lab.TimeFor(s.T, f.name, faultTime) {
 			continue
 		}
-		if !s.Run(f.name, func(t *testing.T) {
+		if !s.Lab.Act(s.T, f.name, func(t *testing.T) {
 			s := s
 			s.T = t
 			rows = append(rows, s.play(f))
@@ -159,9 +166,11 @@ func (s site) suffer(faults []fault) (rows []string) {
 	return rows
 }
 
+func (s site) inOrder() bool { return !s.Failed() && !s.Lab.GaveUp() }
+
 // end checks the file system and prints the table.
 func (s site) end(what string, rows []string) {
-	if !s.Failed() {
+	if s.inOrder() {
 		s.sound()
 	}
 	fmt.Printf("\nMariaDB on %s, detect-within %v\n\n| fault | writes stood still | then |\n|---|---|---|\n%s\n", what, s.DetectWithin, strings.Join(rows, "\n"))
@@ -181,10 +190,12 @@ func (s site) play(f fault) (row string) {
 	case f.moves && now == owner:
 		s.Errorf("the service is still on %s, but had to move", now.Name)
 	case f.stays && now != owner:
-		s.Errorf("the service moved from %s to %s, but had to stay", owner.Name, now.Name)
+		s.Lab.Missed(began, "the service moved from %s to %s, but had to stay", owner.Name, now.Name)
 	}
 	took := s.history.outage()
+	s.Lab.Outage(f.name, began, took, s.Target(takeover)+stage.RideOut+f.waits)
 	s.allBack(owner, now)
+	s.Lab.Recovered()
 	s.judge()
 	then := "served by the other machine"
 	if now == owner {
@@ -194,8 +205,7 @@ func (s site) play(f fault) (row string) {
 }
 
 // allBack brings the machine that had the fault back into the cluster, and waits until the mirror is complete. Otherwise
-// the next fault could hit the only good copy of the data. A boot keeps this computer busy, so the cluster may fence
-// a machine that works. That one is reported and comes back too.
+// the next fault could hit the only good copy of the data. A machine that was fenced needlessly comes back too.
 func (s site) allBack(struck, ask *lab.Node) {
 	s.Helper()
 	if !struck.Running() {
@@ -209,8 +219,7 @@ func (s site) allBack(struck, ask *lab.Node) {
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
 	attendant.Go(func() {
-		s.Attend(ctx, func(n *lab.Node, _ bool, err error) {
-			fmt.Printf("lab: %s: %s was fenced by no fault of the test\n", s.Name(), n.Name)
+		s.Attend(ctx, func(_ *lab.Node, _ bool, err error) {
 			if err != nil {
 				s.Log(err)
 			}

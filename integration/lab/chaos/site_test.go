@@ -182,21 +182,26 @@ func (s site) watch() {
 		for range cap(done) {
 			<-done
 		}
+		s.oneOwner() // also if the story has ended halfway
 	})
 }
 
 // judge fails the test if a monitor has seen two owners, or if acknowledged rows are lost.
 func (s site) judge() {
 	s.Helper()
-	for _, v := range slices.Concat(s.wire.Violations(), s.twice.found()) {
-		lab.Broken(s, v)
-	}
+	s.oneOwner()
 	ctx, cancel := context.WithTimeout(s.Context(), s.Lab.Long(patience))
 	defer cancel()
 	lost, err := s.history.lost(ctx)
 	s.must(err)
 	if len(lost) > 0 {
 		lab.Broken(s, fmt.Sprintf("%d acknowledged rows are lost, the first is %d", len(lost), lost[0]))
+	}
+}
+
+func (s site) oneOwner() {
+	for _, v := range slices.Concat(s.wire.Violations(), s.twice.found()) {
+		lab.Broken(s, v)
 	}
 }
 
@@ -238,7 +243,7 @@ func (s site) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.tell()
-		s.Fatal(err)
+		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
@@ -273,5 +278,5 @@ func (s site) eventually(what string, holds func() bool) {
 		}
 	}
 	s.tell()
-	s.Fatalf("not within %v: %s", within, what)
+	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }

@@ -20,17 +20,17 @@ func TestOwnWatchdog(t *testing.T) {
 	}
 	s := newSite(t, l, shared, selfFencing, "watchdog = /dev/watchdog1")
 	for _, f := range []fault{
-		{name: "daemon dead", moves: true, strike: func(s site, n *lab.Node) {
+		{name: "daemon dead", moves: true, waits: 20 * time.Second, strike: func(s site, n *lab.Node) {
 			s.run(n, "pkill -KILL -x systoled")
 			s.must(n.AwaitOff(s.Context()))
 		}},
-		{name: "cable pulled", moves: true, strike: func(s site, n *lab.Node) {
+		{name: "cable pulled", moves: true, waits: 20 * time.Second, strike: func(s site, n *lab.Node) {
 			n.PullCable()
 			time.Sleep(2 * s.longer())
 			n.Mend()
 		}},
 	} {
-		if !t.Run(f.name, func(t *testing.T) {
+		if !l.Act(t, f.name, func(t *testing.T) {
 			s := s
 			s.T = t
 			t.Log(s.play(f))

@@ -25,6 +25,8 @@ const (
 	lag = 2 * time.Minute
 	// told is how soon commits must go on, or the status must say why they do not.
 	told = 10 * time.Second
+	// takeover is how soon commits are to go on after the loss of a server, and restart after that of both.
+	takeover, restart = 10 * time.Second, 30 * time.Second
 )
 
 // configuration has long intervals: what is to be noticed at once must not depend on them. Any failure would keep an instance away.
@@ -113,7 +115,7 @@ func play(t *testing.T, p product) {
 		name string
 		play func(story)
 	}{{"power cut", powerCut}, {"packets dropped", packetsDropped}, {"replica lags", replicaLags}} {
-		if !t.Run(act.name, func(t *testing.T) { s.T = t; s.act(act.play) }) {
+		if !s.Lab.Act(t, act.name, func(t *testing.T) { s.T = t; s.act(act.play) }) {
 			break
 		}
 	}
@@ -141,6 +143,7 @@ func (s story) act(fault func(story)) {
 	s.stopWrites = s.clients.write(s.Context())
 	defer s.stopWrites()
 	s.writes(time.Now(), patience)
+	s.Lab.Recovered()
 	fault(s)
 }
 
@@ -162,7 +165,7 @@ func powerCut(s story) {
 	time.Sleep(3 * pause)
 	primary.PowerCut()
 	primary.Mend()
-	s.writes(time.Now(), patience)
+	s.writesAgain("power cut of the primary", takeover)
 	s.hasAll(replica)
 	s.reports("no replica can take over", patience)
 	ctx, cancel := s.Lab.Within(s.Context(), patience)
@@ -253,6 +256,14 @@ func (s story) writes(since time.Time, within time.Duration) {
 	s.await("clients write", within, func() bool { return s.clients.wroteAfter(since) })
 }
 
+// writesAgain waits for the end of an outage that has just begun, and judges it.
+func (s story) writesAgain(fault string, target time.Duration) {
+	s.Helper()
+	since := time.Now()
+	s.writes(since, patience)
+	s.Lab.Outage(fault, since, time.Since(since), s.Target(target))
+}
+
 func (s story) reports(text string, within time.Duration) {
 	s.Helper()
 	s.await("the status says: "+text, within, func() bool { return strings.Contains(s.crm("status"), text) })
@@ -263,7 +274,7 @@ func (s story) await(what string, within time.Duration, holds func() bool) {
 	began := time.Now()
 	for ; !holds(); time.Sleep(300 * time.Millisecond) {
 		if time.Since(began) > s.Lab.Long(within) {
-			s.Fatalf("not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status")+s.crm("configure", "show", "type:node"))
+			s.Lab.GiveUp(s.T, "not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status")+s.crm("configure", "show", "type:node"))
 		}
 	}
 	if took := time.Since(began); took > time.Second {
@@ -296,6 +307,6 @@ func (s story) run(n *lab.Node, argv ...string) string {
 func (s story) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.Fatal(err)
+		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }

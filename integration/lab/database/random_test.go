@@ -27,20 +27,21 @@ clone dbs db meta promotable=true clone-max=2 notify=true migration-threshold=1 
 
 // randomFaults are drawn with equal chances. A machine that the cluster has fenced is switched on again.
 var randomFaults = []struct {
-	name string
-	harm func(s story, primary, replica *lab.Node)
+	name   string
+	target time.Duration
+	harm   func(s story, primary, replica *lab.Node)
 }{
-	{"power cut of the primary", func(_ story, primary, _ *lab.Node) { primary.PowerCut() }},
-	{"power cut of the replica", func(_ story, _, replica *lab.Node) { replica.PowerCut() }},
-	{"power cut of both", func(s story, _, _ *lab.Node) { s.coldStart() }},
-	{"power cut of the primary while commits wait", func(s story, primary, replica *lab.Node) {
+	{"power cut of the primary", takeover, func(_ story, primary, _ *lab.Node) { primary.PowerCut() }},
+	{"power cut of the replica", takeover, func(_ story, _, replica *lab.Node) { replica.PowerCut() }},
+	{"power cut of both", restart, func(s story, _, _ *lab.Node) { s.coldStart() }},
+	{"power cut of the primary while commits wait", takeover, func(s story, primary, replica *lab.Node) {
 		s.Lab.LAN.DropTCP(primary, replica, 3306)
 		time.Sleep(3 * pause)
 		primary.PowerCut()
 	}},
-	{"primary killed", func(s story, primary, _ *lab.Node) { s.killServer(primary) }},
-	{"replica killed", func(s story, _, replica *lab.Node) { s.killServer(replica) }},
-	{"switchover", func(s story, _, replica *lab.Node) {
+	{"primary killed", takeover, func(s story, primary, _ *lab.Node) { s.killServer(primary) }},
+	{"replica killed", takeover, func(s story, _, replica *lab.Node) { s.killServer(replica) }},
+	{"switchover", takeover, func(s story, _, replica *lab.Node) {
 		s.run(s.Nodes[2], "crm", "-w", "resource", "move", "dbs", replica.Name)
 		s.run(s.Nodes[2], "crm", "resource", "clear", "dbs")
 	}},
@@ -64,7 +65,7 @@ func TestRandomFaults(t *testing.T) {
 			time.Sleep(time.Duration(random.Int64N(int64(time.Second))))
 			s.Logf("fault %d at %s: %s (%s is the primary)", i+1, time.Now().Format(time.TimeOnly), fault.name, primary.Name)
 			fault.harm(s, primary, replica)
-			s.writes(time.Now(), patience)
+			s.writesAgain(fault.name, fault.target)
 			s.agrees()
 		})
 	}

@@ -73,7 +73,7 @@ func (d *Diary) verify(ctx context.Context, from int) error {
 	}
 	var wrong []error
 	if total < old {
-		wrong = append(wrong, fmt.Errorf("the site has %d comments, but acknowledged %d", total, old))
+		wrong = append(wrong, fmt.Errorf(broken+"the site has %d comments, but acknowledged %d", total, old))
 	}
 	for i, e := range entries {
 		if n := count[e.token]; n != 1 && (e.post != 0 || i >= from) {

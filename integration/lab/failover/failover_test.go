@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/lease"
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
@@ -26,6 +27,10 @@ const (
 	patience = 60 * time.Second
 	// quiet is how long the test watches that nothing starts elsewhere. A fail-over takes a few seconds.
 	quiet = 10 * time.Second
+	// takeover is the longest expected outage after a power cut, with the fencing and the start of nginx.
+	takeover = 2 * time.Second
+	// retry is how soon a fencing that has failed is expected to be repeated.
+	retry = 10 * time.Second
 )
 
 // web creates a page with the node's name, and the configuration of a web server.
@@ -59,9 +64,9 @@ type story struct {
 	wire *netlab.Wire
 }
 
-func TestFailover(t *testing.T) {
-	l := lab.New(t)
-	c := &stage.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}, Prepare: web}
+// begin returns when the page is served. The cluster has the default of detect-within, however slow this computer is.
+func begin(t *testing.T, l *lab.Lab) story {
+	c := &stage.Cluster{Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")}, Prepare: web, DetectWithin: lease.DefaultDetectWithin}
 	s := story{t, c, l.Wire(vip)}
 	s.must(c.Form(t.Context()))
 	ctx, stop := context.WithCancel(t.Context())
@@ -71,10 +76,21 @@ func TestFailover(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	t.Cleanup(func() { stop(); watching.Wait() })
+	t.Cleanup(func() {
+		stop()
+		watching.Wait()
+		for _, v := range s.wire.Violations() {
+			lab.Broken(t, v)
+		}
+	})
 	began := time.Now()
 	s.must(c.Configure(t.Context(), c.Nodes[0], configuration))
 	s.served(began, nil)
+	return s
+}
+
+func TestFailover(t *testing.T) {
+	s := begin(t, lab.New(t))
 	for _, act := range []struct {
 		name string
 		play func(story)
@@ -84,13 +100,10 @@ func TestFailover(t *testing.T) {
 		{"cut off with a switch that fails", cutOff},
 		{"switch that lies", lies},
 	} {
-		if !t.Run(act.name, func(t *testing.T) { act.play(story{t, c, s.wire}) }) {
+		if !s.Lab.Act(t, act.name, func(t *testing.T) { act.play(story{t, s.Cluster, s.wire}) }) {
 			s.tell()
-			break
+			return
 		}
-	}
-	for _, v := range s.wire.Violations() {
-		lab.Broken(t, v)
 	}
 	if probes, answered := s.wire.Asked(); answered < probes/10 {
 		t.Errorf("only %[2]d of %[1]d ARP requests were answered: that is too few to test anything", probes, answered)
@@ -103,7 +116,7 @@ func powerCut(s story) {
 	old := s.owner()
 	since := time.Now()
 	old.PowerCut()
-	s.recovered(old, since)
+	s.recovered(old, since, 0)
 	s.back(old)
 }
 
@@ -113,7 +126,7 @@ func frozen(s story) {
 	old := s.owner()
 	since := time.Now()
 	s.must(old.Freeze())
-	s.recovered(old, since)
+	s.recovered(old, since, stage.RideOut)
 	s.back(old)
 }
 
@@ -133,7 +146,7 @@ func cutOff(s story) {
 		s.Errorf("crm status does not show an unclean node:\n%s", status)
 	}
 	s.Lab.Switch.Set(lab.SwitchOK)
-	s.recovered(old, time.Now())
+	s.recovered(old, time.Now(), retry)
 	old.Mend()
 	s.back(old)
 }
@@ -152,19 +165,21 @@ func lies(s story) {
 		s.Error("the switch was to do nothing, but it has switched the node off")
 	}
 	s.Lab.Switch.Set(lab.SwitchOK)
-	s.recovered(old, time.Now())
+	s.recovered(old, time.Now(), retry)
 	old.Mend()
 	s.back(old)
 }
 
-// recovered waits until the service runs elsewhere, and checks that the old node was fenced before.
-func (s story) recovered(old *lab.Node, since time.Time) {
+// recovered waits until the service runs elsewhere, and checks that the old node was fenced before. The cluster may wait
+// for some time before it begins.
+func (s story) recovered(old *lab.Node, since time.Time, wait time.Duration) {
 	s.Helper()
 	s.served(since, old)
+	s.Lab.Outage(s.Name(), since, time.Since(since), wait+s.Target(takeover))
 	done := s.fenced(old, since)
 	switch {
 	case done == nil:
-		s.Errorf("%s was not fenced: %v", old.Name, s.Lab.Switch.Calls("off", "reboot"))
+		s.Errorf("SAFETY: %s was not fenced: %v", old.Name, s.Lab.Switch.Calls("off", "reboot"))
 	case done.Code != 0:
 		s.Errorf("the last use of the switch failed: %v", *done)
 	}
@@ -188,6 +203,7 @@ func (s story) back(old *lab.Node) {
 	ctx, cancel := context.WithTimeout(s.Context(), patience)
 	defer cancel()
 	s.must(s.Return(ctx, old, s.Others(old)[0]))
+	s.Lab.Recovered()
 }
 
 // fenced returns the last use of the power switch for a node after since, or nil.
@@ -215,12 +231,12 @@ func (s story) quietly(old *lab.Node, since time.Time) {
 	s.Helper()
 	for end := time.Now().Add(quiet); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		if name, at := s.wire.Owner(); at.After(since) && name != old.Name {
-			s.Fatalf("%s took over the address, but %s was not fenced", name, old.Name)
+			s.Fatalf("SAFETY: %s took over the address, but %s was not fenced", name, old.Name)
 		}
 	}
 	for _, n := range s.Others(old) {
 		if got := s.run(n, "ip -4 -o addr show dev eth0; pgrep -l nginx || true"); strings.Contains(got, vip.String()) || strings.Contains(got, "nginx") {
-			s.Errorf("something was started on %s:\n%s", n.Name, got)
+			s.Errorf("SAFETY: something was started on %s:\n%s", n.Name, got)
 		}
 	}
 }
@@ -251,7 +267,7 @@ func (s story) owner() *lab.Node {
 	name, at := s.wire.Owner()
 	i := slices.IndexFunc(s.Nodes, func(n *lab.Node) bool { return n.Name == name })
 	if i < 0 || time.Since(at) > 5*time.Second {
-		s.Fatalf("nobody has the address: last was %q at %v", name, at)
+		s.Lab.GiveUp(s.T, "nobody has the address: last was %q at %v", name, at)
 	}
 	return s.Nodes[i]
 }
@@ -260,7 +276,7 @@ func (s story) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.tell()
-		s.Fatal(err)
+		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
@@ -293,5 +309,5 @@ func (s story) eventually(what string, holds func() bool) {
 			return
 		}
 	}
-	s.Fatalf("not within %v: %s", patience, what)
+	s.Lab.GiveUp(s.T, "not within %v: %s", patience, what)
 }

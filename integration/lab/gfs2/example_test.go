@@ -91,6 +91,7 @@ func TestExample(t *testing.T) {
 	var after string
 	s.eventually("a picture is uploaded", func() bool { after, err = upload("after.png"); return err == nil })
 	t.Logf("the site takes pictures again %.1f s after the power cut of the web server with the database", time.Since(since).Seconds())
+	l.Outage("power cut", since, time.Since(since), s.Target(2*recovery)) // the database recovers too
 	if !shown(before) || !shown(after) {
 		lab.Broken(t, "a picture is lost: "+before+", "+after)
 	}

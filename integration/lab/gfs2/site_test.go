@@ -116,13 +116,18 @@ type act struct {
 // play plays the acts, and then checks the file system.
 func (s site) play(acts ...act) {
 	for _, a := range acts {
-		if !s.Run(a.name, func(t *testing.T) {
+		if !s.Lab.Act(s.T, a.name, func(t *testing.T) {
 			s, before := site{t, s.Cluster}, s.fenced()
+			began := time.Now()
+			s.Lab.Recovered()
 			a.play(s)
 			s.progress(s.Nodes...)
 			// A DC that has fenced itself could not record that, so the next one does it again.
-			if fenced := slices.Compact(s.fenced()[len(before):]); len(fenced) != a.fencings {
+			switch fenced := slices.Compact(s.fenced()[len(before):]); {
+			case len(fenced) < a.fencings:
 				t.Errorf("%d nodes must be fenced, and these were: %v", a.fencings, fenced)
+			case len(fenced) > a.fencings:
+				s.Lab.Missed(began, "needless fencing: %d nodes must be fenced, and these were: %v", a.fencings, fenced)
 			}
 		}) {
 			return
@@ -191,6 +196,7 @@ func (s site) employ(n *lab.Node) {
 func (s site) doom(nodes ...*lab.Node) {
 	s.Helper()
 	for _, n := range nodes {
+		n.ExpectFencing()
 		before := len(s.printed("appended", n))
 		s.run(n, "test ! -e "+doomedMark+" && touch "+doomedMark)
 		s.eventually(n.Name+" only appends", func() bool { return len(s.printed("appended", n)) > before })
@@ -233,6 +239,9 @@ func (s site) members(n *lab.Node) int {
 	return len(strings.Fields(s.run(n, "echo /sys/kernel/config/dlm/cluster/spaces/shared/nodes/*")))
 }
 
+// recovery is how soon the others are to write again after the loss of a node.
+const recovery = 15 * time.Second
+
 // recovered waits until the others have dropped a node and write again, and then brings it back.
 func (s site) recovered(lost *lab.Node, since time.Time) {
 	s.Helper()
@@ -243,6 +252,7 @@ func (s site) recovered(lost *lab.Node, since time.Time) {
 	}
 	s.progress(others...)
 	s.Logf("the others write again %.1f s after the fault; detect-within is %v", time.Since(since).Seconds(), s.DetectWithin)
+	s.Lab.Outage("loss of "+lost.Name, since, time.Since(since), s.Target(recovery))
 	s.intact(others[0])
 	s.must(s.Return(s.Context(), lost, others[0]))
 	s.employ(lost)
@@ -254,7 +264,7 @@ func (s site) eventually(what string, is func() bool) {
 	defer cancel()
 	for ; !is(); time.Sleep(300 * time.Millisecond) {
 		if ctx.Err() != nil {
-			s.Fatalf("%s: %v\n%s", what, context.Cause(ctx), s.describe())
+			s.Lab.GiveUp(s.T, "%s: %v\n%s", what, context.Cause(ctx), s.describe())
 		}
 	}
 }
@@ -276,7 +286,7 @@ func (s site) run(n *lab.Node, script string) string {
 	defer cancel()
 	out, err := n.Shell(ctx, script)
 	if err != nil {
-		s.Fatalf("%v\n%s", err, s.describe())
+		s.Lab.GiveUp(s.T, "%v\n%s", err, s.describe())
 	}
 	return strings.TrimSpace(out)
 }
@@ -284,6 +294,6 @@ func (s site) run(n *lab.Node, script string) string {
 func (s site) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.Fatalf("%v\n%s", err, s.describe())
+		s.Lab.GiveUp(s.T, "%v\n%s", err, s.describe())
 	}
 }

@@ -119,7 +119,7 @@ func (a *agent) take(req line.Request) {
 		}
 		a.running[req.ID] = cancel
 		go func() {
-			r := run(ctx, req)
+			r := repeat(ctx, req)
 			a.mu.Lock()
 			delete(a.running, req.ID)
 			a.mu.Unlock()
@@ -135,6 +135,30 @@ func command(ctx context.Context, req line.Request) *exec.Cmd {
 	c.Dir = "/"
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	return c
+}
+
+// The pause between two attempts is as long as the last attempt, within these bounds. So a costly question leaves the node's only
+// processor to the work that it waits for.
+const shortestPause, longestPause = 200 * time.Millisecond, 2 * time.Second
+
+// repeat runs a command once, or until it succeeds if the request says so.
+func repeat(ctx context.Context, req line.Request) line.Reply {
+	var last []byte
+	for {
+		began := time.Now()
+		r := run(ctx, req)
+		if r.Error != "" && last != nil {
+			r.Out = last
+		}
+		if !req.Repeat || r.Code == 0 {
+			return r
+		}
+		last = r.Out
+		select {
+		case <-ctx.Done():
+		case <-time.After(min(max(time.Since(began), shortestPause), longestPause)):
+		}
+	}
 }
 
 // run runs a command and waits for it. When ctx ends, the command and its children are killed.

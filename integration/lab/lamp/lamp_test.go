@@ -2,7 +2,6 @@ package lamp
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -31,7 +30,7 @@ var (
 func TestLamp(t *testing.T) {
 	l := lab.New(t)
 	if why := l.Crowded(neededMemory); why != "" {
-		fmt.Printf("lab: left out, since %s: the site of six machines; testing the one of three\n", why)
+		l.Incomplete("left out, since %s: the site of six machines; testing the one of three", why)
 		three.Play(t, l)
 		return
 	}
@@ -63,7 +62,7 @@ func inService(t *testing.T, l *lab.Lab, examples ...string) (*site, *story.Stor
 	ctx, cancel := context.WithTimeout(t.Context(), s.Lab.Long(5*time.Minute))
 	defer cancel()
 	if err := s.Build(ctx, t.Logf); err != nil {
-		t.Fatal("the site: ", err)
+		l.GiveUp(t, "the site: %v", err)
 	}
 	return s, story.Begin(t, s.Site)
 }

@@ -206,8 +206,11 @@ func (s *site) clean(ctx context.Context) error {
 	if i < 0 {
 		return fmt.Errorf("no machine of the storage pair has the pictures: %s", strings.TrimSpace(out))
 	}
-	if _, err := s.stores[i].Shell(ctx, "crm -w resource stop store && e2fsck -fn /dev/drbd0"); err != nil {
-		return fmt.Errorf("file system check: %w", err)
+	if _, err := s.stores[i].Shell(ctx, "crm -w resource stop store"); err != nil {
+		return err
+	}
+	if _, err := s.stores[i].Shell(ctx, "e2fsck -fn /dev/drbd0"); err != nil {
+		return fmt.Errorf("file system check: %w", lab.Damage(err))
 	}
 	return nil
 }

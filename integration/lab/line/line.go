@@ -30,6 +30,8 @@ type Request struct {
 	Env     []string      `json:"env,omitempty"` // NAME=value, in addition to the node's own variables
 	Stdin   []byte        `json:"stdin,omitempty"`
 	Timeout time.Duration `json:"timeout,omitempty"` // 0: none
+	// Repeat runs the command again until it succeeds. After the timeout, the reply has the output of the last whole attempt.
+	Repeat bool `json:"repeat,omitempty"`
 	// Detach starts the command in the background and returns its process ID at once. Its output goes to the
 	// file Log, if that is set.
 	Detach bool   `json:"detach,omitempty"`

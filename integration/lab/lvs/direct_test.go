@@ -28,7 +28,7 @@ func direct(s site) {
 		if !s.Lab.TimeFor(s.T, act.name, actTime) {
 			continue
 		}
-		if !s.Run(act.name, func(t *testing.T) { act.play(s.with(t)) }) {
+		if !s.Lab.Act(s.T, act.name, func(t *testing.T) { act.play(s.with(t)) }) {
 			return
 		}
 	}

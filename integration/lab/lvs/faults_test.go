@@ -27,7 +27,7 @@ const (
 )
 
 // target is the longest expected outage after a power cut: 1.0 s with the default detect-within of 0.5 s,
-// 1.7 s with 1 s, and so on. It is printed next to the measured value. A longer outage does not fail the test.
+// 1.7 s with 1 s, and so on.
 func (s site) target() time.Duration { return 300*time.Millisecond + s.DetectWithin*14/10 }
 
 // checkTime is how long the checks of the examples need to find a dead server: two checks, a second apart, must
@@ -62,10 +62,11 @@ func powerCuts(s site) {
 		old.PowerCut()
 		s.eventually("the other director serves", func() bool { return load.goodSince(since.Add(time.Second)) > 50 })
 		out := outage(load.end(), since)
+		s.Lab.Outage("power cut of "+old.Name, since, out, s.target())
 		outages = append(outages, out.Round(10*time.Millisecond))
 		<-slow.done
 		if slow.err != nil {
-			s.Errorf("the download did not survive: %v", slow.err)
+			s.Lab.Missed(since, "the download did not survive: %v", slow.err)
 		} else {
 			survived++
 		}
@@ -74,6 +75,7 @@ func powerCuts(s site) {
 		}
 		s.Logf("%s, %s, lost its power: outage %v", old.Name, role, out.Round(10*time.Millisecond))
 		s.back(old)
+		s.Lab.Recovered()
 	}
 	slices.Sort(outages)
 	median := outages[len(outages)/2]
@@ -156,6 +158,7 @@ func (s site) out(fault string, all []request, since time.Time) {
 	for _, r := range bad {
 		last = max(last, r.began.Sub(since))
 	}
+	s.Lab.Outage("web server: "+fault, since, last, s.checkTime())
 	s.table.add("web server: "+fault+": last connection to it after", "%v (checks take up to %v), %d of %d requests failed", last.Round(10*time.Millisecond), s.checkTime().Round(100*time.Millisecond), len(bad), len(all))
 }
 
@@ -205,7 +208,7 @@ func daemonKilled(s site) {
 		}
 	}
 	if !inTime {
-		s.table.add("systoled killed, started again", "not tested: it was never back before its lease ended")
+		s.Lab.Incomplete("systoled killed, started again: it was never back before its lease ended")
 	}
 	s.ready()
 	on := s.active()
@@ -215,9 +218,7 @@ func daemonKilled(s site) {
 	s.eventually("the other director serves", func() bool { return s.active() != on && load.goodSince(time.Now().Add(-s.Lab.Long(time.Second))) > 20 })
 	all := load.end()
 	out := outage(all, since)
-	if out > 3*s.target() { // no machine is that slow: the addresses have waited for the stop time-outs of the lost director
-		s.Errorf("systoled was killed and not started again: outage %v, want %v", out.Round(10*time.Millisecond), s.target())
-	}
+	s.Lab.Outage("systoled killed, and not started again", since, out, s.target())
 	s.table.add("systoled killed, left: outage (target)", "%v (%v)", out.Round(10*time.Millisecond), s.target())
 	ctx := s.Context()
 	if on.Running() {
@@ -371,6 +372,7 @@ func (s site) reload(file string) (bad []request) {
 	}
 	all := load.end()
 	if s.losses() > losses {
+		s.Lab.Missed(began, "the cluster has lost contact with a machine that works, so the counters say nothing")
 		return failed(all)
 	}
 	enough := before + len(all) - len(all)/20 // about one in fifty uses a port again

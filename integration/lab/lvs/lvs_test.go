@@ -53,14 +53,14 @@ func TestLVS(t *testing.T) {
 		if !s.Lab.TimeFor(t, story.example, actTime) {
 			continue
 		}
-		ok := t.Run(story.example, func(t *testing.T) {
+		ok := s.Lab.Act(t, story.example, func(t *testing.T) {
 			s := s.with(t)
 			at := time.Now()
 			s.load(story.example)
 			s.ready()
 			s.Logf("served after %v", time.Since(at).Round(100*time.Millisecond))
 			story.tell(s)
-			if !t.Failed() {
+			if !t.Failed() && !s.Lab.GaveUp() {
 				s.clear()
 			}
 		})
@@ -97,7 +97,7 @@ func TestImported(t *testing.T) {
 		if !s.Lab.TimeFor(t, l.name, actTime) {
 			continue
 		}
-		if !t.Run(l.name, func(t *testing.T) { l.tell(s.with(t)) }) {
+		if !s.Lab.Act(t, l.name, func(t *testing.T) { l.tell(s.with(t)) }) {
 			s.tell()
 			break
 		}
@@ -123,7 +123,7 @@ func (s site) quiet() {
 		lab.Broken(s, v)
 	}
 	probes, answered := s.wire.Asked()
-	if answered < probes/10 {
+	if answered < probes/10 && !s.Lab.GaveUp() {
 		s.Errorf("only %[2]d of %[1]d ARP requests were answered: that is too few to test anything", probes, answered)
 	}
 	s.table.add("questions for the address / answered, all by a director", "%d / %d", probes, answered)

@@ -239,7 +239,7 @@ func (s site) directing(what string, standby func(control.Status) bool) {
 func (s site) must(err error) {
 	s.Helper()
 	if err != nil {
-		s.Fatal(err)
+		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
@@ -265,7 +265,7 @@ func (s site) eventually(what string, holds func() bool) {
 			return
 		}
 	}
-	s.Fatalf("not within %v: %s", within, what)
+	s.Lab.GiveUp(s.T, "not within %v: %s", within, what)
 }
 
 // tell logs the state of the cluster, to explain a failure.
@@ -278,26 +278,17 @@ func (s site) tell() {
 	}
 }
 
-// withoutFailures tests a change during which no request may fail. play makes the change and returns the failed requests. If
-// the cluster has meanwhile lost a machine that works, that machine stood still for longer than detect-within, because
-// this computer is busy. Then the failures do not count, and calmly calls play again.
+// withoutFailures tests a change during which no request may fail. play makes the change and returns the failed requests.
 func (s site) withoutFailures(what string, play func() []request) {
 	s.Helper()
-	for range 3 {
-		before := s.losses()
-		bad := play()
-		if len(bad) == 0 {
-			return
-		}
-		for _, r := range bad {
-			s.Logf("asked at %s, failed after %v: %v", r.began.UTC().Format("15:04:05.000"), r.ended.Sub(r.began).Round(time.Millisecond), r.err)
-		}
-		if s.losses() == before {
-			s.Errorf("%s: %d requests failed", what, len(bad))
-			return
-		}
+	began, before := time.Now(), s.losses()
+	bad := play()
+	for _, r := range bad {
+		s.Logf("asked at %s, failed after %v: %v", r.began.UTC().Format("15:04:05.000"), r.ended.Sub(r.began).Round(time.Millisecond), r.err)
 	}
-	s.table.add(what, "not tested: each time the cluster lost a machine that works")
+	if len(bad) > 0 {
+		s.Lab.Missed(began, "%s: %d requests failed, and the nodes logged %d losses of contact", what, len(bad), s.losses()-before)
+	}
 }
 
 // table holds the measured times.

@@ -58,9 +58,13 @@ END`)
 	}
 	m.run(active, "echo kept | dd of=/dev/drbd0 conv=fsync; systemctl kill --kill-who=main --signal=STOP systoled")
 	m.must(active.AwaitOff(t.Context()))
-	m.until(standby, "head -n 1 /dev/drbd0 | grep kept")
+	m.until(standby, "grep ro:Primary /proc/drbd")
+	m.kept(standby, "head -n 1 /dev/drbd0 | grep kept")
 	m.run(standby, "crm history events; stonith_admin --history "+active.Name+" | grep 'successful: delegate=watchdog'")
 }
+
+// byBMC is the aim for a failover with fence_ipmilan, a Python program that starts slowly on these machines.
+const byBMC = 30 * time.Second
 
 // TestMainboardDies kills the active machine of the README's WordPress for good. Its BMC accepts "power on", and nothing happens.
 func TestMainboardDies(t *testing.T) {
@@ -97,6 +101,7 @@ func TestMainboardDies(t *testing.T) {
 		t.Fatalf("a visitor does not get the article: %v", err)
 	}
 	t.Logf("the article is served %.1f s after the machine died", time.Since(died).Seconds())
+	m.Lab.Outage("death of the mainboard", died, time.Since(died), m.Target(byBMC))
 	m.until(m.b, "sleep 2; crm health | grep 'Node a has stayed off'")
 	m.run(m.b, "stonith_admin --history a | grep successful; crm history events | tail -n 30; ! crm health")
 }

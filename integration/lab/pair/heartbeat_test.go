@@ -87,11 +87,12 @@ func (m *machines) changeOverAndCrash() {
 	began := time.Since(cut)
 	m.Logf("the takeover began %.1f s after the power cut, with detect-within %v; the aim is %v", began.Seconds(), m.DetectWithin, takeoverAim)
 	if began > m.Lab.Long(takeoverAim) {
-		m.Error("the takeover began late")
+		m.Lab.Missed(cut, "the takeover began late")
 	}
 	m.until(m.b, blog)
 	m.Logf("the site answered %.1f s after the power cut", time.Since(cut).Seconds())
-	m.run(m.b, blog+" -d article=new | xargs | grep -x 'old last new'; crm status")
+	m.run(m.b, blog+" -d article=new > articles; crm status")
+	m.kept(m.b, "cat articles; xargs < articles | grep -x 'old last new'")
 	m.rejoins(m.a)
 }
 

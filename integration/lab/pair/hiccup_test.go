@@ -3,6 +3,7 @@ package pair
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,26 +14,21 @@ import (
 
 // TestHiccups pauses the machines of the README's WordPress, and takes their network away, while an editor writes.
 func TestHiccups(t *testing.T) {
-	m, template := mirrored(t)
-	m.addFenceDevice()
-	answers := "address=" + address.String()
-	for _, c := range template {
-		m.run(m.node(c.On), c.Command+" --yes "+answers)
-		answers = ""
-	}
+	m := siteWithDevice(t, time.Second)
 	// With more clients, the requests that pile up in each hiccup would overwhelm the web server.
 	pace := editor.Pace{Post: 4 * time.Second, Picture: 4, Comment: 300 * time.Millisecond, Writers: 1, Visit: time.Second, Visitors: 1}
 	s := m.beginAt(pace, "lamp-pair through hiccups")
-	m.limitDetectWithin(1400 * time.Millisecond)
+	m.setDetectWithin(min(m.DetectWithin, 1400*time.Millisecond)) // so that a slow computer notices most hiccups too
 
 	const mirrorChanges = "dmesg | grep -E 'drbd.*(conn|helper)'"
-	before := m.run(m.a, mirrorChanges)
+	before, began := m.run(m.a, mirrorChanges), time.Now()
 	s.rideOut("20 hiccups", 3*time.Second, 500*time.Millisecond, 1500*time.Millisecond, 2*time.Second, 3*time.Second)
 	if m.run(m.a, mirrorChanges) != before {
-		t.Error("DRBD has lost its connection")
+		m.Lab.Missed(began, "DRBD has lost its connection")
 	}
 
 	m.run(m.a, "crm history events | grep 'out of contact for'")
+	m.refused(m.a, "crm health", "short outages")
 
 	m.setPingTimeout(500 * time.Millisecond)
 	s.rideOut("4 hiccups with the DRBD timeouts of release 1.0.0", 3*time.Second)
@@ -46,9 +42,9 @@ func TestHiccups(t *testing.T) {
 // rideOut plays a pause and a network loss of each length on each machine. Nothing may be fenced, restarted or counted as failed.
 func (s site) rideOut(name string, lengths ...time.Duration) {
 	const server = "cat /run/mysqld/mysqld.pid"
-	active := s.active()
+	active, began := s.active(), time.Now()
 	before := s.m.run(active, server)
-	s.Play(story.Fault{Name: name, Harm: func(context.Context) error {
+	s.Play(story.Fault{Name: name, Targets: story.Targets{Writes: slices.Max(lengths) + time.Second}, Harm: func(context.Context) error {
 		for _, length := range lengths {
 			for _, n := range s.Keepers {
 				s.Must("pause", n.Freeze())
@@ -64,7 +60,7 @@ func (s site) rideOut(name string, lengths ...time.Duration) {
 		return nil
 	}})
 	if s.m.run(active, server) != before {
-		s.Error("the database was restarted")
+		s.Lab.Missed(began, "the database was restarted")
 	}
 	s.m.run(active, "crm status failcounts > status; cat status; ! grep fail-count status")
 }
@@ -92,17 +88,5 @@ func (m *machines) setPingTimeout(d time.Duration) {
 	const edit = "sed -i 's/ping-timeout [0-9]*;/ping-timeout %d;/' /etc/drbd.d/systole-site.res; sync; drbdadm adjust site"
 	for _, n := range m.Nodes {
 		m.run(n, fmt.Sprintf(edit, d/(100*time.Millisecond)))
-	}
-}
-
-// limitDetectWithin lets a slow computer notice most hiccups too. It needs its longer time while it installs the site.
-func (m *machines) limitDetectWithin(limit time.Duration) {
-	if m.DetectWithin <= limit {
-		return
-	}
-	m.DetectWithin = limit
-	for _, n := range m.Nodes {
-		m.run(n, fmt.Sprintf("sed -i 's/^detect-within.*/detect-within = %v/' /etc/systole/systole.conf; sync; systemctl reload systoled", limit))
-		m.until(n, "crm status | grep 'Pair: together'; crm_resource --wait")
 	}
 }

@@ -18,13 +18,12 @@ import (
 // aim is how soon writes are to be back.
 var aim = story.Targets{Writes: 5 * time.Second}
 
+// byWatchdog is the aim if the survivor must wait until a watchdog has surely fired.
+var byWatchdog = story.Targets{Writes: 30 * time.Second}
+
 // TestLamp is the README's WordPress with a fence device.
 func TestLamp(t *testing.T) {
-	m, template := mirrored(t)
-	m.addFenceDevice()
-	m.refused(m.a, template[0].Command+" --yes storage=/dev/ubda address=10.77.0.1",
-		"/dev/ubda on a is in use; its blank disks are /dev/ubdb", "/dev/ubda on b is in use", "another machine already using 10.77.0.1", "nothing was changed")
-	m.apply(template, "address="+address.String())
+	m := siteWithDevice(t, time.Second)
 	s := m.begin("lamp-pair with a fence device")
 
 	s.Play(s.PowerCut("active machine", s.active(), aim))
@@ -42,8 +41,7 @@ func TestLamp(t *testing.T) {
 
 // TestLampWithoutDevice is the same as most people will have it. Only the active machine's death needs a person.
 func TestLampWithoutDevice(t *testing.T) {
-	m, template := mirrored(t)
-	m.apply(template, "address="+address.String())
+	m := siteWithoutDevice(t)
 	s := m.begin("lamp-pair without a fence device")
 
 	idle := s.idle()
@@ -75,7 +73,8 @@ func TestLampOnNFS(t *testing.T) {
 	s := m.begin("lamp-pair on NFS, with a watchdog")
 
 	active := s.active()
-	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Mend: active.Boot})
+	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Mend: active.Boot,
+		Targets: byWatchdog})
 	s.End()
 }
 
@@ -142,8 +141,12 @@ func (m *machines) redundant(context.Context) error {
 func (m *machines) sound(context.Context) error {
 	for _, n := range m.Nodes {
 		if _, err := m.try(n, "mountpoint /srv/site"); err == nil {
-			_, err := m.try(n, `said=$(mariadb-check --silent wordpress); echo "$said"; [ -z "$said" ]; crm -w resource stop site; e2fsck -fn /dev/drbd0`)
-			return err
+			if said := m.run(n, "mariadb-check --silent wordpress"); said != "" {
+				lab.Broken(m, "the database is damaged: "+said)
+			}
+			m.run(n, "crm -w resource stop site")
+			_, err := m.try(n, "e2fsck -fn /dev/drbd0")
+			return lab.Damage(err)
 		}
 	}
 	return errors.New("no machine has the site")
@@ -156,7 +159,7 @@ func (s site) idle() *lab.Node   { return story.Other(s.Keepers, s.active()) }
 func (s site) staysBack(n *lab.Node) error {
 	s.m.until(n, "crm cluster status | grep 'stonith_admin --confirm'")
 	if out, err := s.m.try(n, "sleep 8; ! grep -s -e ro:Primary -e /srv/site -e '-- "+address.String()+"' /proc/drbd /proc/mounts /proc/net/fib_trie | grep ."); err != nil {
-		return fmt.Errorf("SAFETY: %s has taken over without proof: %s: %w", n.Name, out, err)
+		return fmt.Errorf("%s must take nothing without proof: %s: %w", n.Name, out, lab.Damage(err))
 	}
 	return nil
 }

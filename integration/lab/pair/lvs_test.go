@@ -33,7 +33,12 @@ func TestDirectors(t *testing.T) {
 	client, wire := netlab.NewClient(netip.AddrPortFrom(address, 80)), m.Lab.Wire(address)
 	wire.OnlyARP() // the real servers send from the address
 	var watching sync.WaitGroup
-	t.Cleanup(watching.Wait)
+	t.Cleanup(func() {
+		watching.Wait()
+		for _, v := range wire.Violations() {
+			lab.Broken(t, v)
+		}
+	})
 	watching.Go(func() { client.Run(t.Context()) })
 	watching.Go(func() {
 		if err := wire.Run(t.Context()); err != nil {
@@ -48,13 +53,17 @@ func TestDirectors(t *testing.T) {
 				seen[last.Body] = true
 			}
 			if time.Now().After(end) {
-				t.Fatalf("only these real servers answer: %v\n%s", seen, m.run(m.a, "crm status; crm lvs status"))
+				m.Lab.GiveUp(t, "only these real servers answer: %v\n%s", seen, m.run(m.a, "crm status; crm lvs status"))
 			}
 		}
 	}
 	bothAnswer()
 	m.checkStandby()
-	m.drill(m.a, "", client)
+	home, _ := m.roles()
+	began := time.Now()
+	m.driver().Drill(m.a, "")
+	m.driver().AtHome(home, address)
+	m.Lab.Outage("drill", began, client.Outage(began), m.Lab.Long(time.Second))
 	bothAnswer()
 	for range 2 {
 		active := m.node(strings.TrimSpace(m.run(m.a, "crm_resource --resource vip --locate --quiet")))
@@ -62,10 +71,8 @@ func TestDirectors(t *testing.T) {
 		active.PowerCut()
 		bothAnswer()
 		t.Logf("power cut of %s: clients waited %v, with detect-within %v", active.Name, client.Outage(cut), m.DetectWithin)
+		m.Lab.Outage("power cut of "+active.Name, cut, client.Outage(cut), m.Target(time.Second))
 		m.must(active.Boot(t.Context()))
 		m.until(active, "crm status | grep 'Pair: together' && crm_resource --wait")
-	}
-	for _, v := range wire.Violations() {
-		lab.Broken(t, v)
 	}
 }

@@ -29,16 +29,7 @@ const (
 
 // TestMirror breaks and repairs the mirror of a site without a fence device, as docs/operating/mirror.md describes it.
 func TestMirror(t *testing.T) {
-	m := newMachines(t, "apache2")
-	for _, n := range m.Nodes {
-		n.Disks = []string{m.partitionedDisk(n.Name + "-site")}
-	}
-	m.boot("rm /usr/sbin/nginx")
-	answers := "storage=/dev/ubdb1 address=" + address.String()
-	for _, c := range m.form() {
-		m.run(m.node(c.On), c.Command+" --yes "+answers)
-		answers = ""
-	}
+	m := siteWithoutDevice(t)
 	for _, part := range []struct {
 		name string
 		play func(m *machines, active, standby *lab.Node)
@@ -49,7 +40,7 @@ func TestMirror(t *testing.T) {
 		{"grow", (*machines).growMirror},
 		{"takeover before DRBD notices", (*machines).takeOverEarly},
 	} {
-		passed := t.Run(part.name, func(t *testing.T) {
+		passed := m.Lab.Act(t, part.name, func(t *testing.T) {
 			m := *m
 			m.T = t
 			m.mirrorInSync()
@@ -74,7 +65,7 @@ func (m *machines) blockMirrorPort(active, standby *lab.Node) {
 	took := time.Since(began)
 	m.Logf("both machines reported the blocked port after %.1f s", took.Seconds())
 	if took > drbdNotices+m.Lab.Long(15*time.Second) {
-		m.Error("that is too late")
+		m.Lab.Missed(began, "the blocked port was reported too late")
 	}
 	m.refused(active, "crm health", "(Connecting)", "firewall")
 	m.run(active, "crm status | grep Connecting")
@@ -94,7 +85,7 @@ func (m *machines) restartWithoutStandby(active, standby *lab.Node) {
 	m.must(standby.Boot(m.Context()))
 	m.mirrorInSync()
 	if _, err := m.try(active, "grep kept /srv/site/alone"); err != nil {
-		m.run(standby, "grep kept /srv/site/alone")
+		m.kept(standby, "grep kept /srv/site/alone")
 	}
 }
 
@@ -147,7 +138,8 @@ func (m *machines) takeOverEarly(active, standby *lab.Node) {
 	began := time.Now()
 	active.PowerCut()
 	m.until(standby, "stonith_admin --confirm "+active.Name)
-	m.until(standby, "grep kept /srv/site/last")
+	m.until(standby, "mountpoint /srv/site")
+	m.kept(standby, "grep kept /srv/site/last")
 	m.run(standby, "dmesg; dmesg | grep -q 'Connected -> Disconnecting'; grep cs:WFConnection /proc/drbd")
 	m.Log(m.Steps(began))
 }

@@ -19,8 +19,7 @@ import (
 
 // TestOwnerOfANewSite uses the README's site, loses a machine, and replaces it.
 func TestOwnerOfANewSite(t *testing.T) {
-	m, template := fenced(t, "apache2", "rm /usr/sbin/nginx")
-	m.apply(template, "address="+address.String())
+	m := siteWithDevice(t, 3*time.Second)
 	m.healthyOn(m.a)
 	m.run(m.a, "echo '"+greeting+"' >> /srv/site/settings.php")
 	m.run(m.a, "echo 'Header set X-Owner me' > /etc/apache2/conf-enabled/mine.conf; crm resource reload web; crm cluster copy --yes")
@@ -157,7 +156,7 @@ func (m *machines) healthyOn(n *lab.Node) {
 
 func (m *machines) checkStandby() {
 	m.Helper()
-	m.until(m.a, "sleep 1; crm health --check")
+	m.driver().Ready(m.a)
 }
 
 // throughAPowerCut works on the site, and cuts the power of a as soon as an article is acknowledged.
@@ -185,9 +184,7 @@ func (m *machines) bringOldSite() {
 // replaceStandby replaces b with a fresh machine, on which Debian has started Apache.
 func (m *machines) replaceStandby() {
 	m.withoutOutage("the replacement", func() {
-		_, err := m.b.Spawn(m.Context(), "", "systemctl", "poweroff")
-		m.must(err)
-		m.must(m.b.AwaitOff(m.Context()))
+		m.powerOff(m.b)
 		m.must(m.b.WithDisk(768))
 		m.blankDisk(m.b, 512)
 		m.must(m.b.Boot(m.Context()))
@@ -200,7 +197,7 @@ func (m *machines) replaceStandby() {
 // withoutOutage checks that the web server on a is neither restarted nor out of reach during some work.
 func (m *machines) withoutOutage(what string, work func()) {
 	const server = "pgrep --oldest 'apache2|nginx'"
-	before := m.run(m.a, server)
+	before, began := m.run(m.a, server), time.Now()
 	ctx, stop := context.WithCancel(m.Context())
 	defer stop()
 	outage := make(chan error, 1)
@@ -218,6 +215,6 @@ func (m *machines) withoutOutage(what string, work func()) {
 	work()
 	stop()
 	if err := <-outage; err != nil || m.run(m.a, server) != before {
-		m.Errorf("%s has interrupted the site (%v)", what, err)
+		m.Lab.Missed(began, "%s has interrupted the site (%v)", what, err)
 	}
 }

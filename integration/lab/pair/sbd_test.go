@@ -139,12 +139,12 @@ func (s sbdSite) bootWhenFenced(n *lab.Node) func(context.Context) error {
 }
 
 func (s sbdSite) powerCut(n *lab.Node) story.Fault {
-	return story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Mend: n.Boot}
+	return story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { n.PowerCut(); return nil }, Mend: n.Boot, Targets: byWatchdog}
 }
 
 // frozen stops a machine together with its watchdog. As the manual advises, it is powered off after the takeover.
 func (s sbdSite) frozen(n *lab.Node) story.Fault {
-	return story.Fault{Name: "frozen, active machine", Harm: func(context.Context) error { return n.Freeze() }, Mend: func(ctx context.Context) error {
+	return story.Fault{Name: "frozen, active machine", Targets: byWatchdog, Harm: func(context.Context) error { return n.Freeze() }, Mend: func(ctx context.Context) error {
 		n.PowerCut()
 		return n.Boot(ctx)
 	}}

@@ -1,7 +1,6 @@
 package pair
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/drive"
 	"systole/integration/lab/stage"
 	releases "systole/integration/namespaces/stage"
 )
@@ -69,41 +69,31 @@ func (m *machines) add(name string, servers ...string) *lab.Node {
 	return n
 }
 
-func (m *machines) must(err error) {
-	m.Helper()
-	if err != nil {
-		m.Fatal(err)
-	}
+func (m *machines) driver() drive.Driver {
+	return drive.Driver{T: m.T, Judge: m.Lab.Judge, Patience: m.Lab.Long(commandTime)}
 }
 
-func (m *machines) try(n *lab.Node, script string) (string, error) {
-	ctx, cancel := m.Lab.Within(m.Context(), commandTime)
-	defer cancel()
-	return n.Shell(ctx, "set -e; exec 2>&1; cd /root\n"+script)
-}
+func (m *machines) must(err error) { m.Helper(); m.driver().Must(err) }
 
-// run ends the test if a script fails. It logs what the script prints, as a person would see it.
+func (m *machines) try(n *lab.Node, script string) (string, error) { return m.driver().Try(n, script) }
+
 func (m *machines) run(n *lab.Node, script string) string {
 	m.Helper()
-	began := time.Now()
-	out, err := m.try(n, script)
-	m.Logf("%s# %s\n%s(%.1f s)", n.Name, script, out, time.Since(began).Seconds())
-	if err != nil {
-		status, _ := m.try(n, "crm status")
-		m.Fatalf("%v\n%s", err, status)
-	}
-	return out
+	return m.driver().Run(n, script)
 }
 
-// refused ends the test unless a script fails and prints all the words.
+func (m *machines) until(n *lab.Node, script string) { m.Helper(); m.driver().Until(n, script) }
+
 func (m *machines) refused(n *lab.Node, script string, words ...string) {
 	m.Helper()
-	out, err := m.try(n, script)
-	for _, w := range words {
-		if err == nil || !strings.Contains(out+err.Error(), w) {
-			m.Fatalf("%s: want a refusal with %q, got %v:\n%s", script, w, err, out)
-		}
-	}
+	m.driver().Refused(n, script, words...)
+}
+
+// kept runs a script that fails only if data was lost.
+func (m *machines) kept(n *lab.Node, script string) {
+	m.Helper()
+	_, err := m.try(n, script)
+	m.must(lab.Damage(err))
 }
 
 // boot gives the machines what a site's network would: a gateway, names, and the package. It also sets what these slow machines
@@ -115,16 +105,20 @@ func (m *machines) boot(more string) {
 
 func (m *machines) install(n *lab.Node, more string) error {
 	_, err := m.try(n, fmt.Sprintf(`systemctl is-system-running --wait || true
-			ip route add default via 10.77.0.1
-			[ %[1]s = a ] || echo %[2]s a >> /etc/hosts
+			%[2]s
 			cp %[3]s .
 			mkdir -p /etc/systemd/system/systoled.service.d
 			printf '[Service]\nStandardError=append:/lab/%[1]s/systoled.log\n' > /etc/systemd/system/systoled.service.d/log.conf
 			dpkg -i ./systole_*.deb
 			echo 'detect-within = %[4]v' >> /etc/systole/systole.conf
 			%[5]s
-			sync`, n.Name, m.a.Addr, m.deb, m.DetectWithin, more))
+			sync`, n.Name, m.network(n), m.deb, m.DetectWithin, more))
 	return err
+}
+
+// network returns a script for what a machine forgets when it boots.
+func (m *machines) network(n *lab.Node) string {
+	return fmt.Sprintf("ip route add default via 10.77.0.1; [ %s = a ] || echo %s a >> /etc/hosts", n.Name, m.a.Addr)
 }
 
 // form types the README's commands for WordPress up to the template, and returns the rest. Its packages must be installed.
@@ -164,24 +158,6 @@ func (m *machines) apply(commands []stage.Typed, answers string) {
 		said := m.run(n, c.Command)
 		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(said, "nothing left to do") {
 			m.Fatalf("a second run on %s has changed something (%v):\n%s\nbecame\n%s", n.Name, err, before, after)
-		}
-	}
-}
-
-// until runs a script until it succeeds.
-func (m *machines) until(n *lab.Node, script string) {
-	m.Helper()
-	ctx, cancel := m.Lab.Within(m.Context(), commandTime)
-	defer cancel()
-	for {
-		out, err := m.try(n, script)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			m.Fatalf("%s on %s: %v: %v\n%s", script, n.Name, context.Cause(ctx), err, out)
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

@@ -300,6 +300,7 @@ func impair(s bench) {
 // fenceB calls fence_lab on a for an action on b, and returns its exit code.
 func (s bench) fenceB(action string) int {
 	s.Helper()
+	s.b.ExpectFencing()
 	_, err := s.a.Feed(s.Context(), "# as a cluster would\nnodename=b\nplug=b\naction="+action+"\n", "fence_lab")
 	if err == nil {
 		return 0

@@ -49,7 +49,7 @@ func (c *Cluster) forget(n *lab.Node) bool {
 }
 
 // Attend switches machines on again after the cluster has fenced them, and starts their daemons, until ctx is done. The
-// cluster itself leaves them off. If this computer is busy, it may also fence machines that work. Attend waits until the
+// cluster itself leaves them off. Attend waits until the
 // cluster knows that the machine is off; otherwise the cluster might switch it off again after its boot.
 // It calls back for each machine. taken says whether the test had switched it off.
 func (c *Cluster) Attend(ctx context.Context, back func(n *lab.Node, taken bool, err error)) {

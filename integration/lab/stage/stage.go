@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/lease"
 	"systole/crm/options"
 	"systole/integration/lab"
 )
@@ -149,6 +150,15 @@ func (c *Cluster) Configure(ctx context.Context, on *lab.Node, text string) erro
 	}
 	_, err = on.Run(ctx, "crm", "-w", "configure", "load", "update", file)
 	return err
+}
+
+// Target converts the longest expected outage on the reference machine, with the default of detect-within, to that of this
+// cluster. 0 stays 0, which means no target.
+func (c *Cluster) Target(there time.Duration) time.Duration {
+	if there == 0 {
+		return 0
+	}
+	return c.Lab.Long(there) + max(0, c.DetectWithin-lease.DefaultDetectWithin)
 }
 
 // Others returns all nodes except one.

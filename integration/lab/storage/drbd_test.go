@@ -85,9 +85,10 @@ func TestDRBD(t *testing.T) {
 		t.Fatalf("%s is promoted", now.Name)
 	}
 	t.Logf("promoted and mounted elsewhere %v after the power cut", time.Since(began).Round(time.Millisecond))
+	l.Outage("power cut", began, time.Since(began), s.Target(15*time.Second)) // the agent is a long shell script
 	s.fenced(first)
 	if got := s.run(second, "cat /data/word"); got != "written on "+first.Name {
-		t.Errorf("after the promotion the file says %q", got)
+		t.Errorf("SAFETY: after the promotion the file says %q", got)
 	}
 
 	// The old node comes back, gets the data it has missed, and can then be promoted.
@@ -103,7 +104,7 @@ func TestDRBD(t *testing.T) {
 		t.Fatalf("%s is promoted", now.Name)
 	}
 	if got, want := s.run(first, "cat /data/word"), fmt.Sprintf("written on %s\nand on %s", first.Name, second.Name); got != want {
-		t.Errorf("after the planned move the file says %q, want %q", got, want)
+		t.Errorf("SAFETY: after the planned move the file says %q, want %q", got, want)
 	}
 }
 
@@ -139,7 +140,7 @@ func (s mirror) promoted(a, b, old *lab.Node) (now *lab.Node) {
 			continue
 		}
 		if role := s.run(n, "drbdadm role r0 2>/dev/null || echo none"); strings.HasPrefix(role, "Primary") {
-			s.Errorf("%s is promoted too: %s", n.Name, role)
+			s.Errorf("SAFETY: %s is promoted too: %s", n.Name, role)
 		}
 	}
 	return now
@@ -153,14 +154,14 @@ func (s mirror) fenced(n *lab.Node) {
 			return
 		}
 	}
-	s.Errorf("%s was not fenced: %v", n.Name, s.Lab.Switch.Calls())
+	s.Errorf("SAFETY: %s was not fenced: %v", n.Name, s.Lab.Switch.Calls())
 }
 
 func (s mirror) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.tell()
-		s.Fatal(err)
+		s.Lab.GiveUp(s.T, "%v", err)
 	}
 }
 
@@ -191,5 +192,5 @@ func (s mirror) eventually(what string, holds func() bool) {
 		}
 	}
 	s.tell()
-	s.Fatalf("not within %v: %s", 2*patience, what)
+	s.Lab.GiveUp(s.T, "not within %v: %s", 2*patience, what)
 }

@@ -13,7 +13,7 @@ import (
 // the check fails, it prints what the database is doing.
 const database = `pidof mariadbd >/run/null || exit 0
 check=$(timeout 60 mariadb-check -S /run/mysqld/site.sock --silent wordpress) && test -z "$check" ||
-	{ echo "$check" >&2; mariadb -S /run/mysqld/site.sock -t -e 'SHOW FULL PROCESSLIST; SHOW STATUS LIKE "Rpl_semi%"' >&2; exit 1; }
+	{ echo "${check:+SAFETY}: $check" >&2; mariadb -S /run/mysqld/site.sock -t -e 'SHOW FULL PROCESSLIST; SHOW STATUS LIKE "Rpl_semi%"' >&2; exit 1; }
 mariadb -S /run/mysqld/site.sock -N -e 'CHECKSUM TABLE wp_posts, wp_postmeta, wp_comments' wordpress`
 
 // DatabasesSound checks the databases of machines with their own tools. Nobody writes any more, so all must have the
@@ -35,7 +35,7 @@ func DatabasesSound(ctx context.Context, nodes []*lab.Node) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("the databases differ: %v: %w", contents, context.Cause(ctx)), keepBinaryLogs(ctx, nodes...))
+			return errors.Join(fmt.Errorf("SAFETY: the databases differ: %v: %w", contents, context.Cause(ctx)), keepBinaryLogs(ctx, nodes...))
 		case <-time.After(time.Second):
 		}
 	}

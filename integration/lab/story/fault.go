@@ -2,6 +2,7 @@ package story
 
 import (
 	"context"
+	"errors"
 	"os"
 	"regexp"
 	"time"
@@ -21,8 +22,7 @@ type Fault struct {
 }
 
 // Targets are the longest expected outages for readers and writers, with the default of detect-within. 0 means no
-// target. They are printed next to the measured outages. A longer outage does not fail the test, because it may only
-// mean that this computer is busy.
+// target. They are scaled to this computer, and [lab.Judge.Outage] judges the measured outages by them.
 type Targets struct{ Reads, Writes time.Duration }
 
 // afterRideOut are the targets for a machine that falls silent, but keeps its power.
@@ -50,9 +50,9 @@ func (s *Story) Play(f Fault) {
 		return
 	}
 	if !s.Lab.TimeFor(s.T, f.Name, faultTime) {
-		s.leftOut = append(s.leftOut, f.Name)
 		return
 	}
+	s.Lab.Recovered()
 	began := time.Now()
 	_, _, _, before := s.Diary.Counts()
 	ctx, cancel := s.patient()
@@ -77,14 +77,16 @@ func (s *Story) Play(f Fault) {
 	}
 	now := time.Now()
 	read := <-reading
-	s.Must(f.Name+", repair", err)
-	s.Must(f.Name+", reading back", read)
+	s.Must(f.Name+", repair and reading back", errors.Join(err, read))
+	s.Lab.Recovered()
 	_, _, _, after := s.Diary.Counts()
-	r := row{f.Name, s.Diary.Visits.Outage(began, now), s.Diary.Comments.Outage(began, now), after - before, f.Targets}
+	r := row{f.Name, s.Diary.Visits.Outage(began, now), s.Diary.Comments.Outage(began, now), after - before, Targets{s.Target(f.Reads), s.Target(f.Writes)}}
 	s.rows = append(s.rows, r)
 	from, to := s.Diary.Comments.Gap(began, now)
 	s.Logf("%6.1f s  %-44s reads %5.2f s  writes %5.2f s, from %.2f s to %.2f s  unsure %d  (back after %.0f s, whole %.0f s, read back %.0f s)", time.Since(s.began).Seconds(),
 		r.name, r.reads.Seconds(), r.writes.Seconds(), from.Sub(began).Seconds(), to.Sub(began).Seconds(), r.unsure, back.Sub(began).Seconds(), now.Sub(began).Seconds(), time.Since(began).Seconds())
+	s.Lab.Outage(f.Name+", readers", began, r.reads, r.target.Reads)
+	s.Lab.Outage(f.Name+", writers", began, r.writes, r.target.Writes)
 	s.compare(f.Name)
 }
 

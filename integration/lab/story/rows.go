@@ -42,6 +42,9 @@ func SameRows(ctx context.Context, a, b *lab.Node) error {
 	if err == nil {
 		return nil
 	}
+	if len(odd) > 0 {
+		err = fmt.Errorf("SAFETY: %w", err)
+	}
 	return errors.Join(fmt.Errorf("%w\n%v", err, odd), keepBinaryLogs(ctx, a, b))
 }
 

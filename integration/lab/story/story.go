@@ -19,7 +19,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,8 +28,8 @@ import (
 	"systole/integration/namespaces/netlab"
 )
 
-// patience is how long each wait may take on the reference machine. It is long, because a slow site is not an error: the
-// table shows the times.
+// patience is how long each wait may take on the reference machine. It only ends a story that is stuck; [Targets] say
+// what is too slow.
 const patience = 3 * time.Minute
 
 // Site describes a running site.
@@ -66,13 +65,10 @@ type Story struct {
 	writers  sync.WaitGroup
 	watchers sync.WaitGroup
 	rest     context.CancelFunc // stops the editor
-	blind    context.CancelFunc // stops the monitors
 	wires    []*netlab.Wire
 	logs     []*sightings // one for each of the Keepers
 	rows     []row
 	began    time.Time
-	leftOut  []string     // faults for which there was no time
-	alarms   atomic.Int32 // how many machines were fenced although they worked
 }
 
 // Begin starts the story: the editor installs the site if necessary, logs in and begins to write. If that
@@ -81,19 +77,21 @@ func Begin(t *testing.T, site Site) *Story {
 	t.Helper()
 	s := &Story{T: t, Site: site, began: time.Now()}
 	s.Diary = editor.NewDiary(editor.New("http://"+site.Address.String(), site.Account, site.Lab.Long(editor.Patience)))
-	watching, blind := context.WithCancel(t.Context())
+	watching := t.Context()
 	writing, rest := context.WithCancel(t.Context())
-	s.blind, s.rest = blind, rest
-	t.Cleanup(func() { rest(); s.writers.Wait(); blind(); s.watchers.Wait() })
+	s.rest = rest
+	t.Cleanup(func() { // also if the story ends halfway
+		s.writers.Wait()
+		s.watchers.Wait()
+		for _, what := range s.twice() {
+			lab.Broken(s, what)
+		}
+	})
 	s.watch(watching)
 	s.watchers.Go(func() {
-		s.Attend(watching, func(n *lab.Node, taken bool, err error) {
+		s.Attend(watching, func(_ *lab.Node, _ bool, err error) {
 			if err != nil {
 				s.Log(err)
-			}
-			if !taken {
-				s.alarms.Add(1)
-				s.Logf("%6.1f s  %s was fenced, and by no fault of the story", time.Since(s.began).Seconds(), n.Name)
 			}
 		})
 	})
@@ -108,7 +106,7 @@ func Begin(t *testing.T, site Site) *Story {
 	return s
 }
 
-// End stops the editor, reads everything back, calls Clean, reports services that ran twice, and prints the table.
+// End stops the editor, reads everything back, calls Clean, and prints the table.
 func (s *Story) End() {
 	s.Helper()
 	s.rest()
@@ -121,11 +119,6 @@ func (s *Story) End() {
 		s.Must("at the end", s.Whole(ctx))
 		s.compare("at the end")
 		s.Must("at the end", s.Clean(ctx))
-	}
-	s.blind()
-	s.watchers.Wait()
-	for _, what := range s.twice() {
-		lab.Broken(s, what)
 	}
 	s.print()
 }
@@ -263,5 +256,5 @@ func (s *Story) Must(what string, err error) {
 		s.Log("the editor: ", r)
 	}
 	s.print()
-	s.Fatalf("%s: %v", what, err)
+	s.Lab.GiveUp(s.T, "%s: %v", what, err)
 }

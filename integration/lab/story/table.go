@@ -4,7 +4,6 @@ import (
 	"debug/buildinfo"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -25,12 +24,6 @@ func (s *Story) print() {
 	fmt.Print("| fault | reads | target | writes | target |\n|---|---|---|---|---|\n")
 	for _, r := range s.rows {
 		fmt.Printf("| %s | %.1f s | %s | %.1f s | %s |\n", r.name, r.reads.Seconds(), aim(r.target.Reads), r.writes.Seconds(), aim(r.target.Writes))
-	}
-	if alarms := s.alarms.Load(); alarms > 0 {
-		fmt.Printf("\n%d machines were fenced by false alarms: they had been silent for detect-within.\n", alarms)
-	}
-	if len(s.leftOut) > 0 {
-		fmt.Printf("\nLeft out for want of time: %s.\n", strings.Join(s.leftOut, "; "))
 	}
 	fmt.Println()
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/integration/lab/stage"
 )
@@ -25,8 +26,10 @@ func TestTwoMachines(t *testing.T) {
 		switchOn(t, idle(active))
 	}))
 	s.play(t, "power cut of the active machine", func(t *testing.T, active *machine) {
+		cut := time.Now()
 		active.switchOff()
 		s.serving(t, active)
+		s.judge.Outage("power cut", cut, s.client.Outage(cut), failover)
 		switchOn(t, active)
 	})
 }

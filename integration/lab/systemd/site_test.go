@@ -101,6 +101,7 @@ type site struct {
 	deb      string
 	client   *netlab.Client
 	wire     *netlab.Wire
+	judge    *lab.Judge
 }
 
 var (
@@ -112,6 +113,9 @@ var (
 
 // slowMachines is on no page: these machines share their processors, and boot while the others work.
 const slowMachines = "echo 'detect-within = 2s' >> /etc/systole/systole.conf"
+
+// failover is the longest expected outage after a power cut, with that detect-within.
+const failover = 3 * time.Second
 
 // newNetwork makes a network without machines, in a directory in memory, and a control group for them.
 func newNetwork(t *testing.T) (network *netlab.Lab, cgroups string) {
@@ -138,7 +142,7 @@ func newNetwork(t *testing.T) (network *netlab.Lab, cgroups string) {
 func newSite(t *testing.T, names ...string) *site {
 	debian, deb := material(t)
 	network, cgroups := newNetwork(t)
-	s := &site{deb: deb, client: netlab.NewClient(netip.AddrPortFrom(vip, 80))}
+	s := &site{deb: deb, judge: lab.NewJudge(t, len(names)), client: netlab.NewClient(netip.AddrPortFrom(vip, 80))}
 	t.Cleanup(func() { s.close(t) })
 	for i, name := range names {
 		node, err := network.Add(name, i+1)
@@ -285,7 +289,7 @@ func (s *site) fenced() (n int32) {
 // fenced, and no operation may fail. If a story fails, the test ends.
 func (s *site) play(t *testing.T, name string, story func(t *testing.T, active *machine)) (outage time.Duration) {
 	t.Helper()
-	ok := t.Run(name, func(t *testing.T) {
+	ok := s.judge.Act(t, name, func(t *testing.T) {
 		active, fenced, began := s.serving(t), s.fenced(), time.Now()
 		story(t, active)
 		s.whole(t)
@@ -293,7 +297,7 @@ func (s *site) play(t *testing.T, name string, story func(t *testing.T, active *
 		t.Logf("%s: clients waited %.2f s", t.Name(), outage.Seconds())
 		status := run(t, s.machines[0], "crm_mon -1 --failcounts")
 		if s.fenced() != fenced {
-			t.Errorf("a machine was fenced:\n%s", status)
+			s.judge.Missed(began, "a machine was fenced:\n%s", status)
 		}
 		if strings.Contains(status, "Failed") || strings.Contains(status, "fail-count") {
 			t.Errorf("something has failed:\n%s", status)

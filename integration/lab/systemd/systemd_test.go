@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"systole/integration/lab/stage"
 )
 
 // asUnit replaces the native agent of docs/start.md by the distribution's unit.
@@ -62,13 +64,14 @@ func (s *site) routine(t *testing.T) {
 	// A second is the promise. A computer on which a planned move takes nearly as long is measured against that.
 	limit := max(time.Second, 4*planned)
 	for _, way := range ways {
+		began := time.Now()
 		outage := s.play(t, way.name, func(t *testing.T, active *machine) {
 			way.leave(t, active)
 			s.serving(t, active)
 			way.comeBack(t, active)
 		})
 		if outage > limit {
-			t.Errorf("%s of the active node: clients waited %v, more than %v", way.name, outage, limit)
+			s.judge.Missed(began, "%s of the active node: clients waited %v, more than %v", way.name, outage, limit)
 		}
 		s.play(t, way.name+" of all", func(t *testing.T, _ *machine) {
 			way.leave(t, s.machines...)
@@ -292,6 +295,7 @@ func (s *site) hung(t *testing.T) {
 	})
 	s.whole(t)
 	t.Logf("clients waited %.2f s", s.client.Outage(began).Seconds())
+	s.judge.Outage("hung machine", began, s.client.Outage(began), failover+stage.RideOut+5*time.Second) // the BMC takes some seconds
 }
 
 func reloadOfUnit(t *testing.T, active *machine) {

@@ -13,12 +13,18 @@ import (
 // buildWithin is how long it may take to set up a site. With shell agents it has taken three minutes.
 const buildWithin = 8 * time.Minute
 
+// storyTime is how long a site with one fault takes on the reference machine.
+const storyTime = 3 * time.Minute
+
 // Play tests the first variant. The suite lamp calls it if this computer is too small for six machines.
 func Play(t *testing.T, l *lab.Lab) { tell(t, l, variants[0], (*site).play) }
 
 // tell sets up a site and plays faults on it.
 func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	t.Helper()
+	if !l.TimeFor(t, "the site of three machines", storyTime) {
+		return
+	}
 	s, err := newSite(l, v)
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +32,7 @@ func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	ctx, cancel := context.WithTimeout(t.Context(), l.Long(buildWithin))
 	defer cancel()
 	if err := s.Build(ctx, t.Logf); err != nil {
-		t.Fatal("the site: ", err)
+		l.GiveUp(t, "the site: %v", err)
 	}
 	told := story.Begin(t, s.Site)
 	play(s, told)

@@ -118,8 +118,11 @@ func (s *site) sound(ctx context.Context) error {
 	if err := story.DatabasesSound(ctx, s.Nodes); err != nil {
 		return err
 	}
-	if _, err := s.Nodes[0].Shell(ctx, "crm -w resource stop store && e2fsck -fn /dev/ubdb"); err != nil {
-		return fmt.Errorf("file system check: %w", err)
+	if _, err := s.Nodes[0].Shell(ctx, "crm -w resource stop store"); err != nil {
+		return err
+	}
+	if _, err := s.Nodes[0].Shell(ctx, "e2fsck -fn /dev/ubdb"); err != nil {
+		return fmt.Errorf("file system check: %w", lab.Damage(err))
 	}
 	return nil
 }
