@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/headway"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
@@ -133,6 +134,7 @@ func (s server) await(ctx context.Context, p proc.Process, from output) error {
 	defer h.Close()
 	alive, release := while(ctx, h)
 	defer release()
+	defer headway.Watch(ctx, func() []int { return []int{p.PID} })()
 	err = retry.Until(alive, pollInterval, func(ctx context.Context) error {
 		p, _ := proc.Find(p.PID) // it shows its options only some time after it was started
 		switch _, err := s.identify(ctx, p); {

@@ -52,6 +52,7 @@ func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err
 		}
 		if err == nil {
 			st = now
+			st.reportExtension(ctx)
 			ahead, err = a.unblock(ctx, bus, verb, st.Job)
 		}
 		if err != nil && (ctx.Err() == nil || st.Active == "") {

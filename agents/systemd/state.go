@@ -35,7 +35,8 @@ type State struct {
 	CanReload    bool
 	ReloadResult string // of a service's last reload, with the values of Result
 
-	launch launch
+	launch     launch
+	activation activation
 }
 
 const notFound = "not-found"

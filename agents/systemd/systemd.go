@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/internal/headway"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/upkeep"
@@ -209,6 +210,7 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if err := a.claim(ctx, bus, st); err != nil {
 		return err
 	}
+	defer headway.Watch(ctx, st.members)()
 	if st, err = a.carryOut(ctx, bus, Start); err != nil || st.phase() == running {
 		return err
 	}

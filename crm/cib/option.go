@@ -38,7 +38,7 @@ func optionCheck(name string) func(string) string {
 		return valueKinds["score"]
 	case "clone-max", "clone-node-max", "promoted-max", "promoted-node-max", "master-max", "master-node-max":
 		return valueKinds["count"]
-	case "failure-timeout", "failure-retry":
+	case "failure-timeout", "failure-retry", "max-start-time":
 		return valueKinds["interval"]
 	case "target-role":
 		return anyRole

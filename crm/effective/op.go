@@ -17,6 +17,8 @@ type Op struct {
 	Config *model.Op
 	// Values are the meta attributes with interval, timeout and start-delay in milliseconds, as they go into the graph.
 	Values map[string]string
+
+	timeoutIsSet bool
 }
 
 // Op finds the settings of an operation. What is done to notify has those of the notification unless it has its own.
@@ -25,7 +27,7 @@ func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify 
 	if op.Config == nil && notify {
 		op.Config = FindOp(c, string(resources.ActionNotify), 0, true)
 	}
-	op.Values = v.opValues(c, op.Config, task, intervalMillis)
+	op.Values, op.timeoutIsSet = v.opValues(c, op.Config, task, intervalMillis)
 	if task == string(resources.ActionDemote) && op.Values["on-fail"] == "" {
 		if text := promotedMonitorOnFail(c); text != "" {
 			op.Values["on-fail"] = text
@@ -37,6 +39,22 @@ func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify 
 // Timeout is the time that the operation has.
 func (op Op) Timeout() time.Duration {
 	return time.Duration(Number(op.Values["timeout"])) * time.Millisecond
+}
+
+// defaultMaxStartTime is enough for the crash recovery of a large database.
+const defaultMaxStartTime = time.Hour
+
+// MaxStartTime is how long the start of a primitive may take while it shows progress; 0 if its timeout is the limit.
+func (v *View) MaxStartTime(r Resource) time.Duration {
+	if text := v.Meta(r)["max-start-time"]; text != "" {
+		limit, _ := isotime.ParseInterval(text) // validation has warned
+		return limit
+	}
+	clone, _ := v.Cloned(r) // the promotion of another instance may be waiting for the start
+	if clone.Promotable || v.Op(r.Resource, string(resources.ActionStart), 0, false).timeoutIsSet {
+		return 0
+	}
+	return defaultMaxStartTime
 }
 
 // OpParams are the parameters that one configured operation has beside those of its resource, on a node. op may be nil.
@@ -69,8 +87,8 @@ func intervalOf(op *model.Op) uint32 {
 func enabled(op *model.Op) bool { return TruthOr(op.Source.Get("enabled"), true) }
 
 // opValues are the attributes of the op element, then its meta_attributes, then the defaults of all operations.
-func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMillis uint32) map[string]string {
-	values := map[string]string{}
+func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMillis uint32) (values map[string]string, timeoutIsSet bool) {
+	values = map[string]string{}
 	facts := rules.Facts{
 		Now: v.Now, Agent: &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type},
 		Op: &rules.Op{Name: task, Interval: time.Duration(intervalMillis) * time.Millisecond},
@@ -94,7 +112,8 @@ func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMi
 		}
 	}
 	timeout, _ := Millis(values["timeout"])
-	if timeout <= 0 {
+	timeoutIsSet = timeout > 0
+	if !timeoutIsSet {
 		timeout = defaultTimeout
 	}
 	values["timeout"] = strconv.FormatInt(timeout, 10)
@@ -103,7 +122,7 @@ func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMi
 		values["interval"] = strconv.FormatUint(uint64(intervalMillis), 10)
 	}
 	v.startDelay(values, int64(intervalMillis))
-	return values
+	return values, timeoutIsSet
 }
 
 // mostFrequentMonitor is the one whose timeout a probe has that is not configured itself.

@@ -86,6 +86,7 @@ type world struct {
 	failOn map[string]resources.Code  // "start r a" → code
 	reason string                     // what these calls say
 	hang   string                     // the call that only its time-out ends
+	works  map[string]time.Duration   // how long a call takes that shows progress meanwhile
 	meta   string                     // metadata of every agent
 	login  func(fencing.Call) error   // whether the fence device lets its agent in; may be nil
 	device func(target string)        // what the fence device does before it answers; may be nil
@@ -106,13 +107,19 @@ func (w *world) change(set func()) {
 func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 	call := fmt.Sprintf("%s %s %s", op.Action, op.Resource, op.Node)
 	w.mu.Lock()
-	slow, hang, during := w.slow, w.hang, w.during
+	slow, hang, during, work := w.slow, w.hang, w.during, w.works[call]
 	w.mu.Unlock()
 	if during != nil {
 		during(op)
 	}
 	if op.Action == resources.ActionStart || op.Action == resources.ActionStop {
 		if !wake.Sleep(ctx, slow) {
+			return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
+		}
+	}
+	for ; work > 0; work -= time.Second {
+		resources.Progress(ctx, "recovering")
+		if !wake.Sleep(ctx, time.Second) {
 			return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
 		}
 	}

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/control/division"
 	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/model"
+	"systole/crm/status"
 	"systole/resources"
 )
 
@@ -49,6 +51,20 @@ func (k *configured) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Dura
 		k.stops[op.Instance] = timeout
 	})
 	return timeout
+}
+
+// maxStartTime is how long a start may take while it shows progress. It is 0 once a stop or a shutdown is waiting for the start.
+func (k *configured) maxStartTime(c *cib.CIB, node, instance string) (limit time.Duration) {
+	if command.RecordOf(c, node).Attribute("shutdown") != "" {
+		return 0
+	}
+	k.with(c, func(v *effective.View) {
+		r, ok := v.Resource(instance)
+		if ok && effective.TargetRole(v.Meta(r)) != status.RoleStopped && !cib.True(v.Node(node)["standby"]) {
+			limit = v.MaxStartTime(r)
+		}
+	})
+	return limit
 }
 
 // isManaged says whether the cluster may start and stop an instance. One that is no longer configured is managed: it will be stopped.

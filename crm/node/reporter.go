@@ -107,7 +107,7 @@ func (rp *reporter) logResult(r executor.Report) {
 	switch {
 	case roleChanges[r.Op.Action] != "" && r.Result.Code == resources.OK && r.Result.Status == resources.StatusDone:
 		rp.log.Log(context.Background(), events.LevelFact, roleChanges[r.Op.Action], "rsc", rsc, "took", r.Ended.Sub(r.Began))
-	case r.Op.IsProbe() || r.Result.Status == resources.StatusCancelled:
+	case r.Op.IsProbe(), r.Result.Status == resources.StatusCancelled, r.Result.Status == resources.StatusPending:
 	case r.Result.Code != resources.OK && r.Result.Code != resources.RunningPromoted || r.Result.Status != resources.StatusDone:
 		rp.log.Log(context.Background(), events.LevelFact, "operation failed", "rsc", rsc, "op", r.Op.Action, "rc", int(r.Result.Code), "status", int(r.Result.Status), "reason", r.Result.Reason)
 	}
@@ -135,6 +135,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	maps.Copy(out.Extra, command.MigrationEnds(r.Op))
 	if rp.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
+	}
+	if r.Result.Status == resources.StatusPending {
+		out.Extra["call-id"] = "-1" // as in every pending record; the log still needs Call to recognize a repetition
 	}
 	if r.Result.NeedsPerson {
 		out.Extra[command.AttrNeedsPerson] = "true"

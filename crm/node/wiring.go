@@ -129,6 +129,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	e.Spared = n.right.Spares
 	e.Lapses = n.right.Lapses
+	e.MaxStartTime = func(instance string) time.Duration { return configured.maxStartTime(n.cib(), n.name, instance) }
 	n.exec = executor.New(e)
 	n.keeper = leaseholder.NewKeeper(n.right, n.exec)
 	n.connectPair(marks, post, hurry)

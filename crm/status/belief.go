@@ -63,6 +63,7 @@ func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
 	}
 	rsc.StartPending = rsc.StartPending || e.task == resources.ActionStart
 	rsc.PendingTask, rsc.PendingNode = string(e.task), n
+	rsc.Progress = e.op.Get("exit-reason")
 }
 
 // succeed is for an operation that ended as expected.

@@ -75,6 +75,8 @@ type Resource struct {
 	// PendingTask is the operation in progress ("start"), PendingNode where; "" if none.
 	PendingTask string
 	PendingNode NodeID
+	// Progress says why that operation has been given more time; "" if it has not.
+	Progress string
 	// PartialSource and PartialTarget are the ends of a live migration that did not finish.
 	PartialSource, PartialTarget NodeID
 	// Dangling are the sources of migrations whose stop is still missing, latest first.

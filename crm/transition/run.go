@@ -385,6 +385,15 @@ func (r *Run) Deadline() (time.Time, bool) {
 	return slices.MinFunc(r.flight, func(a, b Pending) int { return cmp.Compare(a.Deadline.UnixNano(), b.Deadline.UnixNano()) }).Deadline, true
 }
 
+// Prolong gives an action in flight its whole time again.
+func (r *Run) Prolong(id ActionID, now time.Time) {
+	for i, p := range r.flight {
+		if p.Action.ID == id {
+			r.flight[i].Deadline = now.Add(r.graph.Patience(p.Action))
+		}
+	}
+}
+
 // Expire fails every action whose deadline is not after now, and returns them.
 func (r *Run) Expire(now time.Time) []*Action {
 	var late []*Action

@@ -62,6 +62,9 @@ type Config struct {
 	Spared func(instance string) bool
 	// Lapses counts how often the lease has come back after its end. What fails meanwhile may have failed for that reason. nil means never.
 	Lapses func() uint64
+	// MaxStartTime is how long the start of an instance may take while it shows progress. It is asked at each sign of progress, and
+	// counts only if it is longer than the timeout. nil means 0.
+	MaxStartTime func(instance string) time.Duration
 	// Parallel is how many operations may run at the same time; 0 means DefaultParallel. The stops of StopAll do not
 	// count.
 	Parallel int
@@ -108,6 +111,9 @@ func New(cfg Config) *Executor {
 	}
 	if cfg.Lapses == nil {
 		cfg.Lapses = func() uint64 { return 0 }
+	}
+	if cfg.MaxStartTime == nil {
+		cfg.MaxStartTime = func(string) time.Duration { return 0 }
 	}
 	return &Executor{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
@@ -214,6 +220,16 @@ func (e *Executor) policy(ctx context.Context, p policyRun) error {
 	case <-e.closed:
 		return ErrClosed
 	}
+}
+
+// Interrupt makes a running start or promotion of an instance fail, so that its stop need not wait. The failure is not counted.
+func (e *Executor) Interrupt(ctx context.Context, instance, why string) error {
+	return e.ask(ctx, func(m *machine, _ time.Time) {
+		if r := m.resources[instance]; r != nil && r.current != nil && activatesHere(r.current.run.Action) {
+			r.current.cutShort = why
+			m.interrupt = append(m.interrupt, r.current)
+		}
+	})
 }
 
 // Freeze makes the executor refuse starts and promotions until Thaw. Stops and monitors go on.

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -145,7 +146,7 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	}
 	for _, j := range m.interrupt {
 		if cancel := l.running[j]; cancel != nil {
-			cancel(errors.New(j.abandoned))
+			cancel(errors.New(cmp.Or(j.abandoned, j.cutShort)))
 		}
 	}
 	for _, j := range m.launch {
@@ -208,7 +209,7 @@ func (l *loop) begin(j *job) {
 		case alreadySent:
 			res = resources.Result{}
 		default:
-			res = l.execute(ctx, j.run)
+			res = l.withinTimeout(ctx, j)
 		}
 		if l.ctx.Err() != nil {
 			return // the daemon ends: the next run finds the operation in the saved state
@@ -241,18 +242,32 @@ func (l *loop) await(ctx context.Context, outlived func(context.Context) error, 
 	return outlived(ctx)
 }
 
-// execute runs one operation within its timeout.
-func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
+// withinTimeout runs a job's operation in the time that it has.
+func (l *loop) withinTimeout(ctx context.Context, j *job) resources.Result {
+	timeout := cmp.Or(j.run.Timeout, resources.DefaultTimeout)
+	if j.run.Action != resources.ActionStart {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return l.execute(ctx, j.run, timeout)
+	}
+	limit := func() time.Duration { return l.cfg.MaxStartTime(j.res.id) }
+	extended := newOvertime(ctx, timeout, limit, func(reason string) {
+		l.send(func(now time.Time) { l.m.progressed(j, reason, now) })
+	})
+	defer extended.cancel(nil)
+	res := l.execute(extended, j.run, timeout)
+	if errors.Is(extended.Err(), context.DeadlineExceeded) && res.Failed(j.run) {
+		res.Reason += extended.explain(timeout)
+	}
+	return res
+}
+
+// execute runs one operation until ctx ends.
+func (l *loop) execute(ctx context.Context, op resources.Op, timeout time.Duration) resources.Result {
 	agent, err := l.cfg.Lookup(op.Agent)
 	if err != nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Code: resources.ErrInstalled, Reason: err.Error()}
 	}
-	timeout := op.Timeout
-	if timeout == 0 {
-		timeout = resources.DefaultTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	ended := make(chan resources.Result, 1)
 	// This is the last check of the lease before the agent runs. If the machine stands still just after it, the kernel
 	// guard, fencing and the stop in machine.done make up for that.

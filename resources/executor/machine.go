@@ -82,6 +82,7 @@ type job struct {
 	began     time.Time
 	before    standing               // the resource's state before, needed if the operation was not run after all
 	abandoned string                 // why its result is ignored; "" if it counts
+	cutShort  string                 // why it was made to fail; "" if it was not
 	answer    func(resources.Result) // gets the result of a try, which has no report; must not wait
 	reload    bool                   // a try by Executor.Reload
 	lapsed    bool                   // the node was without a lease for some of its time
@@ -341,6 +342,9 @@ func (m *machine) next() (at time.Time, ok bool) {
 // done handles the result of a job. unleased says that the lease had ended by then. In that case a resource that was
 // just started is stopped again, and the result of a monitor is not reported.
 func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Time) {
+	if j.cutShort != "" && !succeeded(res) {
+		res = resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: "interrupted: " + j.cutShort}
+	}
 	outlived := unleased && !m.spared(j.res.id) && activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
 	r := j.res
 	r.current = nil
@@ -425,7 +429,8 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 		Key: j.order.Key, Extra: j.order.Extra, Op: j.run, Result: res, Cause: j.cause,
 		Queued: j.queued, Began: j.began, Ended: now,
 	}
-	rep.Interrupted = j.lapsed && j.run.Action != resources.ActionStop && res.Failed(j.run) && m.spared(j.res.id)
+	hitByLapse := j.lapsed && j.run.Action != resources.ActionStop && m.spared(j.res.id)
+	rep.Interrupted = res.Failed(j.run) && (hitByLapse || j.cutShort != "")
 	if j.run.Action != j.order.Op.Action {
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason

@@ -45,6 +45,7 @@ func (c *Controller) confirmWritten() {
 			}
 			switch status := resources.Status(r.Status); {
 			case status == resources.StatusPending:
+				c.run.Prolong(k.Action, c.now)
 			case status == resources.StatusCancelled:
 				c.cancelled(k.Action, cmp.Or(r.Reason, "cancelled"))
 			case r.Operation == string(resources.ActionNotify): // its exit code is ignored, as in Pacemaker

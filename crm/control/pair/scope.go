@@ -99,11 +99,17 @@ func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	switch {
 	case !op.Action.MayActivate():
 		return true
-	case !configured, s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]:
+	case !configured, s.MustStop(v, op.Instance):
 		return false
 	}
 	takes := s.Takes.Covers(v, r) && s.limited(v, ids{r.ID: true})[r.ID]
 	return takes || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
+}
+
+// MustStop says whether an instance is given up.
+func (s Scope) MustStop(v *effective.View, instance string) bool {
+	r, configured := v.Resource(instance)
+	return configured && s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]
 }
 
 // Taken lists the resources that the peer may run according to the CIB, and that this machine takes.

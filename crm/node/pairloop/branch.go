@@ -112,7 +112,18 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 	})
 	p.cfg.Post(controller.Reconsider{Cause: "the set of resources that this machine may run without " + scope.Peer + " has changed"})
 	if scope.GivesUp > pair.Nothing {
+		p.interruptGivenUp(ctx, scope)
 		p.planAfterRelease(ctx, scope)
+	}
+}
+
+// interruptGivenUp ends the starts and promotions of what is given up, because the peer waits only for as long as the stops may take.
+func (p *Partner) interruptGivenUp(ctx context.Context, scope pair.Scope) {
+	view := effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now())
+	for _, a := range p.cfg.Executor.Active() {
+		if a.InFlight.MayActivate() && scope.MustStop(view, a.ID) {
+			p.insist(ctx, "interrupting "+a.ID, func() error { return p.cfg.Executor.Interrupt(ctx, a.ID, scope.Peer+" may take over") })
+		}
 	}
 }
 

@@ -77,6 +77,9 @@ func (v *View) primitiveAt(r *status.Resource, name string, node *status.Node, l
 	if flags := v.flags(r, node); len(flags) > 0 {
 		b.WriteString(" (" + strings.Join(flags, ", ") + ")")
 	}
+	if r.Progress != "" && v.pending(r) != "" {
+		b.WriteString(" (" + r.Progress + ")")
+	}
 	if list {
 		b.WriteString(" " + bracketed(v.names(r.Active)))
 	}

@@ -100,6 +100,9 @@ func (o outage) down(v *service) {
 		recovering(&p)
 		p.Summary += ", and is being started"
 		p.Cause = o.describeAll(failed)
+		if r.Progress != "" {
+			p.Cause = sentences(p.Cause, "The start is "+r.Progress)
+		}
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:

@@ -1,0 +1,67 @@
+// Package headway tells the executor that a starting server is working through its data, as a database does after a crash.
+//
+// Only moved data counts. A server that burns processor time, or logs the same error every second, must still run into its timeout.
+package headway
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+const (
+	// step is how many bytes are one sign of progress: more than a minute's log lines.
+	step = 64 << 10
+	// cachedWeight discounts reads that reach no disk, because every program that a waiting script runs reads a few files.
+	cachedWeight = 256
+)
+
+// Watch reports the progress of some processes every second, until stop is called.
+func Watch(ctx context.Context, pids func() []int) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		var last uint64
+		for retry.Sleep(ctx, time.Second) {
+			var t traffic
+			for _, pid := range pids() {
+				counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // it may have ended
+				t.add(string(counters))
+			}
+			if t.work() >= last+step {
+				last = t.work()
+				resources.Progress(ctx, fmt.Sprintf("%.1f MiB read or written", float64(t.total())/(1<<20)))
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// traffic is a sum of the counters of proc_pid_io(5), in bytes. Asynchronous I/O shows only in those of the disk.
+type traffic struct{ read, written, fromDisk, toDisk uint64 }
+
+func (t *traffic) add(counters string) {
+	sums := map[string]*uint64{"rchar:": &t.read, "wchar:": &t.written, "read_bytes:": &t.fromDisk, "write_bytes:": &t.toDisk}
+	for line := range strings.Lines(counters) {
+		var name string
+		var bytes uint64
+		if _, err := fmt.Sscan(line, &name, &bytes); err == nil && sums[name] != nil {
+			*sums[name] += bytes
+		}
+	}
+}
+
+func (t traffic) total() uint64 { return max(t.read, t.fromDisk) + max(t.written, t.toDisk) }
+
+func (t traffic) work() uint64 {
+	return max(t.read/cachedWeight, t.fromDisk) + max(t.written, t.toDisk)
+}

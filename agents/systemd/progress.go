@@ -1,0 +1,41 @@
+package systemd
+
+import (
+	"context"
+	"time"
+
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// This file finds the signs by which a starting unit earns more time.
+
+// activation is what systemd knows about a start.
+type activation struct {
+	since   time.Time // when its present phase began
+	timeout uint64    // TimeoutStartSec, in microseconds
+}
+
+// isExtended says that the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
+func (st State) isExtended(now time.Time) bool {
+	lasted := now.Sub(st.activation.since).Microseconds()
+	return st.Active == "activating" && st.activation.timeout > 0 && lasted > 0 && uint64(lasted) > st.activation.timeout
+}
+
+func (st State) reportExtension(ctx context.Context) {
+	if st.isExtended(time.Now()) {
+		resources.Progress(ctx, "the unit has asked systemd for more time")
+	}
+}
+
+// members returns the processes that are in the unit now.
+func (st State) members() (pids []int) {
+	units, known := proc.Systemd()
+	if !known {
+		return nil
+	}
+	for _, p := range proc.Select(func(pid int) bool { return units.Of(pid) == st.ID }) {
+		pids = append(pids, p.PID)
+	}
+	return pids
+}

@@ -1,0 +1,113 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"systole/resources"
+)
+
+// This file gives a start more time while it shows progress (DESIGN.md, rule 14). No other operation ever gets more than its timeout.
+
+// longestLull is for how long one sign of progress counts.
+const longestLull = time.Minute
+
+// overtime is the context of a start. Its deadline moves with each sign of progress, up to a limit.
+type overtime struct {
+	context.Context
+	cancel context.CancelCauseFunc
+	// done is not the channel of the embedded context, so that derived contexts take their error from Err.
+	done  chan struct{}
+	began time.Time
+	limit func() time.Duration
+	lull  time.Duration
+	tell  func(reason string)
+
+	mu       sync.Mutex
+	timer    *time.Timer
+	deadline time.Time
+	told     time.Time
+	wanted   time.Time // the deadline if there were no limit
+}
+
+// newOvertime begins the time of a start. tell is called so that the deadline is never more than the timeout after its last call.
+func newOvertime(parent context.Context, timeout time.Duration, limit func() time.Duration, tell func(reason string)) *overtime {
+	now := time.Now()
+	o := &overtime{done: make(chan struct{}), began: now, limit: limit, lull: min(timeout/2, longestLull), tell: tell, deadline: now.Add(timeout)}
+	o.Context, o.cancel = context.WithCancelCause(resources.WithProgress(parent, o.progress))
+	o.timer = time.AfterFunc(timeout, func() { o.cancel(context.DeadlineExceeded) })
+	context.AfterFunc(o.Context, func() {
+		o.timer.Stop()
+		close(o.done)
+	})
+	return o
+}
+
+func (o *overtime) Deadline() (time.Time, bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.deadline, true
+}
+
+func (o *overtime) Done() <-chan struct{} { return o.done }
+
+func (o *overtime) Err() error {
+	if o.Context.Err() == nil {
+		return nil
+	}
+	<-o.done
+	if context.Cause(o.Context) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return context.Canceled
+}
+
+func (o *overtime) progress(sign string) {
+	latest := o.began.Add(o.limit())
+	if o.postpone(time.Now(), latest) {
+		o.tell(fmt.Sprintf("making progress: %s; it may take until %s UTC", sign, latest.UTC().Format(time.TimeOnly)))
+	}
+}
+
+// postpone moves the deadline, and says whether it is time to report that.
+func (o *overtime) postpone(now, latest time.Time) (report bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.wanted = now.Add(o.lull)
+	left := min(o.lull, latest.Sub(now))
+	if left <= o.deadline.Sub(now) || !o.timer.Stop() {
+		return false
+	}
+	o.timer.Reset(left)
+	o.deadline = now.Add(left)
+	if now.Sub(o.told) < o.lull {
+		return false
+	}
+	o.told = now
+	return true
+}
+
+// explain adds to the reason of a timeout what became of the progress.
+func (o *overtime) explain(timeout time.Duration) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	had := o.deadline.Sub(o.began)
+	switch {
+	case o.wanted.After(o.deadline):
+		return fmt.Sprintf("; it was still making progress after %v (the meta attribute max-start-time allows more)", had.Round(time.Second))
+	case had > timeout:
+		return fmt.Sprintf("; it was given %v, until it stopped making progress", had.Round(time.Second))
+	}
+	return ""
+}
+
+// progressed reports a start as still pending, which makes the DC wait for one more timeout.
+func (m *machine) progressed(j *job, reason string, now time.Time) {
+	if j.res.current != j || j.abandoned != "" || j.answer != nil {
+		return
+	}
+	m.report(Report{Key: j.order.Key, Extra: j.order.Extra, Op: j.run, Queued: j.queued, Began: j.began, Ended: now,
+		Result: resources.Result{Status: resources.StatusPending, Code: resources.CodeNone, Reason: reason}})
+}
