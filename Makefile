@@ -171,14 +171,26 @@ verify: ## the steps of one area in .ci/areas, resuming for the same source tree
 verify-all: ## all areas, with one table of verdicts at the end (root)
 	@go run ./integration/verify
 
-sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
-	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 2h -run 'TestSim$$' -v ./integration/sim
+# With this overlay for Go's runtime a seed repeats exactly. REPLAY=0 leaves it out.
+OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/replay build/replay))
+SIMULATE = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim go test $(OVERLAY) -vet=off -count=1 -timeout 0 -v
+
+sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=; REPLAY=0 for Go's own runtime; RUN=TestPair for stories)
+	SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) $(SIMULATE) -run '$(or $(RUN),TestSim$$)' $(TESTFLAGS) ./integration/sim
 
 sim-forecast: ## compare the failover forecast with a power cut, in random configurations (SEED= COUNT=)
-	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) go test -count=1 -timeout 2h -run 'TestForecast$$' -v ./integration/sim
+	SYSTOLE_SIM_COUNT=$(COUNT) $(SIMULATE) -run 'TestForecast$$' $(TESTFLAGS) ./integration/sim
+
+.PHONY: sim-replay explore
+sim-replay: ## play three seeds and a failing one twice, and compare their traces (SEED=)
+	$(SIMULATE) -run 'Repeat$$' $(TESTFLAGS) ./integration/sim
 
 sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
-	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v ./integration/sim ./crm/control/pair
+	$(SIMULATE) -tags mutants -run 'TestMutants$$' $(TESTFLAGS) ./integration/sim
+	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v $(TESTFLAGS) ./crm/control/pair
+
+explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES=60)
+	integration/explore $(or $(MINUTES),60)
 
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)

@@ -42,7 +42,7 @@ func (c *cluster) watch(ctx context.Context) {
 			if m.leads() {
 				// Ask the first again: in a hand-over its lease may have ended just now.
 				if leased != nil && leased.leads() && !c.world.mayFork() {
-					c.fail("%s and %s hold a DC lease at the same time", leased.name, n)
+					c.fail(safety+"%s and %s hold a DC lease at the same time", leased.name, n)
 				}
 				leased = m
 			}
@@ -67,7 +67,7 @@ func (c *cluster) watch(ctx context.Context) {
 			text = snap.CIB.Root().AppendXML(text[:0])
 			h := maphash.Bytes(seed, text)
 			if old, ok := bytes[snap.Index]; ok && old != h {
-				c.fail("%s has another CIB at index %d than an earlier node", n, snap.Index)
+				c.fail(safety+"%s has another CIB at index %d than an earlier node", n, snap.Index)
 			}
 			bytes[snap.Index] = h
 		}
@@ -110,7 +110,7 @@ func (d duty) after(index uint64, stops bool) duty {
 func (c *cluster) policyObeyed(m *machine) {
 	for _, s := range c.services {
 		if slices.Contains(c.world.where(s.id), m.name) && !c.world.arriving(s.id, m.name) {
-			c.fail("%s still runs on %s, %v after its ride-out has ended", s.id, m.name, policyWithin)
+			c.fail(safety+"%s still runs on %s, %v after its ride-out has ended", s.id, m.name, policyWithin)
 		}
 	}
 }

@@ -31,6 +31,7 @@ type Options struct {
 	deadlines *deadlines // nil draws them
 	voters    int        // how many nodes vote; 0 is all
 	swapped   bool       // the names are given out in reverse order; the seed decides for a pair without a story
+	twice     bool       // with the overlay, a second run must have the same trace
 
 	breakM func(*transport.MeshOptions) // breaks a rule of the links
 	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
@@ -48,6 +49,7 @@ type Report struct {
 	Counts   map[string]int
 	Problems []string // the rules that were broken; the first one matters, later ones may follow from it
 	Trace    string   // the last events
+	Events   []string // all of them
 	history  *register
 }
 
@@ -93,8 +95,12 @@ func Run(o Options) Report {
 	cancel()
 	wg.Wait()
 	c.close()
+	return c.report(nodes, faults)
+}
+
+func (c *cluster) report(nodes, faults int) Report {
 	settings := fmt.Sprintf("%v, ride-out %v, takeover-deadline %v, tied %v, requires=quorum %v", c.mode, c.rideOut, c.takenAt, c.tied, c.unfenced)
-	return Report{Nodes: nodes, Mode: settings, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+	return Report{Nodes: nodes, Mode: settings, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), Events: c.trace.all(), history: &c.register}
 }
 
 // underFaults is the first part of a usual run: faults, clients and the administrator, and then peace. It returns the number of faults.
@@ -201,6 +207,9 @@ func newCluster(o Options) *cluster {
 
 // names returns the members of the cluster. The caller must not change the list.
 func (c *cluster) names() []string { return *c.roll.Load() }
+
+// safety begins the message of a broken safety rule. make verify lets no second run make up for one.
+const safety = "SAFETY: "
 
 // fail records that a rule was broken.
 func (c *cluster) fail(format string, args ...any) {

@@ -141,7 +141,7 @@ func (w *world) switchOn(ctx context.Context, c fencing.Call) resources.Result {
 	w.mu.Lock()
 	m, fault := w.machines[c.Target], w.fence.start
 	if m != nil && m.hibernated && c.Purpose() != fencing.Requested {
-		w.fail("fencing has resumed the hibernated %s", m.name)
+		w.fail(safety+"fencing has resumed the hibernated %s", m.name)
 	}
 	w.mu.Unlock()
 	if fault == waitsInVain {
@@ -201,7 +201,7 @@ func (w *world) hit(target *machine, s shot) {
 	switch {
 	case !crossed || !target.c.paired():
 	case inTurns(s, other):
-		w.fail("%s and %s have switched each other off", s.by.m.name, target.name)
+		w.fail(safety+"%s and %s have switched each other off", s.by.m.name, target.name)
 	default:
 		w.count["two fenced each other outside the assumptions"]++
 	}

@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"systole/crm/api"
@@ -22,28 +19,16 @@ import (
 
 // TestForecast draws a configuration, asks a daemon for its forecast, cuts a node's power, and compares.
 func TestForecast(t *testing.T) {
-	first := setting(t, "SYSTOLE_SIM_SEED", 1)
-	count := setting(t, "SYSTOLE_SIM_COUNT", 12)
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	var mu sync.Mutex
-	totals := map[string]int{}
-	note := func(what string) {
-		mu.Lock()
-		defer mu.Unlock()
-		totals[what]++
-	}
-	t.Run("seed", func(t *testing.T) {
-		for seed := first; seed < first+count; seed++ {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { tryForecast(t, seed, note) })
-			})
+	play := func(seed uint64) Report { return simulation(tryForecast).bubble(t, forecastOptions(seed)) }
+	totals := eachSeed(t, 12, play, func(seed uint64, r Report) {
+		if len(r.Problems) > 0 {
+			t.Error(failure("sim-forecast", seed, r))
 		}
 	})
 	for _, what := range slices.Sorted(maps.Keys(totals)) {
 		t.Logf("%6d  %s", totals[what], what)
 	}
-	if count >= 12 && (totals[promised] == 0 || totals[denied] == 0 || totals[pessimistic] > totals[denied]/4) {
+	if totals["seeds"] >= 12 && (totals[promised] == 0 || totals[denied] == 0 || totals[pessimistic] > totals[denied]/4) {
 		t.Error("the forecast must promise some failovers, deny others, and rarely deny one that comes")
 	}
 }
@@ -61,7 +46,7 @@ type trial struct {
 	note func(string)
 }
 
-func tryForecast(t *testing.T, seed uint64, note func(string)) {
+func forecastOptions(seed uint64) Options {
 	o := Options{Seed: seed, Nodes: []int{2, 3, 2, 4, 2, 3, 2, 5}[seed%8], Links: 1, story: func(*cluster, context.Context) {}}
 	if seed%32 == 3 || seed%32 == 7 {
 		o.voters = 3
@@ -72,26 +57,33 @@ func tryForecast(t *testing.T, seed uint64, note func(string)) {
 	if seed%11 != 0 { // fewer beats make a cheaper run
 		o.timing = func(t *lease.Timing) { *t, _ = lease.Derive(2 * time.Second) }
 	}
-	x := trial{cluster: newCluster(o), note: note}
+	return o
+}
+
+func tryForecast(o Options) Report {
+	counts := map[string]int{}
+	x := trial{cluster: newCluster(o), note: func(what string) { counts[what]++ }}
 	x.world.takeover = pair.Nothing // nothing may run twice
 	x.text = x.drawSite()
-	d := clitext.NewDraft(nil)
-	if err := d.Load(x.text, clitext.LoadUpdate); err != nil {
-		t.Fatal(err, x.text)
-	}
-	doc, err := cib.FromRoot(x.firstCIB().Root().WithChildren(d.Configuration(), cib.New("status")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	x.assemble(t.Context(), doc)
-	if !x.failed() {
-		x.run(t.Context())
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if doc, err := x.site(); err != nil {
+		x.fail("the configuration is refused: %v", err)
+	} else if x.assemble(ctx, doc); !x.failed() {
+		x.run(ctx)
 	}
 	x.close()
-	time.Sleep(4 * time.Second)
-	if x.failed() {
-		t.Errorf("%s\n\n%s\n%s\n\nrepeat: make sim-forecast SEED=%d COUNT=1", strings.Join(x.problems, "\n"), x.text, x.trace, seed)
+	r := x.report(o.Nodes, 1)
+	r.Mode, r.Counts = "configuration\n"+x.text, counts
+	return r
+}
+
+func (x *trial) site() (*cib.CIB, error) {
+	d := clitext.NewDraft(nil)
+	if err := d.Load(x.text, clitext.LoadUpdate); err != nil {
+		return nil, err
 	}
+	return cib.FromRoot(x.firstCIB().Root().WithChildren(d.Configuration(), cib.New("status")))
 }
 
 func (x *trial) oneIn(n int) bool { return x.rng.IntN(n) == 0 }

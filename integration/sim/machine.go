@@ -318,7 +318,7 @@ func (c *cluster) planner() controller.Planner {
 	return func(input *cib.CIB, now time.Time) (p controller.Plan, err error) {
 		defer func() {
 			if p.Graph == nil || len(p.Faults) > 0 {
-				c.fail("the scheduler panicked or planned something unsafe: %q", p.Faults)
+				c.fail(safety+"the scheduler panicked or planned something unsafe: %q", p.Faults)
 			}
 		}()
 		return ask(input, now)

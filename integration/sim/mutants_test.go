@@ -37,7 +37,7 @@ func TestMutants(t *testing.T) {
 		{name: "vote right after a restart", only: []fault{restartVoters, quickKill, healing}},
 		{name: "heartbeat fast path", only: []fault{slowVote}},
 		{name: "a grant counts from its arrival", only: []fault{lateAnswer}},
-		{name: "start before proof", timing: func(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }},
+		{name: "start before proof", timing: startBeforeProof},
 		{name: "an order has no end", in: "node", only: []fault{lateOrder}},
 		{name: "a migration comes unannounced", in: "node", only: []fault{lostMove}},
 		{name: "nobody acts for a dead daemon", in: "node", only: []fault{longKill}},
@@ -76,7 +76,7 @@ func TestMutants(t *testing.T) {
 					o.only = func(f fault) bool { return slices.Contains(m.only, f) }
 				}
 				if r := bubble(t, o); len(r.Problems) > 0 {
-					fmt.Printf("%-40s noticed with seed %d after %.1f s: %s\n", m.name, seed, time.Since(began).Seconds(), r.Problems[0])
+					fmt.Printf("%-40s noticed with seed %d after %.1f s: %s\n", m.name, seed, time.Since(began).Seconds(), expected(r.Problems[0]))
 					return
 				}
 			}
@@ -102,7 +102,5 @@ func (e edit) mustBeNoticed(t *testing.T) {
 	if !noticed {
 		t.Fatalf("%s does not notice it:\n%s", e.test, out)
 	}
-	fmt.Printf("%-40s noticed by %s %.230s\n", e.name, test, strings.Join(strings.Fields(failure), " "))
+	fmt.Printf("%-40s noticed by %s %.230s\n", e.name, test, strings.Join(strings.Fields(expected(failure)), " "))
 }
-
-const mutantSeeds = 100

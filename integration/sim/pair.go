@@ -145,7 +145,7 @@ func (c *cluster) watchPair(since map[thing]time.Time) {
 			since[t] = time.Now()
 			w.count["two answered for an address"]++
 		case time.Since(began) > claimedFor:
-			w.fail("two machines have answered for %v on one network for %v", t, claimedFor)
+			w.fail(safety+"two machines have answered for %v on one network for %v", t, claimedFor)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (c *cluster) endFork(ctx context.Context, kept, saved []string) {
 	for _, n := range c.names() {
 		for _, id := range kept {
 			if c.machines[n].up().CIB().FindID(id) == nil {
-				c.fail("%s lacks the acknowledged change %s", n, id)
+				c.fail(safety+"%s lacks the acknowledged change %s", n, id)
 			}
 		}
 	}

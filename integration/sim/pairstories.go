@@ -212,7 +212,7 @@ func twoClaimants(withDC, boots, meet bool) story {
 			c.net.HealAll()
 		}
 		if !c.until(within, func() bool { return !slices.ContainsFunc(c.services, twice) }) {
-			c.fail("two machines answer for an address for %v: %s", within, c.describe())
+			c.fail(safety+"two machines answer for an address for %v: %s", within, c.describe())
 		}
 		time.Sleep(3 * time.Second)
 		if !c.served() {

@@ -1,18 +1,20 @@
 package sim
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"os"
-	"runtime/debug"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"systole/crm/lease"
 )
 
 // setting reads a number from the environment variable that make sim sets.
@@ -32,49 +34,72 @@ func setting(t *testing.T, name string, otherwise uint64) uint64 {
 // quick is how many seeds a plain go test runs.
 const quick = 3
 
-// TestSim runs SYSTOLE_SIM_COUNT seeds from SYSTOLE_SIM_SEED on.
-func TestSim(t *testing.T) {
-	first, n := setting(t, "SYSTOLE_SIM_SEED", 1), setting(t, "SYSTOLE_SIM_COUNT", quick)
-	nodes := int(setting(t, "SYSTOLE_SIM_NODES", 0))
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // otherwise half of the time goes to garbage collection
-	totals := make(map[string]int)
-	failed := make(map[uint64]string) // seed → what broke first
-	began := time.Now()
-	var mu sync.Mutex // guards totals and failed
+// sideBySide bounds the memory that the seeds need together.
+const sideBySide = 4
+
+// eachSeed plays SYSTOLE_SIM_COUNT seeds from SYSTOLE_SIM_SEED on, and begins none after SYSTOLE_SIM_SECONDS. It calls judge for one
+// report at a time, and returns the sums of their counts.
+func eachSeed(t *testing.T, count uint64, play func(seed uint64) Report, judge func(seed uint64, r Report)) map[string]int {
+	first := setting(t, "SYSTOLE_SIM_SEED", 1)
+	end := first + setting(t, "SYSTOLE_SIM_COUNT", count)
+	began, limit := time.Now(), time.Duration(setting(t, "SYSTOLE_SIM_SECONDS", 0))*time.Second
+	var taken atomic.Uint64
+	next := func() (uint64, bool) {
+		seed := first + taken.Add(1) - 1
+		return seed, seed < end && (limit == 0 || time.Since(began) < limit)
+	}
+	totals := map[string]int{}
+	var mu sync.Mutex // guards totals and judge
 	var side sync.WaitGroup
-	next := first
-	for range min(2, n) { // two at a time: a run often waits for one goroutine
+	for range min(sideBySide, runtime.GOMAXPROCS(0)) {
 		side.Go(func() {
-			for {
-				mu.Lock()
-				seed := next
-				next++
-				mu.Unlock()
-				if seed >= first+n {
-					return
+			for seed, ok := next(); ok; seed, ok = next() {
+				r := play(seed)
+				if r.Nodes == 0 { // -run has left it out, or its subtest has failed
+					continue
 				}
-				r := bubble(t, Options{Seed: seed, Nodes: nodes})
 				mu.Lock()
 				for k, v := range r.Counts {
 					totals[k] += v
 				}
 				totals["faults"] += r.Faults
 				totals["seeds"]++
-				if len(r.Problems) > 0 {
-					failed[seed] = fmt.Sprintf("%d nodes, %s: %s", r.Nodes, r.Mode, r.Problems[0])
-				}
+				judge(seed, r)
 				mu.Unlock()
-				if r.Faults < 3 {
-					t.Errorf("seed %d: only %d faults", seed, r.Faults)
-				}
-				if len(r.Problems) > 0 {
-					t.Errorf("seed %d, %d nodes, %s:\n%s\n\n%s\n\nrepeat: make sim SEED=%d COUNT=1%s", seed, r.Nodes, r.Mode,
-						strings.Join(r.Problems, "\n"), r.Trace, seed, map[bool]string{true: fmt.Sprintf(" NODES=%d", nodes)}[nodes > 0])
-				}
 			}
 		})
 	}
 	side.Wait()
+	return totals
+}
+
+// failure describes a failed seed of a make target.
+func failure(target string, seed uint64, r Report) string {
+	again := "repeat"
+	if seedRuntime == nil {
+		again = "this run had no overlay and cannot be repeated exactly; for a similar one"
+	}
+	return fmt.Sprintf("seed %d, %d nodes, %s:\n%s\n\n%s\n\n%s: make %s SEED=%[1]d COUNT=1", seed, r.Nodes, r.Mode, strings.Join(r.Problems, "\n"), r.Trace, again, target)
+}
+
+// TestSim plays seeds with random faults.
+func TestSim(t *testing.T) {
+	nodes, target := int(setting(t, "SYSTOLE_SIM_NODES", 0)), "sim"
+	if nodes > 0 {
+		target += fmt.Sprint(" NODES=", nodes)
+	}
+	failed := make(map[uint64]string) // seed → what broke first
+	began := time.Now()
+	play := func(seed uint64) Report { return bubble(t, Options{Seed: seed, Nodes: nodes}) }
+	totals := eachSeed(t, quick, play, func(seed uint64, r Report) {
+		if r.Faults < 3 {
+			t.Errorf("seed %d: only %d faults", seed, r.Faults)
+		}
+		if len(r.Problems) > 0 {
+			failed[seed] = fmt.Sprintf("%d nodes, %s: %s", r.Nodes, r.Mode, r.Problems[0])
+			t.Error(failure(target, seed, r))
+		}
+	})
 	for _, k := range slices.Sorted(maps.Keys(totals)) {
 		fmt.Printf("%8d  %s\n", totals[k], k)
 	}
@@ -83,49 +108,47 @@ func TestSim(t *testing.T) {
 		fmt.Printf("failed: seed %d, %s\n", seed, failed[seed])
 	}
 	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork), string(hiccup)} {
-		if totals[k] == 0 && n >= 20 { // a single seed may lack some of them
+		if n := totals["seeds"]; totals[k] == 0 && n >= 20 { // a single seed may lack some of them
 			t.Errorf("%d seeds had no %s: the simulation tests too little", n, k)
 		}
 	}
 }
 
-// stuck is how long a run may go on without an event at a later virtual time, in real time. Without this limit,
-// a cluster that works without ever waiting would hang here: virtual time stands still then.
-const stuck = 120 * time.Second
-
-// bubble runs one seed in virtual time.
-func bubble(t *testing.T, o Options) (r Report) {
-	var current atomic.Pointer[trace]
-	o.follow = func(t *trace) { current.Store(t) }
-	watchdog := time.NewTicker(stuck)
-	over := make(chan struct{})
-	defer close(over)
-	go func() {
-		defer watchdog.Stop()
-		for last := ""; ; {
-			select {
-			case <-over:
-				return
-			case <-watchdog.C:
-			}
-			events := current.Load().String()
-			now, _, _ := strings.Cut(strings.TrimSpace(events[strings.LastIndex(events, "\n")+1:]), " ") // the time of the last one
-			if now == last {
-				fmt.Printf("seed %d: virtual time stands still; the last events:\n%s\n", o.Seed, events)
-				panic("the simulation is stuck")
-			}
-			last = now
-		}
-	}()
-	t.Run(fmt.Sprint("seed ", o.Seed), func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			r = Run(o)
-			time.Sleep(4 * time.Second) // a restart that was still being asked for gives up
-		})
-	})
-	// Outside the synctest bubble: inside, time stands still during a computation, and the time-out would never come.
-	if n, ok := r.history.linearizable(); !ok && len(r.Problems) == 0 {
-		r.Problems = []string{fmt.Sprintf("the history of %d reads and writes is not linearizable", n)}
+func needsOverlay(t *testing.T) {
+	if seedRuntime == nil {
+		t.Skip("needs the overlay for Go's runtime: make sim-replay runs it")
 	}
-	return r
 }
+
+func TestSeedsRepeat(t *testing.T) {
+	needsOverlay(t)
+	play := func(seed uint64) Report { return bubble(t, Options{Seed: seed, twice: true}) }
+	eachSeed(t, quick, play, func(seed uint64, r Report) {
+		t.Logf("seed %d: %d nodes, %d events, trace %.6x", seed, r.Nodes, len(r.Events), sha256.Sum256([]byte(strings.Join(r.Events, "\n")+"\n")))
+		if len(r.Problems) > 0 || len(r.Events) == 0 {
+			t.Error(failure("sim", seed, r))
+		}
+	})
+}
+
+const mutantSeeds = 100
+
+// startBeforeProof is a mutant that needs no build tag.
+func startBeforeProof(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }
+
+// Each seed that fails is played again by bubble, which compares the two runs.
+func TestFailuresRepeat(t *testing.T) {
+	needsOverlay(t)
+	cuts := func(f fault) bool { return f == isolation || f == healing }
+	for seed := range uint64(mutantSeeds) {
+		r := bubble(t, Options{Seed: seed + 1, Nodes: 3, Time: 20 * time.Second, timing: startBeforeProof, only: cuts, mode: &mode{}, deadlines: &deadlines{}})
+		if len(r.Problems) > 0 && strings.Contains(r.Problems[0], safety) {
+			t.Log(expected(r.Problems[0]))
+			return
+		}
+	}
+	t.Error("the mutant has broken no safety rule")
+}
+
+// expected removes the mark of a broken safety rule from what a mutant has caused.
+func expected(problem string) string { return strings.ReplaceAll(problem, safety, "") }

@@ -110,13 +110,13 @@ func (w *world) single(t thing, cause string) {
 		}
 		on = append(on, name)
 		if both := w.active(u.rsc, w.counts); len(both) > 1 {
-			w.fail("%s is active on %v (%s)", u.rsc, both, cause)
+			w.fail(safety+"%s is active on %v (%s)", u.rsc, both, cause)
 			return
 		}
 	}
 	if len(on) > 1 {
 		slices.Sort(on)
-		w.fail("%v is in use on %v (%s)", t, on, cause)
+		w.fail(safety+"%v is in use on %v (%s)", t, on, cause)
 	}
 }
 
@@ -128,7 +128,7 @@ func (w *world) start(t thing, m *machine, u use) {
 	}
 	for other := range w.uses[t] {
 		if o := w.machines[other]; w.counts(t, o) && !w.mayShare(t) {
-			w.fail("%s starts on %s too early: %s is on and still uses %v", u.rsc, m.name, other, t)
+			w.fail(safety+"%s starts on %s too early: %s is on and still uses %v", u.rsc, m.name, other, t)
 		}
 	}
 	w.trace.add(m.name, "start %s (%v)", u.rsc, t)
@@ -166,7 +166,7 @@ func (w *world) stop(t thing, m *machine, rsc string) {
 	}
 	for other, on := range w.uses {
 		if u, left := on[m.name]; left && u.rsc == rsc && other.kind == t.kind {
-			w.fail("%s was started on %s with %v, and is stopped there with %v", rsc, m.name, other, t)
+			w.fail(safety+"%s was started on %s with %v, and is stopped there with %v", rsc, m.name, other, t)
 		}
 	}
 }
@@ -234,34 +234,30 @@ func (w *world) counted(what string) int {
 	return w.count[what]
 }
 
-// trace keeps the last events. They are printed when a run fails.
+// trace keeps the events of a run.
 type trace struct {
-	born time.Time
-	mu   sync.Mutex
-	ring []string
-	n    int
+	born   time.Time
+	mu     sync.Mutex
+	events []string
 }
 
+// traceLines is how many events are printed when a run fails.
 const traceLines = 400
 
 func (t *trace) add(node, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	line := fmt.Sprintf("%9.3f %-3s %s", time.Since(t.born).Seconds(), node, fmt.Sprintf(format, args...))
-	if len(t.ring) < traceLines {
-		t.ring = append(t.ring, line)
-	} else {
-		t.ring[t.n%traceLines] = line
-	}
-	t.n++
+	t.events = append(t.events, fmt.Sprintf("%9.3f %-3s %s", time.Since(t.born).Seconds(), node, fmt.Sprintf(format, args...)))
 }
 
-func (t *trace) String() string {
+func (t *trace) all() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	from := 0
-	if t.n > traceLines {
-		from = t.n % traceLines
-	}
-	return strings.Join(slices.Concat(t.ring[from:], t.ring[:from]), "\n")
+	return slices.Clip(t.events)
+}
+
+// String returns the last events.
+func (t *trace) String() string {
+	events := t.all()
+	return strings.Join(events[max(0, len(events)-traceLines):], "\n")
 }
