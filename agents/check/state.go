@@ -12,6 +12,8 @@ type Result struct {
 	// Reason is one phrase for people, with the server's own words where it had some.
 	Reason string
 	Took   time.Duration
+	// Slow says that the probe has timed out, although the server's machine is alive.
+	Slow bool
 }
 
 // Weight is what a check asks for the server's weight. The zero value leaves
@@ -51,6 +53,7 @@ type Status struct {
 	Weight  Weight
 	Checked time.Time // of the newest result
 	Took    time.Duration
+	Slow    bool // the newest failure was [Result.Slow]
 
 	slowStart time.Duration // 0: at full weight
 }
@@ -109,6 +112,7 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 		s.due = now.Add(s.spec.DelayRetry)
 		return false
 	default:
+		s.status.Slow = r.Slow
 		s.fail(now)
 	}
 	s.retries = s.spec.Retry
@@ -116,7 +120,8 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 	if before.starting(before.Checked) && s.status.Verdict == Up {
 		return true
 	}
-	return before.Verdict != s.status.Verdict || before.Weight != s.status.Weight
+	diagnosed := s.status.Verdict == Down && before.Slow != s.status.Slow
+	return diagnosed || before.Verdict != s.status.Verdict || before.Weight != s.status.Weight
 }
 
 func (s *State) succeed(w Weight, now time.Time) {

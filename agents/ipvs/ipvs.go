@@ -274,6 +274,9 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 	}
 	if !i.op.IsProbe() {
 		note += i.score(ctx, st)
+		if err := i.renew(ctx, st); err != nil {
+			return resources.ErrGeneric, note, err
+		}
 	}
 	if promoted {
 		return resources.RunningPromoted, note, nil

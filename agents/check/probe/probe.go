@@ -45,9 +45,10 @@ func New(c check.Check) (Prober, error) {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
 	}
 	return func(ctx context.Context) check.Result {
+		ctx, lives := withLife(ctx)
 		a, err := ask(ctx)
 		if err != nil {
-			return check.Result{Reason: q.phrase(ctx, err)}
+			return check.Result{Reason: q.phrase(ctx, err), Slow: timedOut(ctx, err) && lives.Load()}
 		}
 		return check.Result{OK: true, Weight: a.weight, Reason: a.text}
 	}, nil

@@ -28,7 +28,7 @@ func (q *question) dial(ctx context.Context, network string) (net.Conn, error) {
 			d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(q.Source, 0))
 		}
 	}
-	conn, err := d.DialContext(ctx, network, q.server.String())
+	conn, err := q.connect(ctx, d, network)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (q *question) phrase(ctx context.Context, err error) string {
 	switch {
 	case errors.As(err, &wrong):
 		return wrong.Error()
-	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded): // dialling may notice first
+	case timedOut(ctx, err):
 		return fmt.Sprintf("no complete answer within %s", q.Timeout)
 	case errors.As(err, &path):
 		return clip(err.Error())

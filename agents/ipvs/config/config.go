@@ -59,7 +59,7 @@ type Virtual struct {
 	Panic int
 	// Quiet keeps the cluster's alerts from hearing of the quorum.
 	Quiet bool
-	// DrainTimeout bounds how long a server taken from the configuration keeps its connections. Default 60s.
+	// DrainTimeout bounds how long a slow server, or one taken from the configuration, keeps its connections. Default 60s.
 	DrainTimeout time.Duration
 }
 
@@ -91,6 +91,8 @@ type Real struct {
 	Checks []check.Spec
 	// Inhibit leaves a dead server in the table with weight 0 instead of taking it out.
 	Inhibit bool
+	// Evict takes out a server that is only slow too, with its connections. It excludes Inhibit.
+	Evict bool
 	// NotifyUp and NotifyDown are programs run at the change, as argv.
 	NotifyUp, NotifyDown []string
 	// Quiet keeps the cluster's alerts from hearing of it.

@@ -115,7 +115,7 @@ var virtualOptions = []option{
 		}
 		return err
 	})},
-	{"drain-timeout", false, "how long existing connections may continue after their server is removed from the configuration (default 60s)", on(func(v *virtual, s string) (err error) {
+	{"drain-timeout", false, "how long existing connections may continue after their server has become slow or was removed from the configuration (default 60s)", on(func(v *virtual, s string) (err error) {
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
@@ -131,7 +131,7 @@ var virtualOptions = []option{
 	{"tunnel-port", false, "port of a gue tunnel", on(func(v *virtual, s string) error { return setTunnelPort(&v.server, s) })},
 	{"tunnel-checksum", false, "checksum mode of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
 	{"weight", false, "weight of each real server that has no weight option of its own (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
-	{"on-failure", false, "what to do with a failed server: remove (default) takes the server out of the IPVS table; inhibit sets its weight to 0 and keeps its connections", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
+	{"on-failure", false, "what to do with a failed server: remove takes the server out of the IPVS table; inhibit sets its weight to 0 and keeps its connections; by default, a slow server is inhibited for drain-timeout, and any other is removed", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, &v.evict, s) })},
 }
 
 var realOptions = []option{
@@ -148,7 +148,7 @@ var realOptions = []option{
 		r.Lower, err = threshold(s)
 		return err
 	})},
-	{"on-failure", false, "what to do when this server fails; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
+	{"on-failure", false, "what to do when this server fails; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, &r.Evict, s) })},
 	{"notify-up", false, "program to run when the server comes up", on(func(r *Real, s string) (err error) {
 		r.NotifyUp, err = argv(s)
 		return err
@@ -218,12 +218,12 @@ func setQuiet(quiet *bool, v string) error {
 	return err
 }
 
-func setOnFailure(inhibit *bool, v string) error {
+func setOnFailure(inhibit, evict *bool, v string) error {
 	switch v {
 	case "inhibit":
-		*inhibit = true
+		*inhibit, *evict = true, false
 	case "remove":
-		*inhibit = false
+		*inhibit, *evict = false, true
 	default:
 		return fmt.Errorf("%q is not valid: use remove or inhibit", v)
 	}

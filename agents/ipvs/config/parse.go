@@ -37,6 +37,7 @@ type virtual struct {
 	Virtual
 	server   table.Server // the options that its servers inherit
 	inhibit  bool
+	evict    bool
 	checks   []check.Spec
 	panicSet bool
 }
@@ -175,7 +176,7 @@ func (p *parser) takeReal(l line) {
 		p.problem(l.number, "missing server address; expected something like real 10.0.0.11:80")
 		return
 	}
-	v.Reals = append(v.Reals, Real{Line: l.number, Server: v.server, Inhibit: v.inhibit, Quiet: v.Quiet})
+	v.Reals = append(v.Reals, Real{Line: l.number, Server: v.server, Inhibit: v.inhibit, Evict: v.evict, Quiet: v.Quiet})
 	p.real = &v.Reals[len(v.Reals)-1]
 	addr, err := parseServer(l.words[1].value, v.Addr.Port())
 	if err != nil {

@@ -93,6 +93,7 @@ func (r Real) write(b *strings.Builder, quiet bool) {
 	w.option("upper", fmt.Sprint(r.Upper), r.Upper > 0)
 	w.option("lower", fmt.Sprint(r.Lower), r.Lower > 0)
 	w.option("on-failure", "inhibit", r.Inhibit)
+	w.option("on-failure", "remove", r.Evict)
 	w.option("notify-up", strings.Join(r.NotifyUp, " "), len(r.NotifyUp) > 0)
 	w.option("notify-down", strings.Join(r.NotifyDown, " "), len(r.NotifyDown) > 0)
 	w.option("alerts", map[bool]string{true: "no", false: "yes"}[r.Quiet], r.Quiet != quiet)

@@ -147,6 +147,7 @@ type server struct {
 	report *Server
 	up     bool
 	known  bool // its checks have said something
+	dead   bool // a check has failed for another reason than slowness
 	weight int  // it takes part with, if it is up
 	full   int  // the same if checks were not believed
 	drain  bool
@@ -208,6 +209,7 @@ func (s *service) judge(r config.Real, report *Server) server {
 		if verdict != check.Up {
 			v.up = false
 		}
+		v.dead = v.dead || st.Verdict == check.Down && !st.Slow
 		if st.Verdict == check.Down || report.Reason == "" && st.Reason != "" {
 			report.note(st.Reason, st.Since)
 		}
@@ -338,7 +340,7 @@ func (s *service) pending() bool {
 func (s *service) place(v server, sorry bool) []table.Server {
 	t := v.Server
 	switch {
-	case !v.up && !v.Inhibit:
+	case !v.up && !v.Inhibit && !s.lingers(v):
 		return nil
 	case !v.up, v.drain, sorry:
 		t.Weight = 0
@@ -347,6 +349,27 @@ func (s *service) place(v server, sorry bool) []table.Server {
 	}
 	v.report.Weight, v.report.InTable = t.Weight, true
 	return []table.Server{t}
+}
+
+// lingers says whether a server that is not up keeps its connections: it is slow, or a new process has yet to check it.
+func (s *service) lingers(v server) bool {
+	inKernel := slices.ContainsFunc(s.kernel.Servers, func(e table.ServerEntry) bool { return e.Addr == v.Addr })
+	if v.dead || v.Evict || !inKernel {
+		return false
+	}
+	_, hasTime := s.draining(v.Addr)
+	return hasTime
+}
+
+// draining says since when a server gets no new connections, and whether drain-timeout lets it stay.
+func (s *service) draining(addr netip.AddrPort) (since time.Time, hasTime bool) {
+	id := ServerID{s.cfg.Key, addr}
+	since, known := s.before.leaving[id]
+	if !known {
+		since = s.in.Now
+	}
+	s.next.leaving[id] = since
+	return since, s.in.Now.Sub(since) < s.cfg.DrainTimeout
 }
 
 // leave keeps servers the kernel has but nobody configured, or a sorry server
@@ -359,15 +382,10 @@ func (s *service) leave(wanted []table.Server) []table.Server {
 		if slices.ContainsFunc(wanted, is) || slices.ContainsFunc(s.cfg.Reals, func(r config.Real) bool { return r.Addr == e.Addr }) {
 			continue
 		}
-		id := ServerID{s.cfg.Key, e.Addr}
-		since, known := s.before.leaving[id]
-		if !known {
-			since = s.in.Now
-		}
-		if e.Active+e.Inactive+e.Persistent == 0 || s.in.Now.Sub(since) >= s.cfg.DrainTimeout {
+		since, hasTime := s.draining(e.Addr)
+		if e.Active+e.Inactive+e.Persistent == 0 || !hasTime {
 			continue
 		}
-		s.next.leaving[id] = since
 		e.Server.Weight = 0
 		stay = append(stay, e.Server)
 		s.report.Servers = append(s.report.Servers, Server{

@@ -50,6 +50,10 @@ func inside(args []string) error {
 		return get(args[1], args[2])
 	case "time":
 		return stopwatch(args[1:])
+	case "dawdle":
+		return dawdle(args[1])
+	case "crowd":
+		return crowd(args[1])
 	case "echo":
 		return echo(args[1])
 	case "answer":

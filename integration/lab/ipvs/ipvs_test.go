@@ -69,6 +69,8 @@ func TestLabIPVS(t *testing.T) {
 		{"every way", everyWay},
 		{"promotable", promotableRoles},
 		{"killed", killed},
+		{"upgraded", upgraded},
+		{"slow pages", slowPages},
 		{"survival", survival},
 		{"ocf-tester", ocfTester},
 		{"benchmark", programming},

@@ -1,0 +1,52 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// This file tells a slow server from a dead one: its machine shows a sign of life, although the answer does not come in time.
+
+// lifeKey is the key of a question's *atomic.Bool, which says that there was such a sign.
+type lifeKey struct{}
+
+func withLife(ctx context.Context) (context.Context, *atomic.Bool) {
+	lives := new(atomic.Bool)
+	return context.WithValue(ctx, lifeKey{}, lives), lives
+}
+
+// connect dials. A TCP connection is a sign of life. A server whose backlog is full accepts none, so it is pinged at half time.
+func (q *question) connect(ctx context.Context, d net.Dialer, network string) (net.Conn, error) {
+	lives, watched := ctx.Value(lifeKey{}).(*atomic.Bool)
+	if !watched || network != "tcp" {
+		return d.DialContext(ctx, network, q.server.String())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	pinged := make(chan struct{})
+	halfTime := time.AfterFunc(q.Timeout/2, func() {
+		defer close(pinged)
+		ctx, cancel := context.WithTimeout(ctx, q.Timeout/2)
+		defer cancel()
+		if _, err := q.ping(ctx); err == nil {
+			lives.Store(true)
+		}
+	})
+	conn, err := d.DialContext(ctx, network, q.server.String())
+	cancel()
+	if !halfTime.Stop() {
+		<-pinged
+	}
+	if err == nil {
+		lives.Store(true)
+	}
+	return conn, err
+}
+
+// timedOut looks at the error too, because dialling may notice the deadline first.
+func timedOut(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
+}

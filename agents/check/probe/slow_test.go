@@ -1,0 +1,44 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/check"
+	"systole/agents/internal/nstest"
+)
+
+func TestSlowIsNotDead(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	nstest.NewWire(t)
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+	if err := errors.Join(err, unix.Bind(fd, &unix.SockaddrInet4{Port: 80}), unix.Listen(fd, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name, server string
+		slow         bool
+	}{
+		{"no answer", "192.0.2.1:80", true},
+		{"full backlog", "192.0.2.1:80", true},
+		{"closed port", "192.0.2.1:81", false},
+		{"dead machine", "192.0.2.3:80", false},
+	} {
+		ask, err := New(check.Check{Target: netip.MustParseAddrPort(c.server), Spec: check.Spec{Kind: check.HTTP, Timeout: time.Second}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		if got := ask(ctx); got.OK || got.Slow != c.slow {
+			t.Errorf("%s: %+v", c.name, got)
+		}
+		cancel()
+	}
+}

@@ -1,0 +1,56 @@
+package ipvs
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/proc"
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
+)
+
+// This file brings an upgrade to a director's process, which would otherwise run the old program until the resource stops.
+
+// renew replaces a process whose program has been replaced. The kernel goes on forwarding meanwhile.
+func (i instance) renew(ctx context.Context, st control.Status) error {
+	pid, alive := i.process()
+	if !alive || !replaced(pid) || replaced(os.Getpid()) || overridesWeights(st) {
+		return nil
+	}
+	if _, err := i.validate(); err != nil { // only the old process has a configuration that works
+		return nil
+	}
+	h, err := proc.Open(pid)
+	if err != nil {
+		return nil // the next monitor revives it
+	}
+	defer h.Close()
+	h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: askTime}, proc.Step{Signal: unix.SIGKILL})
+	if err := i.ensure(ctx, false); err != nil {
+		return err
+	}
+	i.setup.Promotable = i.setup.Promotable || st.Promotable
+	_, err = i.ask(ctx, control.Request{Do: control.Configure, Setup: &i.setup})
+	return err
+}
+
+func replaced(pid int) bool {
+	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	return strings.HasSuffix(program, " (deleted)")
+}
+
+// overridesWeights says that the process may have an operator's wish, which a new one would not know.
+func overridesWeights(st control.Status) bool {
+	for _, v := range st.Services {
+		for _, s := range v.Servers {
+			if s.Drained != "" || s.State == director.StateUp && s.Weight != s.Configured {
+				return true
+			}
+		}
+	}
+	return false
+}
