@@ -227,9 +227,22 @@ func (l ladder) signal(users []mounts.User, s unix.Signal, told map[int]unix.Sig
 			told[u.PID] = s
 			n++
 		}
+		if s == unix.SIGTERM {
+			if atPrompt(u.Process) {
+				_ = h.Signal(unix.SIGHUP) // KILL follows if this fails
+			}
+			_ = h.Signal(unix.SIGCONT) // a suspended editor handles no signal
+		}
 		h.Close()
 	}
 	return n
+}
+
+// atPrompt recognises an interactive shell, which ignores TERM. Nothing else gets HUP: a script would skip its cleanup, and a server would reload.
+func atPrompt(p proc.Process) bool {
+	_, arguments, _ := strings.Cut(p.Command, " ")
+	runsScript := slices.ContainsFunc(strings.Fields(arguments), func(word string) bool { return word[0] != '-' })
+	return !runsScript && slices.Contains([]string{"sh", "ash", "bash", "dash", "csh", "tcsh", "ksh", "mksh", "zsh", "fish"}, p.Name)
 }
 
 // ancestors are this process and those it came from.

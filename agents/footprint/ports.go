@@ -11,7 +11,6 @@ import (
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
-	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -20,7 +19,7 @@ type Listener struct {
 	Addr    netip.AddrPort
 	Program string
 
-	unit, resource string
+	origin Origin
 }
 
 // maxDescriptors spares the connections of a busy server. Listening sockets are opened first.
@@ -32,9 +31,7 @@ func Listeners() (all []Listener) {
 	for _, p := range proc.Select(func(pid int) bool { return pid != 1 }) {
 		for _, name := range firstDescriptors(p.PID) {
 			if addr, ok := sockets[name]; ok {
-				unit, instance := process.Origin(p.PID)
-				resource, _, _ := strings.Cut(instance, ":")
-				all = append(all, Listener{Addr: addr, Program: p.Name, unit: unit, resource: resource})
+				all = append(all, Listener{Addr: addr, Program: p.Name, origin: OriginOf(p.PID)})
 			}
 		}
 	}
@@ -59,8 +56,7 @@ func firstDescriptors(pid int) (targets []string) {
 
 // Of says whether the process belongs to a resource.
 func (l Listener) Of(resource string, agent resources.AgentID) bool {
-	isItsUnit := agent.Class != resources.ClassOCF && l.unit == strings.TrimSuffix(agent.Type, ".service")+".service"
-	return isItsUnit || l.resource == resource
+	return l.origin.Is(resource, agent)
 }
 
 // Blocks says whether the socket keeps another program from listening on an address.

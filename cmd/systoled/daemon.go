@@ -302,6 +302,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	setupAdmin, setupPeers := setup.Handlers()
+	moveAdmin, movePeers := d.standby.MoveHandlers()
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
@@ -310,7 +311,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
 			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
-			fencesetup.AdminPrefix: setupAdmin,
+			fencesetup.AdminPrefix: setupAdmin, standby.MoveAdminPath: moveAdmin,
 		}.handler(),
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
@@ -318,7 +319,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
 			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
-			fencesetup.PeerPrefix: members(setupPeers),
+			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})

@@ -38,11 +38,12 @@ const (
 	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
 
 	Stray        Kind = "stray"         // a service runs on a node on which the cluster has not started it
+	Held         Kind = "held"          // something outside the cluster would keep a file system from being unmounted
 	SeparateData Kind = "separate-data" // a virtual IP moves between databases that each have their own data
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Stray, SeparateData, NoFailover, NotReady, Files, Drill, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Stray, SeparateData, NoFailover, NotReady, Held, Files, Drill, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

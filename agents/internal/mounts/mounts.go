@@ -22,6 +22,8 @@ type Mount struct {
 	Source string
 	// Options are of this mount, Super of the file system: "ro", "rw"...
 	Options, Super []string
+
+	shared, master int // the peer groups to which it belongs, and from which it receives; 0 for none
 }
 
 // Table is the mounts of this process's namespace, covered ones too.
@@ -69,6 +71,7 @@ func parseLine(line string) (Mount, error) {
 	return Mount{
 		ID: id, Parent: parent, Dev: f[2], Root: Unescape(f[3]), Point: Unescape(f[4]), Options: strings.Split(f[5], ","),
 		Type: f[dash+1], Source: Unescape(f[dash+2]), Super: strings.Split(f[dash+3], ","),
+		shared: peerGroup(f[6:dash], "shared:"), master: peerGroup(f[6:dash], "master:"),
 	}, nil
 }
 

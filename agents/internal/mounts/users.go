@@ -172,21 +172,8 @@ func boundSockets(dir string) map[string]bool {
 // Elsewhere are processes in other mount namespaces, one for each, that have the
 // file system mounted: unmounting it here does not end its life.
 func Elsewhere(dev string) (in []proc.Process) {
-	own, _ := os.Readlink("/proc/self/ns/mnt")
-	seen := map[string]bool{own: true, "": true}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		ns, _ := os.Readlink(filepath.Join(d, "ns", "mnt"))
-		if seen[ns] {
-			continue
-		}
-		seen[ns] = true
-		t, err := read(filepath.Join(d, "mountinfo"))
-		if err != nil || len(t.Of(dev)) == 0 {
-			continue
-		}
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := proc.Find(pid); ok {
+	for _, ns := range otherNamespaces() {
+		if p, ok := proc.Find(ns.PIDs[0]); ok && len(ns.table.Of(dev)) > 0 {
 			in = append(in, p)
 		}
 	}

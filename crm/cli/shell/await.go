@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/source"
+	record "systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/status"
 )
@@ -28,6 +29,11 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 		return err
 	}
 	was, is := status.Unpack(before, sh.now()), status.Unpack(after.Root(), sh.now())
+	for r := range record.RecordsIn(before) {
+		if r.Online && record.RecordOf(after, r.Name).Fenced.At.After(r.Fenced.At) {
+			sh.warn("%s has been fenced; run stonith_admin --history %[1]s to see why", r.Name)
+		}
+	}
 	var missed []string
 	for _, a := range aims {
 		missed = append(missed, a(is)...)

@@ -11,12 +11,14 @@ import (
 	"systole/crm/exit"
 	"systole/crm/service/conductor"
 	"systole/crm/view/display"
+	"systole/crm/view/readiness"
 )
 
 // This file has "crm cluster drill".
 
 func clusterDrillFlags(fs *pflag.FlagSet) {
 	fs.Bool("fence", false, "also reset the emptied node with its fence device")
+	fs.Bool("force", false, "start although the cluster is not ready")
 	fs.BoolP("yes", "y", false, "do not ask for confirmation")
 }
 
@@ -27,11 +29,13 @@ func clusterDrill(ctx context.Context, c *call) error {
 	}
 	var request conductor.Request
 	request.Fence, _ = c.flags.GetBool("fence")
+	request.Force, _ = c.flags.GetBool("force")
 	request.Agreed, err = conductor.Plan(ctx, client, request)
 	if err != nil {
 		return source.Coded(err)
 	}
 	c.tellDrillPlan(request.Agreed)
+	c.warnOf(c.obstaclesToDrill(ctx, request.Agreed))
 	if err := c.agreed(ctx, "Start the drill (y/n)? "); err != nil {
 		return err
 	}
@@ -48,6 +52,19 @@ func clusterDrill(ctx context.Context, c *call) error {
 		c.io.Printf("Now %s.\n", outcome.Detail)
 	}
 	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Error))
+}
+
+// obstaclesToDrill finds what is no problem, and so has not prevented the plan, such as a process that would be killed.
+func (c *call) obstaclesToDrill(ctx context.Context, plan drill.Plan) (all []readiness.Obstacle) {
+	doc, err := c.src.Read(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, round := range plan.Rounds {
+		move, _ := readiness.Foresee(doc.Root(), drill.Pinned(doc.Root(), round.Away), c.now())
+		all = append(all, c.obstaclesTo(ctx, move)...)
+	}
+	return all
 }
 
 func (c *call) tellDrillPlan(plan drill.Plan) {

@@ -104,10 +104,7 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 		for _, w := range wanted {
 			aims = append(aims, each(&nodes, w))
 		}
-		if lifetime == "reboot" {
-			return c.awaiting(ctx, func() error { return c.untilReboot(ctx, nodes, name, value) }, aims...)
-		}
-		return c.update(ctx, comment, func(root *cib.Element) (*cib.Element, error) {
+		edit := func(root *cib.Element) (*cib.Element, error) {
 			for _, node := range nodes {
 				n, err := mustBeNode(root, node)
 				if err != nil {
@@ -116,7 +113,16 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 				root = setEverywhere(root, n, name, value, c.now())
 			}
 			return root, nil
-		}, aims...)
+		}
+		if vacates := name == "standby" && cib.True(value); vacates {
+			if err := c.lookFirst(ctx, edit); err != nil {
+				return err
+			}
+		}
+		if lifetime == "reboot" {
+			return c.awaiting(ctx, func() error { return c.untilReboot(ctx, nodes, name, value) }, aims...)
+		}
+		return c.update(ctx, comment, edit, aims...)
 	}
 }
 

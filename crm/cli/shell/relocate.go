@@ -38,7 +38,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	}
 	var done change.Relocated
 	stored := false // aims are checked only after the constraint has been committed
-	err := c.update(ctx, "resource move", func(root *cib.Element) (*cib.Element, error) {
+	edit := func(root *cib.Element) (*cib.Element, error) {
 		if _, err := mustExist(root, r.Resource); err != nil {
 			return nil, err
 		}
@@ -50,7 +50,13 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 			return root, nil // the same command once more
 		}
 		return next, err
-	}, func(s *status.Status) []string {
+	}
+	if !r.Force {
+		if err := c.lookFirst(ctx, edit); err != nil {
+			return err
+		}
+	}
+	err := c.update(ctx, "resource move", edit, func(s *status.Status) []string {
 		stored = true
 		if missed := keptOff(r.Resource, done.Banned)(s); missed != nil || ban {
 			return missed

@@ -144,9 +144,10 @@ func resourceCommands() []*command {
 				"A refused reload does not count as a failure. Members of a group that have no reload action are skipped."},
 		{name: "promote", args: "RESOURCE", short: "Allow a promotable clone to be promoted", min: 1, max: 1, changes: true, run: setRole("Promoted", promoted), complete: theResources},
 		{name: "demote", args: "RESOURCE", short: "Demote a promotable clone and keep it unpromoted", min: 1, max: 1, changes: true, run: setRole("Unpromoted", demoted), complete: theResources},
-		{name: "move", aliases: []string{"migrate"}, args: "RESOURCE [NODE] [LIFETIME] [force]", short: "Move a resource to a node, or off its current node", min: 1, max: 4, changes: true, run: resourceMove, complete: inTurn(theResources, theNodes, words("force")),
-			long: "Creates a location constraint that remains until you run crm resource clear, or until LIFETIME (such as PT5M) expires.", example: "crm resource move web b PT10M"},
-		{name: "ban", args: "RESOURCE [NODE] [LIFETIME]", short: "Keep a resource off a node", min: 1, max: 4, changes: true, run: resourceBan, complete: inTurn(theResources, theNodes)},
+		{name: "move", aliases: []string{"migrate"}, args: "RESOURCE [NODE] [LIFETIME] [force]", short: "Move a resource to a node, or off its current node", min: 1, max: 4, changes: true, flags: forceMoveFlag, run: resourceMove, complete: inTurn(theResources, theNodes, words("force")),
+			long: "Creates a location constraint that remains until you run crm resource clear, or until LIFETIME (such as PT5M) expires. " +
+				"The nodes are checked first. --force skips that check; the word force and crm -F also ban the resource from its current node.", example: "crm resource move web b PT10M"},
+		{name: "ban", args: "RESOURCE [NODE] [LIFETIME]", short: "Keep a resource off a node", min: 1, max: 4, changes: true, flags: forceMoveFlag, run: resourceBan, complete: inTurn(theResources, theNodes)},
 		{name: "clear", aliases: []string{"unmove", "unmigrate", "unban"}, args: "RESOURCE [NODE]", short: "Remove the constraints created by move and ban", min: 1, max: 2, changes: true, run: resourceClear, complete: inTurn(theResources, theNodes)},
 		{name: "cleanup", args: "[RESOURCE] [NODE] [force]", short: "Clear resource failures", max: 3, run: resourceForget("--cleanup"), complete: inTurn(theResources, theNodes)},
 		{name: "refresh", aliases: []string{"reprobe"}, args: "[RESOURCE] [NODE] [force]", short: "Clear the operation history and re-probe resources", max: 3, run: resourceForget("--refresh"), complete: inTurn(theResources, theNodes)},
@@ -177,7 +178,7 @@ func nodeCommands() []*command {
 	return []*command{
 		{name: "show", aliases: []string{"list"}, args: "[NODE…]", short: "Show nodes and their attributes", max: -1, shows: showsBeside(nodeShow, nodeStates), complete: theNodes},
 		{name: "status", args: "[NODE…]", short: "Show nodes and their attributes", max: -1, shows: showsBeside(nodeShow, nodeStates), complete: theNodes},
-		{name: "standby", args: "[NODE…] [reboot|forever]", short: "Put nodes in standby, moving all resources off them", max: -1, changes: true, flags: all, run: nodeSwitch("node standby", "standby", "on", vacated), complete: theNodes},
+		{name: "standby", args: "[NODE…] [reboot|forever]", short: "Put nodes in standby, moving all resources off them", max: -1, changes: true, flags: func(fs *pflag.FlagSet) { all(fs); forceMoveFlag(fs) }, run: nodeSwitch("node standby", "standby", "on", vacated), complete: theNodes},
 		{name: "online", args: "[NODE…]", short: "Take nodes out of standby so that they can run resources again", max: -1, changes: true, flags: all, run: nodeRelease("node online", "standby"), complete: theNodes},
 		{name: "maintenance", args: "[NODE…]", short: "Put nodes into maintenance mode, leaving their resources unmanaged", max: -1, changes: true, flags: all, run: nodeSwitch("node maintenance", "maintenance", "true"), complete: theNodes},
 		{name: "ready", args: "[NODE…]", short: "Take nodes out of maintenance mode", max: -1, changes: true, flags: all, run: nodeRelease("node ready", "maintenance"), complete: theNodes},
@@ -233,7 +234,7 @@ func clusterCommands() []*command {
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target."},
 		fencingCommand(),
-		{name: "drill", args: "[--fence] [--yes]", short: "Test a failover: move each service to its standby, check it, and move it back",
+		{name: "drill", args: "[--fence] [--force] [--yes]", short: "Test a failover: move each service to its standby, check it, and move it back",
 			flags: clusterDrillFlags, run: clusterDrill, example: "crm cluster drill\ncrm cluster drill --fence",
 			long: "The command shows its plan and asks. Each move interrupts the service. Only root may run it. With --fence, run it on the standby. " +
 				"The exit status is 1 if the drill fails, and 107 if the cluster is not ready for it."},

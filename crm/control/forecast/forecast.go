@@ -112,6 +112,7 @@ const (
 	NoPlace        Reason = "no-place"            // the scheduler finds no node for Subject
 
 	NotReady    Reason = "not-ready"   // the check of Subject fails on Node
+	Held        Reason = "held"        // the file system Subject cannot be unmounted on Node
 	FilesDiffer Reason = "files"       // those of Subject
 	Degraded    Reason = "degraded"    // Subject
 	TieBreaker  Reason = "tie-breaker" // Node has no usable one
@@ -132,7 +133,7 @@ func (r Reason) Verdict() Verdict {
 		return Stays
 	case Unconfirmed:
 		return Manual
-	case NotReady, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
+	case NotReady, Held, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
 		return AtRisk
 	case TooLarge, Unchecked:
 		return Unknown

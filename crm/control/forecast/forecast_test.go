@@ -229,3 +229,18 @@ func TestSummarySaysWhenTheFailoverBegins(t *testing.T) {
 		}
 	}
 }
+
+func TestActiveNodeInMaintenanceIsAProblem(t *testing.T) {
+	for text, nodes := range map[string]string{addresses: "a b", fenced + "a,b": "a b", "": "a b c"} {
+		root := running(t, nodes, text).Source
+		d := clitext.NewDraft(root.Child("configuration"))
+		if err := d.Load("node 1: a attributes maintenance=true", clitext.LoadUpdate); err != nil {
+			t.Fatal(err)
+		}
+		s := status.Unpack(root.WithChildren(d.Configuration(), root.Child("status")), now)
+		found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s)})
+		if len(found) != 1 || found[0].Command != "crm node ready a" {
+			t.Errorf("%s, %q: got %v with the forecast %+v", nodes, text, found, of(s))
+		}
+	}
+}

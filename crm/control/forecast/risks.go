@@ -73,6 +73,8 @@ func (s Service) risk(p problem.Problem) Cause {
 	switch {
 	case p.Kind == problem.NotReady && concerned && onTarget:
 		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
+	case p.Kind == problem.Held && concerned && p.SeenBy == s.Node:
+		return Cause{Reason: Held, Subject: p.Subject, Node: s.Node}
 	case hasFailed && concerned && onTarget:
 		return Cause{Reason: Retried, Subject: p.Subject, Node: s.To}
 	case p.Kind == problem.Drill:

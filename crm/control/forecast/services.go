@@ -167,6 +167,8 @@ func (l *loss) follow(s *Service) {
 	s.Needs = l.prerequisites(s.Resources)
 	s.Stuck = l.automatic().lacking(s.Resources)
 	switch {
+	case l.inMaintenance():
+		s.Cause = Cause{Reason: Maintenance, Node: l.node}
 	case len(s.Stuck) == 0:
 		l.promise(s)
 	case len(l.confirmed.lacking(s.Resources)) == 0:
@@ -175,6 +177,12 @@ func (l *loss) follow(s *Service) {
 	default:
 		s.Cause = l.whyHomeless(l.confirmed.lacking(slices.Concat(s.Needs, s.Resources)))
 	}
+}
+
+// inMaintenance says that the lost node alone is, so that the cluster neither monitors nor recovers its resources.
+func (l *loss) inMaintenance() bool {
+	n, known := l.s.Node(l.node)
+	return known && n.Maintenance && !l.s.Options.Maintenance
 }
 
 func (l *loss) promise(s *Service) {

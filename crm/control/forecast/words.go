@@ -48,6 +48,7 @@ var wordings = map[Reason]wording{
 	NotPromotable: {"SUBJECT cannot be promoted on NODE", "Check the replica on NODE; COMMAND shows the promotion scores.", "crm explain SUBJECT"},
 	NoPlace:       {"no other node could run SUBJECT", "Check its constraints and the capacity of the nodes with COMMAND.", "crm explain SUBJECT"},
 	NotReady:      {clause: "SUBJECT fails its check on NODE"},
+	Held:          {clause: "NODE cannot release SUBJECT"},
 	FilesDiffer:   {clause: "the files of SUBJECT may differ"},
 	Degraded:      {clause: "SUBJECT is degraded"},
 	TieBreaker:    {clause: "NODE has no usable tie-breaker"},

@@ -40,7 +40,7 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	if err := refuseSecond(c.CIB().Root()); err != nil {
 		return drill.Plan{}, err
 	}
-	if err := c.refuseUnready(ctx); err != nil {
+	if err := c.refuseUnready(ctx); err != nil && !r.Force {
 		return drill.Plan{}, err
 	}
 	c.CatchUp(ctx)

@@ -20,6 +20,8 @@ const AdminPrefix = api.PathCluster + "drill/"
 // Request asks for a plan, or for a drill.
 type Request struct {
 	Fence bool
+	// Force starts the drill although the cluster has problems.
+	Force bool `json:",omitempty"`
 	// Agreed is the plan that the user has seen. No other is carried out.
 	Agreed drill.Plan
 }

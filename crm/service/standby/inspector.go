@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/agents/footprint"
@@ -38,13 +39,19 @@ type inspector struct {
 	listeners     func() []footprint.Listener
 }
 
+func (c *Checker) inspector(suspected func(readiness.Key) bool) *inspector {
+	in := &inspector{Config: c.cfg, suspected: suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+	in.refresh()
+	return in
+}
+
 // refresh follows the CIB: a failover or a maintenance may begin during a round.
 func (in *inspector) refresh() {
 	now := in.CIB()
 	if now != in.read {
 		in.read = now
 		in.cluster = readiness.Read(now.Root(), time.Now())
-		in.duties = slices.Concat(in.cluster.Duties(in.Node), in.cluster.Absences(in.Node))
+		in.duties = slices.Concat(in.cluster.Releases(in.Node), in.cluster.Duties(in.Node), in.cluster.Absences(in.Node))
 	}
 }
 
@@ -54,6 +61,8 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 		return in.compare(ctx, d)
 	case d.Check == readiness.Stray:
 		return in.lookForStray(ctx, d)
+	case d.Check == readiness.Held:
+		return in.lookForHolders(ctx, d)
 	case d.Targets != nil:
 		return in.askDevice(ctx, d)
 	}

@@ -11,11 +11,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"systole/agents/footprint"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/fencing"
@@ -157,13 +155,12 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 			findings = append(findings, unfinished(c.cfg.Node, "its checks have failed; see its log"))
 		}
 	}()
-	in := inspector{Config: c.cfg, suspected: c.suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+	in := c.inspector(c.suspected)
 	in.sparesDevices = time.Since(c.devicesAsked) < deviceEvery
 	in.purpose = fencing.RoutineCheck
 	if patience == 0 {
 		in.purpose = fencing.AskedCheck
 	}
-	in.refresh()
 	for _, d := range slices.Concat(in.duties, in.deviceDuties()) {
 		if due(d.Key) && ctx.Err() == nil {
 			findings = append(findings, in.check(ctx, d))

@@ -18,6 +18,7 @@ const (
 	Validation = Check(problem.NotReady) // the agent's validate-all, and what goes with it
 	Files      = Check(problem.Files)    // the comparison of same-files
 	Stray      = Check(problem.Stray)    // whether a unit runs that should not; the detail of a fault lists the units
+	Held       = Check(problem.Held)     // whether a file system could be unmounted
 )
 
 // Key identifies a check on one node.
@@ -29,7 +30,7 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, check == Validation || check == Files || check == Stray
+	return Key{check, p.Subject}, check == Validation || check == Files || check == Stray || check == Held
 }
 
 // Verdict is the outcome of a check.
@@ -99,6 +100,11 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
 	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:
 		return problem.Problem{}, false
+	case f.Check == Held:
+		p.Summary = f.Node + " cannot release the file system " + f.Resource
+		p.Cause = "A move would end in a failed stop, because " + p.Cause
+		p.Resources = []string{f.Resource}
+		p.Remedy = fmt.Sprintf("End that use on %s, or make it a resource that depends on %s, then run %q.", f.Node, f.Resource, p.Command)
 	case f.Check == Stray:
 		p.Summary = f.Resource + " is running on " + f.Node + " outside the cluster's control"
 		p.Cause = "The cluster has not started it there, so it may be working on the wrong data."

@@ -1,0 +1,24 @@
+package footprint
+
+import (
+	"strings"
+
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Origin says what has started a process.
+type Origin struct{ unit, resource string }
+
+// OriginOf returns that of a living process.
+func OriginOf(pid int) Origin {
+	unit, instance := process.Origin(pid)
+	resource, _, _ := strings.Cut(instance, ":")
+	return Origin{unit, resource}
+}
+
+// Is says whether the process belongs to a resource.
+func (o Origin) Is(resource string, agent resources.AgentID) bool {
+	isItsUnit := agent.Class != resources.ClassOCF && o.unit == strings.TrimSuffix(agent.Type, ".service")+".service"
+	return isItsUnit || o.resource == resource
+}

@@ -1,0 +1,97 @@
+package mounts
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file foresees what an unmount does to other mount namespaces (mount_namespaces(7), "Shared subtrees").
+
+// Namespace is another mount namespace.
+type Namespace struct {
+	PIDs  []int
+	table Table
+}
+
+// otherNamespaces returns those that have a process.
+func otherNamespaces() (all []*Namespace) {
+	own, _ := os.Readlink("/proc/self/ns/mnt")
+	byName := map[string]*Namespace{}
+	dirs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, d := range dirs {
+		name, _ := os.Readlink(filepath.Join(d, "ns", "mnt"))
+		if name == own || name == "" {
+			continue
+		}
+		if byName[name] == nil {
+			t, err := read(filepath.Join(d, "mountinfo"))
+			if err != nil {
+				continue
+			}
+			byName[name] = &Namespace{table: t}
+			all = append(all, byName[name])
+		}
+		pid, _ := strconv.Atoi(filepath.Base(d))
+		byName[name].PIDs = append(byName[name].PIDs, pid)
+	}
+	return all
+}
+
+// Remains returns the mounts of a file system that would be left after some were unmounted, and the namespaces that would keep one.
+// The namespace of a sandboxed unit keeps none, because the unmount propagates to it.
+func (t Table) Remains(dev string, unmounted []Mount) (here []Mount, elsewhere []*Namespace) {
+	others := otherNamespaces()
+	masters := map[int]int{}
+	for _, ns := range append(others, &Namespace{table: t}) {
+		for _, m := range ns.table {
+			if m.shared != 0 {
+				masters[m.shared] = m.master
+			}
+		}
+	}
+	left := func(in Table) []Mount {
+		return slices.DeleteFunc(in.Of(dev), func(m Mount) bool {
+			return slices.ContainsFunc(unmounted, func(u Mount) bool { return u.ID == m.ID || in.seat(m).follows(t.seat(u), masters) })
+		})
+	}
+	return left(t), slices.DeleteFunc(others, func(ns *Namespace) bool { return len(left(ns.table)) == 0 })
+}
+
+// seat is where a mount is attached: its parent, and the path within the parent's file system.
+type seat struct {
+	parent Mount
+	path   string
+}
+
+func (t Table) seat(m Mount) seat {
+	i := slices.IndexFunc(t, m.on)
+	if i < 0 {
+		return seat{}
+	}
+	return seat{t[i], filepath.Join(t[i].Root, strings.TrimPrefix(m.Point, t[i].Point))}
+}
+
+// follows says whether an unmount at another seat propagates to this one. masters has the master of each peer group.
+func (s seat) follows(origin seat, masters map[int]int) bool {
+	if s.path != origin.path || origin.parent.shared == 0 {
+		return false
+	}
+	groups := []int{s.parent.shared}
+	for g := s.parent.master; g != 0 && !slices.Contains(groups, g); g = masters[g] {
+		groups = append(groups, g)
+	}
+	return slices.Contains(groups, origin.parent.shared)
+}
+
+// peerGroup is the number in a tag of mountinfo, such as "shared:3"; 0 without one.
+func peerGroup(tags []string, prefix string) (group int) {
+	for _, tag := range tags {
+		if number, found := strings.CutPrefix(tag, prefix); found {
+			group, _ = strconv.Atoi(number)
+		}
+	}
+	return group
+}

@@ -1,0 +1,40 @@
+package shell
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/exit"
+	"systole/crm/view/readiness"
+)
+
+func TestObstaclesAskWarnOrRefuse(t *testing.T) {
+	const script = ""
+	for _, want := range []struct {
+		weight  readiness.Weight
+		answer  string
+		refused bool
+	}{
+		{readiness.Unknown, "n", false},
+		{readiness.Harmful, "n", true},
+		{readiness.Harmful, script, false},
+		{readiness.Fatal, "y", false},
+		{readiness.Fatal, script, true},
+	} {
+		var said strings.Builder
+		c := call{Shell: &Shell{}, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+		c.io.Err = &said
+		if want.answer != script {
+			c.prompter = func(string) (string, error) { return want.answer, nil }
+		}
+		err := c.weigh(t.Context(), []readiness.Obstacle{{Weight: want.weight, Text: "the reason"}})
+		if err != nil {
+			said.WriteString(err.Error())
+		}
+		if (exit.Of(err) == exit.Unsafe) != want.refused || strings.Count(said.String(), "the reason") != 1 {
+			t.Errorf("%+v: %v; it said %q", want, err, &said)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package standby
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/problem"
+	"systole/crm/view/readiness"
+)
+
+// This file runs the checks on which one planned move depends. It opens and closes no problem.
+
+// Where the handlers of [Checker.MoveHandlers] are mounted.
+const (
+	MoveAdminPath = AdminPath + "/move"
+	MovePeerPath  = PeerPath + "/move"
+)
+
+// lookWithin bounds the checks of a node, because the move may be urgent. Each step on the way back has a second more.
+const lookWithin = 5 * time.Second
+
+// Obstacles has the nodes of a move look for them, through a running daemon.
+func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []readiness.Obstacle, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin+2*time.Second)
+	defer cancel()
+	err = c.Do(ctx, http.MethodPost, MoveAdminPath, m, &all)
+	return all, err
+}
+
+// MoveHandlers answer [Obstacles], and other daemons.
+func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
+	return api.Endpoint(api.MaxBody, c.obstacles), api.Endpoint(api.MaxBody, c.ownObstacles)
+}
+
+func (c *Checker) obstacles(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin+time.Second)
+	defer cancel()
+	workers := c.cfg.Workers()
+	nodes := slices.DeleteFunc(m.Nodes(), func(node string) bool { return !slices.Contains(workers, node) })
+	return slices.Concat(api.FromAll(nodes, func(node string) (found []readiness.Obstacle) {
+		var err error
+		if node == c.cfg.Node {
+			found, err = c.ownObstacles(ctx, m)
+		} else {
+			err = api.AskNode(ctx, c.cfg.Peers, node, MovePeerPath, api.MaxBody, m, &found)
+		}
+		if err != nil {
+			return c.lastKnown(m, node, err.Error())
+		}
+		return found
+	})...), nil
+}
+
+func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	defer cancel()
+	c.cfg.CatchUp(ctx)
+	in := c.inspector(func(readiness.Key) bool { return false })
+	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
+	for _, d := range in.duties {
+		switch {
+		case !concerns(d.Key, d.Peer):
+		case d.Check == readiness.Held:
+			all = append(all, in.obstaclesToUnmount(ctx, d)...)
+		default:
+			f := in.check(ctx, d)
+			if p, faulty := f.Problem(); ctx.Err() != nil {
+				unfinished = "it is busy, or its checks are slow"
+			} else if f.Verdict == readiness.Unanswered {
+				unfinished = f.Detail
+			} else if faulty {
+				all = append(all, readiness.Obstacle{Weight: in.weight(d, f), Text: describe(p)})
+			}
+		}
+	}
+	if unfinished != "" {
+		all = append(all, c.lastKnown(m, in.Node, unfinished)...)
+	}
+	return all, nil
+}
+
+// weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
+func (in *inspector) weight(d readiness.Duty, f readiness.Finding) readiness.Weight {
+	if d.Check != readiness.Validation || f.Verdict != readiness.Faulty || d.Runs {
+		return readiness.Harmful
+	}
+	if _, missing := in.Lookup(d.Op.Agent); missing != nil || in.native(d.Op.Agent) {
+		return readiness.Fatal
+	}
+	return readiness.Harmful
+}
+
+// lastKnown stands in for checks that a node has not finished. Its open problems may have been fixed since, so none is fatal.
+func (c *Checker) lastKnown(m readiness.Move, node, why string) []readiness.Obstacle {
+	all := []readiness.Obstacle{{Weight: readiness.Unknown, Text: node + " was not checked: " + why}}
+	concerns := readiness.Read(c.cfg.CIB().Root(), time.Now()).Concerns(m, node)
+	for _, p := range c.cfg.Announced() {
+		key, ours := readiness.KeyOf(p)
+		if ours && p.SeenBy == node && slices.ContainsFunc(p.Nodes, func(peer string) bool { return concerns(key, peer) }) {
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
+		}
+	}
+	return all
+}
+
+func describe(p problem.Problem) string { return p.Summary + ". " + strings.TrimSuffix(p.Cause, ".") }

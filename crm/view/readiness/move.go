@@ -1,0 +1,165 @@
+package readiness
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/simulate"
+	"systole/crm/status"
+)
+
+// This file says what must be looked at before a planned move.
+
+// Move is what a change would do: the primitives that would start or be promoted, and those that would stop, by node.
+type Move struct{ Starts, Stops map[string][]string }
+
+// Weight says how much an obstacle counts.
+type Weight string
+
+// The weights.
+const (
+	Unknown Weight = "unknown" // a check did not finish
+	Harmful Weight = "harmful" // something may fail, or a process would be ended
+	Fatal   Weight = "fatal"   // the move is sure to end in an outage or a fencing
+)
+
+// Obstacle is a reason not to move now.
+type Obstacle struct {
+	Weight Weight
+	Text   string
+}
+
+// Nodes returns those that take part.
+func (m Move) Nodes() []string {
+	nodes := slices.AppendSeq(slices.Collect(maps.Keys(m.Starts)), maps.Keys(m.Stops))
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// Foresee plays a change of the CIB on paper. The obstacles are the services that would run nowhere.
+func Foresee(before, after *cib.Element, now time.Time) (Move, []Obstacle) {
+	was, is := atRest(before, now), atRest(after, now)
+	old, next := was.instances(), is.instances()
+	m := Move{Starts: map[string][]string{}, Stops: map[string][]string{}}
+	served := map[string]bool{}
+	for at, r := range next {
+		served[at.resource] = served[at.resource] || serves(r)
+		if old[at] == nil || serves(r) && !serves(old[at]) {
+			m.Starts[at.node] = append(m.Starts[at.node], at.resource)
+		}
+	}
+	var lost []*status.Resource
+	for at, r := range old {
+		if next[at] == nil {
+			m.Stops[at.node] = append(m.Stops[at.node], at.resource)
+		}
+		if serves(r) && !served[at.resource] {
+			lost = append(lost, r)
+		}
+	}
+	if lost == nil {
+		return m, nil
+	}
+	return m, []Obstacle{was.outage(lost, is)}
+}
+
+// maxTransitions is enough for a stack of promotable clones.
+const maxTransitions = 10
+
+func atRest(root *cib.Element, now time.Time) *Cluster {
+	rounds := simulate.Settle(root, now, maxTransitions)
+	return Read(rounds[len(rounds)-1].CIB, now)
+}
+
+type instance struct{ resource, node string }
+
+func (c *Cluster) instances() map[instance]*status.Resource {
+	all := map[instance]*status.Resource{}
+	for i := range c.s.Resources {
+		if r := &c.s.Resources[i]; r.Kind == model.Primitive && !r.FenceDevice {
+			for _, n := range r.Active {
+				all[instance{r.BaseID, c.s.NameOf(n)}] = r
+			}
+		}
+	}
+	return all
+}
+
+func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
+
+// outage is the obstacle for primitives that would run nowhere. It is not fatal if they are confined to their node, so that
+// their stop is meant, or if an agent may yet offer another node for a promotion.
+func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
+	var names, reasons []string
+	hasStandby, mayBePromoted := false, false
+	for _, r := range lost {
+		names = append(names, c.s.Resources[c.s.Top(r.Index)].ID)
+		for _, name := range c.nodesFor(r) {
+			n, _ := after.s.Node(name)
+			if name == c.s.NameOf(r.Active[0]) {
+				continue
+			}
+			hasStandby = true
+			if why := unavailable(n); why != "" {
+				reasons = append(reasons, name+" is "+why)
+			} else if r.Promotable {
+				mayBePromoted = true
+			}
+		}
+	}
+	o := Obstacle{Harmful, list(names) + " would stop, because no other node can take over (" + cmp.Or(list(reasons), `see "crm health"`) + ")"}
+	if hasStandby && !mayBePromoted {
+		o.Weight = Fatal
+	}
+	return o
+}
+
+func list(words []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(words))), ", ")
+}
+
+func unavailable(n *status.Node) string {
+	switch {
+	case !n.Online:
+		return "offline"
+	case n.Standby:
+		return "in standby"
+	case n.Maintenance:
+		return "in maintenance"
+	}
+	return ""
+}
+
+// Concerns returns a test for the checks of a node on which a move depends. The peer is that of a comparison of files.
+func (c *Cluster) Concerns(m Move, node string) func(k Key, peer string) bool {
+	needed := map[string]map[string]bool{}
+	for target, primitives := range m.Starts {
+		needed[target] = c.withContext(primitives)
+	}
+	return func(k Key, peer string) bool {
+		if k.Check == Held {
+			return slices.Contains(m.Stops[node], k.Resource)
+		}
+		return needed[node][k.Resource] || k.Check == Files && needed[peer][k.Resource]
+	}
+}
+
+// withContext adds to some primitives their prerequisites, and the groups and clones around them.
+func (c *Cluster) withContext(primitives []string) map[string]bool {
+	all := map[string]bool{}
+	for _, id := range primitives {
+		maps.Copy(all, c.prerequisites(id))
+		all[id] = true
+	}
+	for i := range c.s.Resources {
+		for r := &c.s.Resources[i]; all[r.BaseID] && r.Parent != status.NoRes; r = &c.s.Resources[r.Parent] {
+			all[c.s.Resources[r.Parent].BaseID] = true
+		}
+	}
+	return all
+}
