@@ -18,6 +18,8 @@ func TestSlowIsNotDead(t *testing.T) {
 		return
 	}
 	nstest.NewWire(t)
+	spec := check.Spec{Kind: check.HTTP}
+	spec.Timeout = time.Second
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
 	if err := errors.Join(err, unix.Bind(fd, &unix.SockaddrInet4{Port: 80}), unix.Listen(fd, 0)); err != nil {
 		t.Fatal(err)
@@ -31,7 +33,7 @@ func TestSlowIsNotDead(t *testing.T) {
 		{"closed port", "192.0.2.1:81", false},
 		{"dead machine", "192.0.2.3:80", false},
 	} {
-		ask, err := New(check.Check{Target: netip.MustParseAddrPort(c.server), Spec: check.Spec{Kind: check.HTTP, Timeout: time.Second}})
+		ask, err := New(check.Check{Target: netip.MustParseAddrPort(c.server), Spec: spec})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/cli"
 	"systole/crm/exit"
 	"systole/crm/view/readiness"
 )
@@ -25,7 +26,7 @@ func TestObstaclesAskWarnOrRefuse(t *testing.T) {
 	} {
 		var said strings.Builder
 		c := call{Shell: &Shell{}, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		c.io.Err = &said
+		c.io = &cli.IO{Err: &said}
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}
