@@ -30,8 +30,8 @@ import (
 type Config struct {
 	SbinDir string // default /usr/sbin
 	RunDir  string // remembers which devices were started here; default /run/resource-agents
-	// Nodes says how many nodes check the same devices; nil means at most two.
-	Nodes func() int
+	// Nodes says how many nodes check the same devices; nil means at most two. It is a pointer so that a Config stays comparable.
+	Nodes *func() int
 }
 
 const prefix = "fence_"

@@ -110,7 +110,7 @@ func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call,
 		}
 	}
 	if c.Check != 0 {
-		crowded := a.cfg.Nodes != nil && a.cfg.Nodes() > 2
+		crowded := a.cfg.Nodes != nil && (*a.cfg.Nodes)() > 2
 		if res, known := l.answer(c, asked, crowded); known {
 			return res
 		}

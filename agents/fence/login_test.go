@@ -58,7 +58,7 @@ func TestLoginsInAnHour(t *testing.T) {
 		{Routine, "plug is not available", 2, 360},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			a := &Agent{cfg: Config{Nodes: func() int { return c.nodes }}}
+			a := &Agent{cfg: Config{Nodes: new(func() int { return c.nodes })}}
 			meta := &resources.Metadata{Actions: []resources.ActionSpec{{Name: "list"}}}
 			logins := 0
 			for range 360 {

@@ -31,14 +31,15 @@ var checks = map[fencing.Purpose]fence.Check{
 
 // fenceConfig tells the agents how many nodes log in to the devices. A witness does not.
 func fenceConfig(members func() []cluster.Member) fence.Config {
-	return fence.Config{Nodes: func() (n int) {
+	nodes := func() (n int) {
 		for _, m := range members() {
 			if !m.Witness {
 				n++
 			}
 		}
 		return n
-	}}
+	}
+	return fence.Config{Nodes: &nodes}
 }
 
 // Fence implements node.Fencer.
