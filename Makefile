@@ -142,34 +142,60 @@ check: ## formatting, vet, staticcheck, dead code, tidy modules
 	@dead=$$($(DEADCODE) ./...); ! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
 	go mod tidy -diff
 
-# Many tests build the daemon themselves. Go's cache of test results does not see that, and would repeat an old result.
-test: build ## unit, golden, property, fuzz-seed, script and namespace tests (PKG=./crm/node for one package)
-	go test -count=1 -timeout 30m $(TESTFLAGS) $(or $(PKG),./...)
+# With -trimpath the tests use the objects of the build. make check runs vet.
+TEST = go test -trimpath -vet=off -timeout 30m
+# Go's cache of test results does not see what the programs do that a test starts, so the suites go without it.
+SUITE = SYSTOLE_BUILT=$(CURDIR)/bin $(TEST) -count=1
+# Nor does it see the user, the kernel, installed programs or the recorded cases. This pattern skips no test, but is a part of the cache's key.
+MACHINE = -skip "^machine-$$({ id; uname -r; ls -lR /usr/bin /usr/sbin /var/lib/dpkg/status $$SYSTOLE_CASES $$SYSTOLE_SPEC; } 2>&1 | cksum | tr ' ' -)"
+# make verify repeats single tests in this way.
+override TESTFLAGS += $(if $(SYSTOLE_ONLY_TESTS),-run '^($(SYSTOLE_ONLY_TESTS))$$')
 
-race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
-	CGO_ENABLED=1 go test -race -timeout 30m $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
+test: build ## the quick tests and one failover in namespaces (PKG=./crm/node for all tests of one package)
+ifdef PKG
+	$(SUITE) $(TESTFLAGS) $(PKG)
+else
+	@status=0; \
+	$(TEST) -short -p $$(($$(nproc) + 2)) $(MACHINE) $(TESTFLAGS) $$(integration/packages units) || status=1; \
+	$(SUITE) -short $(TESTFLAGS) $$(integration/packages tree) || status=1; \
+	$(SUITE) -run '^TestPair$$' $(TESTFLAGS) ./integration/namespaces/forming && exit $$status
+endif
 
-# The suites in integration measure outages, so each has the machine to itself.
-LONG = $(addprefix ./,$(sort $(dir $(shell git grep -l SYSTOLE_LONG -- '*_test.go'))))
-long: ## the tests that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
-	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $(filter-out ./integration/%,$(LONG))
-	SYSTOLE_LONG=1 go test -count=1 -timeout 30m -p 1 $(TESTFLAGS) $(filter ./integration/%,$(LONG))
+.PHONY: suites
+suites: build ## what make test leaves out: whole clusters in virtual time and in namespaces, and agents with real servers
+	@$(SUITE) -p 4 $(TESTFLAGS) $$(integration/packages clusters suites)
 
-foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
-	SYSTOLE_FOREIGN=1 go test -count=1 -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
+race: ## the product's tests under the race detector (PKG=./crm/node for one package; needs a C compiler)
+	CGO_ENABLED=1 $(TEST) -count=1 -race $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
 
-upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
-	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|RollingUpgradeOfAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
+long: build ## the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld)
+	SYSTOLE_BUILT=$(CURDIR)/bin PKG='$(PKG)' integration/long $(TESTFLAGS)
 
-released: ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool)
-	SYSTOLE_RELEASED=1 go test -count=1 -timeout 30m -v $(if $(RUN),-run $(RUN)) ./integration/namespaces/released
+foreign: build ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
+	SYSTOLE_FOREIGN=1 $(SUITE) -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
 
-.PHONY: verify
-verify: ## the steps of one area in .ci/areas, resuming for the same source tree (AREA=pair; root)
-	@go run ./integration/verify $(or $(AREA),'')
+UPGRADES = AllAtOnce|RollingUpgradeOfAPair|ChecksAcrossReleases$(if $(filter latest,$(RELEASES)),,|UpgradeMakesAPair|BesideOlderRelease)
+upgrade released library: export SYSTOLE_RELEASES = $(RELEASES)
+
+upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back (RELEASES=latest for one)
+	SYSTOLE_UPGRADE=1 $(SUITE) -v -p 1 -run '$(UPGRADES)' $(TESTFLAGS) ./integration/namespaces/forming ./integration/namespaces/standby
+
+released: build ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool; RELEASES=latest)
+	SYSTOLE_RELEASED=1 $(SUITE) -v $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/released
+
+.PHONY: library
+library: ## the Go library's signatures, beside those of the releases (RELEASES=latest)
+	SYSTOLE_RELEASED=1 $(TEST) -count=1 -v -run TestLibrary $(TESTFLAGS) ./integration/structure
+
+.PHONY: verify verdicts
+verify: ## what has no current verdict in one area of .ci/areas (AREA=pair; AGAIN=TestName repeats a failed test alone; root)
+	@go run ./integration/verify $(if $(AGAIN),-again $(AGAIN) $(AREA),$(or $(AREA),''))
 
 verify-all: ## all areas, with one table of verdicts at the end (root)
 	@go run ./integration/verify
+
+verdicts: ## the table of verdicts, without running anything (AREA=pair; ALL=1 lists each test)
+	@go run ./integration/verify -show $(if $(ALL),-all) $(AREA)
 
 # With this overlay for Go's runtime a seed repeats exactly. REPLAY=0 leaves it out.
 OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/replay build/replay))
@@ -186,8 +212,8 @@ sim-replay: ## play three seeds and a failing one twice, and compare their trace
 	$(SIMULATE) -run 'Repeat$$' $(TESTFLAGS) ./integration/sim
 
 sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
-	$(SIMULATE) -tags mutants -run 'TestMutants$$' $(TESTFLAGS) ./integration/sim
-	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v $(TESTFLAGS) ./crm/control/pair
+	status=0; $(SIMULATE) -tags mutants -run 'TestMutants$$' $(TESTFLAGS) ./integration/sim || status=1; \
+	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v $(TESTFLAGS) ./crm/control/pair && exit $$status
 
 explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES=60)
 	integration/explore $(or $(MINUTES),60)
@@ -224,7 +250,7 @@ prop: ## property tests with CHECKS random inputs each, others in each run (SEED
 	go test -count=1 -run Prop -timeout 60m $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,') -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
-	go test -count=1 -run Prop -timeout 2h ./crm/scheduler/... ./crm/control/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
+	go test -count=1 -run Prop -timeout 2h $(TESTFLAGS) ./crm/scheduler/... ./crm/control/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
 
 fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
 	go test -run '^$$' -fuzz '^$(TARGET)$$' -fuzztime $(FUZZTIME) $(PKG)

@@ -24,6 +24,9 @@ var bad = map[resources.ParamType][]string{
 // A value that cannot be right is complained of by validate-all. To a probe and to
 // a stop it is not a failure: those would get every node fenced.
 func TestWrongParametersRunNowhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)

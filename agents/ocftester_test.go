@@ -20,6 +20,9 @@ import (
 
 // TestOCFTester has Debian's ocf-tester judge the native agents as scripts.
 func TestOCFTester(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	tester, err := exec.LookPath("ocf-tester")
 	if err != nil {
 		t.Skip("needs ocf-tester (package resource-agents): ", err)

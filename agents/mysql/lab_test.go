@@ -139,6 +139,9 @@ func both(t *testing.T, story func(*testing.T)) {
 // productOf is the kind of server that a test is named for, and its program; it is skipped where there is none.
 func productOf(t *testing.T) (*product, string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("it starts real servers: make suites runs it")
+	}
 	if !strings.Contains(t.Name(), "MySQL") {
 		i := slices.IndexFunc(programs[:2], exists)
 		if i < 0 {

@@ -34,6 +34,9 @@ const source = "/usr/share/wordpress"
 
 func needs(t *testing.T, paths ...string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("it starts real servers: make suites runs it")
+	}
 	for _, p := range paths {
 		if found, _ := filepath.Glob(p); len(found) == 0 {
 			t.Skip("needs wordpress, mariadb-server, php-fpm, php-cli, php-mysql: no ", p)

@@ -16,6 +16,9 @@ import (
 // compares: the XML both make of the text, and that each reads what the other
 // prints. crmsh runs as a program; nothing of it is part of this one.
 func TestAgainstCrmsh(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	crm := "/usr/sbin/crm"
 	if out, err := exec.Command(crm, "--version").CombinedOutput(); err != nil || !bytes.Contains(out, []byte("4.4")) {
 		t.Skipf("no crmsh 4.4 at %s to compare with (%v)", crm, err)

@@ -17,7 +17,7 @@ var library = []string{
 	"crm/scheduler", "crm/score", "crm/simulate", "crm/status", "crm/transition",
 }
 
-// releasedNames has a line for each exported declaration of release 1.0.0: package, name, and a type's fields and methods.
+// releasedNames has a line for each exported declaration of the latest release: package, name, and a type's fields and methods.
 const releasedNames = "testdata/library.txt"
 
 var release = flag.String("release", "", "write "+releasedNames+" from the source of a release in this `directory`")

@@ -28,9 +28,15 @@ type source struct {
 // tree has the files of every package, by the package's path in the module.
 type tree map[string][]source
 
+// parsed is shared by the tests, which must not change it.
+var parsed tree
+
 func parse(t *testing.T) tree {
 	t.Helper()
-	return parseDir(t, root)
+	if parsed == nil {
+		parsed = parseDir(t, root)
+	}
+	return parsed
 }
 
 func parseDir(t *testing.T, root string) tree {

@@ -1,24 +1,23 @@
 // Command verify runs the steps of .ci/run by area, for make verify and make verify-all:
 //
-//	verify [AREA…]
+//	verify [-show] [-all] [-again TEST] [AREA…]
 //
-// It goes on after a failure, and keeps each verdict and log under the hash of the source tree, so a second run does only what is
-// left. It never forgets a failure.
+// It keeps a verdict for each test, and runs only what has none for today's code. It goes on after a failure.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 )
 
@@ -33,23 +32,36 @@ func main() {
 }
 
 // verify works in the current directory. Without areas it runs all.
-func verify(ctx context.Context, out io.Writer, areas []string) error {
-	steps, err := stepsOf(areas)
+func verify(ctx context.Context, out io.Writer, args []string) error {
+	flags := flag.NewFlagSet("verify", flag.ContinueOnError)
+	show := flags.Bool("show", false, "only print the table")
+	all := flags.Bool("all", false, "list each test")
+	again := flags.String("again", "", "repeat only this failed `test`")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	steps, err := stepsOf(flags.Args())
 	if err != nil {
 		return err
 	}
-	tree, err := treeHash()
-	if err != nil {
-		return err
+	if *show {
+		return report(out, steps, *all)
 	}
-	results := results{filepath.Join("build", "verify", tree)}
-	err = os.MkdirAll(results.dir, 0o755)
-	for _, s := range steps {
-		if err == nil {
-			err = runIfDue(ctx, out, s.name, tree, results)
+	var touched []step
+	for _, st := range steps {
+		var ran bool
+		if ran, err = runIfDue(ctx, out, st, *again); err != nil {
+			break
+		} else if ran {
+			touched = append(touched, st)
 		}
 	}
-	return errors.Join(err, report(out, steps, results))
+	if *again != "" && err == nil {
+		if steps = touched; steps == nil {
+			return fmt.Errorf("%s has no failure that may be repeated; after a second failure or a broken safety rule, fix the cause", *again)
+		}
+	}
+	return errors.Join(err, report(out, steps, *all))
 }
 
 type step struct{ area, name string }
@@ -80,84 +92,99 @@ func stepsOf(areas []string) (steps []step, err error) {
 	return steps, nil
 }
 
-// treeHash identifies the files as they are now, committed or not.
-func treeHash() (string, error) {
-	git := exec.Command("sh", "-ec", `dir=$(mktemp -d); trap 'rm -r "$dir"' EXIT
-		export GIT_INDEX_FILE=$dir/index
-		git add --all
-		git rev-parse --short=12 "$(git write-tree)"`)
-	git.Stderr = os.Stderr
-	hash, err := git.Output()
-	return strings.TrimSpace(string(hash)), err
+// due returns what is to run: the whole step, some of its tests, or nothing. A failed test is repeated only if again names it.
+func due(standings map[testID]standing, again string) (tests []testID) {
+	if s := standings[wholeStep]; again == "" && (s.due() || s.repeatable()) {
+		return []testID{wholeStep}
+	}
+	for id, s := range standings {
+		_, name := id.split()
+		asked := name == again && (s.due() || s.repeatable())
+		if asked || again == "" && s.due() {
+			tests = append(tests, id)
+		}
+	}
+	return tests
+}
+
+// runIfDue records a run of a step. Its error means that no further step may run.
+func runIfDue(ctx context.Context, out io.Writer, st step, again string) (ran bool, err error) {
+	lock, err := claim(st)
+	if errors.Is(err, errClaimed) {
+		fmt.Fprintf(out, "%s: %v\n", st.name, err)
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer lock.Close()
+	rec, err := readRecord(st)
+	if err != nil || len(rec) == 0 && again != "" {
+		return false, err
+	}
+	src, err := readSources() // before the run, so that an edit meanwhile makes its verdicts old
+	if err != nil {
+		return false, err
+	}
+	tests := due(rec.standings(st, src), again)
+	if tests == nil {
+		return false, nil
+	}
+	results, err := run(ctx, out, st, tests, src.commit)
+	if err != nil {
+		return false, err
+	}
+	if tests[0] != wholeStep { // of anything else, this run says only what went wrong
+		maps.DeleteFunc(results, func(id testID, a attempt) bool { return !slices.Contains(tests, id) && !a.Verdict.red() })
+	}
+	rec.add(st, results, src)
+	return true, rec.write(st)
 }
 
 // labTime lets a lab suite play all its faults on a slow machine too.
 const labTime = "3h"
 
-// runIfDue records an attempt at a step. Its error means that no further step may run.
-func runIfDue(ctx context.Context, out io.Writer, name, tree string, results results) error {
-	lock, err := results.claim(name)
-	if errors.Is(err, errClaimed) {
-		fmt.Fprintf(out, "%s: %v\n", name, err)
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	earlier, err := results.read(name)
-	if err != nil || !earlier.due() {
-		return err
-	}
-	log := results.file(name, fmt.Sprintf("%d.log", len(earlier)+1))
-	fmt.Fprintf(out, "%s: running, see %s\n", name, log)
-	latest, err := run(ctx, name, log)
-	if err != nil {
-		return err
-	}
-	if now, err := treeHash(); err != nil || now != tree {
-		return fmt.Errorf("the source tree changed during the step %s, so its result does not count", name)
-	}
-	return results.write(name, append(earlier, latest))
-}
-
-func run(ctx context.Context, name, logFile string) (attempt, error) {
+func run(ctx context.Context, out io.Writer, st step, tests []testID, commit string) (map[testID]attempt, error) {
+	began := time.Now()
+	base := st.file(began.Format("20060102-150405.000"))
+	logFile, testFile := base+".log", base+".tests.log"
 	log, err := os.Create(logFile)
 	if err != nil {
-		return attempt{}, err
+		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.CommandContext(ctx, ".ci/run", name)
-	cmd.Env = append([]string{"LABTIME=" + labTime}, os.Environ()...)
+	fmt.Fprintf(out, "%s: running, see %s\n", st.name, logFile)
+	cmd := exec.CommandContext(ctx, ".ci/run", st.name)
+	cmd.Env = slices.Concat([]string{"LABTIME=" + labTime}, os.Environ(), []string{"SYSTOLE_TEST_LOG=" + testFile}, selection(tests))
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	began := time.Now()
-	failure := cmd.Run()
-	if ctx.Err() != nil {
-		return attempt{}, errors.New("interrupted; run the command again to resume")
+	if err := cmd.Run(); ctx.Err() != nil {
+		return nil, errors.New("interrupted; run the command again to resume")
+	} else if cmd.ProcessState == nil {
+		return nil, err
 	}
 	text, err := os.ReadFile(logFile)
-	return attempt{judge(name, failure == nil, string(text)), time.Since(began), logFile}, err
+	testText, _ := os.ReadFile(testFile) // some steps have no tests
+	results := judgeStep(cmd.ProcessState.ExitCode(), string(text), string(testText))
+	for id, a := range results {
+		a.Commit, a.Log = commit, testFile
+		if id == wholeStep {
+			a.Took, a.Log = time.Since(began), logFile
+		}
+		results[id] = a
+	}
+	return results, err
 }
 
-func report(out io.Writer, steps []step, results results) error {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\narea\tstep\tverdict\ttime\tnote")
-	open := 0
-	for _, s := range steps {
-		h, err := results.read(s.name)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%v\t%s\n", s.area, s.name, h.verdict(), h.last().Took.Round(time.Second), h.note())
-		if h.verdict() != passed {
-			open++
+// selection is the environment in which .ci/run runs only some tests.
+func selection(tests []testID) []string {
+	var dirs, names []string
+	for _, id := range slices.Sorted(slices.Values(tests)) {
+		if dir, name := id.split(); id != wholeStep {
+			dirs, names = append(dirs, "./"+dir), append(names, name)
 		}
 	}
-	if err := table.Flush(); err != nil || open == 0 {
-		return err
-	}
-	return fmt.Errorf("%d of %d steps have not passed", open, len(steps))
+	return []string{"SYSTOLE_ONLY_PACKAGES=" + strings.Join(slices.Compact(dirs), " "), "SYSTOLE_ONLY_TESTS=" + strings.Join(names, "|")}
 }

@@ -3,115 +3,116 @@ package main
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/google/renameio/v2"
 )
 
-// This file judges the attempts at a step, and stores them.
-
-type verdict string
-
-const (
-	passed     verdict = "passed"
-	failed     verdict = "failed"
-	incomplete verdict = "incomplete"
-)
-
-// outcome is how one attempt has ended.
-type outcome string
-
-const (
-	notRun      outcome = "not run"
-	succeeded   outcome = "succeeded"
-	leftOut     outcome = "left something out"
-	setupFailed outcome = "could not be set up"
-	testFailed  outcome = "a test failed"
-	unsafe      outcome = "a safety rule was broken"
-)
-
-// setupFailure matches what .ci/run prints when a step's packages or machines cannot be had.
-var setupFailure = regexp.MustCompile(`(?m)^(E: |debian-root: |MySQL is missing)`)
-
-func judge(step string, success bool, log string) outcome {
-	begun := strings.Contains(log, "\n== "+step+" ")
-	switch {
-	case strings.Contains(log, "SAFETY: "):
-		return unsafe
-	case success && strings.Contains(log, "left out, since"):
-		return leftOut
-	case success:
-		return succeeded
-	case strings.Contains(log, "--- FAIL"):
-		return testFailed
-	case !begun, setupFailure.MatchString(log):
-		return setupFailed
-	}
-	return testFailed
-}
+// This file stores the runs of each test, and says what they amount to.
 
 type attempt struct {
-	Outcome outcome
+	Verdict verdict
 	Took    time.Duration
+	Commit  string
+	Code    string // the fingerprint of what it covers
 	Log     string
 }
 
-// history are the attempts at one step.
-type history []attempt
+// record has the runs of a step and its tests, oldest first.
+type record map[testID][]attempt
 
-func (h history) last() attempt {
-	if len(h) == 0 {
-		return attempt{Outcome: notRun}
+func (r record) code(st step, id testID, src *sources) string {
+	if id != wholeStep {
+		return src.ofTest(id)
 	}
-	return h[len(h)-1]
+	return src.ofStep(st, slices.DeleteFunc(slices.Collect(maps.Keys(r)), func(id testID) bool { return id == wholeStep }))
 }
 
-func (h history) verdict() verdict {
-	switch h.last().Outcome {
-	case succeeded:
-		return passed
-	case notRun, leftOut:
-		return incomplete
-	}
-	return failed
-}
-
-// due says whether the step is to run. Of all failures, only a first attempt that could not be set up is repeated.
-func (h history) due() bool {
-	mayRetry := len(h) == 1 && h.last().Outcome == setupFailed
-	return h.verdict() == incomplete || mayRetry
-}
-
-func (h history) note() string {
-	if len(h) == 0 {
-		return string(notRun)
-	}
-	var notes []string
-	for i, a := range h {
-		if a.Outcome != succeeded {
-			notes = append(notes, fmt.Sprintf("attempt %d: %s (%s)", i+1, a.Outcome, a.Log))
+// add stores the verdicts of one run. After a whole step, it forgets the tests that the step no longer has.
+func (r record) add(st step, run map[testID]attempt, src *sources) {
+	if run[wholeStep].Verdict == passed {
+		for id, s := range r.standings(st, src) {
+			if _, ran := run[id]; !ran && (s.old || !s.verdict().red()) {
+				delete(r, id)
+			}
 		}
 	}
-	return strings.Join(notes, "; ")
+	for id, a := range run {
+		r[id] = append(r[id], a)
+	}
+	for id := range run { // only now, because a step's fingerprint depends on its tests
+		r[id][len(r[id])-1].Code = r.code(st, id, src)
+	}
 }
 
-// results are those of one source tree. Each step has a file of its own, so that several runs can share the work.
-type results struct{ dir string }
+// standing are the runs of a test that count: those on today's code, or else the old ones on the code that it last ran on.
+type standing struct {
+	runs []attempt
+	old  bool
+}
 
-func (r results) file(step, suffix string) string { return filepath.Join(r.dir, step+"."+suffix) }
+func (r record) standings(st step, src *sources) map[testID]standing {
+	all := map[testID]standing{}
+	for id, runs := range r {
+		on := func(code string) []attempt {
+			return slices.DeleteFunc(slices.Clone(runs), func(a attempt) bool { return a.Code != code })
+		}
+		if all[id] = (standing{runs: on(r.code(st, id, src))}); len(all[id].runs) == 0 {
+			all[id] = standing{runs: on(runs[len(runs)-1].Code), old: true}
+		}
+	}
+	return all
+}
+
+func (s standing) count(v verdict) (n int) {
+	for _, a := range s.runs {
+		if a.Verdict == v {
+			n++
+		}
+	}
+	return n
+}
+
+// final says that no further run on this code can make the test pass.
+func (s standing) final() bool { return s.count(unsafe) > 0 || s.count(failed) > 1 }
+
+func (s standing) verdict() verdict {
+	if len(s.runs) == 0 {
+		return incomplete
+	}
+	switch last := s.runs[len(s.runs)-1].Verdict; {
+	case s.count(unsafe) > 0:
+		return unsafe
+	case s.final(), s.count(failed) > 0 && last != passed:
+		return failed
+	default:
+		return last
+	}
+}
+
+func (s standing) due() bool { return s.old || s.verdict() == incomplete }
+
+func (s standing) repeatable() bool { return s.verdict() == failed && !s.final() }
+
+// resultsDir has files of their own for each step, so that several runs can share the work.
+const resultsDir = "build/verify"
+
+func (st step) file(suffix string) string { return filepath.Join(resultsDir, st.name+"."+suffix) }
 
 var errClaimed = errors.New("another run is at this step")
 
 // claim keeps other runs from a step until the file is closed.
-func (r results) claim(step string) (*os.File, error) {
-	lock, err := os.Create(r.file(step, "lock"))
+func claim(st step) (*os.File, error) {
+	if err := os.MkdirAll(resultsDir, 0o755); err != nil {
+		return nil, err
+	}
+	lock, err := os.Create(st.file("lock"))
 	if err != nil {
 		return nil, err
 	}
@@ -121,21 +122,22 @@ func (r results) claim(step string) (*os.File, error) {
 	return lock, nil
 }
 
-func (r results) read(step string) (h history, err error) {
-	text, err := os.ReadFile(r.file(step, "json"))
+func readRecord(st step) (record, error) {
+	r := record{}
+	text, err := os.ReadFile(st.file("json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return r, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &h)
+		err = json.Unmarshal(text, &r)
 	}
-	return h, err
+	return r, err
 }
 
-func (r results) write(step string, h history) error {
-	text, err := json.MarshalIndent(h, "", "\t")
+func (r record) write(st step) error {
+	text, err := json.MarshalIndent(r, "", "\t")
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(r.file(step, "json"), text, 0o644)
+	return renameio.WriteFile(st.file("json"), text, 0o644)
 }

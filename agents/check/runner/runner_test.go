@@ -254,6 +254,9 @@ func TestReplace(t *testing.T) {
 // A thousand servers that fall silent, or probes that do not even return, do
 // not delay the others, and are not asked again before they have answered.
 func TestSilenceHarmsNobodyElse(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	for name, behave := range map[string]func(context.Context, check.Check) check.Result{"silent": silent, "stuck": stuck} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

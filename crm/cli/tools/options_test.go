@@ -184,6 +184,9 @@ const ignoring = "warning: ignoring "
 
 // With each command, an option is refused or warned of, or there is a call that ends otherwise with it than without. And some command reads it.
 func TestOptionsAreNeverDroppedSilently(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	eachTool(t, func(t *testing.T, r *trial, u usage) {
 		options := r.options(u)
 		if len(options) < 4 {

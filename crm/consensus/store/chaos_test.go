@@ -26,6 +26,9 @@ var (
 // most one node may hold a DC lease; compare-and-set through whoever leads must be
 // linearizable; in the end all nodes must agree.
 func TestChaos(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	for seed := *chaosSeed; seed < *chaosSeed+uint64(*chaosCount); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { chaos(t, seed, rules{}) })

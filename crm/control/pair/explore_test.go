@@ -290,6 +290,9 @@ func TestEveryOrderOfEvents(t *testing.T) {
 }
 
 func TestEachRuleIsNeeded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	for name, c := range map[string]struct {
 		rule   Rule
 		has    parts

@@ -36,6 +36,9 @@ func (s *site) standStillWithItsClock(i int) {
 }
 
 func TestEveryStoryWithARideOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	all := slices.Concat(events,
 		ofEach("stands still", (*site).standStill),
 		ofEach("stands still, and so does its clock", (*site).standStillWithItsClock),

@@ -224,6 +224,9 @@ var beginnings = map[string]func(s *site, active, idle int){
 }
 
 func TestEveryStoryInTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	total := 0
 	for layoutName, l := range layouts {
 		for past, begin := range beginnings {

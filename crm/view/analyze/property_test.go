@@ -152,6 +152,9 @@ func drawResource(t *rapid.T) func(name string) string {
 
 // Planning for the parts that a scenario changes says what planning for the whole cluster says.
 func TestPropParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	divided := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		nodes, text := drawCluster(rt)

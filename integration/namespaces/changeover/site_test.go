@@ -218,7 +218,7 @@ func (s *site) neverTwice(addresses ...string) (end func()) {
 			before, other, after := look.has("a"), look.has("b"), look.has("a")
 			for _, ip := range addresses {
 				if slices.Contains(before, ip) && slices.Contains(other, ip) && slices.Contains(after, ip) {
-					s.Errorf("both nodes have %s at %s", ip, time.Now().Format(time.StampMilli))
+					s.Errorf("SAFETY: both nodes have %s at %s", ip, time.Now().Format(time.StampMilli))
 					return
 				}
 			}
@@ -278,7 +278,7 @@ func (s *site) settle(what string) (moves []netlab.Utterance, failed int, span t
 	s.Helper()
 	time.Sleep(quiet)
 	if twice := s.Wire.Violations(); len(twice) > 0 {
-		s.Fatalf("%s: two owners: %v", what, twice)
+		s.Fatalf("SAFETY: %s: two owners: %v", what, twice)
 	}
 	moves = s.Wire.Speakers()[s.moves:]
 	s.moves += len(moves)

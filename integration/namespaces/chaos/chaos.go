@@ -105,7 +105,7 @@ func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error 
 	err = errors.Join(err, <-watched)
 	report(out, c, counts, writer)
 	if v := c.Wire.Violations(); len(v) > 0 {
-		err = errors.Join(err, fmt.Errorf("two nodes answered for the address:\n  %s", strings.Join(v, "\n  ")))
+		err = errors.Join(err, fmt.Errorf("SAFETY: two nodes answered for the address:\n  %s", strings.Join(v, "\n  ")))
 	}
 	if err != nil {
 		return fmt.Errorf("chaos with seed %d: %w", o.Seed, err)

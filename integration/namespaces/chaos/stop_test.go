@@ -111,7 +111,7 @@ func (u *unfenced) leaves(c *netlab.Node) {
 	})
 	time.Sleep(time.Second) // a service that still runs goes on writing
 	if last := u.beat(c); !last.Before(began) {
-		u.t.Errorf("c ran it until %v, another node since %v", last, began)
+		u.t.Errorf("SAFETY: c ran it until %v, another node since %v", last, began)
 	}
 }
 
@@ -178,7 +178,7 @@ property stonith-enabled=false
 	}
 	u.leaves(c)
 	if mounts := u.run(c, "/bin/cat", "/proc/self/mounts"); strings.Contains(mounts, mounted) {
-		t.Errorf("c still has the file system:\n%s", mounts)
+		t.Errorf("SAFETY: c still has the file system:\n%s", mounts)
 	}
 }
 

@@ -57,7 +57,7 @@ func (w *writer) verify(ctx context.Context) error {
 			return err
 		}
 		if got < w.acknowledged || got > w.tried {
-			return fmt.Errorf("the counter reads %d on %s; %d was acknowledged, %d tried", got, n.Name, w.acknowledged, w.tried)
+			return fmt.Errorf("SAFETY: the counter reads %d on %s; %d was acknowledged, %d tried", got, n.Name, w.acknowledged, w.tried)
 		}
 	}
 	return nil

@@ -9,18 +9,21 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"systole/integration/namespaces/stage"
 )
 
 // buildPrograms builds the daemon, the shell and the demo itself.
 func buildPrograms(t *testing.T) string {
 	t.Helper()
 	bin := t.TempDir()
-	for name, pkg := range map[string]string{"systoled": "systole/cmd/systoled", "crm": "systole/cmd/crm", "systole-demo": "systole/integration/namespaces/demo"} {
-		cmd := exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(bin, name), pkg)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build %s: %v\n%s", pkg, err, out)
-		}
+	if err := stage.Programs(bin); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", filepath.Join(bin, "systole-demo"), ".")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build the demo: %v\n%s", err, out)
 	}
 	for _, tool := range []string{"crm_attribute", "crm_resource"} {
 		if err := os.Symlink("crm", filepath.Join(bin, tool)); err != nil {
@@ -69,7 +72,7 @@ func TestDemo(t *testing.T) {
 	// The demo must fail if it is broken on purpose.
 	for _, broken := range []struct{ how, says string }{
 		{"announce", "the page was not served again"},
-		{"owners", "two nodes answered"},
+		{"owners", "SAFETY: two nodes answered"},
 	} {
 		t.Run("broken "+broken.how, func(t *testing.T) {
 			out, ok := demo(t, bin, "--break", broken.how)

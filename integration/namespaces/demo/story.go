@@ -234,7 +234,7 @@ const settle = 300 * time.Millisecond
 // verdict checks the whole run: no two nodes may have answered for the address, and there must have been enough answers.
 func (s *story) verdict() error {
 	if v := s.c.Wire.Violations(); len(v) > 0 {
-		return fmt.Errorf("two nodes answered for %s:\n  %s", stage.VIP.Addr(), strings.Join(v, "\n  "))
+		return fmt.Errorf("SAFETY: two nodes answered for %s:\n  %s", stage.VIP.Addr(), strings.Join(v, "\n  "))
 	}
 	probes, answered := s.c.Wire.Asked()
 	questions, pages := s.c.Client.Counts()

@@ -71,7 +71,7 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 		return err
 	}
 	if v := c.Wire.Violations(); len(v) > 0 {
-		return errors.New(v[0])
+		return errors.New("SAFETY: " + v[0])
 	}
 	if slices.Max(alarms) > 0 || moves > 0 {
 		return errors.New("there were false alarms")

@@ -85,7 +85,7 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 		return err
 	}
 	if v := c.Wire.Violations(); len(v) > 0 {
-		return fmt.Errorf("two nodes answered for the address:\n  %s", strings.Join(v, "\n  "))
+		return fmt.Errorf("SAFETY: two nodes answered for the address:\n  %s", strings.Join(v, "\n  "))
 	}
 	return nil
 }

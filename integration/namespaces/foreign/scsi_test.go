@@ -60,7 +60,7 @@ op_defaults timeout=180s`)
 	b.PowerCut()
 	s.await(a, where, "running on: [ac]")
 	if out := s.sh(a, registered); out != "holder\nkey.a\nkey.c\n" {
-		t.Fatalf("after the fencing of b the disk has\n%s", out)
+		t.Fatalf("SAFETY: after the fencing of b the disk has\n%s", out)
 	}
 	s.await(a, members, "Online: a c\n Offline: b\n")
 

@@ -96,7 +96,7 @@ func TestPair(t *testing.T) {
 	l.servedBy(y)
 	l.pair(y, "alone")
 	if v := l.c.Wire.Violations(); len(v) > 0 {
-		t.Errorf("two owners: %s\n%s", strings.Join(v, "; "), l.logs())
+		t.Errorf("SAFETY: two owners: %s\n%s", strings.Join(v, "; "), l.logs())
 	}
 }
 

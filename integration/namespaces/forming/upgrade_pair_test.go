@@ -11,16 +11,19 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-// firstWithPairs is release 1.0.0.
-const firstWithPairs = "f9698dc9"
-
 // A pair is upgraded one machine after the other, while clients ask for the page and the configuration is changed. In between, each
 // machine loses its power while it serves, so that each release takes over from the other and takes it in again.
 func TestRollingUpgradeOfAPair(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	old, err := stage.Released(firstWithPairs)
+	for _, commit := range stage.TestedSince(stage.Release100) { // the first with pairs
+		t.Run(commit, func(t *testing.T) { rollPair(t, commit) })
+	}
+}
+
+func rollPair(t *testing.T, commit string) {
+	old, err := stage.Released(commit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +53,7 @@ func TestRollingUpgradeOfAPair(t *testing.T) {
 		l.hasAttributes(n, append(acknowledged, "without-a", "without-b"))
 	}
 	if v := l.c.Wire.Violations(); len(v) > 0 {
-		t.Errorf("two owners: %s", strings.Join(v, "; "))
+		t.Errorf("SAFETY: two owners: %s", strings.Join(v, "; "))
 	}
 	if t.Failed() {
 		t.Log(l.logs())

@@ -35,7 +35,7 @@ func buildReleases() error {
 		return nil
 	}
 	stage.Required = true
-	for _, commit := range stage.Releases {
+	for _, commit := range stage.Tested() {
 		if _, err := stage.Released(commit); err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func TestAllAtOnce(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	for _, commit := range stage.Releases {
+	for _, commit := range stage.Tested() {
 		t.Run(commit, func(t *testing.T) {
 			old, err := stage.Released(commit)
 			if err != nil {
@@ -139,7 +139,7 @@ func (l *life) underLoad(what, bin string, change func()) {
 	}
 	l.movePage(before.Body)
 	if v := l.c.Wire.Violations(); len(v) > 0 {
-		l.Errorf("%s: two owners: %s", what, strings.Join(v, "; "))
+		l.Errorf("SAFETY: %s: two owners: %s", what, strings.Join(v, "; "))
 	}
 	if l.Failed() {
 		l.Fatal(l.logs())
@@ -152,7 +152,7 @@ func (l *life) hasAttributes(n *netlab.Node, acknowledged []string) {
 	shown := l.crm(n, "configure", "show")
 	for _, name := range acknowledged {
 		if !strings.Contains(shown, name+"=") {
-			l.Errorf("node %s lacks the acknowledged attribute %s", n.Name, name)
+			l.Errorf("SAFETY: node %s lacks the acknowledged attribute %s", n.Name, name)
 		}
 	}
 }

@@ -2,10 +2,11 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"systole/integration/namespaces/stage"
 )
 
 // bin has the programs, built once for all tests, under all their names.
@@ -21,9 +22,7 @@ func suite(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	bin = dir
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", bin, "systole/cmd/systoled", "systole/cmd/crm")
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
+	if err := stage.Programs(bin); err != nil {
 		return fail(err)
 	}
 	names, err := tools(bin)

@@ -20,6 +20,11 @@ func (in intention) covers(release string) bool {
 	return slices.Index(stage.Releases, release) <= slices.Index(stage.Releases, in.until)
 }
 
+// intendedFor returns a tool's differences from the releases that are tested.
+func intendedFor(tool string) []intention {
+	return slices.DeleteFunc(slices.Clone(intended[tool]), func(in intention) bool { return !in.covers(stage.Tested()[0]) })
+}
+
 const (
 	first   = "fe024cc"
 	before1 = "0d195e4" // the last release before 1.0.0

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(releasedEnv) != "1" {
 		os.Exit(m.Run())
 	}
-	for _, commit := range stage.Releases {
+	for _, commit := range stage.Tested() {
 		if _, err := stage.Released(commit); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
@@ -47,7 +47,7 @@ func earlier(t *testing.T) []release {
 		t.Skipf("it builds earlier releases: make released runs it, with %s=1", releasedEnv)
 	}
 	var all []release
-	for _, commit := range stage.Releases {
+	for _, commit := range stage.Tested() {
 		bin, err := stage.Released(commit)
 		if err != nil {
 			t.Fatal(err)
@@ -67,7 +67,7 @@ func TestCommandLines(t *testing.T) {
 	}
 	for _, tool := range slices.Sorted(maps.Keys(usages)) {
 		t.Run(tool, func(t *testing.T) {
-			for _, complaint := range judge(b.differences(t, releases, tool), intended[tool]) {
+			for _, complaint := range judge(b.differences(t, releases, tool), intendedFor(tool)) {
 				t.Error(complaint)
 			}
 		})

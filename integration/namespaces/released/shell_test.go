@@ -27,7 +27,7 @@ func TestShellWords(t *testing.T) {
 		t.Logf("%s: %d commands, %d abbreviations", r.name, w.commands, w.abbreviations)
 		found = append(found, w.found...)
 	}
-	for _, complaint := range judge(found, intended["crm help"]) {
+	for _, complaint := range judge(found, intendedFor("crm help")) {
 		t.Error(complaint)
 	}
 }

@@ -5,15 +5,31 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 )
 
-// Releases are the commits that people run, oldest first. The last one is 1.0.0.
-var Releases = []string{"fe024cc", "0d195e4", "f9698dc9"}
+// The commits of the numbered releases.
+const (
+	Release100 = "f9698dc9"
+	Release110 = "6f01983f"
+)
+
+// Releases are the commits that people run, oldest first.
+var Releases = []string{"fe024cc", "0d195e4", Release100, Release110}
+
+// Tested returns the releases that the tests compare with: all, or only the latest with SYSTOLE_RELEASES=latest.
+func Tested() []string { return TestedSince(Releases[0]) }
+
+// TestedSince is [Tested] without the releases before one.
+func TestedSince(commit string) []string {
+	if os.Getenv("SYSTOLE_RELEASES") == "latest" {
+		return Releases[len(Releases)-1:]
+	}
+	return Releases[slices.Index(Releases, commit):]
+}
 
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
 // them in the user's cache. The first call must come outside the lab, where Go's module cache is.
-//
-// They are built with today's versions of raft and memberlist, because raft v1.8.0, which the releases name, is not approved for use.
 func Released(commit string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -32,18 +48,32 @@ func Released(commit string) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	build := exec.Command("sh", "-ec", `
-		libraries=$(go list -m -f '-require={{.Path}}@{{.Version}}' github.com/hashicorp/raft github.com/hashicorp/memberlist github.com/hashicorp/go-metrics)
-		git -C "$(git rev-parse --show-toplevel)" archive -o "$2/source.tar" "$1"
-		cd "$2"
-		tar xf source.tar
-		go mod edit -dropreplace=github.com/hashicorp/go-metrics $libraries
-		CGO_ENABLED=0 go build -mod=mod -buildvcs=false -o built/ ./cmd/systoled ./cmd/crm`, "sh", commit, source)
+	if err := Source(commit, source); err != nil {
+		return "", err
+	}
+	build := exec.Command("go", "build", "-mod=mod", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", "built/", "./cmd/systoled", "./cmd/crm")
+	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build release %s, which needs the whole history (git fetch --unshallow): %w\n%s", commit, err, out)
+		return "", fmt.Errorf("build release %s: %w\n%s", commit, err, out)
 	}
 	if err := os.Rename(filepath.Join(source, "built"), bin); err != nil && !os.IsExist(err) { // another test may have been faster
 		return "", err
 	}
 	return bin, nil
+}
+
+// Source puts the source of an earlier commit into a directory. It must be built with -mod=mod.
+//
+// It gets today's versions of raft and memberlist, because raft v1.8.0, which the releases up to 1.0.0 name, is not approved for use.
+func Source(commit, dir string) error {
+	extract := exec.Command("sh", "-ec", `
+		libraries=$(go list -m -f '-require={{.Path}}@{{.Version}}' github.com/hashicorp/raft github.com/hashicorp/memberlist github.com/hashicorp/go-metrics)
+		git -C "$(git rev-parse --show-toplevel)" archive -o "$2/source.tar" "$1"
+		cd "$2"
+		tar xf source.tar
+		go mod edit -dropreplace=github.com/hashicorp/go-metrics $libraries`, "sh", commit, dir)
+	if out, err := extract.CombinedOutput(); err != nil {
+		return fmt.Errorf("extract release %s, which needs the whole history (git fetch --unshallow): %w\n%s", commit, err, out)
+	}
+	return nil
 }

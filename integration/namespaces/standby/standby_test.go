@@ -10,13 +10,12 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-// release is the commit of 1.0.0, which has no checks.
-const release = "f9698dc9"
-
 func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_UPGRADE") != "" {
-		if _, err := stage.Released(release); err != nil {
-			log.Fatal(err)
+		for _, commit := range stage.TestedSince(stage.Release100) {
+			if _, err := stage.Released(commit); err != nil {
+				log.Fatal(err)
+			}
 		}
 	}
 	stage.Main(m)
@@ -200,7 +199,8 @@ func TestValidationThatHangs(t *testing.T) {
 	p.within(2*time.Minute, "a", "health --check", healthy)
 }
 
-func TestBesideOlderRelease(t *testing.T) {
+// halfUpgraded returns a pair whose serving node a has an earlier release.
+func halfUpgraded(t *testing.T, release string) pair {
 	if os.Getenv("SYSTOLE_UPGRADE") == "" {
 		t.Skip("it builds an earlier release: make upgrade runs it")
 	}
@@ -210,6 +210,27 @@ func TestBesideOlderRelease(t *testing.T) {
 	}
 	p := begin(t, old)
 	p.must(p.Upgrade(t.Context(), p.Node("b"), stage.Bin()))
+	return p
+}
+
+// Each release asks the other to check, compare and copy.
+func TestChecksAcrossReleases(t *testing.T) {
+	for _, release := range stage.TestedSince(stage.Release110) {
+		t.Run(release, func(t *testing.T) {
+			p := halfUpgraded(t, release)
+			for _, node := range []string{"a", "b"} {
+				p.within(time.Minute, node, "health --check", healthy)
+				p.sh("b", spoil)
+				p.says(node, "health --check", "b is not ready to take over web", "/run/etc/sites/blog (only on b)")
+				p.says(node, "cluster copy --yes --from a --to b", "Copied from a to b")
+			}
+		})
+	}
+}
+
+// Release 1.0.0 has no checks.
+func TestBesideOlderRelease(t *testing.T) {
+	p := halfUpgraded(t, stage.Release100)
 	p.within(time.Minute, "b", "health --check", "UNKNOWN: The standby checks did not finish", "node a: ", "the files of site on b", "older release")
 	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
 	p.sh("b", spoil)

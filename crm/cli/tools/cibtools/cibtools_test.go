@@ -308,6 +308,9 @@ func TestCalls(t *testing.T) {
 // TestAsPacemaker runs the same calls with the genuine tools. They are what
 // this project replaces, so the test says so where there are none.
 func TestAsPacemaker(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	if _, err := exec.LookPath("/usr/sbin/cibadmin"); err != nil {
 		t.Skip("no /usr/sbin/cibadmin (Debian: pacemaker-cli-utils) to compare with; TestCalls holds what it answered")
 	}

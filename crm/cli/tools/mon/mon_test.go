@@ -114,6 +114,9 @@ var optionSets = strings.Split(strings.TrimSpace(`
 
 // TestAgainstDebian prints the same CIB with the field's program and with ours.
 func TestAgainstDebian(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a slow test: make suites runs it")
+	}
 	const debian = "/usr/sbin/crm_mon"
 	if out, err := exec.Command(debian, "--version").Output(); err != nil || !strings.Contains(string(out), "Pacemaker 2.1.5") {
 		t.Skip("no Pacemaker 2.1.5 here (package pacemaker-cli-utils of Debian 12)")
