@@ -28,6 +28,9 @@ func (a agent) MetaData(context.Context) ([]byte, error) { return nil, nil }
 
 // Execute implements resources.Agent.
 func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	if kind(op.Agent.Type) == part {
+		return a.runPart(ctx, op)
+	}
 	w := a.w
 	w.mu.Lock()
 	took := time.Duration(w.rng.Int64N(int64(w.agentFaults.slow) + 1))

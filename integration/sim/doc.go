@@ -38,6 +38,10 @@
 // fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
 // crash, all within 45 s and the ride-out (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
+// In another story, several services have slow operations while they are moved, migrated, stopped and crashed, and while the DC changes and
+// daemons reload (tangle.go). Order and colocation must hold whenever an operation begins, none may begin twice or be cut short (parts.go), and
+// an unrelated service must recover within a second.
+//
 // Every third seed is a pair (pair.go), with or without fencing, a tie-breaker and each value of two-node-takeover. It also has a network of
 // clients from which a machine can be cut off, a gateway, fence devices that cannot be called back, orderly reboots, and an administrator who
 // confirms what is true. Half of the pairs have their names swapped. The rules differ in this:

@@ -41,6 +41,8 @@ func (c *cluster) anyStory() story {
 	withDC := c.rng.IntN(2) == 0
 	switch kind := c.rng.IntN(4); {
 	case !c.mixed() && c.rng.IntN(3) == 0:
+		return slowServices
+	case !c.mixed() && c.rng.IntN(3) == 0:
 		return drawnHiccup
 	case c.paired() && (c.links == 1 || kind > 0):
 		return c.anyPairStory(withDC)

@@ -35,6 +35,8 @@ type world struct {
 	divided, dropsPings bool // faults of the clients' network
 	noRouter            bool // it has none
 
+	parts *parts // nil before their story
+
 	lastContact time.Time      // of a pair
 	commands    sync.WaitGroup // those that fence devices have accepted
 }
