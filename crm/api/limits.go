@@ -252,6 +252,7 @@ func (l limited) Status(ctx context.Context) (Status, error) {
 		for i := range t.Awaited {
 			a := &t.Awaited[i]
 			a.Node, a.Resource = s.Blot(a.Node), s.Blot(a.Resource)
+			a.HoldsBack = hideNamesIn(s, a.HoldsBack)
 		}
 		t.Trigger, t.Pending, t.Waiting = s.Blot(t.Trigger), hideNamesIn(s, t.Pending), hideNamesIn(s, t.Waiting)
 		return out, nil

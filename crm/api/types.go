@@ -230,6 +230,8 @@ type Awaited struct {
 	Since time.Time `json:"since"`
 	// Until is the time when the action will be considered failed, by the DC's clock.
 	Until time.Time `json:"until"`
+	// HoldsBack are the resources that are waiting for the action to finish.
+	HoldsBack []string `json:"holds_back,omitempty"`
 }
 
 // Millis is a duration in milliseconds, as JSON has no durations.

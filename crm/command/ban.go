@@ -7,15 +7,25 @@ import (
 	"systole/crm/cib"
 )
 
-// Ban keeps a resource off a node that has missed an order for it.
+// Ban keeps a resource off a node.
 type Ban struct{ Resource, Node string }
 
 // WithBans returns a CIB with a location constraint for each ban. It is input for the scheduler, and is never committed.
-func WithBans(c *cib.CIB, bans []Ban) *cib.CIB {
+func WithBans(c *cib.CIB, bans []Ban) *cib.CIB { return withBans(c, "missed-order-", bans...) }
+
+// WithBusyInstance is like [WithBans], for a clone whose instance on a node has a slow operation.
+func WithBusyInstance(c *cib.CIB, b Ban) *cib.CIB { return withBans(c, "slow-operation-", b) }
+
+// WithPins is like [WithBans], for resources that must first finish a live migration.
+func WithPins(c *cib.CIB, bans []Ban) *cib.CIB { return withBans(c, "unfinished-migration-", bans...) }
+
+func withBans(c *cib.CIB, prefix string, bans ...Ban) *cib.CIB {
+	if len(bans) == 0 {
+		return c
+	}
 	var added []*cib.Element
 	for _, b := range bans {
-		id := "missed-order-" + b.Resource + "-on-" + b.Node
-		added = append(added, cib.New("rsc_location", "id", id, "rsc", b.Resource, "node", b.Node, "score", "-INFINITY"))
+		added = append(added, cib.New("rsc_location", "id", prefix+b.Resource+"-on-"+b.Node, "rsc", b.Resource, "node", b.Node, "score", "-INFINITY"))
 	}
 	return withConstraints(c, added)
 }

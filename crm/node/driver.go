@@ -30,6 +30,7 @@ type driver struct {
 	events   *wake.Queue[controller.Event]
 	gateway  *gateway
 	courier  *courier
+	inquirer inquirer
 	fences   *fences
 	inputs   *inputs
 	survey   func(ask []string) controller.Hearing
@@ -63,9 +64,7 @@ func (d *driver) run(ctx context.Context) {
 		snap := d.store.Snapshot()
 		for _, e := range d.events.Take() {
 			d.beforeStep(ctx, e)
-			if p, ok := e.(controller.Proposed); ok && p.OK {
-				// The controller must first see the CIB with the proposal in it. So it knows that
-				// the change was its own.
+			if followsChange(e) {
 				snap = d.store.Snapshot()
 				d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
 			}
@@ -89,6 +88,13 @@ func (d *driver) run(ctx context.Context) {
 		case <-timer.C:
 		}
 	}
+}
+
+// followsChange says that the controller must first see the newest CIB: that with its own proposal, or with a node's earlier results.
+func followsChange(e controller.Event) bool {
+	proposed, _ := e.(controller.Proposed)
+	_, answered := e.(controller.Answered)
+	return proposed.OK || answered
 }
 
 // beforeStep starts and ends what belongs to a term as DC.
@@ -134,6 +140,9 @@ func (d *driver) step(e controller.Event) {
 			d.proposals.Post(f)
 		case controller.Order:
 			d.courier.order(f)
+		case controller.Inquire:
+			term := d.term
+			d.wait.Go(func() { d.events.Post(d.inquirer.ask(term, f)) })
 		case controller.Fence:
 			d.fence(f)
 		case controller.Withdraw:

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -200,7 +201,8 @@ func refusalOf(err error) *refusal {
 	if err == nil {
 		return nil
 	}
-	return &refusal{Reason: err.Error(), Later: errors.Is(err, executor.ErrLease) || errors.Is(err, executor.ErrBusy) || errors.Is(err, executor.ErrStopping)}
+	passing := []error{executor.ErrLease, executor.ErrBusy, executor.ErrStopping, executor.ErrRestarting}
+	return &refusal{Reason: err.Error(), Later: slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })}
 }
 
 // Force implements api.Backend.

@@ -118,8 +118,9 @@ var transitionStates = [...]api.TransitionState{
 
 func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 	out := api.TransitionStatus{ID: s.Transition, State: transitionStates[s.State], Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
+	held := s.HeldBack()
 	for _, p := range s.InFlight {
-		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline}
+		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline, HoldsBack: held[p.Action]}
 		if p.Action.Resource != nil {
 			a.Resource = p.Action.Resource.ID
 		}

@@ -24,21 +24,8 @@ func TestPairPartsDuringALiveMigration(t *testing.T) {
 func partDuringMigration(t *testing.T, takes time.Duration, reported resources.Code) {
 	c, a, _ := naming{"a", "b"}.patientCouple(t)
 	a.change(t, meta(`primitive id="db"`, "allow-migrate", "true"))
-	hypervisor := func(op resources.Op) {
-		if op.Action != resources.ActionMigrateTo {
-			return
-		}
-		time.Sleep(takes)
-		c.world.change(func() {
-			on := c.world.active["db"]
-			if on[op.Node] {
-				delete(on, op.Node)
-				on[op.Meta["migrate_target"]] = true
-			}
-		})
-	}
 	c.world.change(func() {
-		c.world.during = hypervisor
+		c.world.during = c.hypervisor(takes)
 		c.world.failOn["migrate_to db a"] = reported
 	})
 	c.configure("constraints", `<rsc_location id="move" rsc="db" node="b" score="INFINITY"/>`)
@@ -54,5 +41,22 @@ func partDuringMigration(t *testing.T, takes time.Duration, reported resources.C
 	c.neverTwice()
 	if got := c.world.where("db"); len(got) != 1 || c.world.count("migrate_to db a") == 0 {
 		t.Errorf("db runs on %v after %v", got, c.world.calls)
+	}
+}
+
+// hypervisor gives migrate_to its effect on db.
+func (c *testCluster) hypervisor(takes time.Duration) func(resources.Op) {
+	return func(op resources.Op) {
+		if op.Action != resources.ActionMigrateTo {
+			return
+		}
+		time.Sleep(takes)
+		c.world.change(func() {
+			on := c.world.active["db"]
+			if on[op.Node] {
+				delete(on, op.Node)
+				on[op.Meta["migrate_target"]] = true
+			}
+		})
 	}
 }

@@ -18,7 +18,7 @@ import (
 // other; each is down for seconds.
 const grantWait = 10 * time.Minute
 
-// Restart prepares a restart of the daemon during which its resources go on running. It asks the DC for a restart grant that
+// Restart prepares a restart of the daemon during which its resources go on running. It waits for running operations, asks the DC for a restart grant that
 // lasts for the pause, and returns when this node has it. The caller must then cancel Run's context and start the
 // daemon again within the pause, or call [Node.Stay]; otherwise the cluster starts the resources elsewhere. The DC lets only one node
 // restart at a time, and only if the others have quorum. Until then, and after an error, this node goes on as
@@ -27,12 +27,27 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
 		return fmt.Errorf("the restart time is limited to %v, but %v was requested", lease.MaxRestart, pause)
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
+	defer cancel()
+	for {
+		if !wake.Until(ctx, d.timing.Beat, func() bool { return d.exec.Occupation() == "" }) {
+			return fmt.Errorf("systoled cannot restart now (%w): %s", context.Cause(ctx), d.RestartObstacle())
+		}
+		if err := d.obtainGrant(ctx, pause); err != nil {
+			return err
+		}
+		if d.exec.Retire() {
+			return nil
+		}
+		d.Stay() // an operation has begun meanwhile
+	}
+}
+
+func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error {
 	if len(d.store.Voters().Without(d.name)) == 0 {
 		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
-	defer cancel()
 	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
 		case d.vote.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
@@ -65,6 +80,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 func (d *departure) Stay() {
 	d.askFor(0)
 	d.vote.Stay()
+	d.exec.Stay()
 }
 
 // askFor sets the restart grant that the beats ask for.
@@ -80,8 +96,11 @@ func (d *departure) nothingToLose() bool {
 	return d.clock() >= d.right.End()+d.right.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.right.Policy().Proves())
 }
 
-// RestartObstacle says why the DC does not grant a restart now, as far as this node can tell.
+// RestartObstacle says what a restart is waiting for, as far as this node can tell.
 func (d *departure) RestartObstacle() string {
+	if what := d.exec.Occupation(); what != "" {
+		return what + " has not finished"
+	}
 	if d.right.Remaining() == 0 {
 		return "no DC is responding to this node"
 	}

@@ -68,6 +68,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathReload, handle(n.intake.takeReload))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
+	mux.Handle("POST "+pathUnfinished, handle(n.driver.inquirer.answer))
 	n.routePair(mux)
 	mux.Handle("POST "+pathAttribute, handle(func(r *http.Request, w attrWish) (int, any) {
 		w.Update.User = r.FormValue("user")

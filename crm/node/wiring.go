@@ -170,7 +170,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
 	n.driver = &driver{timing: n.timing, log: n.log, store: n.store,
 		ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, courier: courier,
-		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
+		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
 	sight := sight{name: n.name, store: n.store, known: n.known,

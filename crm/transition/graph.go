@@ -118,6 +118,25 @@ func (a *Action) Attribute(name string) string {
 // Meta is the value of CRM_meta_NAME, "" without it.
 func (a *Action) Meta(name string) string { return a.Attribute("CRM_meta_" + name) }
 
+// Is says whether the action is one of these operations of an agent.
+func (a *Action) Is(operations ...resources.Action) bool {
+	return a.Kind == KindResource && slices.Contains(operations, resources.Action(a.Task))
+}
+
+// Fences says whether the action switches a node off or cuts it off.
+func (a *Action) Fences() bool { return a.Task == TaskFence && !a.Unfences() }
+
+// Unfences says whether the action gives a node its access back.
+func (a *Action) Unfences() bool { return a.Task == TaskFence && a.Meta("stonith_action") == "on" }
+
+// Nodes are where the action has an effect: its own node, or both ends of a live migration.
+func (a *Action) Nodes() []string {
+	if ends := a.migrationNodes(); ends != nil {
+		return ends
+	}
+	return []string{a.Node}
+}
+
 // UniqueKey tells apart actions on different instances of a clone: InternalKey where there is one, else Key.
 func (a *Action) UniqueKey() string {
 	if a.InternalKey != "" {

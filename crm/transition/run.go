@@ -76,6 +76,7 @@ type Run struct {
 	jobs       map[string]int   // node → resource actions in flight
 	bounds     map[string]int   // node → how many of them may be; none is no bound
 	held       map[string]queue // node → synapses that only its bound keeps back
+	beside     int              // resource actions of other runs
 	counts     Counts
 	abort      *Abort
 	failed     bool
@@ -242,7 +243,7 @@ func (r *Run) mayStart(s *Synapse) bool {
 	if s.Action.Kind == KindPseudo {
 		return true
 	}
-	if limit := r.graph.BatchLimit; limit > 0 && r.counts.InFlight >= limit {
+	if limit := r.graph.BatchLimit; limit > 0 && r.batch(s.Action) >= limit {
 		return false
 	}
 	if limit := r.graph.MigrationLimit; limit >= 0 {
@@ -254,6 +255,29 @@ func (r *Run) mayStart(s *Synapse) bool {
 	}
 	return true
 }
+
+// batch is how many actions in flight count against batch-limit. Those of other runs never hold up a fencing.
+func (r *Run) batch(next *Action) int {
+	if next.Fences() {
+		return r.counts.InFlight
+	}
+	return r.counts.InFlight + r.beside
+}
+
+// Beside counts an action of another run against the limits of this one, for as long as this one lasts.
+func (r *Run) Beside(a *Action) {
+	if a.Kind != KindResource {
+		return
+	}
+	r.beside++
+	r.jobs[a.worker()]++
+	for _, node := range a.migrationNodes() {
+		r.migrations[node]++
+	}
+}
+
+// Action finds an action of the graph.
+func (r *Run) Action(id ActionID) *Action { return r.graph.Synapses[r.position[id]].Action }
 
 // migrationNodes are the two ends of a live migration, nil for any other action.
 func (a *Action) migrationNodes() []string {

@@ -16,10 +16,15 @@ type edit struct {
 
 const (
 	hiccupStory = "integration/sim.TestHiccups/"
+	slowStory   = "integration/sim.TestSlowServices"
+	withheld    = "crm/control/interlock.TestWithhold"
+	control     = "crm/control/controller."
+	migration   = "crm/node.TestDisturbedMigration/"
+	interlock   = "control/interlock/interlock.go"
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
-// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses and of retries.
+// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses, of retries, and of plans beside running operations.
 var edits = []edit{
 	{"R1 the policy is due with the lease", "node/leaseholder/right.go", "over := end + reprieve.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
@@ -31,7 +36,7 @@ var edits = []edit{
 	{"R4 proofs do not wait", "lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", "", leaseClaim},
 	{"R4 quick resources move before the lease ends", "lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.last) +", leaseClaim},
 	{"R4 any digest will do", "control/controller/rideout.go", "promised != c.quick.ids.Digest()", "false", hiccupStory + "untied"},
-	{"R4 the plan is not frozen", "control/controller/missed.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "refreshed"},
+	{"R4 the plan is not frozen", "control/controller/controller.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "refreshed"},
 	{"R5 a node stops in silence", "node/heart.go", "b.Stopping = h.right.Stopping()", "", hiccupStory + "stopping"},
 	{"W7 absences do not add up", "lease/flapping.go", "n.absences = sum", "_ = sum", hiccupStory + "flapping"},
 	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
@@ -41,10 +46,36 @@ var edits = []edit{
 	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},
-	{"an early loss ends the ride-out", "control/controller/run.go", "case c.hold(a):", "", hiccupStory + "lie"},
+	{"an early loss ends the ride-out", "control/controller/run.go", "case c.hold(r, a):", "", hiccupStory + "lie"},
 	{"a hiccup changes the balance", "control/controller/homes.go", "command.WithPreferences(input, places)", "input", hiccupStory + "spread"},
 	{"a guest that migrates runs twice", "node/pairloop/meeting.go", "case a.Leaving:", "case false:", hiccupStory + "pair_migrates"},
 	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/lease.TestOvertakenOrderIsStale"},
+
+	{"I1 an action begins twice", interlock, "s.hold(hold{id, node, anyMotion})", "", withheld},
+	{"I1 a busy node shuts down", interlock, "a.Task == transition.TaskShutdown", "false", withheld},
+	{"I2 a busy resource changes elsewhere", interlock, "s.holdAll(s.mates(id), reach, anyChange)", "", withheld},
+	{"I3 dependents start", interlock, "s.holdDependents(hold{id, reach, up})", "", withheld},
+	{"I4 prerequisites stop", interlock, "s.holdPrerequisites(hold{id, anywhere, down})", "", withheld},
+	{"I5 what is apart starts", interlock, "s.holdAll(s.Apart[id], node, up)", "", withheld},
+	{"I5 nothing is serialized", interlock, "rival, anywhere, up | down", "rival, anywhere, 0", withheld},
+	{"I6 capacity is given away", interlock, "s.holdAll(s.consumers, node, up)", "", withheld},
+	{"I7 successors go ahead", interlock, "s.takeOut(next, then)", "", withheld},
+	{"I8 half a move is made", interlock, "s.holdAll(s.mates(id), anywhere, anyChange)", "", withheld},
+	{"I8 a dependent moves alone", interlock, "s.holdDependents(hold{id, anywhere, up})", "", withheld},
+	{"I8 a primary moves alone", interlock, "s.holdPrerequisites(hold{id, anywhere, up | down})", "", withheld},
+	{"I9 a node that is being fenced gets work", interlock, "s.besideNodeAction(r.Action)", "", withheld},
+	{"I9 a fencing begins twice", interlock, "s.adoptFencing(r.Action)", "", withheld},
+	{"I10 a fencing waits", interlock, "s.isLost(next.Node)", "false", withheld},
+	{"I11 no instance is set aside", "control/controller/beside.go", "c.setsAside(r, p)", "r == nil", control + "TestSlowInstanceIsSetAside"},
+	{"nothing is withheld", "control/controller/beside.go", "p.Graph, running, c.wasLost", "p.Graph, running[:0], c.wasLost", slowStory},
+	{"a plan waits for all actions", "control/controller/controller.go", "return !outdated &&", "return len(c.runs) == 0 && !outdated &&", slowStory},
+	{"a late result is no news", "control/controller/runs.go", "c.want(inWords(a) + \" completed\")", "", control + "TestPlanBesideASlowStop"},
+	{"earlier actions do not count", "control/controller/runs.go", "r.Beside(p.Action)", "_ = p", control + "TestLimitsCountEarlierActions"},
+	{"nothing is adopted", "control/controller/adopt.go", "c.adopt(e.Node, e.Unfinished)", "", control + "TestNewDCAdoptsAStop"},
+	{"a spent migration stays", "control/controller/controller.go", "c.forgetSpentMigrations(sent)", "false", control + "TestSpentMigrationIsForgotten"},
+	{"news ends a migration halfway", "control/controller/controller.go", "finishMigrations(p.Graph)", "", migration + "target_banned"},
+	{"a guest is not pinned", "control/controller/controller.go", "c.pins(sent)", "c.pins(nil)", migration + "new_DC_and_back"},
+	{"a reload does not wait", "node/restart.go", "defer cancel()", "defer cancel()\nif pause > 0 { return d.obtainGrant(ctx, pause) }", migration + "source_reloads"},
 }
 
 func (e edit) path() string { return filepath.Join("..", "..", "crm", e.file) }

@@ -66,7 +66,7 @@ func (a agent) runPart(ctx context.Context, op resources.Op) resources.Result {
 	if changes {
 		w.trace.add(a.m.name, "%s of %s begins, for %v", op.Action, here.id, took)
 		if why := ps.against(op.Action, here, there); why != "" && here.alive() && there.alive() {
-			w.fail("%s of %s on %s: %s", op.Action, here.id, a.m.name, why)
+			w.fail(safety+"%s of %s on %s: %s", op.Action, here.id, a.m.name, why)
 		}
 		ps.doing[here], ps.doing[there] = op.Action, op.Action
 		defer delete(ps.doing, here)

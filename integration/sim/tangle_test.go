@@ -9,7 +9,7 @@ func TestSlowServices(t *testing.T) {
 	}
 	eachSeed(t, 2, play, func(seed uint64, r Report) {
 		if len(r.Problems) > 0 {
-			t.Error(failure("sim-slow", seed, r))
+			t.Error(failure("sim RUN=TestSlowServices", seed, r))
 		}
 	})
 }

@@ -62,3 +62,10 @@ func (m *machine) active() []*Active {
 	}
 	return as
 }
+
+// HasUnrecordedFailure says whether the result of a failed operation is waiting for the log.
+func (e *Executor) HasUnrecordedFailure() bool { return e.unrecorded.Load() }
+
+func (m *machine) hasUnrecordedFailure() bool {
+	return slices.ContainsFunc(m.out, func(p pending) bool { return p.Result.Failed(p.Op) })
+}

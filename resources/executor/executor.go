@@ -89,12 +89,13 @@ const (
 // Executor runs operations on this node. All methods are safe for concurrent
 // use and return ErrClosed while Run is not running.
 type Executor struct {
-	cfg    Config
-	log    *slog.Logger
-	calls  chan call
-	active atomic.Pointer[[]*Active]
-	loaded chan struct{} // closed when Run has read the saved state
-	closed chan struct{} // closed when Run has ended
+	cfg        Config
+	log        *slog.Logger
+	calls      chan call
+	active     atomic.Pointer[[]*Active]
+	unrecorded atomic.Bool
+	loaded     chan struct{} // closed when Run has read the saved state
+	closed     chan struct{} // closed when Run has ended
 }
 
 // call is a function that a method hands to Run's goroutine. ended is closed when it has run and the state is saved.

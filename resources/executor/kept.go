@@ -24,9 +24,8 @@ func (r *resource) asRun(o Order) resources.Op {
 	case r.seq == 0 && !r.mayArrive(): // nothing runs here
 		return op
 	case op.Action == resources.ActionMigrateFrom && (r.mayArrive() || r.role > RoleUnknown): // it runs with the parameters of its source
-	case (starts(op.Action) || op.Action == resources.ActionMigrateTo) && (r.role != RoleStopped || r.mayArrive()) && r.differs(o):
-		// The resource runs with other parameters than those ordered, so it must be stopped first; see instead. A live
-		// migration with other parameters fails after this stop, and the resource is then started on the target.
+	case starts(op.Action) && (r.role != RoleStopped || r.mayArrive()) && r.differs(o):
+		// The resource runs with other parameters than those ordered, so it must be stopped first; see instead.
 		return r.ownStop()
 	case starts(op.Action), op.Action == resources.ActionReload, op.Action == resources.ActionReloadAgent, op.Action == resources.ActionValidateAll:
 		return op

@@ -45,7 +45,7 @@ func TestWhatRunsKeepsItsParameters(t *testing.T) {
 		{"reload", []string{"start a ip=1"}, []string{"reload-agent a ip=2", "stop a ip=3"}, []string{"reload-agent a ip=2", "stop a ip=2"}},
 		{"target of a migration", []string{"migrate_from a ip=2"}, []string{"stop a ip=3"}, []string{"stop a ip=2"}},
 		{"source of a migration", []string{"start a ip=1"}, []string{"migrate_to a ip=1", "stop a ip=2"}, []string{"migrate_to a ip=1", "stop a ip=1"}},
-		{"migration with other parameters", []string{"start a ip=1"}, []string{"migrate_to a ip=2"}, []string{"stop a ip=1", "migrate_to a ip=2"}},
+		{"migration with other parameters", []string{"start a ip=1"}, []string{"migrate_to a ip=2"}, []string{"migrate_to a ip=1"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {

@@ -141,6 +141,7 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	}
 	active := m.active()
 	l.active.Store(&active)
+	l.unrecorded.Store(m.hasUnrecordedFailure())
 	for _, ended := range answers {
 		close(ended)
 	}

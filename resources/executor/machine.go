@@ -18,19 +18,20 @@ type machine struct {
 	owner       string // first part of the marks of all operations on this node since the boot
 	blind       bool   // the saved state may be incomplete: something may run that is not in it
 
-	call      int // number of the last report
-	seq       int // number of the last start, for the order of stops
-	resources map[string]*resource
-	sorted    []*resource // the same, as ordered has left them; new ones at the end
-	queue     []*job      // accepted and not begun yet, in order
-	flying    int         // number of running operations, without those of policy
-	out       []pending
-	keys      keyRing
-	frozen    bool
-	policy    *policyRun
-	idle      chan struct{} // callers of Settled wait for it; nil without any
-	vouches   func(resources.AgentID) bool
-	spared    func(instance string) bool
+	call       int // number of the last report
+	seq        int // number of the last start, for the order of stops
+	resources  map[string]*resource
+	sorted     []*resource // the same, as ordered has left them; new ones at the end
+	queue      []*job      // accepted and not begun yet, in order
+	flying     int         // number of running operations, without those of policy
+	out        []pending
+	keys       keyRing
+	frozen     bool
+	restarting bool // see Executor.Retire
+	policy     *policyRun
+	idle       chan struct{} // callers of Settled wait for it; nil without any
+	vouches    func(resources.AgentID) bool
+	spared     func(instance string) bool
 
 	launch    []*job    // to begin
 	interrupt []*job    // to end early
@@ -147,6 +148,8 @@ func (m *machine) may(a resources.Action, leased bool) error {
 	switch {
 	case m.policy != nil:
 		return ErrStopping
+	case m.restarting:
+		return ErrRestarting
 	case a.MayActivate() && !leased:
 		return ErrLease
 	case a.MayActivate() && m.frozen:

@@ -17,6 +17,8 @@ var (
 	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze), so no resource may start on it")
 	// ErrStopping: a StopAll or DemoteAll is under way, or its results are not in the log yet.
 	ErrStopping = errors.New("this node is stopping its resources without instructions from the DC")
+	// ErrRestarting: the daemon is about to restart, and would interrupt the operation.
+	ErrRestarting = errors.New("systoled is restarting on this node")
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
 	ErrBusy = errors.New("too many operation results are waiting to be recorded; try again")
 	// ErrOccupied: the announced resource may already run here, with other parameters.

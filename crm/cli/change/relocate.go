@@ -58,7 +58,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if rsc.Promotable && !out.Promoted && len(promotedAt) == 1 {
 		at = promotedAt
 	}
-	if len(at) == 1 && at[0] == node.Index && !r.Force {
+	if len(at) == 1 && at[0] == node.Index && !r.Force && !isMigrating(s, rsc) {
 		return root, out, exit.Errorf(exit.Exists, "%s is already on %s", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
@@ -68,6 +68,12 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	}
 	out.Obstacles = obstacles(effective.Read(root, now), rsc.BaseID, node.Name)
 	return root, out, nil
+}
+
+// isMigrating says whether a resource or one of its members is leaving the node that it is shown on.
+func isMigrating(s *status.Status, r *status.Resource) bool {
+	return r.PendingTask == "migrate_to" ||
+		slices.ContainsFunc(r.Children, func(member status.ResID) bool { return isMigrating(s, &s.Resources[member]) })
 }
 
 // obstacles names the constraints that keep a resource off a node: its own, and those of what is around it or in it.

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/transition"
 	"systole/crm/view/explain"
 )
 
@@ -68,8 +70,32 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 				return slices.Contains(p.Resources, status.BaseName(a.Resource))
 			})
 		})
+		if st, err := c.daemonStatus(ctx); err == nil {
+			answer.Waits = waitsOf(answer, st.Transition.Awaited)
+		}
 	}
 	return answer, nil
+}
+
+// waitsOf names the running actions that an answer's resource is waiting for.
+func waitsOf(answer explain.Answer, running []api.Awaited) (waits []string) {
+	isMeant := func(id string) bool {
+		return slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool { return status.BaseName(a.Resource) == status.BaseName(id) })
+	}
+	for _, a := range running {
+		if !isMeant(a.Resource) && !slices.ContainsFunc(a.HoldsBack, isMeant) {
+			continue
+		}
+		what := fmt.Sprintf("%s of %s on %s", a.Task, a.Resource, a.Node)
+		switch a.Task {
+		case transition.TaskFence:
+			what = "fencing of " + a.Node
+		case transition.TaskShutdown:
+			what = "shutdown of " + a.Node
+		}
+		waits = append(waits, fmt.Sprintf("%s is waiting for the %s, which has been running since %s UTC.", answer.Resource, what, a.Since.UTC().Format(time.TimeOnly)))
+	}
+	return waits
 }
 
 // aboutNow says whether a question is about the running cluster as it is.

@@ -2,15 +2,14 @@ package controller
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/interlock"
 	"systole/crm/options"
-	"systole/crm/problem"
 	"systole/crm/transition"
 )
 
@@ -44,7 +43,7 @@ const (
 	Off     State = iota // this node is not DC
 	Waiting              // a new DC that does not know yet what every node is doing; in a Snapshot also one that waits for a proof
 	Idle                 // nothing to do
-	Running              // a transition is being carried out
+	Running              // only in a Snapshot: a transition is being carried out, or is about to be planned
 )
 
 // String is the word used in logs and the API.
@@ -69,15 +68,29 @@ type Controller struct {
 	// nodes is what the DC has found out about each node in this term, by name.
 	nodes map[string]*member
 
-	transition int // number of the newest graph of this term
-	run        *run
+	transition int    // number of the newest graph of this term
+	completed  int    // and of the newest that was not aborted
+	runs       []*run // oldest first; see runs.go
 	trigger    string // the cause for which the running or last transition was planned
 	reason     string // what that goes back to, for people; see origin.go
 	// cause is why a new plan is needed; "" when none is.
 	cause    string
 	origins  origins
 	notUntil time.Time // no plan before this time, unless a new fact comes
+	urgent   bool      // a node is lost, so the plan gives running actions no moment to end
 	recheck  time.Time
+
+	// waits are what the newest plan has withheld, and asideAt is when the next could withhold less; see beside.go.
+	waits   []interlock.Wait
+	asideAt time.Time
+	ties    *interlock.Ties
+	// written are results that the CIB seen last may not have yet; see confirmWritten.
+	written   []Written
+	inquiries map[string]*inquiry // by node; see adopt.go
+	inquiryID int
+	// suspects are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
+	suspects []*suspect
+	surveyAt time.Time
 
 	proposals  map[int]proposal
 	proposalID int
@@ -156,9 +169,9 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case OrderWithdrawn:
 		c.withdrawn(e)
 	case Written:
-		if c.run != nil {
-			c.run.written = append(c.run.written, e)
-		}
+		c.noteWritten(e)
+	case Answered:
+		c.answered(e)
 	case Hearing:
 		c.heard(e)
 	case LeaseWithheld:
@@ -186,19 +199,23 @@ func (c *Controller) Wake() (at time.Time) {
 		if c.now.Before(c.grace) {
 			at = c.grace
 		}
-	case c.run != nil:
-		at, _ = c.run.Deadline()
-		at = earliest(earliest(at, c.nextJobAt()), c.leaveDevicesAt())
-		for _, h := range c.run.held {
+	case c.cause != "":
+		if due := c.planDue(); c.now.Before(due) {
+			at = due
+		}
+	default:
+		_, at = c.sequel()
+		at = earliest(earliest(at, c.asideAt), earliest(c.recheck, c.fenceAgain()))
+	}
+	for _, r := range c.runs {
+		deadline, _ := r.Deadline()
+		at = earliest(at, earliest(deadline, c.nextJobAt(r)))
+		for _, h := range r.held {
 			at = earliest(at, h.until)
 		}
-		if len(c.run.suspects) > 0 {
-			at = earliest(at, c.run.surveyAt)
-		}
-	case c.cause != "":
-		at = c.notUntil
-	default:
-		at = earliest(c.recheck, c.fenceAgain())
+	}
+	if len(c.suspects) > 0 {
+		at = earliest(at, c.surveyAt)
 	}
 	for _, s := range c.watchdogWaits {
 		at = earliest(at, s.until)
@@ -214,6 +231,16 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// reached says whether a time has come, where zero means never.
+func (c *Controller) reached(at time.Time) bool { return !at.IsZero() && !c.now.Before(at) }
+
 func (c *Controller) elected(e Elected) {
 	if c.state != Off {
 		c.deposed("another term began")
@@ -222,7 +249,7 @@ func (c *Controller) elected(e Elected) {
 		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
-		homes: map[string]string{},
+		homes: map[string]string{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
@@ -232,14 +259,11 @@ func (c *Controller) elected(e Elected) {
 }
 
 func (c *Controller) deposed(cause string) {
-	if c.run != nil {
-		c.run.Terminate(cause)
-	}
 	for _, s := range c.watchdogWaits {
 		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: ErrDeposed})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
-	*c = Controller{node: c.node, plan: c.plan, changes: c.changes, effects: c.effects}
+	*c = Controller{node: c.node, plan: c.plan, changes: c.changes, effects: c.effects, inquiryID: c.inquiryID}
 }
 
 // want notes that a new plan is needed, and why. If there is a cause already, that one is kept.
@@ -249,54 +273,85 @@ func (c *Controller) want(cause string) {
 		return
 	}
 	c.cause = cmp.Or(c.cause, cause)
-	if c.run != nil {
-		if _, already := c.run.Aborting(); !already {
-			c.run.Abort(transition.Abort{Priority: transition.Infinity, Cause: cause})
-			c.log(Info, "transition aborted", "transition", c.transition, "cause", cause)
+	for _, r := range c.runs {
+		if !r.aborted() {
+			r.Abort(transition.Abort{Priority: transition.Infinity, Cause: cause})
+			c.log(r.level, "transition aborted", "transition", r.number, "cause", cause)
 		}
 	}
 }
 
-// advance does everything that is possible now: it sends the next actions of the transition, ends it, or makes a plan.
+// advance does everything that is possible now: it sends the next actions, ends transitions, and makes plans.
 func (c *Controller) advance() {
-	for {
-		switch {
-		case c.state == Waiting:
-			if len(c.waitingFor(c.now)) > 0 {
-				return
-			}
-			c.state = Idle
-		case c.run != nil:
-			c.walk()
-			if at := c.leaveDevicesAt(); !at.IsZero() && !c.now.Before(at) {
-				c.run.Terminate("a fence device is slow to answer")
-			}
-			if c.run.State() == transition.Active {
-				return
-			}
-			c.finish()
-		case c.cause == "" && !c.recheck.IsZero() && !c.now.Before(c.recheck):
-			c.cause = "a time-based rule, a failure-timeout or the periodic recheck was due"
-			clear(c.fenceAttempts)
-			clear(c.misses)
-		case c.cause == "" && c.fenceDue():
-			c.cause = fenceRetry
-		case c.cause == "" || c.now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0 || c.leaseInDoubt():
-			return // a plan made while news of a node is not in the CIB would have to be made again at once
-		default:
-			c.makePlan()
-			if c.run == nil {
-				return
-			}
-		}
+	if c.state == Waiting && len(c.waitingFor(c.now)) == 0 {
+		c.state = Idle
 	}
+	c.walkAll()
+	for c.state != Waiting {
+		if c.cause == "" {
+			c.want(c.timeForPlan())
+		}
+		if c.cause == "" || !c.mayPlan() {
+			break
+		}
+		c.walkAll() // what only waits inside the DC ends with the abort
+		c.makePlan()
+		c.walkAll()
+	}
+	c.survey()
+}
+
+func (c *Controller) walkAll() {
+	for _, r := range c.runs {
+		c.walk(r)
+	}
+	c.finishRuns()
+}
+
+// timeForPlan returns the cause of a plan that only the time asks for; "" if there is none.
+func (c *Controller) timeForPlan() string {
+	switch sequel, at := c.sequel(); {
+	case c.reached(c.recheck):
+		clear(c.fenceAttempts)
+		clear(c.misses)
+		return "a time-based rule, a failure-timeout or the periodic recheck was due"
+	case c.fenceDue():
+		return fenceRetry
+	case c.reached(at):
+		return sequel
+	case c.reached(c.asideAt):
+		return "an instance of a clone is slow"
+	}
+	return ""
+}
+
+// planDue is the earliest time for the next plan.
+func (c *Controller) planDue() time.Time {
+	if c.urgent {
+		return c.notUntil
+	}
+	return latest(c.notUntil, c.slowAt())
+}
+
+// mayPlan is false while the CIB is known to be out of date: such a plan would have to be made again at once.
+func (c *Controller) mayPlan() bool {
+	outdated := len(underWay[NodeState](c))+len(underWay[Pending](c))+len(underWay[CancelPending](c))+len(underWay[ForgetHistory](c)) > 0
+	return !outdated && len(c.inquiries) == 0 && !c.leaseInDoubt() && !c.now.Before(c.planDue())
 }
 
 // makePlan runs the scheduler. One run answers all changes since the last plan.
 func (c *Controller) makePlan() {
+	sent := c.sendings()
+	if c.forgetSpentMigrations(sent) {
+		return
+	}
 	trigger := c.cause
-	c.cause, c.notUntil = "", time.Time{}
-	p, input, err := c.planAroundMisses()
+	c.cause, c.notUntil, c.urgent = "", time.Time{}, false
+	for _, r := range c.runs {
+		r.superseded = true
+	}
+	pins := c.pins(sent)
+	p, input, err := c.planBeside(command.WithPins(c.withBalanceKept(c.withSuspectsFrozen()), pins))
 	if err != nil {
 		c.log(Warn, "the scheduler could not compute a transition", "cause", trigger, "err", err)
 		c.recheck = c.now.Add(holdOff)
@@ -304,8 +359,8 @@ func (c *Controller) makePlan() {
 	}
 	c.tellFaults(p.Faults, input)
 	c.recheck = c.now.Add(c.options().Span("cluster-recheck-interval"))
-	if p.RecheckBy.After(c.now) && p.RecheckBy.Before(c.recheck) {
-		c.recheck = p.RecheckBy
+	if p.RecheckBy.After(c.now) {
+		c.recheck = earliest(c.recheck, p.RecheckBy)
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
 		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
@@ -315,53 +370,22 @@ func (c *Controller) makePlan() {
 	}
 	c.tellBlocked(p.Intents)
 	if p.Graph.Empty() {
-		c.forgetOwned()
-		c.origins = origins{}
+		c.complete()
 		c.log(Debug, "nothing to do", "cause", trigger)
 		return
 	}
 	c.transition++
 	reason, nodes := c.why(trigger, p.Intents)
 	c.trigger, c.reason = trigger, reason
-	c.state = Running
-	c.run = &run{Run: transition.NewRun(p.Graph), graph: p.Graph, basis: basis{cib: c.cib, at: c.now}, orders: map[transition.ActionID]Order{}}
+	finishMigrations(p.Graph)
+	r := c.beginRun(p.Graph, c.transition)
+	r.level, r.mayRetry = c.logLevel(), p.MayRetry
+	if len(pins) > 0 {
+		r.sequel = migrationEnded
+	}
+	r.untold, r.named = p.Intents, nodes
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
-	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
-		"actions", len(p.Graph.Synapses))
-	c.run.mayRetry = p.MayRetry
-	c.run.untold, c.run.named = p.Intents, nodes
-}
-
-// finish ends a transition that is over and asks for a new plan unless it completed.
-func (c *Controller) finish() {
-	state, counts := c.run.State(), c.run.Counts()
-	level := c.logLevel()
-	switch state {
-	case transition.Complete: // the plan expected these results; only a new fact needs another plan
-		c.forgetOwned()
-		if c.run.demotes() { // a failure has kept this plan from promoting the instance, and the next may
-			c.cause = cmp.Or(c.cause, "an instance was demoted")
-		}
-		if c.run.mayRetry {
-			c.cause = cmp.Or(c.cause, "a failed resource may be retried")
-		}
-		c.origins.completed(c.cause != "" || c.run.basis.changed != "")
-	case transition.Stalled:
-		level = Warn
-		c.cause, c.origins = "", origins{} // the same plan would stall again; wait for a new fact or the recheck
-	default:
-		if c.cause == "" && !c.run.fenceFailed {
-			c.cause = cmp.Or(c.run.basis.changed, "transition "+state.String())
-		}
-	}
-	c.logEvent(level, "transition ended", "transition", c.transition, "state", state.String(),
-		"confirmed", counts.Confirmed, "failed", counts.Failed, "skipped", counts.Waiting)
-	c.cause = cmp.Or(c.cause, c.run.basis.changed)
-	failsAgain := counts.Failed > 0 && c.cause == c.trigger && c.run.onlyMonitors()
-	if c.run.refused || failsAgain {
-		c.notUntil = c.now.Add(holdOff)
-	}
-	c.run, c.state = nil, Idle
+	c.logEvent(r.level, "transition started", "transition", c.transition, "trigger", trigger, "actions", len(p.Graph.Synapses))
 }
 
 // propose adds a proposal to the effects of this Step. done, unless it is nil, is called with the answer.
@@ -389,7 +413,7 @@ func (c *Controller) proposed(e Proposed) {
 	delete(c.proposals, e.ID)
 	if !e.OK {
 		c.log(Warn, "a change to the CIB was refused; the controller will try again", "reason", e.Reason)
-		c.notUntil = c.now.Add(holdOff)
+		c.holdOff()
 	}
 	if p.done != nil {
 		p.done(e.OK)
@@ -412,56 +436,4 @@ func (c *Controller) log(level Level, message string, facts ...any) {
 // logEvent logs what crm/service/events also reports to people as an event.
 func (c *Controller) logEvent(level Level, message string, facts ...any) {
 	c.effects = append(c.effects, Decided{Level: level, Told: true, Message: message, Facts: facts})
-}
-
-// Snapshot describes the controller to people and to those who wait.
-type Snapshot struct {
-	State      State
-	Term       uint64
-	Index      uint64 // of the newest CIB considered
-	Transition int
-	Trigger    string
-	Waiting    []string // what a waiting DC waits for, by node, with the reason
-	Graph      *transition.Graph
-	InFlight   []transition.Pending        // in the order in which they were started
-	Fencings   map[string]problem.Attempts // by the node that could not be fenced
-	Suspects   []string                    // the nodes that are silent, but not lost yet
-}
-
-// Pending are the actions in flight, "KEY on NODE".
-func (s Snapshot) Pending() (out []string) {
-	for _, p := range s.InFlight {
-		out = append(out, describe(p.Action))
-	}
-	slices.Sort(out)
-	return out
-}
-
-// Settled says whether nothing is left to do for any CIB up to Index.
-func (s Snapshot) Settled() bool { return s.State == Idle }
-
-// Snapshot is the present state.
-func (c *Controller) Snapshot() Snapshot {
-	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.reason, Fencings: c.failedFencings()}
-	s.Suspects = c.suspectNodes()
-	switch {
-	case c.state == Waiting:
-		s.Waiting = c.waitingFor(time.Time{})
-	case c.run != nil:
-		s.Graph, s.InFlight = c.run.graph, c.run.InFlight()
-	case c.cause != "" || len(c.proposals) > 0:
-		s.State = Running // a plan is about to be made
-	default:
-		if s.Waiting = c.unprovenSoon(); s.Waiting != nil {
-			s.State = Waiting
-		}
-	}
-	return s
-}
-
-func describe(a *transition.Action) string {
-	if a.Node == "" {
-		return a.UniqueKey()
-	}
-	return fmt.Sprintf("%s on %s", a.UniqueKey(), a.Node)
 }

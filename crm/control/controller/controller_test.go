@@ -153,7 +153,7 @@ func TestNotificationsEndWithTheLog(t *testing.T) {
 	}
 }
 
-// Many changes while a transition runs that concern it: it is left to finish what is in flight,
+// Many changes while a transition runs: it is left a moment to finish what is in flight,
 // and one plan follows.
 func TestChangesAbortOnceAndBatch(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
@@ -162,51 +162,15 @@ func TestChangesAbortOnceAndBatch(t *testing.T) {
 	for _, v := range []string{"1", "2", "3"} {
 		s.attribute("b", "ping", v)
 	}
-	if s.planned != 2 {
-		t.Fatalf("%d plans while r is starting, want one more, which shows that the transition would be another one", s.planned)
+	if s.planned != 1 {
+		t.Fatalf("%d plans in the first moment of a start", s.planned)
 	}
 	s.result("start r b", resources.OK)
-	if s.planned != 3 {
+	if s.planned != 2 {
 		t.Errorf("%d plans, want one more for all three changes", s.planned)
 	}
 	if _, ordered := s.orders["start q b"]; ordered {
 		t.Error("an aborted transition went on")
-	}
-}
-
-// A transition that would be the same with a changed setting goes on, and the next plan comes after it.
-func TestChangesThatDoNotConcernTheTransition(t *testing.T) {
-	s := newScript(t, "a b", noFencing...)
-	same := chain("start r b", "start q b")
-	s.plans = append(s.plans, same, same, same)
-	s.elect("a", "b")
-	s.attribute("b", "lag", "1")
-	s.step(CIBChanged{CIB: s.cib, Index: s.index})
-	s.result("start r b", resources.OK)
-	s.attribute("b", "lag", "2")
-	if _, ordered := s.orders["start q b"]; !ordered || s.planned != 3 {
-		t.Fatalf("q was ordered: %v, after %d plans; want it after one, and two for the comparison", ordered, s.planned)
-	}
-	s.result("start q b", resources.OK)
-	if s.planned != 4 || s.ctl.Snapshot().State != Idle {
-		t.Errorf("%d plans, state %v; want one plan after the transition, since settings have changed", s.planned, s.ctl.Snapshot().State)
-	}
-}
-
-// What is compared is the plan for the state at the beginning, with the present settings.
-func TestTransitionIsComparedForItsOwnBeginning(t *testing.T) {
-	s := newScript(t, "a b", noFencing...)
-	same := chain("start r b", "start q b")
-	s.plans = append(s.plans, same, same)
-	s.elect("a", "b")
-	s.result("start r b", resources.OK)
-	s.attribute("b", "lag", "1")
-	r := command.RecordOf(s.asked, "b")
-	if r.History("r").Exists() {
-		t.Error("r has started already in the compared plan")
-	}
-	if v := r.Attribute("lag"); v != "1" {
-		t.Errorf("lag is %q in the compared plan", v)
 	}
 }
 
@@ -279,8 +243,8 @@ func TestBackBeforeTheDeviceAnswers(t *testing.T) {
 		s.commit()
 		s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, OK: true, Run: 131071})
 		s.commit()
-		if online := s.ctl.record("b").Online; online != back || s.ctl.state != Idle {
-			t.Errorf("run %d: online %v, want %v; the DC is %v\n%s", run, online, back, s.ctl.state, s.cib.Status())
+		if online := s.ctl.record("b").Online; online != back || s.ctl.Snapshot().State != Idle {
+			t.Errorf("run %d: online %v, want %v; the DC is %v\n%s", run, online, back, s.ctl.Snapshot().State, s.cib.Status())
 		}
 	}
 }
@@ -416,12 +380,12 @@ func TestFailedFencingHoldsUpNothingElse(t *testing.T) {
 	s.next(func(g *transition.Graph) { chain("stonith b", "start r a")(g); g.Synapses[1].Inputs = nil })
 	s.reconsider("a test")
 	s.commit()
-	if _, ordered := s.orders["start r a"]; !ordered || len(s.fences) != 1 || s.ctl.state != Running {
+	if _, ordered := s.orders["start r a"]; !ordered || len(s.fences) != 1 || s.ctl.Snapshot().State != Running {
 		t.Errorf("orders %v, fenced %d times, want the start and no second shot", s.orders, len(s.fences))
 	}
 	s.result("start r a", resources.OK)
-	if at := s.ctl.Wake(); s.ctl.state != Idle || at.Sub(s.now) != holdOff {
-		t.Errorf("%s, awake in %v; want idle until the next attempt", s.ctl.state, at.Sub(s.now))
+	if at := s.ctl.Wake(); s.ctl.Snapshot().State != Idle || at.Sub(s.now) != holdOff {
+		t.Errorf("%s, awake in %v; want idle until the next attempt", s.ctl.Snapshot().State, at.Sub(s.now))
 	}
 }
 

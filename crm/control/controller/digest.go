@@ -26,59 +26,54 @@ func (c *Controller) cibChanged(e CIBChanged) {
 		return
 	}
 	c.cancelLeaving(old)
-	if cause, settings := c.news(old, e.CIB); cause != "" && settings && !c.concerned() {
-		c.run.basis.changed = cmp.Or(c.run.basis.changed, cause)
-	} else {
-		c.want(cause)
-	}
+	c.want(c.news(old, e.CIB))
 	c.confirmFenced()
+}
+
+// noteWritten keeps results until the CIB has caught up with them.
+func (c *Controller) noteWritten(e Written) {
+	c.written = append(c.written, e)
+	for _, asked := range c.inquiries {
+		asked.written = append(asked.written, e)
+	}
 }
 
 // confirmWritten ends the orders whose results are in the log but not in the CIB. The CIB has no record of notifications, and shows only a
 // resource's newest operation: a node whose lease has ended may have stopped by itself what it had just started.
 func (c *Controller) confirmWritten() {
-	for c.run != nil && len(c.run.written) > 0 && c.run.written[0].Index <= c.index {
-		for _, r := range c.run.written[0].Results {
-			k, ours := c.ownKey(r.Key)
-			if !ours || r.IntervalMS > 0 {
-				continue
-			}
-			switch status := resources.Status(r.Status); {
+	for ; len(c.written) > 0 && (c.written[0].Index <= c.index || len(c.runs) == 0); c.written = c.written[1:] {
+		for _, result := range c.written[0].Results {
+			r, id := c.ordered(result.Key)
+			switch status := resources.Status(result.Status); {
+			case r == nil, result.IntervalMS > 0:
 			case status == resources.StatusPending:
-				c.run.Prolong(k.Action, c.now)
+				r.Prolong(id, c.now)
 			case status == resources.StatusCancelled:
-				c.cancelled(k.Action, cmp.Or(r.Reason, "cancelled"))
-			case r.Operation == string(resources.ActionNotify): // its exit code is ignored, as in Pacemaker
-				c.confirm(k.Action, transition.Succeeded)
+				c.cancelled(r, id, cmp.Or(result.Reason, "cancelled"))
+			case result.Operation == string(resources.ActionNotify): // its exit code is ignored, as in Pacemaker
+				c.confirm(r, id, transition.Succeeded)
 			default:
-				c.confirm(k.Action, transition.ActionFailed)
+				c.confirm(r, id, transition.ActionFailed)
 			}
 		}
-		c.run.written = c.run.written[1:]
 	}
 }
 
-// news goes through all differences and describes the first that the DC did not expect; "" when there is none. If all
-// are in the configuration and in attributes of nodes, they are settings. It notes the origins among them.
-func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
-	settings = true
-	set := func(o origin, outside bool) {
+// news goes through all differences and describes the first that the DC did not expect; "" when there is none. It notes the origins among them.
+func (c *Controller) news(old, new *cib.CIB) (cause string) {
+	note := func(o origin, outside bool) {
 		if cause = cmp.Or(cause, o.text); outside {
 			c.origins.add(o)
 		}
 	}
-	note := func(o origin, outside bool) {
-		set(o, outside)
-		settings = false
-	}
 	if old.Configuration() != new.Configuration() {
 		what := c.changes(old, new)
-		set(origin{text: cmp.Or(what, "the configuration was changed")}, what != "")
+		note(origin{text: cmp.Or(what, "the configuration was changed")}, what != "")
 		clear(c.fenceAttempts)
 		clear(c.misses)
 	}
 	if old.Status() == new.Status() {
-		return cause, settings
+		return cause
 	}
 	for was, is := range command.ChangedRecords(old, new) {
 		if !is.Exists() {
@@ -102,13 +97,13 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 		}
 		if name, changed := attributeChanged(was, is, c.inFlight(node, transition.TaskClearFailCount) != nil); changed {
 			o, outside := attributeNews(is, name)
-			set(o, outside && steady)
+			note(o, outside && steady)
 		}
 	}
 	if old.Status().Child("tickets") != new.Status().Child("tickets") {
 		note(origin{text: "a ticket was granted, revoked or changed"}, true)
 	}
-	return cause, settings
+	return cause
 }
 
 // expectedDown says whether the node is down, or going down, because the DC fenced it or told it to leave.
@@ -122,7 +117,7 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 		}
 		m.turn(stays)
 		for _, a := range c.inFlight(name, transition.TaskShutdown) {
-			c.confirm(a.ID, transition.ActionFailed)
+			c.confirm(a.run, a.ID, transition.ActionFailed)
 		}
 	}
 }
@@ -192,7 +187,7 @@ func (c *Controller) history(before, after command.NodeRecord) (news origin, out
 func (c *Controller) dropMonitors(node, resource string) {
 	for _, a := range c.inFlight(node, string(resources.ActionMonitor), transition.TaskCancel) {
 		if a.Resource != nil && a.Resource.ID == resource {
-			c.run.Confirm(a.ID, transition.ActionFailed)
+			a.run.Confirm(a.ID, transition.ActionFailed)
 		}
 	}
 }
@@ -202,17 +197,15 @@ func (c *Controller) result(node, resource string, op command.Operation) (unexpe
 	if op.Pending() {
 		return false
 	}
-	key, ours := c.ownKey(op.Key())
-	if ours && c.run != nil {
-		if _, sent := c.run.orders[key.Action]; sent {
-			if op.Status() == resources.StatusDone && op.Code().Plain() == key.TargetRC {
-				c.confirm(key.Action, transition.Succeeded)
-				return false
-			}
-			c.logEvent(Info, "unexpected result", "node", node, "rsc", resource, "op", string(op.Action()),
-				"rc", int(op.Code()), "want", int(key.TargetRC), "status", int(op.Status()), "reason", op.Reason())
-			c.confirm(key.Action, transition.ActionFailed)
+	key, _ := transition.ParseKey(op.Key())
+	if r, id := c.ordered(op.Key()); r != nil {
+		if op.Status() == resources.StatusDone && op.Code().Plain() == key.TargetRC {
+			awaited := c.confirm(r, id, transition.Succeeded)
+			return !awaited && r.superseded
 		}
+		c.logEvent(Info, "unexpected result", "node", node, "rsc", resource, "op", string(op.Action()),
+			"rc", int(op.Code()), "want", int(key.TargetRC), "status", int(op.Status()), "reason", op.Reason())
+		c.confirm(r, id, transition.ActionFailed)
 	}
 	if by := op.Action(); key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
 		c.effects = append(c.effects, Withdraw{Node: node, Transition: c.transition})
@@ -225,7 +218,7 @@ func (c *Controller) result(node, resource string, op command.Operation) (unexpe
 func (c *Controller) confirmCancel(node, resource string, op command.Operation) bool {
 	for _, a := range c.inFlight(node, transition.TaskCancel) {
 		if a.Resource != nil && a.Resource.ID == resource && a.Interval() == op.Interval() {
-			return c.run.Confirm(a.ID, transition.Succeeded)
+			return c.confirm(a.run, a.ID, transition.Succeeded)
 		}
 	}
 	return false
@@ -233,17 +226,14 @@ func (c *Controller) confirmCancel(node, resource string, op command.Operation) 
 
 // forgetting says whether the transition itself asked for the removal of a resource's history.
 func (c *Controller) forgetting(node, resource string) bool {
-	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a *transition.Action) bool { return a.Resource.ID == resource })
+	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a flight) bool { return a.Resource.ID == resource })
 }
 
 // confirmFenced confirms fencings once the CIB shows that nothing is left of the target.
 func (c *Controller) confirmFenced() {
-	if c.run == nil {
-		return
-	}
-	for _, p := range c.run.InFlight() {
+	for r, p := range c.running() {
 		if p.Action.Task == transition.TaskFence && c.lifeOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
-			c.run.Confirm(p.Action.ID, transition.Succeeded)
+			c.confirm(r, p.Action.ID, transition.Succeeded)
 		}
 	}
 }

@@ -30,28 +30,32 @@ const (
 // suspect is the target of a fencing that the transition has reached and the DC has not ordered yet.
 type suspect struct {
 	Fence
+	run   *run
 	doubt doubt
 	since time.Time // when the transition reached it
 	until time.Time // the end of asking
 }
 
 // startFencing begins the action that fences or unfences a node.
-func (c *Controller) startFencing(a *transition.Action) {
+func (c *Controller) startFencing(r *run, a *transition.Action) {
 	if c.apart || !c.attemptDue(a.Node) {
-		c.run.notDue = append(c.run.notDue, a.ID)
+		r.notDue = append(r.notDue, a.ID)
 		return
+	}
+	if earlier := c.fenceAttempts[a.Node]; earlier != nil {
+		earlier.due = false
 	}
 	m := c.member(a.Node)
 	m.fenceCause = c.fenceCause(a.Node)
-	f := Fence{Target: a.Node, Action: cmp.Or(a.Meta("stonith_action"), "reboot"), Transition: c.transition, ID: a.ID,
+	f := Fence{Target: a.Node, Action: cmp.Or(a.Meta("stonith_action"), "reboot"), Transition: r.number, ID: a.ID,
 		Timeout: a.Timeout(), Delay: a.FencingDelay(), Reason: m.fenceCause}
 	if f.Action == "on" {
 		c.effects = append(c.effects, f)
 		return
 	}
 	f.ForSilence = !c.record(a.Node).Online
-	c.run.suspects = append(c.run.suspects, &suspect{Fence: f, since: c.now})
-	c.run.surveyAt = c.now
+	c.suspects = append(c.suspects, &suspect{Fence: f, run: r, since: c.now})
+	c.surveyAt = c.now
 	if m.life.present() {
 		c.spare(a.Node) // it is back, and the CIB does not show that yet
 	}
@@ -59,28 +63,25 @@ func (c *Controller) startFencing(a *transition.Action) {
 
 // survey asks the driver what the DC hears, if a suspect waits for that.
 func (c *Controller) survey() {
-	c.run.suspects = slices.DeleteFunc(c.run.suspects, func(s *suspect) bool { return !c.run.Awaits(s.ID) })
-	if len(c.run.suspects) == 0 || c.now.Before(c.run.surveyAt) {
+	c.suspects = slices.DeleteFunc(c.suspects, func(s *suspect) bool { return !s.run.Awaits(s.ID) })
+	if len(c.suspects) == 0 || c.now.Before(c.surveyAt) {
 		return
 	}
 	var ask []string
-	for _, s := range c.run.suspects {
+	for _, s := range c.suspects {
 		if s.doubt == asking {
 			ask = append(ask, s.Target)
 		}
 	}
 	c.effects = append(c.effects, Survey{Ask: ask})
-	c.run.surveyAt = c.now.Add(holdOff) // the answer sets the real time
+	c.surveyAt = c.now.Add(holdOff) // the answer sets the real time
 }
 
 // heard orders the fencings that are beyond doubt now.
 func (c *Controller) heard(h Hearing) {
-	if c.run == nil {
-		return
-	}
-	c.run.surveyAt = c.now.Add(h.Beat)
-	c.run.suspects = slices.DeleteFunc(c.run.suspects, func(s *suspect) bool {
-		if !c.run.Awaits(s.ID) {
+	c.surveyAt = c.now.Add(h.Beat)
+	c.suspects = slices.DeleteFunc(c.suspects, func(s *suspect) bool {
+		if !s.run.Awaits(s.ID) {
 			return true
 		}
 		was := s.doubt
@@ -88,9 +89,9 @@ func (c *Controller) heard(h Hearing) {
 		case s.doubt == decided:
 			c.effects = append(c.effects, s.Fence)
 		case s.doubt == asking && was != asking:
-			c.run.surveyAt = c.now
+			c.surveyAt = c.now
 		case s.doubt == asking && c.now.Before(s.until):
-			c.run.surveyAt = earliest(c.run.surveyAt, s.until)
+			c.surveyAt = earliest(c.surveyAt, s.until)
 		}
 		return s.doubt == decided
 	})
@@ -133,24 +134,21 @@ func (c *Controller) joinsWithStalledDisk(s *suspect, h Hearing) bool {
 
 // spare takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
 func (c *Controller) spare(node string) {
-	if c.run == nil {
-		return
-	}
-	for _, s := range c.run.suspects {
-		if s.Target == node && s.ForSilence && c.run.Awaits(s.ID) {
-			c.callOff(node, s.ID)
+	for _, s := range c.suspects {
+		if s.Target == node && s.ForSilence && s.run.Awaits(s.ID) {
+			c.callOff(s.run, node, s.ID)
 		}
 	}
 }
 
 // callOff ends the action that was to fence a node. That is no failed attempt.
-func (c *Controller) callOff(node string, id transition.ActionID) {
+func (c *Controller) callOff(r *run, node string, id transition.ActionID) {
 	c.logEvent(Info, "not fenced: the node is responding", "target", node)
 	if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
 		c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
 	}
 	c.want("node " + node + " answers")
-	c.confirm(id, transition.ActionFailed)
+	c.confirm(r, id, transition.ActionFailed)
 }
 
 // doubtful says whether a node's silence may have another cause than the node: this DC was held up since it last heard

@@ -84,6 +84,12 @@ type Order struct {
 	Op       resources.Op
 }
 
+// Inquire asks a node which operations it has not finished; the driver answers with [Answered] within a second.
+type Inquire struct {
+	ID   int
+	Node string
+}
+
 // Recall drops the orders that a node has not accepted yet: it is gone.
 type Recall struct{ Node string }
 
@@ -151,6 +157,7 @@ const (
 
 func (Propose) effect()      {}
 func (Order) effect()        {}
+func (Inquire) effect()      {}
 func (Recall) effect()       {}
 func (Withdraw) effect()     {}
 func (WatchPower) effect()   {}

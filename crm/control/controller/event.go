@@ -87,6 +87,13 @@ type NodeLeft struct{ Node string }
 // NodeRemoved: somebody removed the node from the cluster; no more events about it will come.
 type NodeRemoved struct{ Node string }
 
+// Answered is the outcome of an [Inquire]. It comes after a CIB with the results of all other operations there. The list is
+// empty if the node could not tell.
+type Answered struct {
+	Inquire
+	Unfinished []Unfinished
+}
+
 // OrderRefused: the node refused an order, so the order had no effect.
 type OrderRefused struct {
 	Transition int
@@ -172,6 +179,7 @@ func (NodeSilenced) event()   {}
 func (NodeProven) event()     {}
 func (NodeLeft) event()       {}
 func (NodeRemoved) event()    {}
+func (Answered) event()       {}
 func (OrderRefused) event()   {}
 func (OrderWithdrawn) event() {}
 func (Written) event()        {}

@@ -32,14 +32,19 @@ type attempts struct {
 // fenced notes the outcome of a fencing. A failure alone does not cause a new plan;
 // the next attempt or a new fact does.
 func (c *Controller) fenced(e FenceDone) {
+	r := c.numbered(e.Transition)
+	awaited := r != nil && r.Awaits(e.Action)
 	if e.CalledOff {
-		if c.run != nil && e.Transition == c.transition {
-			c.callOff(e.Target, e.Action)
+		if awaited {
+			c.callOff(r, e.Target, e.Action)
 		}
 		return
 	}
 	if !e.OK {
 		c.fenceFailed(e)
+		if awaited {
+			c.notFenced(r, e.Action)
+		}
 		return
 	}
 	facts := []any{"target", e.Target}
@@ -65,7 +70,7 @@ func (c *Controller) fenced(e FenceDone) {
 		m.turn(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
-		if frozen || e.Transition != c.transition || e.Action == 0 {
+		if frozen || !awaited {
 			c.because(origin{text: "node " + e.Target + " was fenced", node: e.Target})
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
@@ -76,12 +81,12 @@ func (c *Controller) fenced(e FenceDone) {
 		c.propose(Attributes{e.Target, []cib.Attr{{Name: transition.AttrUnfenced, Value: "0"}}}, nil)
 	}
 	switch {
-	case c.run == nil || e.Transition != c.transition || !c.run.Awaits(e.Action):
+	case !awaited:
 	case e.On && m.life.present():
-		a := c.run.graph.Action(e.Action)
-		c.proposeAction(a, Attributes{e.Target, a.Unfenced(c.now)})
+		a := r.Action(e.Action)
+		c.proposeAction(r, a, Attributes{e.Target, a.Unfenced(c.now)})
 	default:
-		c.confirm(e.Action, transition.Succeeded)
+		c.confirm(r, e.Action, transition.Succeeded)
 	}
 }
 
@@ -107,9 +112,6 @@ func (c *Controller) fenceFailed(e FenceDone) {
 		c.log(Debug, "fencing failed again", "target", e.Target, "failures", a.failures, "again_in", wait)
 	}
 	a.reason = e.Reason
-	if c.run != nil && e.Transition == c.transition && e.Action != 0 {
-		c.notFenced(e.Action)
-	}
 }
 
 // failedFencings is for the list of problems.
@@ -124,22 +126,25 @@ func (c *Controller) failedFencings() map[string]problem.Attempts {
 	return all
 }
 
-// notFenced marks a fencing of the running transition as failed. That does not cause another plan.
-func (c *Controller) notFenced(id transition.ActionID) {
-	c.run.fenceFailed = true
-	c.run.Confirm(id, transition.ActionFailed)
+// notFenced marks a fencing as failed, which aborts its transition. That causes a plan only if other work must go on before the next attempt.
+func (c *Controller) notFenced(r *run, id transition.ActionID) {
+	r.fenceFailed = true
+	r.Confirm(id, transition.ActionFailed)
+	if r.superseded || r.Counts().InFlight > len(r.notDue) {
+		c.want(fenceRetry)
+	}
 }
 
-// failNotDue marks the fencings that are not due yet as failed, once nothing else of the transition is left.
+// failNotDue marks the fencings that are not due yet as failed, once nothing else of the transition may begin.
 // It waits for that because a failure ends the transition, and all other actions must be done first.
-func (c *Controller) failNotDue() {
-	if len(c.run.notDue) < len(c.run.InFlight()) {
+func (c *Controller) failNotDue(r *run) {
+	if len(r.notDue) < r.Counts().InFlight && !r.aborted() {
 		return
 	}
-	for _, id := range c.run.notDue {
-		c.notFenced(id)
+	for _, id := range r.notDue {
+		c.notFenced(r, id)
 	}
-	c.run.notDue = nil
+	r.notDue = nil
 }
 
 // attemptDue says whether the next attempt to fence the target may begin now.

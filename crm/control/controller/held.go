@@ -21,7 +21,7 @@ type heldAction struct {
 }
 
 // hold puts an action off if a lost node still has the right to keep its resource.
-func (c *Controller) hold(a *transition.Action) bool {
+func (c *Controller) hold(of *run, a *transition.Action) bool {
 	activates := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
 	if !activates || resources.Class(a.Resource.Class) == resources.ClassStonith {
 		return false
@@ -32,7 +32,7 @@ func (c *Controller) hold(a *transition.Action) bool {
 		}
 		due := c.nodes[r.Name].lostAt.Add(lease.Stretch(r.Promise.RideOut.Span))
 		if c.now.Before(due) && slices.Contains(r.MayRun(), a.Resource.ID) && !c.promisedQuick(r).Has(a.Resource.ID) {
-			c.run.held = append(c.run.held, heldAction{a, r.Name, due})
+			of.held = append(of.held, heldAction{a, r.Name, due})
 			return true
 		}
 	}
@@ -40,11 +40,11 @@ func (c *Controller) hold(a *transition.Action) bool {
 }
 
 // release ends a wait that is over. The next plan has the action again, if it is still right.
-func (c *Controller) release(h heldAction) bool {
+func (c *Controller) release(r *run, h heldAction) bool {
 	if c.lifeOf(h.node) == lost && c.now.Before(h.until) {
 		return false
 	}
 	c.want("the wait for node " + h.node + " ended")
-	c.confirm(h.action.ID, transition.ActionFailed)
+	c.confirm(r, h.action.ID, transition.ActionFailed)
 	return true
 }

@@ -35,8 +35,8 @@ const (
 )
 
 // limitJobs sets for every node how many actions it may have under way, from its own load and the DC's.
-func (c *Controller) limitJobs() {
-	if c.run == nil || c.run.graph.BatchLimit < 0 {
+func (c *Controller) limitJobs(r *run) {
+	if r.graph.BatchLimit < 0 {
 		return
 	}
 	o := c.options()
@@ -44,7 +44,7 @@ func (c *Controller) limitJobs() {
 	own, _ := strconv.Atoi(o.Text("node-action-limit"))
 	share := maxJobs
 	if m := c.nodes[c.node]; m != nil && m.load.Busy > threshold {
-		share = max(busyBatch, busyOrders*m.load.Processors/max(1, c.run.Working()))
+		share = max(busyBatch, busyOrders*m.load.Processors/max(1, r.Working()))
 	}
 	for name, m := range c.nodes {
 		jobs := min(maxJobs, share)
@@ -55,14 +55,14 @@ func (c *Controller) limitJobs() {
 		if own > 0 {
 			jobs = min(jobs, own)
 		}
-		c.run.Bound(name, min(jobs, maxJobs))
+		r.Bound(name, min(jobs, maxJobs))
 	}
 }
 
 // nextJobAt is when a node that has reached its limit may get another job; zero when no node has.
-func (c *Controller) nextJobAt() (at time.Time) {
+func (c *Controller) nextJobAt(r *run) (at time.Time) {
 	for name, m := range c.nodes {
-		if !c.run.Held(name) || m.loadAt.IsZero() {
+		if !r.Held(name) || m.loadAt.IsZero() {
 			continue // it gets another job only when one ends
 		}
 		at = earliest(at, m.loadAt.Add((c.now.Sub(m.loadAt)/moreJobs+1)*moreJobs))

@@ -27,8 +27,7 @@ func (c *Controller) forgetMisses(node string) {
 
 // planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
 // has a ban for each miss. The misses of a resource that would then run less often are forgotten.
-func (c *Controller) planAroundMisses() (Plan, *cib.CIB, error) {
-	frozen := c.withBalanceKept(c.withSuspectsFrozen())
+func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
 	usual, err := c.ask(frozen)
 	if err == nil {
 		c.forgetHomes(usual)

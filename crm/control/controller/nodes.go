@@ -8,7 +8,6 @@ import (
 	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/transition"
-	"systole/resources"
 )
 
 // This file tracks the cluster's nodes: it notes who is ready, lost or has left, and writes that into the CIB.
@@ -75,32 +74,11 @@ func (c *Controller) nodeReady(e NodeReady) {
 	delete(c.fenceAttempts, e.Node)
 	c.forgetMisses(e.Node)
 	c.spare(e.Node)
-	c.cancelOldRecords(e.Node, returns)
+	c.inquire(e.Node, returns)
 	c.reprobeTaken(e.Node)
 	if returns {
 		c.delayFailback(e.Node)
 		c.want("node " + e.Node + " answers")
-	}
-}
-
-// cancelOldRecords cancels what earlier DCs recorded as pending on a node. The node has
-// acknowledged this term, so it refuses their orders from now on. An operation that was recorded
-// but not ordered will never run. One that was ordered writes its result itself, or the probe that
-// follows finds out what it did. abandoned says that the same holds for the orders of this DC.
-func (c *Controller) cancelOldRecords(node string, abandoned bool) {
-	for h := range c.record(node).Histories() {
-		for op := range h.Operations() {
-			if !op.Pending() {
-				continue
-			}
-			if k, err := transition.ParseKey(op.Key()); err == nil && k.UUID == c.uuid && !abandoned {
-				continue
-			}
-			if op.Action() == resources.ActionMigrateTo {
-				c.reprobeTarget(h.Resource(), op.MigrationTarget())
-			}
-			c.propose(CancelPending{Node: node, Resource: h.Resource(), Operation: string(op.Action()), Interval: op.Interval(), Key: op.Key()}, nil)
-		}
 	}
 }
 
@@ -125,6 +103,7 @@ func (c *Controller) nodeLost(e NodeLost) {
 	c.abandon(e.Node)
 	if c.wasLost(e.Node) {
 		c.because(loss(e.Node))
+		c.urgent = true
 	} else if !m.life.takenDown() {
 		c.want("node " + e.Node + " does not answer")
 	}
@@ -146,13 +125,14 @@ func (c *Controller) nodeLeft(node string) {
 // to leave, that has succeeded. Everything else counts as failed, because its outcome is unknown.
 func (c *Controller) abandon(node string) {
 	c.effects = append(c.effects, Recall{Node: node})
+	delete(c.inquiries, node)
 	for _, a := range c.inFlight(node) {
 		switch a.Task {
 		case transition.TaskFence:
 		case transition.TaskShutdown:
-			c.confirm(a.ID, transition.Succeeded)
+			c.confirm(a.run, a.ID, transition.Succeeded)
 		default:
-			c.confirm(a.ID, transition.ActionFailed)
+			c.confirm(a.run, a.ID, transition.ActionFailed)
 		}
 	}
 }

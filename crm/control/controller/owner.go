@@ -2,6 +2,7 @@ package controller
 
 import (
 	"systole/crm/command"
+	"systole/crm/transition"
 	"systole/resources"
 )
 
@@ -31,7 +32,8 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 		case !last.Stopped():
 			return false
 		default:
-			_, ours := c.ownKey(last.Key())
+			key, _ := transition.ParseKey(last.Key())
+			ours := key.UUID == c.uuid && key.Transition > c.completed
 			m := c.nodes[name]
 			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.life == lapsed || m.life == silenced || m.life == proven) && m.ran[op.Instance]
 		}

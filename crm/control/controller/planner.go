@@ -12,7 +12,6 @@ import (
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/transition"
-	"systole/resources"
 )
 
 // This file keeps a fault of the scheduler from doing harm: an unsafe action is left out, and a panic costs one plan.
@@ -26,14 +25,8 @@ func Scheduler() Planner {
 		r := scheduler.Schedule(c.Root(), now, scheduler.Options{Memory: &memory})
 		known = memory
 		awaitProbes(r.Graph, r.Status)
-		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry() && stops(r.Graph)}, r.Status), nil
+		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry()}, r.Status), nil
 	}
-}
-
-func stops(g *transition.Graph) bool {
-	return slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool {
-		return s.Action.Resource != nil && s.Action.Task == string(resources.ActionStop)
-	})
 }
 
 // audited is a plan without what the second opinion objects to.

@@ -32,6 +32,8 @@ type script struct {
 	hearing Hearing // the answer to a Survey
 	dogs    []WatchdogDone
 	told    []command.Told
+
+	unfinished map[string][]Unfinished // the answer to an Inquire, by node
 }
 
 func ottosChange(_, _ *cib.CIB) string { return "otto changed it" }
@@ -110,6 +112,8 @@ func (s *script) step(e Event) {
 				s.lines = append(s.lines, "ask "+node)
 			}
 			defer s.step(s.hearing)
+		case Inquire:
+			defer s.step(Answered{eff, s.unfinished[eff.Node]})
 		case WatchdogDone:
 			s.dogs = append(s.dogs, eff)
 		case Tell:

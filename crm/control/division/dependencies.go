@@ -3,6 +3,9 @@
 package division
 
 import (
+	"cmp"
+	"strings"
+
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
@@ -20,6 +23,11 @@ func (e Edges) add(from, to []string) {
 	for _, id := range from {
 		e[id] = append(e[id], to...)
 	}
+}
+
+func (e Edges) join(some, others []string) {
+	e.add(some, others)
+	e.add(others, some)
 }
 
 // From returns what can be reached from a set in one step or more.
@@ -43,20 +51,24 @@ type Dependencies struct {
 	View *effective.View
 	// Prerequisites and Dependents are each other's reverse. They come from orders, groups and mandatory colocations.
 	Prerequisites, Dependents Edges
+	// Needs are the prerequisites without those of optional orders.
+	Needs Edges
+	// Apart leads to what must not run on the same node, Serialized to what must not start or stop at the same time. Both go both ways.
+	Apart, Serialized Edges
 	// Colocated leads to what must run on the same node, Anchored to those of them that no instance on the other node would satisfy.
 	Colocated, Anchored Edges
 }
 
 // Read finds the dependencies.
 func Read(v *effective.View) Dependencies {
-	d := Dependencies{View: v, Prerequisites: Edges{}, Dependents: Edges{}, Colocated: Edges{}, Anchored: Edges{}}
+	d := Dependencies{View: v, Prerequisites: Edges{}, Dependents: Edges{}, Needs: Edges{}, Apart: Edges{}, Serialized: Edges{}, Colocated: Edges{}, Anchored: Edges{}}
 	root := v.Config.Source
 	s := status.Unpack(root.WithChildren(root.Child("configuration")), v.Now)
 	for _, b := range placement.Eligible(s).Bonds {
 		d.readBond(s, b)
 	}
 	for _, r := range v.Resources() {
-		d.readSequence(r.Members)
+		d.readSequence(r.Members, mandatory)
 	}
 	for _, constraint := range v.Config.Constraints {
 		if o, ok := constraint.(*model.Order); ok {
@@ -67,12 +79,15 @@ func Read(v *effective.View) Dependencies {
 }
 
 func (d Dependencies) readBond(s *status.Status, b placement.Bond) {
+	primary := &s.Resources[b.Primary]
+	primaries, dependents := PrimitivesIn(primary.Config), PrimitivesIn(s.Resources[b.Dependent].Config)
+	if score.Score(b.Score) <= -score.Infinity {
+		d.Apart.join(dependents, primaries)
+	}
 	if score.Score(b.Score) < score.Infinity {
 		return
 	}
-	primary := &s.Resources[b.Primary]
-	primaries, dependents := PrimitivesIn(primary.Config), PrimitivesIn(s.Resources[b.Dependent].Config)
-	d.depend(dependents, primaries)
+	d.depend(dependents, primaries, mandatory)
 	if b.Attribute != "" && b.Attribute != "#uname" {
 		return
 	}
@@ -86,31 +101,57 @@ func (d Dependencies) readBond(s *status.Status, b placement.Bond) {
 	}
 }
 
+// orderKind is the kind of an order constraint.
+type orderKind uint8
+
+const (
+	mandatory orderKind = iota
+	optional
+	serializing
+)
+
+func kindOf(kind, oldScore string) orderKind {
+	switch {
+	case strings.EqualFold(kind, "Serialize"):
+		return serializing
+	case strings.EqualFold(kind, "Optional"), kind == "" && oldScore == "0":
+		return optional
+	}
+	return mandatory
+}
+
 func (d Dependencies) readOrder(o *model.Order) {
-	d.depend(PrimitivesIn(d.View.Named(o.Then)...), PrimitivesIn(d.View.Named(o.First)...))
+	kind := kindOf(o.Kind, o.Score)
+	d.depend(PrimitivesIn(d.View.Named(o.Then)...), PrimitivesIn(d.View.Named(o.First)...), kind)
 	var before []*model.Resource
 	for _, set := range o.Sets {
 		var members []*model.Resource
 		for _, name := range set.Members {
 			members = append(members, d.View.Named(name)...)
 		}
-		if effective.TruthOr(set.Sequential, true) {
-			d.readSequence(members)
+		if within := kindOf(cmp.Or(set.Kind, o.Kind), o.Score); effective.TruthOr(set.Sequential, true) {
+			d.readSequence(members, within)
 		}
-		d.depend(PrimitivesIn(members...), PrimitivesIn(before...))
+		d.depend(PrimitivesIn(members...), PrimitivesIn(before...), kind)
 		before = members
 	}
 }
 
-func (d Dependencies) readSequence(members []*model.Resource) {
+func (d Dependencies) readSequence(members []*model.Resource, kind orderKind) {
 	for i := 1; i < len(members); i++ {
-		d.depend(PrimitivesIn(members[i]), PrimitivesIn(members[i-1]))
+		d.depend(PrimitivesIn(members[i]), PrimitivesIn(members[i-1]), kind)
 	}
 }
 
-func (d Dependencies) depend(dependents, prerequisites []string) {
+func (d Dependencies) depend(dependents, prerequisites []string, kind orderKind) {
 	d.Prerequisites.add(dependents, prerequisites)
 	d.Dependents.add(prerequisites, dependents)
+	switch kind {
+	case mandatory:
+		d.Needs.add(dependents, prerequisites)
+	case serializing:
+		d.Serialized.join(dependents, prerequisites)
+	}
 }
 
 // PrimitivesIn lists the ids of the primitives in some resources.

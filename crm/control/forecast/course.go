@@ -77,8 +77,12 @@ func (c *Cluster) majorityCourse(lost string, survivors []string) (k course) {
 		}
 	}
 	if !c.s.Options.Fencing {
-		k.obstacle = Cause{Reason: Policy, Subject: c.configuredPolicy().String()}
-		if c.configuredPolicy().Proves() { // the node has not promised it yet
+		switch {
+		case !c.configuredPolicy().Proves():
+			k.obstacle = Cause{Reason: Policy, Subject: c.configuredPolicy().String()}
+		case node.Maintenance:
+			k.obstacle = Cause{Reason: Maintenance, Node: lost}
+		default: // the node has not promised the policy yet
 			k.obstacle = Cause{Reason: Joining}
 		}
 		return k

@@ -24,6 +24,8 @@ type Observation struct {
 	Committed          bool
 	// WriteAge is how long the oldest unfinished write to the disk has taken.
 	WriteAge time.Duration
+	// UnrecordedFailure says that a resource has failed here, and that the log has not taken the result.
+	UnrecordedFailure bool
 
 	// Leased says that a DC has granted a lease, for this Policy. MustSettle says that the end of the last one is not carried out yet.
 	Leased, MustSettle bool
@@ -251,7 +253,8 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 		m.stalled, m.applied = 0, o.Applied
 	}
 	f.DiskStalls = m.disk.excuses(elapsed, works, o, *m.timing)
-	f.Stuck = !f.DiskStalls && m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
+	repairWaits := o.UnrecordedFailure && !o.diskHangs(*m.timing) // a branch needs only this machine's disk
+	f.Stuck = (!f.DiskStalls || repairWaits) && m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
 }
 
 // judgePeer weighs what the peer says, and what others say of it.

@@ -94,7 +94,8 @@ var mutants = []mutant{
 	{"an isolated machine's echo counts", "ear.go", "case p.State == Isolated:", "case false:", "crm/control/pair.TestUnheard"},
 	{"there is no curfew", "rideout.go", "Set: true", "Set: false", "crm/node.TestPairDaemonDiesWhileIsolated"},
 	{"it shares the log while it stops", "stops.go", "case !o.MustSettle,", "case true,", "crm/node.TestPairStartsNothingThatALateMachineCannotStop"},
-	{"a disk may not stall", "machine.go", "!f.DiskStalls && m.stalled", "m.stalled", "crm/control/pair.TestStalledDisk"},
+	{"a disk may not stall", "machine.go", "(!f.DiskStalls || repairWaits) && m.stalled", "(true || repairWaits) && m.stalled", "crm/control/pair.TestStalledDisk"},
+	{"a repair waits for the peer's disk", "machine.go", ":= o.UnrecordedFailure", ":= false", "crm/node.TestRestartBesideAStalledStandby"},
 	{"a disk may stall for ever", "rideout.go", " && s.lasted < lease.StallPatience", "", "crm/control/pair.TestStalledDisk"},
 
 	{"a guest that is leaving is its own", loop + "own.go", "!mayHaveLeft", "(true || mayHaveLeft)", migrates},

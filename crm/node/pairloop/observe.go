@@ -42,6 +42,7 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	for _, a := range p.cfg.Executor.Active() {
 		o.Runs.Add(a.Op.Agent, a.Role == executor.RolePromoted)
 	}
+	o.UnrecordedFailure = p.cfg.Executor.HasUnrecordedFailure()
 	if seat == pair.NoPair {
 		return o, n, elapsed
 	}

@@ -48,6 +48,10 @@ type Answer struct {
 	//
 	// The caller adds them too.
 	Problems []problem.Problem `json:"problems,omitempty"`
+	// Waits are sentences that name the running operations that the resource is waiting for, in a live cluster only.
+	//
+	// The caller adds them too.
+	Waits []string `json:"waits,omitempty"`
 	// Findings are the main conclusions: what is wrong or about to change, and why. There are none if all is well.
 	Findings []Finding `json:"findings,omitempty"`
 	// Accounts are the details for each primitive in the resource, including each clone instance.

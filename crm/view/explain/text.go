@@ -15,6 +15,9 @@ const width = 80
 // String is the answer for people. What is the matter comes first, with its remedy; then how each node was judged.
 func (a Answer) String() string {
 	var b strings.Builder
+	for _, wait := range a.Waits {
+		write(&b, "", wait)
+	}
 	for _, p := range a.Problems {
 		if p.Command == "crm explain "+a.Resource { // the reader has just run that
 			p.Remedy = ""

@@ -80,13 +80,14 @@ type cluster struct {
 	s        *status.Status
 	services []*service
 	found    []problem.Problem
-	run      *outage // nil until the scheduler is asked
+	stranded map[int][]string // the stopped services that wait for a fencing, by its place in found
+	run      *outage          // nil until the scheduler is asked
 	ev       *status.Evaluator
 	cutOff   bool // without quorum, or waiting for its peer
 }
 
 func newCluster(f Facts) *cluster {
-	return &cluster{Facts: f, s: f.Status, services: servicesOf(f.Status), ev: f.Status.Evaluator(), cutOff: f.waitsForPeer() || !f.Status.Quorum}
+	return &cluster{Facts: f, s: f.Status, services: servicesOf(f.Status), stranded: map[int][]string{}, ev: f.Status.Evaluator(), cutOff: f.waitsForPeer() || !f.Status.Quorum}
 }
 
 func (f Facts) waitsForPeer() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }

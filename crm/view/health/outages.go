@@ -59,7 +59,12 @@ func (c *cluster) outages() {
 // nameDependents ends the cause of each outage with the resources that have joined it.
 func (c *cluster) nameDependents() {
 	for i := range c.found {
-		if p := &c.found[i]; p.Kind != problem.Unfenced && len(p.Resources) > 1 {
+		p := &c.found[i]
+		switch stranded := c.stranded[i]; {
+		case stranded != nil:
+			p.Summary += "; " + subject(stranded, "is", "are") + " down"
+			p.Cause = sentences(p.Cause, some(stranded)+" cannot start until the node is known to be off")
+		case p.Kind != problem.Unfenced && len(p.Resources) > 1:
 			p.Cause = sentences(p.Cause, subject(p.Resources[1:], "is", "are")+" down too")
 		}
 	}
@@ -69,6 +74,9 @@ func (c *cluster) nameDependents() {
 func (c *cluster) join(at int, name string) {
 	if p := &c.found[at]; !slices.Contains(p.Resources, name) {
 		p.Resources = append(p.Resources, name)
+		if p.Kind == problem.Unfenced {
+			c.stranded[at] = append(c.stranded[at], name)
+		}
 	}
 }
 
@@ -81,9 +89,10 @@ func (o outage) down(v *service) {
 	}
 	failed, whole := o.failuresOf(r.BaseID), r
 	r = o.leaves(r)[0] // of a group or clone that is stopped as a whole
+	hasPlace := o.plan.Placement.Node[whole.Index] != status.NoNode
+	awaitsFencing := hasPlace && !r.StartPending && (failed == nil || r.NeedsFencing && o.s.Options.Fencing && !r.IsActive())
 	if at := slices.IndexFunc(o.found, func(p problem.Problem) bool {
-		waits := p.Kind == problem.Unfenced && failed == nil && o.plan.Placement.Node[whole.Index] != status.NoNode
-		return waits || p.Subject == whole.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
+		return p.Kind == problem.Unfenced && awaitsFencing || p.Subject == whole.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
 	}); at >= 0 {
 		o.join(at, v.name)
 		return

@@ -1,0 +1,208 @@
+package controller
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file keeps the transitions that have not ended. Only the newest may be unaborted. The others wait for their running actions,
+// and send the notifications that follow those.
+
+// run is a transition that is being carried out.
+type run struct {
+	*transition.Run
+	number int
+	graph  *transition.Graph
+	basis  *cib.CIB // what it was planned for
+	level  Level    // of its lines in the log
+
+	// orders are the orders that were sent, by action; keys finds their actions by the transition key.
+	orders map[transition.ActionID]Order
+	keys   map[string]transition.ActionID
+	// superseded says that a later plan was made without its results, so each of them is news.
+	superseded bool
+	mayRetry   bool // see [Plan]
+	// sequel is why its results so far need another plan, although they are as expected; "" if they do not.
+	sequel string
+	// fenceFailed says that a fencing failed: the next attempt makes the next plan.
+	fenceFailed bool
+	// notDue are fencings whose next attempt may not begin yet; see failNotDue.
+	notDue []transition.ActionID
+	// shutdowns wait for the probes of their nodes; see dismiss.
+	shutdowns []*transition.Action
+	// held wait for a node that was lost early; see held.go.
+	held []heldAction
+	// untold is the decision until it is reported, named are the nodes in its cause; see start.
+	untold []transition.Intent
+	named  []string
+}
+
+// adopted is the number of a run whose actions this DC has not planned.
+const adopted = -1
+
+// beginRun adds a run. The actions that are running already count against its limits.
+func (c *Controller) beginRun(g *transition.Graph, number int) *run {
+	r := &run{Run: transition.NewRun(g), number: number, graph: g, basis: c.cib, level: Debug,
+		orders: map[transition.ActionID]Order{}, keys: map[string]transition.ActionID{}}
+	for _, p := range c.running() {
+		r.Beside(p.Action)
+	}
+	c.runs = append(c.runs, r)
+	return r
+}
+
+// finishRuns ends those that are over.
+func (c *Controller) finishRuns() {
+	for _, r := range slices.Clone(c.runs) {
+		if r.State() != transition.Active {
+			c.runs = slices.DeleteFunc(c.runs, func(other *run) bool { return other == r })
+			c.finish(r)
+		}
+	}
+}
+
+// finish asks for a new plan, unless the transition has completed.
+func (c *Controller) finish(r *run) {
+	state, counts := r.State(), r.Counts()
+	switch {
+	case r.superseded:
+	case state == transition.Complete: // the plan expected these results; only a new fact needs another plan
+		c.cause = cmp.Or(c.cause, r.sequel)
+		c.complete()
+	case state == transition.Stalled && len(c.runs) > 0: // on a limit, until an earlier action ends
+	case state == transition.Stalled:
+		r.level = Warn
+		c.cause, c.origins = "", origins{} // the same plan would stall again; wait for a new fact or the recheck
+	case !r.fenceFailed:
+		c.cause = cmp.Or(c.cause, "transition "+state.String())
+	}
+	if r.number != adopted {
+		c.logEvent(r.level, "transition ended", "transition", r.number, "state", state.String(),
+			"confirmed", counts.Confirmed, "failed", counts.Failed, "skipped", counts.Waiting)
+	}
+	if failsAgain := counts.Failed > 0 && c.cause == c.trigger && r.onlyMonitors(); failsAgain {
+		c.holdOff()
+	}
+}
+
+// complete notes that the newest plan was carried out, apart from what it has withheld.
+func (c *Controller) complete() {
+	c.completed = c.transition
+	c.forgetOwned()
+	c.origins.completed(c.cause != "" || len(c.waits) > 0)
+}
+
+// holdOff delays the next plan.
+func (c *Controller) holdOff() { c.notUntil = c.now.Add(holdOff) }
+
+// confirm notes the outcome of an action, if it is in flight. A failure needs a new plan.
+func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outcome) (inFlight bool) {
+	if !r.Confirm(id, out) {
+		return false
+	}
+	switch a := r.Action(id); {
+	case out != transition.Succeeded:
+		c.want(inWords(a) + " did not succeed")
+	case r.superseded:
+		c.want(inWords(a) + " completed")
+	case a.Is(resources.ActionDemote) && !r.has(resources.ActionPromote): // a failure has kept this plan from promoting, and the next may
+		r.sequel = "an instance was demoted"
+	case a.Is(resources.ActionMigrateFrom):
+		r.sequel = migrationEnded
+	case a.Is(resources.ActionStop) && r.mayRetry:
+		r.sequel = cmp.Or(r.sequel, "a failed resource may be retried")
+	}
+	return true
+}
+
+// sequel is the cause for which the newest transition wants another plan, and when it stops waiting for its slow actions; "" if there is none.
+func (c *Controller) sequel() (cause string, at time.Time) {
+	if r := c.numbered(c.transition); r != nil && !r.superseded && r.sequel != "" {
+		return r.sequel, c.slowAt()
+	}
+	return "", at
+}
+
+// numbered finds a transition; nil if it has ended.
+func (c *Controller) numbered(number int) *run {
+	for _, r := range c.runs {
+		if r.number == number {
+			return r
+		}
+	}
+	return nil
+}
+
+// ordered finds the action with a transition key; the run is nil if it has ended, or is not this DC's.
+func (c *Controller) ordered(key string) (*run, transition.ActionID) {
+	for _, r := range slices.Backward(c.runs) { // an action that was given up may have been adopted since
+		if id, sent := r.keys[key]; sent {
+			return r, id
+		}
+	}
+	return nil, 0
+}
+
+// awaits says whether the action with a transition key is in flight.
+func (c *Controller) awaits(key string) bool {
+	r, id := c.ordered(key)
+	return r != nil && r.Awaits(id)
+}
+
+// running yields all actions in flight, oldest run first.
+func (c *Controller) running() iter.Seq2[*run, transition.Pending] {
+	return func(yield func(*run, transition.Pending) bool) {
+		for _, r := range c.runs {
+			for _, p := range r.InFlight() {
+				if !yield(r, p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// flight is an action in flight.
+type flight struct {
+	*transition.Action
+	run *run
+}
+
+// inFlight returns the actions that are under way on a node; with tasks, only those.
+func (c *Controller) inFlight(node string, tasks ...string) (flights []flight) {
+	for r, p := range c.running() {
+		if a := p.Action; a.Node == node && (tasks == nil || slices.Contains(tasks, a.Task)) {
+			flights = append(flights, flight{a, r})
+		}
+	}
+	return flights
+}
+
+// onlyMonitors says that the transition changes no resource, so it cannot repair one whose monitor fails.
+func (r *run) onlyMonitors() bool {
+	return !slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
+		return s.Action.Kind != transition.KindPseudo && !s.Action.Is(resources.ActionMonitor, resources.ActionCancel)
+	})
+}
+
+func (r *run) has(task resources.Action) bool {
+	return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool { return s.Action.Is(task) })
+}
+
+// stops says whether the transition stops a resource on a node.
+func (r *run) stops(id, node string) bool {
+	return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
+		return s.Action.Is(resources.ActionStop) && s.Action.Resource.ID == id && s.Action.Node == node
+	})
+}
+
+func (r *run) aborted() bool {
+	_, aborting := r.Aborting()
+	return aborting
+}

@@ -1,0 +1,228 @@
+// Package interlock takes out of a plan what must wait for operations that earlier plans have begun. The controller calls it. It never adds
+// or reorders an action, and it is pure. DESIGN.md has the rules I1 to I11.
+package interlock
+
+import (
+	"slices"
+
+	"systole/crm/control/division"
+	"systole/crm/status"
+	"systole/crm/transition"
+)
+
+// Running is an action that has begun and has no result yet.
+type Running struct {
+	*transition.Action
+	// Aside says that the plan was made without this instance of a clone.
+	Aside bool
+}
+
+// Wait is a withheld action, and the running one that is the cause.
+type Wait struct{ Action, For *transition.Action }
+
+// Withhold returns the part of a graph that may be carried out beside some running actions. The waits have no pseudo-actions.
+func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node string) bool) (*transition.Graph, []Wait) {
+	s := newSieve(t, g, isLost)
+	for _, r := range running {
+		s.cause = r.Action
+		if r.Resource == nil {
+			s.besideNodeAction(r.Action)
+		} else {
+			s.besideOperation(r)
+		}
+	}
+	for _, r := range running {
+		s.cause = r.Action
+		s.adoptFencing(r.Action)
+	}
+	return s.rest(g)
+}
+
+// anywhere stands for every node.
+const anywhere = ""
+
+// hold is a ban on some motions of a primitive on a node.
+type hold struct {
+	id      string
+	node    string
+	motions motion
+}
+
+// sieve is one call of Withhold.
+type sieve struct {
+	*Ties
+	isLost     func(node string) bool
+	ofResource map[string][]*transition.Action
+	onNode     map[string][]*transition.Action
+	successors map[transition.ActionID][]*transition.Action
+
+	cause    *transition.Action                         // the running action whose turn it is
+	withheld map[transition.ActionID]*transition.Action // with the cause
+	// The holds that are in force, and those that were passed on to dependents and to prerequisites.
+	held, passedDown, passedUp map[hold]bool
+}
+
+func newSieve(t *Ties, g *transition.Graph, isLost func(string) bool) *sieve {
+	s := &sieve{Ties: t, isLost: isLost,
+		ofResource: map[string][]*transition.Action{}, onNode: map[string][]*transition.Action{}, successors: map[transition.ActionID][]*transition.Action{},
+		withheld: map[transition.ActionID]*transition.Action{}, held: map[hold]bool{}, passedDown: map[hold]bool{}, passedUp: map[hold]bool{}}
+	for _, synapse := range g.Synapses {
+		a := synapse.Action
+		for _, input := range synapse.Inputs {
+			s.successors[input] = append(s.successors[input], a)
+		}
+		if a.Kind == transition.KindPseudo {
+			continue
+		}
+		for _, node := range a.Nodes() {
+			s.onNode[node] = append(s.onNode[node], a)
+		}
+		if a.Resource != nil {
+			s.ofResource[primitiveOf(a)] = append(s.ofResource[primitiveOf(a)], a)
+		}
+	}
+	return s
+}
+
+func primitiveOf(a *transition.Action) string { return status.BaseName(a.Resource.ID) }
+
+// besideOperation is rules I1 to I6.
+func (s *sieve) besideOperation(r Running) {
+	id := primitiveOf(r.Action)
+	for _, node := range r.Nodes() {
+		s.hold(hold{id, node, anyMotion})
+		s.withholdOn(node, func(a *transition.Action) bool { return a.Task == transition.TaskShutdown })
+	}
+	if motionOf(r.Action)&(up|down|tells) == 0 {
+		return
+	}
+	reach := anywhere
+	if r.Aside {
+		reach = r.Node
+	}
+	s.holdAll(s.mates(id), reach, anyChange)
+	s.holdDependents(hold{id, reach, up})
+	s.holdPrerequisites(hold{id, anywhere, down})
+	for rival := range s.Serialized.From(division.IDs{id: true}) {
+		s.hold(hold{rival, anywhere, up | down})
+	}
+	takesUnknownRoom := r.Aside || len(r.Nodes()) > 1
+	for _, node := range r.Nodes() {
+		s.holdPrerequisites(hold{id, node, up})
+		s.holdAll(s.Apart[id], node, up)
+		if takesUnknownRoom {
+			s.holdAll(s.consumers, node, up)
+		}
+	}
+}
+
+// besideNodeAction is rule I9, for a node that may be back before its fence device has answered.
+func (s *sieve) besideNodeAction(r *transition.Action) {
+	s.withholdOn(r.Node, func(a *transition.Action) bool {
+		if r.Unfences() {
+			return a.Unfences()
+		}
+		return !a.Fences()
+	})
+}
+
+// adoptFencing is the rest of rule I9. What does not wait for the fencing goes on, as it would have in the first plan.
+func (s *sieve) adoptFencing(r *transition.Action) {
+	if !r.Fences() {
+		return
+	}
+	for _, a := range s.onNode[r.Node] {
+		if a.Fences() {
+			s.takeOut(a, func(*transition.Action) {})
+		}
+	}
+}
+
+func (s *sieve) withholdOn(node string, such func(*transition.Action) bool) {
+	for _, a := range s.onNode[node] {
+		if such(a) {
+			s.takeOut(a, s.besideWithheld)
+		}
+	}
+}
+
+// takeOut withholds an action and, by rules I7 and I10, its successors. It calls then for each.
+func (s *sieve) takeOut(a *transition.Action, then func(*transition.Action)) {
+	if s.withheld[a.ID] != nil {
+		return
+	}
+	s.withheld[a.ID] = s.cause
+	then(a)
+	for _, next := range s.successors[a.ID] {
+		if urgent := next.Fences() && s.isLost(next.Node); !urgent {
+			s.takeOut(next, then)
+		}
+	}
+}
+
+// besideWithheld is rule I8.
+func (s *sieve) besideWithheld(a *transition.Action) {
+	if a.Kind != transition.KindResource || motionOf(a)&(up|down) == 0 {
+		return
+	}
+	id := primitiveOf(a)
+	s.holdAll(s.mates(id), anywhere, anyChange)
+	s.holdDependents(hold{id, anywhere, up})
+	if motionOf(a)&down != 0 {
+		s.holdPrerequisites(hold{id, anywhere, up | down})
+	}
+}
+
+func (s *sieve) hold(h hold) {
+	if s.held[h] {
+		return
+	}
+	s.held[h] = true
+	for _, a := range s.ofResource[h.id] {
+		there := h.node == anywhere || slices.Contains(a.Nodes(), h.node)
+		if there && motionOf(a)&h.motions != 0 {
+			s.takeOut(a, s.besideWithheld)
+		}
+	}
+}
+
+func (s *sieve) holdAll(ids []string, node string, motions motion) {
+	for _, id := range ids {
+		s.hold(hold{id, node, motions})
+	}
+}
+
+func (s *sieve) holdDependents(of hold)    { s.passOn(of, s.Dependents, s.passedDown) }
+func (s *sieve) holdPrerequisites(of hold) { s.passOn(of, s.Needs, s.passedUp) }
+
+// passOn puts a hold on all that the edges lead to from its primitive.
+func (s *sieve) passOn(h hold, edges division.Edges, passed map[hold]bool) {
+	if passed[h] {
+		return
+	}
+	passed[h] = true
+	for _, h.id = range edges[h.id] {
+		s.hold(h)
+		s.passOn(h, edges, passed)
+	}
+}
+
+// rest is the graph without what is withheld. It is empty if only pseudo-actions are left.
+func (s *sieve) rest(g *transition.Graph) (_ *transition.Graph, waits []Wait) {
+	less := *g
+	less.Synapses = nil
+	isWithheld := func(id transition.ActionID) bool { return s.withheld[id] != nil }
+	for _, synapse := range g.Synapses {
+		switch a := synapse.Action; {
+		case !isWithheld(a.ID):
+			synapse.Inputs = slices.DeleteFunc(slices.Clone(synapse.Inputs), isWithheld)
+			less.Synapses = append(less.Synapses, synapse)
+		case a.Kind != transition.KindPseudo:
+			waits = append(waits, Wait{a, s.withheld[a.ID]})
+		}
+	}
+	if !slices.ContainsFunc(less.Synapses, func(s transition.Synapse) bool { return s.Action.Kind != transition.KindPseudo }) {
+		less.Synapses = nil
+	}
+	return &less, waits
+}

@@ -1,0 +1,51 @@
+package interlock
+
+import (
+	"systole/crm/cib"
+	"systole/crm/control/division"
+	"systole/crm/effective"
+	"systole/crm/model"
+)
+
+// Ties are the relations among the primitives of one configuration. They belong to one goroutine.
+type Ties struct {
+	division.Dependencies
+	consumers []string // the primitives whose utilization counts
+}
+
+// Read finds the ties.
+func Read(v *effective.View) *Ties {
+	t := &Ties{Dependencies: division.Read(v)}
+	if v.Options().Text("placement-strategy") == "default" {
+		return t
+	}
+	for _, r := range v.Resources() {
+		if len(r.Utilization) > 0 {
+			t.consumers = append(t.consumers, division.PrimitivesIn(r.Resource)...)
+		}
+	}
+	return t
+}
+
+// mates returns a primitive and the others of its clone.
+func (t *Ties) mates(id string) []string {
+	if r, configured := t.View.Resource(id); configured && r.Outermost().Kind == model.Clone {
+		return division.PrimitivesIn(r.Outermost())
+	}
+	return []string{id}
+}
+
+// IndependentClone returns the clone of a primitive if its instances may be set aside (rule I11); else nil.
+func (t *Ties) IndependentClone(id string) *model.Resource {
+	r, configured := t.View.Resource(id)
+	if !configured || !t.Replicated(r) {
+		return nil
+	}
+	clone, _ := t.View.Cloned(r)
+	notifies := cib.True(t.View.Meta(effective.Resource{Resource: r.Outermost()})["notify"])
+	fitsEverywhere := clone.Max >= len(t.View.Config.Nodes)
+	if !clone.Interleave || clone.Ordered || notifies || !fitsEverywhere {
+		return nil
+	}
+	return r.Outermost()
+}

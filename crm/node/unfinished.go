@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"systole/crm/control/controller"
+	"systole/resources/executor"
+)
+
+// This file tells a DC which operations a node is still running on earlier orders.
+
+const pathUnfinished = "/rpc/unfinished"
+
+// unfinishedWithin is short, because the DC makes no plan meanwhile. Without an answer it probes instead.
+const unfinishedWithin = time.Second
+
+// inquirer is both sides of the request.
+type inquirer struct {
+	name string
+	log  *slog.Logger
+	rpc  caller
+	exec *executor.Executor
+}
+
+func (q inquirer) ask(ctx context.Context, i controller.Inquire) controller.Answered {
+	ctx, cancel := context.WithTimeout(ctx, unfinishedWithin)
+	defer cancel()
+	a := controller.Answered{Inquire: i}
+	var err error
+	if i.Node == q.name {
+		a.Unfinished, err = q.here(ctx)
+	} else {
+		err = q.rpc.call(ctx, i.Node, pathUnfinished, struct{}{}, &a.Unfinished)
+	}
+	if err != nil {
+		q.log.Debug("a node has not reported its running operations", "node", i.Node, "err", err)
+	}
+	return a
+}
+
+func (q inquirer) answer(r *http.Request, _ struct{}) (int, any) {
+	all, err := q.here(r.Context())
+	if err != nil {
+		return http.StatusPreconditionFailed, refusalOf(err)
+	}
+	return http.StatusOK, all
+}
+
+// here returns when the results of all other operations are in the log.
+func (q inquirer) here(ctx context.Context) (all []controller.Unfinished, _ error) {
+	orders, err := q.exec.Unfinished(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range orders {
+		all = append(all, controller.Unfinished{Key: o.Key, Instance: o.Op.Instance, Action: o.Op.Action, Timeout: o.StartDelay + o.Op.Timeout,
+			Source: o.Op.Meta["migrate_source"], Target: o.Op.Meta["migrate_target"]})
+	}
+	return all, q.exec.Delivered(ctx)
+}
