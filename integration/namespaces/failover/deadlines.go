@@ -9,7 +9,7 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-// This file measures the three failovers of a cluster with fencing. An address that must wait for fencing stands in for data,
+// This file measures the failovers of a cluster with fencing. An address that must wait for fencing stands in for data,
 // so the times include no mount and no recovery of a database.
 
 // crashMark is a file. While it exists, the fence device reports that a dead machine has power.
@@ -21,11 +21,12 @@ func (m crashMark) set(context.Context, *netlab.Node) error {
 func (m crashMark) clear(context.Context, *netlab.Node) error { return os.Remove(string(m)) }
 
 // deadlines returns the faults. The address comes last, because moveEarly changes the configuration for good.
-func deadlines(mark crashMark, moveEarly func(context.Context) error, boot step) []cause {
+func (s *site) deadlines(mark crashMark, moveEarly func(context.Context) error, boot step) []cause {
 	crash := inTurn(mark.set, cut)
 	repair := inTurn(boot, mark.clear)
 	return []cause{
 		{"data, seen to be off", nil, cut, boot, true},
+		s.besideSlowStart(boot),
 		{"data, after a crash", nil, crash, repair, true},
 		{"address, after a crash", moveEarly, crash, repair, true},
 	}
@@ -51,5 +52,5 @@ func (p peer) deadlines(s *site, boot step) []cause {
 		_, err := s.nodes[0].Run(ctx, nil, requireQuorum...)
 		return err
 	}
-	return deadlines(p.crashes, moveEarly, inTurn(fenced, boot))
+	return s.deadlines(p.crashes, moveEarly, inTurn(fenced, boot))
 }

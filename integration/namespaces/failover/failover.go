@@ -23,7 +23,7 @@ type Options struct {
 	Only         []string // names of causes; all if empty
 	Peers        bool     // compare with other cluster managers, with only an address
 	Pairs        bool     // compare only pairs
-	Fencing      bool     // compare only the three failovers of a cluster with fencing
+	Fencing      bool     // compare only the failovers of a cluster with fencing
 }
 
 // patience is how long to wait for the page or for a node.
@@ -39,6 +39,8 @@ type site struct {
 	nodes  []*netlab.Node
 	// marks returns when each phase ended, as far as the cluster manager logs it.
 	marks func(since time.Time) map[string]time.Time
+	// tool runs one of the commands that Systole and Pacemaker have in common.
+	tool func(ctx context.Context, n *netlab.Node, argv []string) error
 	// settled waits until all nodes are members again.
 	settled func(context.Context) error
 }

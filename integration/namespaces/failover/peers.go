@@ -111,6 +111,10 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 	}
 	defer lab.Close()
 	s := &site{client: stage.NewClient()}
+	s.tool = func(ctx context.Context, n *netlab.Node, argv []string) error {
+		_, err := n.Run(ctx, nil, argv...)
+		return err
+	}
 	for i := range p.nodes {
 		n, err := lab.Add(string(rune('a'+i)), i+1)
 		if err != nil {
@@ -142,10 +146,7 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 	}
 	fmt.Fprintln(out, p.name)
 	if p.tools {
-		if err := tools(ctx, out, func(ctx context.Context, argv []string) error {
-			_, err := s.nodes[0].Run(ctx, nil, argv...)
-			return err
-		}); err != nil {
+		if err := tools(ctx, out, func(ctx context.Context, argv []string) error { return s.tool(ctx, s.nodes[0], argv) }); err != nil {
 			return err
 		}
 	}

@@ -45,6 +45,10 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 	}
 	u.Cluster, u.web, u.resource = c, so.Web, stage.Group
 	s := &site{wire: c.Wire, client: c.Client, nodes: c.Nodes, marks: c.MarksSince, settled: c.AwaitOnline}
+	s.tool = func(ctx context.Context, n *netlab.Node, argv []string) error {
+		_, err := c.Tool(ctx, n, argv[0], argv[1:]...)
+		return err
+	}
 	name, text, causes := "Systole", c.GroupText(), u.causes()
 	if u.warm {
 		u.resource = stage.Address
@@ -67,17 +71,14 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 		more = withDevice(u.nodes)
 	}
 	if u.crashes != "" {
-		causes = deadlines(u.crashes, u.moveEarly, u.boot)
+		causes = s.deadlines(u.crashes, u.moveEarly, u.boot)
 	}
 	if err := c.Configure(ctx, text+more); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s, detect-within %v\n", name, u.detectWithin)
 	if u.warm && u.nodes > 2 && !u.fenced {
-		if err := tools(ctx, out, func(ctx context.Context, argv []string) error {
-			_, err := c.Tool(ctx, c.Nodes[0], argv[0], argv[1:]...)
-			return err
-		}); err != nil {
+		if err := tools(ctx, out, func(ctx context.Context, argv []string) error { return s.tool(ctx, c.Nodes[0], argv) }); err != nil {
 			return err
 		}
 	}
