@@ -66,8 +66,8 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"script":     script.New(scripts),
 		"track":      script.NewTracker(scripts),
 		"vrrp":       vrrp.New(vrrp.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}),
-		"website":    website.Agent{},
-		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
+		"website":    website.Agent{Dir: tmp},
+		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg), Dir: tmp}),
 	}
 	restorer := &restorer{cfg: cfg}
 	for name, a := range all {

@@ -4,6 +4,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,6 +80,10 @@ type Registry struct {
 func New(cfg Config) *Registry {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	cfg.Systemd.StateDir = cmp.Or(cfg.Systemd.StateDir, cfg.tmp())
+	if cfg.Systemd.Copies == nil {
+		cfg.Systemd.Copies = copies{record{cfg}}
 	}
 	absent := newAbsences(cfg)
 	return &Registry{cfg: cfg, natives: natives(cfg, absent), absent: absent, fences: map[string]*fence.Agent{}}

@@ -180,7 +180,18 @@ type Result struct {
 	Wrong []string
 	// NeedsPerson says that a degraded state will not clear by itself. Only native agents set it.
 	NeedsPerson bool `json:",omitempty"`
+	// Busy says that a server is degraded because it does not answer in time. Only native agents set it.
+	Busy Busy `json:",omitempty"`
 }
+
+// Busy is the state of a server that is left running although it does not answer its check; "" for any other.
+type Busy string
+
+// A slow server still serves clients, or did a moment ago. A stalled one serves nobody.
+const (
+	BusySlow    Busy = "slow"
+	BusyStalled Busy = "stalled"
+)
 
 // Failed says whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.
 func (r Result) Failed(op Op) bool {

@@ -23,6 +23,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/silence"
 	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
 	"systole/agents/nofollow"
@@ -70,6 +71,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if s.proxyProtocol {
 		ctx = web.ExpectProxy(ctx)
 	}
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Has: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
@@ -77,9 +79,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
+		d.EndIfHung(ctx, diagnosis)
 		err = d.Stop(ctx, gracefulStop, s.graceful)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, op.CheckLevel)
+		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
 		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
@@ -197,27 +200,35 @@ func (s server) url(master proc.Process) string {
 	return settings{listens: s.listening(held)}.base(s.port, s.ipv6)
 }
 
-// answers is what the start and every monitor ask.
-func (s server) answers(ctx context.Context, master proc.Process) error { return s.ask(ctx, master, 0) }
+// answers is what a start and a reload wait for.
+func (s server) answers(ctx context.Context, master proc.Process) error {
+	base := s.url(master)
+	if base == "" {
+		return nil
+	}
+	return s.askStatus(ctx, master, base)
+}
 
-func (s server) monitor(ctx context.Context, level int) error {
+func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err
 	}
-	return s.ask(ctx, master, level)
-}
-
-// ask makes the requests of a check level.
-func (s server) ask(ctx context.Context, master proc.Process, level int) error {
 	base := s.url(master)
-	switch {
-	case base == "":
+	if base == "" {
 		return nil
-	case level < 10:
-		return s.askStatus(ctx, master, base)
 	}
-	return ocferr.Worst(func() error { return s.askStatus(ctx, master, base) }, func() error { return s.askPage(ctx, base) })
+	status := func(ctx context.Context) error { return s.askStatus(ctx, master, base) }
+	thorough := diagnosis.Op.CheckLevel >= 10
+	if s.status == "" && !thorough {
+		return diagnosis.Pulse(ctx, silence.Most(ctx), status)
+	}
+	return diagnosis.KnockAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
+		if !thorough {
+			return status(ctx)
+		}
+		return ocferr.Worst(func() error { return status(ctx) }, func() error { return s.askPage(ctx, base) })
+	})
 }
 
 func (s server) askStatus(ctx context.Context, master proc.Process, base string) error {

@@ -16,7 +16,7 @@ import (
 // listens. Then it says good-bye, if it can; without it this stays the last
 // primary on record, which is the safe side.
 func (r *replica) demote(ctx context.Context) (err error) {
-	if r.dialect, err = r.monitor(ctx, 0); err != nil {
+	if r.dialect, err = r.monitor(ctx); err != nil {
 		return err
 	}
 	c := r.local()

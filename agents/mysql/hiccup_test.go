@@ -50,3 +50,12 @@ func TestBusyServerHasTheMonitorsTimeout(t *testing.T) {
 	defer resume.Stop()
 	m.do(resources.ActionMonitor, resources.OK)
 }
+
+func TestPausedPrimaryStaysPromoted(t *testing.T) {
+	long(t)
+	_, a, _ := newPair(t)
+	a.hang()
+	resume := time.AfterFunc(askWithin+2*time.Second, func() { a.signal(unix.SIGCONT) })
+	defer resume.Stop()
+	a.do(resources.ActionMonitor, resources.RunningPromoted)
+}

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,7 +138,7 @@ var defaultConfigs = []string{"/etc/my.cnf", "/etc/mysql/my.cnf"}
 
 // identify has the server answer a query through its socket, and proves that it is the process p, with the configured data and file.
 func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.answerWithin, askWithin))
 	defer cancel()
 	c := s.local()
 	defer c.Close()

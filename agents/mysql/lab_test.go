@@ -385,12 +385,15 @@ func TestHungServer(t *testing.T) {
 	m := newMachine(t, "a")
 	m.do(resources.ActionStart, resources.OK)
 	m.hang()
-	m.op.Timeout = time.Second
-	if res := m.do(resources.ActionMonitor, resources.ErrGeneric); res.Status != resources.StatusTimeout {
-		t.Errorf("monitor of a stopped process = %+v", res)
-	}
-	m.op.Timeout = 4 * time.Second // of which three are for a clean shutdown
+	m.agent.Dir = t.TempDir()
+	m.params["check_timeout"] = "1s"
+	m.says(resources.ActionMonitor, resources.ErrGeneric, "the server is hung")
+	m.op.Timeout = 2 * time.Minute
+	began := time.Now()
 	m.do(resources.ActionStop, resources.OK)
+	if took := time.Since(began); took > time.Minute {
+		t.Errorf("the stop has waited %v for a hung server", took)
+	}
 	m.probe(resources.NotRunning)
 }
 

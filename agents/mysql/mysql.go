@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/silence"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -82,6 +83,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources.Result {
+	s.diagnosis = a.diagnosis(s, op)
+	if s.diagnosis.Hung() {
+		s.answerWithin = silence.Grace
+	}
 	if promotable(op) {
 		return a.replica(s, op).execute(ctx)
 	}
@@ -92,9 +97,7 @@ func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources
 	case resources.ActionStop:
 		err = s.stop(ctx, stopGrace(op))
 	case resources.ActionMonitor, "status":
-		if err = s.monitorPatiently(ctx, op.CheckLevel); crowded(err) {
-			err = ocferr.With(resources.Degraded, fmt.Errorf(noRoom, err))
-		}
+		_, err = s.check(ctx, op)
 	case resources.ActionValidateAll:
 		err = s.overruled(ctx, op)
 	case resources.ActionNotify:
@@ -129,6 +132,9 @@ type server struct {
 	loginOptional                                  bool // no account is configured, and none is needed: a refusal is an answer too
 	table                                          string
 	accepted                                       accepted
+
+	diagnosis    silence.Server
+	answerWithin time.Duration // for a login; 0 means askWithin
 }
 
 // account is how to come to a server.

@@ -46,7 +46,7 @@ const takeOverWithin = 5 * time.Second
 func (r *replica) ready(ctx context.Context) (self Instance, err error) {
 	ctx, cancel := context.WithTimeout(ctx, remaining(ctx)*2/3)
 	defer cancel()
-	if r.dialect, err = r.monitor(ctx, 0); err != nil {
+	if r.dialect, err = r.monitor(ctx); err != nil {
 		return self, err
 	}
 	notes, _, err := r.notes(ctx)

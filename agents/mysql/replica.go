@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/silence"
 	"systole/resources"
 )
 
@@ -227,7 +228,7 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	quick, cancel := context.WithTimeout(ctx, time.Until(until)/4)
 	defer cancel()
 	var err error
-	if r.dialect, err = r.monitor(quick, 0); err != nil { // with too many waiting clients it answers nobody
+	if r.dialect, err = r.monitor(quick); err != nil { // with too many waiting clients it answers nobody
 		return 0
 	}
 	c := r.local()
@@ -445,7 +446,7 @@ func (r *replica) notified(ctx context.Context) error {
 	if primary := (named("promoted") || named("master")) && !named("demote"); !primary && r.op.Meta["notify_operation"] != "promote" {
 		return nil // only a primary has something to do, and the next step of a move waits for this answer
 	}
-	if _, running := r.running(); !running {
+	if _, running := r.running(); !running || r.diagnosis.Hung() {
 		return nil
 	}
 	if res := r.watchOver(ctx); !slices.Contains([]resources.Code{resources.OK, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted}, res.Code) {
@@ -464,21 +465,27 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 		return resources.Result{Code: resources.DegradedPromoted, Reason: err.Error()}
 	case primary:
 		return resources.Result{Code: resources.RunningPromoted}
+	case ocferr.Busy(err) != "":
+		return resources.Result{Code: r.whileBusy(ctx), Reason: err.Error(), Busy: ocferr.Busy(err)}
 	case err == nil, ocferr.Is(err, resources.Degraded):
 		return ocferr.Result(context.WithoutCancel(ctx), err)
 	case crowded(err):
-		if code := r.whileCrowded(ctx); code != resources.ErrGeneric {
+		if code := r.whileBusy(ctx); code != resources.ErrGeneric {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
-		return resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
+		res := resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
+		if errors.Is(err, silence.ErrHung) {
+			res.Busy = resources.BusyStalled
+		}
+		return res
 	}
 	return ocferr.Result(sooner, err)
 }
 
-// whileCrowded is the state of a server that has no connection left for the agent, and so cannot be asked for its role. A primary
+// whileBusy is the state of a server that has no connection or no time for the agent, and so cannot be asked for its role. A primary
 // fails only if it has lost a member: its commits may be waiting for the agent then, and would keep their connections for ever.
-func (r *replica) whileCrowded(ctx context.Context) resources.Code {
+func (r *replica) whileBusy(ctx context.Context) resources.Code {
 	notes, _, _ := r.notes(ctx) // without them the monitor's role decides
 	node, last, _ := Latest(notes)
 	role := r.op.Meta["role"]
@@ -493,7 +500,7 @@ func (r *replica) whileCrowded(ctx context.Context) resources.Code {
 
 // examine looks, and does what is due. The error of a server that serves as primary is no failure.
 func (r *replica) examine(ctx context.Context) (primary bool, err error) {
-	if r.dialect, err = r.monitor(ctx, r.op.CheckLevel); err != nil {
+	if r.dialect, err = r.check(ctx, r.op); err != nil {
 		return false, err
 	}
 	c := r.local()

@@ -23,6 +23,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/internal/silence"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 	"systole/resources"
@@ -223,7 +224,7 @@ func (s server) absent() error {
 }
 
 // monitor finds the server, has it answer, and proves that it is the configured one.
-func (s server) monitor(ctx context.Context, level int) (dialect, error) {
+func (s server) monitor(ctx context.Context) (dialect, error) {
 	p, running := s.running()
 	if !running {
 		return 0, s.absent()
@@ -231,27 +232,7 @@ func (s server) monitor(ctx context.Context, level int) (dialect, error) {
 	if err := s.astray(p); err != nil {
 		return 0, err
 	}
-	d, err := s.identify(ctx, p)
-	if err != nil || level < 10 {
-		return d, err
-	}
-	c := s.local()
-	defer c.Close()
-	if _, err := c.word(ctx, "SELECT COUNT(*) FROM "+s.table); err != nil {
-		return d, fmt.Errorf("cannot read the table %s: %w", s.table, err)
-	}
-	return d, nil
-}
-
-// monitorPatiently asks a silent server again while the operation has time. Restarting a busy server would only prolong the outage.
-func (s server) monitorPatiently(ctx context.Context, level int) error {
-	lastTry := time.Now().Add(remaining(ctx) - askWithin)
-	for {
-		_, err := s.monitor(ctx, level)
-		if !errors.Is(err, context.DeadlineExceeded) || time.Now().After(lastTry) {
-			return err
-		}
-	}
+	return s.identify(ctx, p)
 }
 
 // killGrace is how long the kernel may take to end a killed server.
@@ -259,6 +240,10 @@ const killGrace = 5 * time.Second
 
 // stop shuts the server down cleanly, or kills it when grace is over.
 func (s server) stop(ctx context.Context, grace time.Duration) error {
+	if grace > 0 && s.diagnosis.Hung() && !s.recovered(ctx) {
+		grace = min(grace, silence.Grace)
+	}
+	defer s.diagnosis.Acquit()
 	for until, ended := time.Now().Add(grace), 0; ; { // a second one may be waiting for the data
 		p, running := s.running()
 		if !running || p.PID == ended {

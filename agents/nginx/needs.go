@@ -2,14 +2,18 @@ package nginx
 
 import (
 	"cmp"
+	"context"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"systole/agents/internal/daemon"
+	"systole/agents/internal/web"
 )
 
 // This file follows a configuration through its included files, to find what a start needs of the machine.
@@ -19,6 +23,7 @@ type needs struct {
 	files, listens []string
 	certificates   []string // among the files
 	plain          []string // the listens that take plain HTTP
+	relayed        []string // the ports of the stream and mail modules
 }
 
 // fileDirectives name a file that nginx reads at a start.
@@ -26,18 +31,19 @@ var fileDirectives = []string{"load_module", "ssl_certificate_key", "ssl_dhparam
 
 func (s server) needs() needs {
 	n := needs{files: []string{s.program}}
-	n.read(s.configfile, filepath.Dir(s.configfile))
+	n.read(s.configfile, filepath.Dir(s.configfile), "")
 	return n
 }
 
-// read adds a configuration file, once. What cannot be read is for nginx to report.
-func (n *needs) read(file, dir string) {
+// read adds a configuration file, once; outer is the outermost block around its include. What cannot be read is for nginx to report.
+func (n *needs) read(file, dir, outer string) {
 	if slices.Contains(n.files, file) {
 		return
 	}
 	n.files = append(n.files, file)
 	text, _ := os.ReadFile(file)
-	for _, words := range statements(string(text)) {
+	for block, words := range statements(string(text)) {
+		block = cmp.Or(outer, block)
 		path := words[1]
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(dir, path)
@@ -46,10 +52,13 @@ func (n *needs) read(file, dir string) {
 		case words[0] == "include":
 			names, _ := filepath.Glob(path)
 			for _, name := range names {
-				n.read(name, dir)
+				n.read(name, dir, block)
 			}
 		case words[0] == "listen" && !slices.Contains(words, "udp") && !slices.Contains(words, "quic"):
 			n.listens = append(n.listens, words[1])
+			if block != "http" {
+				n.relayed = append(n.relayed, words[1][strings.LastIndexByte(words[1], ':')+1:])
+			}
 			if !slices.Contains(words, "ssl") && !slices.Contains(words, "proxy_protocol") && !strings.HasPrefix(words[1], "unix:") {
 				n.plain = append(n.plain, words[1])
 			}
@@ -75,6 +84,49 @@ func (s server) statusAddress(port string) string {
 		}
 	}
 	return listen
+}
+
+// reading has the configurations that are being read. An included file may be on storage that hangs, and must tie up only one thread.
+var reading sync.Map
+
+// door is an address at which a running server takes HTTP; "" if none is known. A connection to another of its ports would be
+// passed on to a backend, which may count it as a failed login.
+func (s server) door(ctx context.Context, master int) string {
+	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+	defer cancel()
+	read := make(chan needs, 1)
+	if _, stuck := reading.LoadOrStore(s.configfile, true); stuck {
+		return ""
+	}
+	go func() {
+		n := s.needs()
+		reading.Delete(s.configfile)
+		read <- n
+	}()
+	select {
+	case n := <-read:
+		return n.door(daemon.Held(master))
+	case <-ctx.Done():
+		return ""
+	}
+}
+
+func (n needs) door(held []netip.AddrPort) string {
+	for _, addr := range held {
+		if web.Reachable(addr.Addr()) && !n.relays(int(addr.Port())) {
+			return addr.String() // a wildcard leads to this machine
+		}
+	}
+	return ""
+}
+
+func (n needs) relays(port int) bool {
+	return slices.ContainsFunc(n.relayed, func(ports string) bool {
+		first, last, _ := strings.Cut(ports, "-")
+		from, _ := strconv.Atoi(first)
+		to, _ := strconv.Atoi(cmp.Or(last, first))
+		return from <= port && port <= to
+	})
 }
 
 // portsFree is an error if another program has one of the ports, which "nginx -t" does not mind.

@@ -24,6 +24,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/silence"
 	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
 	"systole/agents/process"
@@ -161,6 +162,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	care := s.upkeep(ctx, a.Dir, op)
 	care.Unreadable = err
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Has: s.daemon(ctx).Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.answers) })
@@ -168,9 +170,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
+		s.daemon(ctx).EndIfHung(ctx, diagnosis)
 		err = s.daemon(ctx).Stop(ctx, unix.SIGQUIT, s.graceful)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, op.CheckLevel)
+		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
 		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
@@ -303,7 +306,7 @@ func (s server) responds(ctx context.Context) error {
 	return nil
 }
 
-func (s server) monitor(ctx context.Context, level int) error {
+func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	master, err := s.daemon(ctx).Monitor(ctx)
 	if err != nil {
 		return err
@@ -311,15 +314,23 @@ func (s server) monitor(ctx context.Context, level int) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
+	level := diagnosis.Op.CheckLevel
+	pages := func(ctx context.Context) error { return s.askPages(ctx, level) }
+	checks := []func() error{func() error { return diagnosis.KnockAndAsk(ctx, "tcp", s.door(ctx, master.PID), pages) }}
+	if level >= 30 && len(s.external) > 0 {
+		checks = append(checks, func() error { return s.runExternal(ctx) })
+	}
+	return ocferr.Worst(checks...)
+}
+
+// askPages makes the requests of a check level.
+func (s server) askPages(ctx context.Context, level int) error {
 	var checks []func() error
 	if level >= 10 && s.url != "" {
 		checks = append(checks, func() error { return web.Get(ctx, s.url, s.regex) })
 	}
 	if level >= 20 {
 		checks = append(checks, func() error { return s.deep(ctx) })
-	}
-	if level >= 30 && len(s.external) > 0 {
-		checks = append(checks, func() error { return s.runExternal(ctx) })
 	}
 	return ocferr.Worst(checks...)
 }

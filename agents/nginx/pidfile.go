@@ -8,18 +8,18 @@ import (
 // directive is the first argument of a directive in the main context of a configuration,
 // "" without one. Included files are not followed: the master is found without its pid file, too.
 func directive(conf, name string) string {
-	for depth, words := range statements(conf) {
-		if depth == 0 && words[0] == name {
+	for block, words := range statements(conf) {
+		if block == "" && words[0] == name {
 			return words[1]
 		}
 	}
 	return ""
 }
 
-// statements yields the words of each simple directive that has an argument, with the number of blocks around it.
-func statements(conf string) iter.Seq2[int, []string] {
-	return func(yield func(int, []string) bool) {
-		depth := 0
+// statements yields the words of each simple directive that has an argument, with the name of the outermost block around it.
+func statements(conf string) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		depth, block := 0, ""
 		var words []string
 		for l := (lexer{rest: conf}); ; {
 			tok, quoted, ok := l.next()
@@ -27,13 +27,19 @@ func statements(conf string) iter.Seq2[int, []string] {
 			case !ok:
 				return
 			case !quoted && tok == ";":
-				if len(words) >= 2 && !yield(depth, words) {
+				if len(words) >= 2 && !yield(block, words) {
 					return
 				}
 			case !quoted && tok == "{":
+				if depth == 0 && len(words) > 0 {
+					block = words[0]
+				}
 				depth++
 			case !quoted && tok == "}":
 				depth--
+				if depth == 0 {
+					block = ""
+				}
 			default:
 				words = append(words, tok)
 				continue

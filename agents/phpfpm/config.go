@@ -16,6 +16,7 @@ type settings struct {
 type pool struct {
 	name, listen         string
 	pingPath, statusPath string
+	allowedClients       string
 }
 
 // maxIncluded bounds the files of a configuration.
@@ -98,6 +99,8 @@ func (s *settings) set(section, name, value string) {
 	switch name {
 	case "listen":
 		p.listen = value
+	case "listen.allowed_clients":
+		p.allowedClients = value
 	case "ping.path":
 		p.pingPath = value
 	case "pm.status_path":

@@ -26,6 +26,7 @@ import (
 	"systole/agents/internal/fastcgi"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/silence"
 	"systole/agents/internal/upkeep"
 	"systole/agents/nofollow"
 	"systole/agents/process"
@@ -163,6 +164,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
 		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
 	}
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Has: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
@@ -170,9 +172,10 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
-		err = s.daemon().Stop(ctx, unix.SIGQUIT, s.graceful)
+		d.EndIfHung(ctx, diagnosis)
+		err = d.Stop(ctx, unix.SIGQUIT, s.graceful)
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, op.CheckLevel)
+		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
 		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
@@ -326,7 +329,7 @@ func (s server) all() []pool {
 	return s.pools
 }
 
-func (s server) monitor(ctx context.Context, level int) error {
+func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	master, err := s.daemon().Monitor(ctx)
 	if err != nil {
 		return err
@@ -334,10 +337,27 @@ func (s server) monitor(ctx context.Context, level int) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
-	if level < 10 {
-		return ping(ctx, s.ask)
+	network, addr := s.door()
+	if diagnosis.Op.CheckLevel < 10 {
+		return diagnosis.KnockAndAsk(ctx, network, addr, func(ctx context.Context) error { return ping(ctx, s.ask) })
 	}
-	return s.thorough(ctx)
+	if s.maxQueue > 0 {
+		addr = "" // the administrator wants a long queue to fail, so the monitor must wait to learn its length
+	}
+	return diagnosis.KnockAndAsk(ctx, network, addr, s.thorough)
+}
+
+// door is the address of the first pool that is open to this node; "" if there is none. Knocking at all pools would keep a worker
+// alive in each one that starts them on demand.
+func (s server) door() (network, addr string) {
+	for _, p := range s.all() {
+		network, addr = fastcgi.Address(p.listen)
+		host, _, _ := net.SplitHostPort(addr) // a path has none
+		if p.listen != "" && (p.allowedClients == "" || strings.Contains(p.allowedClients, host)) {
+			return network, addr
+		}
+	}
+	return "", ""
 }
 
 // thorough is what monitors of check level 10 ask.

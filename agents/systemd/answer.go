@@ -5,25 +5,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"net/http"
 	"net/netip"
+	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"systole/agents/check"
-	"systole/agents/check/probe"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
+	"systole/agents/internal/silence"
+	"systole/agents/internal/web"
 	"systole/resources"
 )
 
 // This file checks that the server of an active unit answers, if the monitor has the parameter check. It only ever asks this machine.
 
 const (
-	answerWithin = 4 * time.Second
-	askEvery     = 250 * time.Millisecond
+	askEvery = 250 * time.Millisecond
 	// listensWithin is for servers whose unit is active before they have opened their port.
 	listensWithin = time.Minute
 )
@@ -36,7 +36,7 @@ type serverCheck struct {
 }
 
 func parseCheck(params map[string]string) (c serverCheck, err error) {
-	c = serverCheck{kind: params["check"], within: answerWithin}
+	c = serverCheck{kind: params["check"]}
 	isPage := strings.HasPrefix(c.kind, "/") && !strings.ContainsAny(c.kind, " \t\r\n")
 	if c.kind != "alive" && c.kind != "tcp" && !isPage {
 		return c, fmt.Errorf("check=%q is not valid: expected alive, tcp or a path such as /health", c.kind)
@@ -45,13 +45,8 @@ func parseCheck(params map[string]string) (c serverCheck, err error) {
 	if err != nil || c.address.Port() == 0 {
 		return c, fmt.Errorf("check_address=%q is not valid: expected ADDRESS:PORT", params["check_address"])
 	}
-	if params["check_timeout"] != "" {
-		c.within, err = resources.ParseTime(params["check_timeout"])
-	}
-	if err != nil || c.within < time.Second {
-		return c, fmt.Errorf("check_timeout=%q is not valid: expected 1s or more", params["check_timeout"])
-	}
-	return c, nil
+	c.within, err = silence.Round(params, silence.Brief)
+	return c, err
 }
 
 // errChanged says that the unit was stopped or restarted during the check, so that the outcome means nothing.
@@ -66,42 +61,46 @@ func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State)
 	if err != nil {
 		return ocferr.Errorf(resources.Degraded, "the server is not checked, because %v", err)
 	}
-	err = a.awaitAnswer(ctx, bus, c, st)
+	server := a.server(op, st, c)
+	err = a.awaitAnswer(ctx, bus, server, c, st)
 	failed := err != nil && !errors.Is(err, errChanged) && !ocferr.Is(err, resources.Degraded)
 	if failed && a.cfg.outlastStall(ctx) {
-		return a.awaitAnswer(ctx, bus, c, st)
+		err = a.awaitAnswer(ctx, bus, server, c, st)
+	}
+	if errors.Is(err, silence.ErrHung) && a.isLastCopy(ctx, op) {
+		return a.revive(ctx, bus, op, err)
 	}
 	return err
 }
 
-// awaitAnswer repeats the check until it passes or its time is over.
-func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, c serverCheck, st State) error {
+// awaitAnswer repeats a check that gets wrong answers until it passes or its time is over.
+func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server, c serverCheck, st State) error {
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
-	failure := fmt.Errorf("no reply within %v", c.within)
-	for asking.Err() == nil {
-		complaint := c.ask(asking)
+	examine := server.Pulse
+	if strings.HasPrefix(c.kind, "/") {
+		examine = server.Page
+	}
+	for {
+		complaint := examine(ctx, c.within, c.ask)
 		if complaint == nil {
 			return nil
-		}
-		if asking.Err() == nil {
-			failure = complaint
 		}
 		now, err := bus.State(ctx, a.unit)
 		switch {
 		case err != nil:
 			return err
 		case now.Active != "active" || now.Invocation != st.Invocation:
+			server.Acquit()
 			return errChanged
+		case ocferr.Busy(complaint) != "":
+			return complaint
 		case errors.Is(complaint, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
 			return ocferr.Errorf(resources.Degraded, "unit %s is active, but does not listen on port %d", a.unit, c.address.Port())
-		}
-		select {
-		case <-asking.Done():
-		case <-time.After(askEvery):
+		case errors.Is(complaint, silence.ErrHung), !retry.Sleep(asking, askEvery):
+			return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), complaint)
 		}
 	}
-	return fmt.Errorf("unit %s is active, but fails the check on port %d: %w", a.unit, c.address.Port(), failure)
 }
 
 // toleratesRefusal tells whether a closed port is only worth a warning. A server that was moved to another port on all machines
@@ -145,45 +144,35 @@ func (c serverCheck) ask(ctx context.Context) error {
 }
 
 func (c serverCheck) askAt(ctx context.Context, server netip.AddrPort) error {
-	if c.kind == "alive" {
-		return probe.Alive(ctx, server)
-	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", server.String())
-	if err != nil {
-		return err
-	}
-	conn.Close()
-	if c.kind == "tcp" {
-		return nil
+	switch c.kind {
+	case "alive":
+		return silence.Knock(ctx, "tcp", server.String())
+	case "tcp":
+		return web.Connect(ctx, server.String())
 	}
 	return fetch(ctx, server, c.kind)
 }
 
+// maxPage is how much of a page must arrive.
+const maxPage = 64 << 10
+
 func fetch(ctx context.Context, server netip.AddrPort, page string) error {
-	kind := check.HTTP
-	if server.Port() == check.HTTPS.WellKnownPort() {
-		kind = check.HTTPS
+	base := "http://" + strings.TrimSuffix(server.String(), ":80")
+	if host, secure := strings.CutSuffix(server.String(), ":443"); secure {
+		base = "https://" + host
 	}
-	spec, err := check.Parse(string(kind))
+	target, err := url.Parse(base + page)
 	if err != nil {
 		return err
 	}
-	spec.Path = page
-	ask, err := probe.New(check.Check{Target: server, Spec: spec})
-	if err != nil {
-		return err
+	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxPage}.Do(ctx)
+	if err == nil && response.Status != http.StatusOK {
+		return fmt.Errorf("HTTP status %d: expected 200", response.Status)
 	}
-	result := ask(ctx)
-	if !result.OK {
-		return errors.New(result.Reason)
-	}
-	return nil
+	return err
 }
 
-func isLocal(address netip.Addr) bool {
-	all, _ := net.InterfaceAddrs()
-	return address.IsLoopback() || slices.ContainsFunc(all, func(a net.Addr) bool { return strings.HasPrefix(a.String(), address.String()+"/") })
-}
+func isLocal(address netip.Addr) bool { return !address.IsUnspecified() && web.Reachable(address) }
 
 func bindsNonlocal(address netip.Addr) bool {
 	family := "ipv6"

@@ -14,7 +14,7 @@ import (
 const stalledAfter = 250 * time.Millisecond
 
 // outlastStall waits for a write to the cluster's disk, and says whether a stall has ended. The wait delays no recovery,
-// which could not be recorded meanwhile. Other storage, such as a hung NFS mount, is no excuse for a server.
+// which could not be recorded meanwhile. Other storage, such as a hung NFS mount, is no excuse while another copy works.
 func (c Config) outlastStall(ctx context.Context) bool {
 	if c.WriteDisk == nil {
 		return false

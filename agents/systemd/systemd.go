@@ -2,8 +2,8 @@
 //
 // A unit that is a resource gets a drop-in below /run/systemd/system while it
 // is active: systemd must not restart it by itself, and at shutdown it must
-// leave it to the cluster daemon, which stops it in its own order. Apart from that and
-// the [Guards], nothing is kept; the state of the unit is the state of the resource. A systemd that
+// leave it to the cluster daemon, which stops it in its own order. Apart from that, the [Guards]
+// and notes on a silent server, nothing is kept; the state of the unit is the state of the resource. A systemd that
 // does not answer is asked again until the operation's time is over.
 package systemd
 
@@ -54,6 +54,10 @@ type Config struct {
 	PackageLock string
 	// WriteDisk returns when a write has reached the disk with the cluster's state. Nil means that stalls go unnoticed.
 	WriteDisk func() error
+	// StateDir is where monitors remember a server's silence until the next boot; with "" they do not.
+	StateDir string
+	// Copies may be nil: then a hung instance of a clone fails even if it is the last one.
+	Copies Copies
 }
 
 // Agent is one unit. It has no state and is safe for concurrent use.
@@ -155,6 +159,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStart:
 		err = a.start(ctx, bus)
 	case resources.ActionStop:
+		a.endIfHung(ctx, bus, op)
 		err = a.stop(ctx, bus)
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, bus, op)

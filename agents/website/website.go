@@ -48,6 +48,8 @@ var Metadata = resources.Metadata{
 type Agent struct {
 	// RunDir has the markers; the default is /run/systole-website.
 	RunDir string
+	// Dir is where monitors remember for how long the site has been silent; with "" they do not.
+	Dir string
 }
 
 // MetaData is the OCF document.
@@ -72,7 +74,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			return resources.Result{Code: resources.NotRunning, Reason: "the site is not started on this node: there is no file " + marker}
 		}
 		if err == nil && !op.IsProbe() {
-			err = ocferr.Warnings(s.checkDirectory(ctx), visitor.Check(ctx, s.checkFront))
+			err = ocferr.Warnings(s.checkDirectory(ctx), visitor.Check(ctx, s.pages.Server(a.Dir, op), s.checkFront))
 		}
 	case resources.ActionValidateAll:
 		err = phpmodules.Check(phpmodules.Dir)

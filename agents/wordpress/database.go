@@ -52,6 +52,7 @@ func (d database) open() (*sql.DB, error) {
 	cfg.Net, cfg.Addr = d.address()
 	cfg.User, cfg.Passwd, cfg.DBName = d.user, d.password, d.name
 	cfg.Timeout = askWithin
+	cfg.Params = map[string]string{"lock_wait_timeout": "1"}
 	cfg.Logger = quiet{}
 	connector, err := driver.NewConnector(cfg)
 	if err != nil {
@@ -77,6 +78,23 @@ func (d database) ask(ctx context.Context) (hasSite bool, err error) {
 	}
 	defer db.Close()
 	return d.hasSite(ctx, db)
+}
+
+// occupied returns why the database is busy, if that is what an error says.
+func occupied(err error) error {
+	e, ok := errors.AsType[*driver.MySQLError](err)
+	if !ok {
+		return nil
+	}
+	switch e.Number {
+	case 1205:
+		return errors.New("another client of the database, such as a backup, has locked the site's tables")
+	case 1040:
+		return errors.New("the database has reached max_connections")
+	case 1203, 1226:
+		return errors.New("the site's database account has reached a limit, such as max_user_connections")
+	}
+	return nil
 }
 
 // hasSite tells whether the site is installed in it.

@@ -27,6 +27,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/phpmodules"
 	"systole/agents/internal/retry"
+	"systole/agents/internal/silence"
 	"systole/agents/internal/visitor"
 	"systole/resources"
 )
@@ -43,6 +44,8 @@ type Cluster interface {
 type Config struct {
 	// RunDir is for secret files; default /run/systole-wordpress.
 	RunDir string
+	// Dir is where monitors remember for how long the site has been silent; with "" they do not.
+	Dir string
 	// Cluster may be nil: then versions are not compared.
 	Cluster Cluster
 }
@@ -172,7 +175,7 @@ func (s site) start(ctx context.Context) error {
 	if err := s.configure(); err != nil {
 		return err
 	}
-	if !s.install || s.foreignConfig() || !s.awaitDatabase(ctx) {
+	if !s.install || s.foreignConfig() || !s.needsInstalling(ctx) {
 		return nil
 	}
 	if err := s.installOnce(ctx); err != nil {
@@ -183,18 +186,24 @@ func (s site) start(ctx context.Context) error {
 
 const pollInterval = 250 * time.Millisecond
 
-// awaitDatabase says whether the database answers within half of the operation's time. The other half is for the installation.
-func (s site) awaitDatabase(ctx context.Context) bool {
+// needsInstalling says whether the database answers within half of the operation's time, and has no site. The other half is for
+// the installation. A busy database is in use, so the address does not wait for it.
+func (s site) needsInstalling(ctx context.Context) bool {
 	limit := resources.DefaultTimeout
 	if end, bounded := ctx.Deadline(); bounded {
 		limit = time.Until(end)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit/2)
 	defer cancel()
-	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
-		_, err := s.db.ask(ctx)
+	var hasSite bool
+	err := retry.Until(ctx, pollInterval, func(ctx context.Context) (err error) {
+		hasSite, err = s.db.ask(ctx)
+		if occupied(err) != nil {
+			return retry.Final(err)
+		}
 		return err
-	}) == nil
+	})
+	return err == nil && !hasSite
 }
 
 func (s site) stop() error {
@@ -223,7 +232,7 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 		return resources.Result{}
 	}
 	uploads := s.checkUploads(ctx)
-	serving := s.checkServing(ctx)
+	serving := s.checkServing(ctx, s.pages.Server(a.cfg.Dir, op))
 	if isFailure(serving) && op.CheckLevel >= strictLevel {
 		return ocferr.Result(ctx, serving)
 	}
@@ -240,19 +249,29 @@ func (s site) checkUploads(ctx context.Context) error {
 }
 
 // checkServing does not blame this node for pages that fail along with the database.
-func (s site) checkServing(ctx context.Context) error {
-	if err := s.checkDatabase(ctx); err != nil {
+func (s site) checkServing(ctx context.Context, server silence.Server) error {
+	database := func() error { return server.Pulse(ctx, 2*askWithin, s.checkDatabase) }
+	if err := database(); err != nil {
 		return err
 	}
-	if err := visitor.Check(ctx, s.checkPages); err != nil {
-		return cmp.Or(s.checkDatabase(ctx), err)
+	pages := server
+	if server.Op.CheckLevel >= strictLevel {
+		pages.Kind = silence.Pool
 	}
-	return nil
+	err := visitor.Check(ctx, pages, s.checkPages)
+	if err != nil && ocferr.Busy(err) == "" {
+		return cmp.Or(database(), err)
+	}
+	return err
 }
 
 func (s site) checkDatabase(ctx context.Context) error {
 	hasSite, err := s.db.ask(ctx)
 	switch {
+	case occupied(err) != nil:
+		return silence.TurnedAway(occupied(err))
+	case silence.Unanswered(err):
+		return silence.TurnedAway(errors.New("it cannot query the database, which does not answer"))
 	case err != nil:
 		return ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err)
 	case !hasSite:

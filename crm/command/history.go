@@ -28,6 +28,9 @@ const AttrLeaseStop = "stopped-by-lease"
 // AttrNeedsPerson is the key in [Result.Extra] for [resources.Result.NeedsPerson]. The value is "true".
 const AttrNeedsPerson = "needs-person"
 
+// AttrBusy is the key in [Result.Extra] for [resources.Result.Busy].
+const AttrBusy = "busy"
+
 // History is the recorded operations of one resource on one node. The zero value has none.
 type History struct{ element *cib.Element }
 
@@ -264,6 +267,9 @@ func (o Operation) Outcome() string { return o.get("transition-magic") }
 func (o Operation) Same(other Operation) bool {
 	return o == other || o.Exists() && other.Exists() && cib.Equal(o.element, other.element)
 }
+
+// Busy is the record's [AttrBusy].
+func (o Operation) Busy() resources.Busy { return resources.Busy(o.get(AttrBusy)) }
 
 // NeedsPerson says whether the record has [AttrNeedsPerson].
 func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }

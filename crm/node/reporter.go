@@ -139,6 +139,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Result.Status == resources.StatusPending {
 		out.Extra["call-id"] = "-1" // as in every pending record; the log still needs Call to recognize a repetition
 	}
+	if r.Result.Busy != "" {
+		out.Extra[command.AttrBusy] = string(r.Result.Busy)
+	}
 	if r.Result.NeedsPerson {
 		out.Extra[command.AttrNeedsPerson] = "true"
 	}

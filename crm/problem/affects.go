@@ -40,6 +40,6 @@ func (k Kind) Label() string {
 	return map[Kind]string{
 		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "down",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
-		NoFailover: "no failover",
+		NoFailover: "no failover", Busy: "busy",
 	}[k]
 }

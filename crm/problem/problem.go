@@ -24,6 +24,7 @@ const (
 	Down        Kind = "down"        // a resource should run, and runs nowhere
 	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
 	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
+	Busy        Kind = "busy"        // a server does not answer its check, but makes progress or waits for something else
 	NotReady    Kind = "not-ready"   // a node may have to take over a resource, and the agent's validation fails there
 	Files       Kind = "files"       // the files that a resource lists in same-files are not the same on two nodes
 	Drill       Kind = "drill"       // the last drill has failed
@@ -43,7 +44,7 @@ const (
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Stray, SeparateData, NoFailover, NotReady, Held, Files, Drill, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, NotReady, Held, Files, Drill, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

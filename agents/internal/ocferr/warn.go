@@ -1,6 +1,7 @@
 package ocferr
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
@@ -21,6 +22,7 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	}
 	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
 	res.NeedsPerson = res.NeedsPerson || needsPerson(warning)
+	res.Busy = cmp.Or(res.Busy, Busy(warning))
 	switch res.Code {
 	case resources.OK:
 		res.Code = resources.Degraded
@@ -42,6 +44,9 @@ func Warnings(errs ...error) error {
 		return nil
 	}
 	all := Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
+	if degree := Busy(errors.Join(errs...)); degree != "" {
+		all = busy{all, degree}
+	}
 	if needsPerson(errors.Join(errs...)) {
 		return Lastingf("%w", all)
 	}
@@ -63,6 +68,25 @@ func needsPerson(err error) bool {
 	return ok
 }
 
+// busy marks the warning of a server that does not answer in time.
+type busy struct {
+	error
+	degree resources.Busy
+}
+
+func (b busy) Unwrap() error { return b.error }
+
+// Busyf is the warning of a busy server.
+func Busyf(degree resources.Busy, format string, args ...any) error {
+	return busy{Errorf(resources.Degraded, format, args...), degree}
+}
+
+// Busy is the degree of a warning from [Busyf]; "" for any other error.
+func Busy(err error) resources.Busy {
+	b, _ := errors.AsType[busy](err)
+	return b.degree
+}
+
 // NextStart is the warning of a running service that could not be started again; nil for nil.
 func NextStart(obstacle error) error {
 	if obstacle == nil {
@@ -71,11 +95,11 @@ func NextStart(obstacle error) error {
 	return Lastingf("the next start would fail: %w", obstacle)
 }
 
-// Worst runs checks until one fails. If none does, it returns the first warning among their errors.
+// Worst runs checks until one fails or finds the server busy. If none does, it returns the first warning among their errors.
 func Worst(checks ...func() error) (warning error) {
 	for _, check := range checks {
 		err := check()
-		if err != nil && !Is(err, resources.Degraded) {
+		if err != nil && !Is(err, resources.Degraded) || Busy(err) != "" {
 			return err
 		}
 		if warning == nil {

@@ -140,6 +140,13 @@ func SessionOf(pid int) int {
 	return session
 }
 
+// ParentOf is the parent of a process; 0 if there is no such process.
+func ParentOf(pid int) int {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	p, _ := parseStat(string(stat))
+	return p.Parent
+}
+
 // Session lists the living processes of a session.
 func Session(sid int) []Process {
 	return Select(func(pid int) bool { return SessionOf(pid) == sid })

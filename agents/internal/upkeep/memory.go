@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/silence"
 )
 
 // This file remembers verdicts from one monitor to the next, and decides when a check is repeated.
@@ -114,6 +116,7 @@ func (s Server) file() string {
 func (s Server) digest() string {
 	params := maps.Clone(s.Op.Params)
 	delete(params, "OCF_CHECK_LEVEL")
+	delete(params, silence.Parameter)
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, params)))
 }
 

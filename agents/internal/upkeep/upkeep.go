@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/silence"
 	"systole/resources"
 )
 
@@ -92,7 +93,7 @@ func (s Server) Forget() { s.save(memory{}) }
 
 // Review adds the warnings to the result of a recurring monitor that has found the server running. Other results stay as they are.
 func (s Server) Review(ctx context.Context, res resources.Result) resources.Result {
-	if !ocferr.MayWarn(s.Op, res) {
+	if !ocferr.MayWarn(s.Op, res) || res.Busy != "" { // a busy server would not answer these checks either
 		return res
 	}
 	within := reviewWithin
@@ -125,6 +126,9 @@ func (s Server) review(ctx context.Context) string {
 		return m.Warning
 	}
 	var warnings []string
+	if _, err := silence.Round(s.Op.Params, 0); err != nil {
+		warnings = append(warnings, err.Error())
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.Checks)) {
 		warnings = append(warnings, m.check(ctx, name, s.Checks[name]))
 	}

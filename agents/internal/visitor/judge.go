@@ -2,6 +2,7 @@ package visitor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,9 @@ import (
 	"regexp"
 	"sync"
 	"time"
+
+	"systole/agents/internal/silence"
+	"systole/resources"
 )
 
 // This file says what is wrong with a page.
@@ -23,15 +27,18 @@ const (
 	expiryNotice = 14 * 24 * time.Hour
 )
 
+// Server is the server of the pages, for the monitor of a resource that only watches it.
+func (s Site) Server(dir string, op resources.Op) silence.Server {
+	return silence.Server{Dir: dir, Op: op, Kind: silence.Watched, Address: cmp.Or(s.FPM, s.Address)}
+}
+
 // Check runs a check of pages, and repeats it for a moment if it fails. It never gives up on a slow page in order to ask again: PHP
 // goes on rendering the abandoned page, so each attempt would be slower than the one before.
-func Check(ctx context.Context, check func(context.Context) error) error {
-	limit := checkWithin
-	if end, bounded := ctx.Deadline(); bounded {
-		limit = min(limit, time.Until(end)*3/4)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func Check(ctx context.Context, server silence.Server, check silence.Question) error {
+	return server.Page(ctx, min(checkWithin, silence.Most(ctx)), func(ctx context.Context) error { return settled(ctx, check) })
+}
+
+func settled(ctx context.Context, check silence.Question) error {
 	settling, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
 	for {

@@ -7,18 +7,16 @@ package visitor
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
 
 	"systole/agents/internal/fastcgi"
+	"systole/agents/internal/web"
 )
 
 // Site says where the pages are. It has either Address or FPM.
@@ -99,14 +97,14 @@ func (s Site) requestFPM(ctx context.Context, target *url.URL) (Page, error) {
 
 func (s Site) requestHTTP(ctx context.Context, target *url.URL) (Page, error) {
 	address := s.addressFor(target)
-	page, err := roundTrip(ctx, address, target)
+	r, err := web.Request{URL: target, Address: address, MaxBody: maxPage}.Do(ctx)
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // without the client's port, which would make each monitor's reason a new one
 	}
 	if err != nil {
 		return Page{}, fmt.Errorf("cannot get %s from %s: %w", target, address, err)
 	}
-	return page, nil
+	return Page{Status: r.Status, Location: r.Location, Body: r.Body, Certificate: r.Certificate}, nil
 }
 
 // addressFor returns where the server takes a request. After a switch to HTTPS that is not the configured port.
@@ -122,31 +120,4 @@ func (s Site) addressFor(target *url.URL) string {
 		return s.Address
 	}
 	return net.JoinHostPort(host, cmp.Or(target.Port(), defaultPorts[target.Scheme]))
-}
-
-func roundTrip(ctx context.Context, address string, target *url.URL) (Page, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
-	if err != nil {
-		return Page{}, err
-	}
-	request.Header.Set("User-Agent", "systole")
-	transport := &http.Transport{
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
-		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, address)
-		},
-	}
-	defer transport.CloseIdleConnections()
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		return Page{}, err
-	}
-	defer response.Body.Close()
-	page := Page{Status: response.StatusCode, Location: response.Header.Get("Location")}
-	if response.TLS != nil {
-		page.Certificate = response.TLS.PeerCertificates[0]
-	}
-	page.Body, err = io.ReadAll(io.LimitReader(response.Body, maxPage))
-	return page, err
 }

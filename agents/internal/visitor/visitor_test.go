@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"systole/agents/internal/silence"
 )
 
 func site(t *testing.T, url, address string) Site {
@@ -77,7 +79,7 @@ func TestOnlyAQuickFailureIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for takes, want := range map[time.Duration]int{time.Millisecond: 2, 12 * time.Second: 1} {
 			requests := 0
-			err := Check(t.Context(), func(context.Context) error {
+			err := Check(t.Context(), silence.Server{}, func(context.Context) error {
 				requests++
 				time.Sleep(takes)
 				return errors.New("wrong page")

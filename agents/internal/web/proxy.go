@@ -2,10 +2,8 @@ package web
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
 )
 
 // This file reaches servers that expect the PROXY protocol of a load balancer, and hang up on other clients.
@@ -17,31 +15,7 @@ func ExpectProxy(ctx context.Context) context.Context {
 	return context.WithValue(ctx, proxyKey{}, true)
 }
 
-// unanswered marks a request that the server may not have understood.
-type unanswered struct{ error }
-
-func (u unanswered) Unwrap() error { return u.error }
-
-// eitherWay asks with and without the PROXY protocol, until the server has understood.
-func eitherWay(ctx context.Context, ask func(*http.Transport) error) error {
-	expected := ctx.Value(proxyKey{}) != nil
-	var first error
-	for _, proxied := range []bool{expected, !expected} {
-		t := &http.Transport{DisableKeepAlives: true}
-		if proxied {
-			t.DialContext = dialAsProxy
-		}
-		err := ask(t)
-		t.CloseIdleConnections()
-		if _, again := errors.AsType[unanswered](err); !again {
-			return err
-		}
-		if first == nil {
-			first = err
-		}
-	}
-	return first
-}
+func expectsProxy(ctx context.Context) bool { return ctx.Value(proxyKey{}) != nil }
 
 // dialAsProxy begins a connection with a header of version 1 that has the connection's own addresses.
 func dialAsProxy(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -50,34 +49,26 @@ func Connect(ctx context.Context, addr string) error {
 func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
+	target, err := url.Parse(page)
 	if err != nil {
 		return errors.New("the URL of the page to check is not valid") // the cause quotes it
 	}
-	if u := req.URL.User; u != nil {
-		password, _ := u.Password()
-		req.SetBasicAuth(u.Username(), password)
-	}
-	req.Close = true
 	ask := func(verify bool) error {
-		return eitherWay(ctx, func(t *http.Transport) error {
-			t.TLSClientConfig = &tls.Config{InsecureSkipVerify: !verify}
-			return fetch(t, req, want)
-		})
+		return fetch(ctx, Request{URL: target, Verify: verify, MaxBody: maxBody}, want)
 	}
-	host := req.URL.Hostname()
+	host := target.Hostname()
 	loopback := host == "localhost" || net.ParseIP(host).IsLoopback() // no certificate has this name, and nobody is in between
 	err = ask(!loopback)
 	distrust, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {
 		return err
 	}
-	if req.URL.User == nil { // a password goes to no server that may be another
+	if target.User == nil { // a password goes to no server that may be another
 		if err := ask(false); err != nil {
 			return err
 		}
 	}
-	return ocferr.Errorf(resources.Degraded, "the certificate of %s %s", req.URL.Host, flaw(distrust.Err))
+	return ocferr.Errorf(resources.Degraded, "the certificate of %s %s", target.Host, flaw(distrust.Err))
 }
 
 // flaw says what is wrong with a certificate, without the present time.
@@ -89,30 +80,18 @@ func flaw(err error) string {
 }
 
 // fetch makes one request and judges the response.
-func fetch(t *http.Transport, req *http.Request, want *regexp.Regexp) error {
+func fetch(ctx context.Context, req Request, want *regexp.Regexp) error {
 	page := req.URL.Redacted()
-	resp, err := t.RoundTrip(req)
-	if _, distrusted := errors.AsType[*tls.CertificateVerificationError](err); distrusted {
-		return err
-	}
-	if err != nil {
-		return unanswered{fmt.Errorf("cannot get %s: %w", page, err)}
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusBadRequest {
-		return unanswered{fmt.Errorf("cannot get %s: %s", page, resp.Status)}
-	}
-	if resp.StatusCode >= 400 {
-		return fmt.Errorf("cannot get %s: %s", page, resp.Status)
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-	if err != nil {
+	resp, err := req.Do(ctx)
+	switch {
+	case err != nil:
 		return fmt.Errorf("cannot get %s: %w", page, err)
-	}
-	if want.Match(body) {
+	case resp.Status >= http.StatusBadRequest:
+		return fmt.Errorf("cannot get %s: %d %s", page, resp.Status, http.StatusText(resp.Status))
+	case want.Match(resp.Body):
 		return nil
 	}
-	if to, err := resp.Location(); err == nil && to.Scheme == "https" && req.URL.Scheme == "http" {
+	if to, err := url.Parse(resp.Location); err == nil && to.Scheme == "https" && req.URL.Scheme == "http" {
 		return ocferr.Errorf(resources.Degraded, "%s redirects to HTTPS, so its content is not checked; give the resource the https:// URL", page)
 	}
 	return fmt.Errorf("get %s: the response does not match %q", page, want)
@@ -172,17 +151,11 @@ func assigned(ip netip.Addr) bool {
 func Alive(ctx context.Context, addr string) error {
 	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
-	return eitherWay(ctx, func(t *http.Transport) error { return alive(ctx, t, addr) })
-}
-
-func alive(ctx context.Context, t *http.Transport, addr string) error {
 	ask := func(method, target string) error {
-		req := &http.Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}, Header: http.Header{}}
-		resp, err := t.RoundTrip(req.WithContext(ctx))
-		if err != nil {
-			return unanswered{fmt.Errorf("cannot query %s: %w", addr, err)}
+		if _, err := (Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}}).Do(ctx); err != nil {
+			return fmt.Errorf("cannot query %s: %w", addr, err)
 		}
-		return resp.Body.Close()
+		return nil
 	}
 	err := ask(http.MethodOptions, "*")
 	if err != nil && ask(http.MethodHead, "/") == nil {

@@ -157,7 +157,9 @@ func (r *run) obstacle(ctx context.Context, services drill.Services) error {
 		return errors.New("the cluster is still busy")
 	}
 	r.CatchUp(ctx)
-	grave := func(p problem.Problem) bool { return p.Kind == problem.Degraded || p.Severity == problem.Critical }
+	grave := func(p problem.Problem) bool {
+		return p.Kind == problem.Degraded || p.Kind == problem.Busy || p.Severity == problem.Critical
+	}
 	if err := r.firstProblem(ctx, grave); err != nil {
 		return err
 	}

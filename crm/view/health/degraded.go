@@ -15,7 +15,7 @@ import (
 // degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
 func (c *cluster) degraded() {
 	for _, v := range c.services {
-		nodes, reasons, needsPerson := c.complaints(v)
+		nodes, reasons, needsPerson := c.complaints(v, notBusy)
 		starting, awaited := c.absent(v)
 		if nodes == nil && starting == nil {
 			continue
@@ -73,8 +73,8 @@ func (c *cluster) onStandby(v *service) (nodes []string) {
 	return nodes
 }
 
-// complaints returns the nodes on which the monitor of a service answers "degraded", its reasons, and whether waiting will not help.
-func (c *cluster) complaints(v *service) (nodes, reasons []string, needsPerson bool) {
+// complaints returns the nodes on which a chosen monitor of a service answers "degraded", its reasons, and whether waiting will not help.
+func (c *cluster) complaints(v *service, chosen func(command.Operation) bool) (nodes, reasons []string, needsPerson bool) {
 	saidBy := map[string][]string{}
 	for _, r := range v.instances {
 		if !c.serving(r) {
@@ -82,7 +82,7 @@ func (c *cluster) complaints(v *service) (nodes, reasons []string, needsPerson b
 		}
 		node := &c.s.Nodes[r.Active[0]]
 		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
-			if op.Interval() > 0 && op.Degraded() && !slices.Contains(nodes, node.Name) {
+			if op.Interval() > 0 && op.Degraded() && chosen(op) && !slices.Contains(nodes, node.Name) {
 				reason := cmp.Or(op.Reason(), "its agent gave no reason")
 				if saidBy[reason] == nil {
 					reasons = append(reasons, reason)

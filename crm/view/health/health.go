@@ -59,6 +59,7 @@ func Find(f Facts) []problem.Problem {
 		c.outages()
 	}
 	c.failures()
+	c.busy()
 	c.degraded()
 	c.holds()
 	c.separateData()

@@ -1,0 +1,82 @@
+package silence
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"time"
+)
+
+// This file carries findings from one operation to the next. A file that cannot be read or written remembers nothing.
+
+func (s Server) file(prefix string) string {
+	return filepath.Join(s.Dir, prefix+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource)))
+}
+
+func (s Server) spellFile(about topic) string {
+	return s.file(fmt.Sprintf("silent-%s%d-", about, s.Op.CheckLevel))
+}
+
+// lateMost is how late a monitor may be, and still continue the spell that the one before it has seen.
+const lateMost = time.Minute
+
+func (s Server) recall(about topic, now time.Time) (past spell) {
+	if s.Dir == "" {
+		return past
+	}
+	text, _ := os.ReadFile(s.spellFile(about))
+	_ = json.Unmarshal(text, &past)
+	if now.Sub(past.Seen).Abs() > s.Op.Interval+lateMost {
+		return past.ended()
+	}
+	return past
+}
+
+func (s Server) remember(about topic, past, now spell) {
+	if !reflect.DeepEqual(past, now) {
+		text, _ := json.Marshal(now) // it has only numbers and times
+		s.write(s.spellFile(about), text)
+	}
+}
+
+func (s Server) write(file string, text []byte) {
+	if s.Dir != "" {
+		_ = os.MkdirAll(s.Dir, 0o755)
+		_ = os.WriteFile(file, text, 0o600)
+	}
+}
+
+const (
+	hungPrefix = "hung-"
+	// verdictLasts covers the stops that precede the server's own. A server that nobody has checked since may have recovered.
+	verdictLasts = 5 * time.Minute
+)
+
+func (s Server) condemn() { s.write(s.file(hungPrefix), []byte("\n")) }
+
+// Hung tells whether the last monitor has found the server hung. Its stop then gets only [Grace].
+func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), verdictLasts) }
+
+// Acquit withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
+func (s Server) Acquit() {
+	if s.Dir != "" {
+		_ = os.Remove(s.file(hungPrefix))
+	}
+}
+
+// recoveryWaits tells whether a server on this node has just been found hung. Its restart has to wait for the monitors of the
+// resources that depend on it.
+func (s Server) recoveryWaits() bool {
+	verdicts, _ := filepath.Glob(filepath.Join(s.Dir, hungPrefix+"*"))
+	return s.Dir != "" && slices.ContainsFunc(verdicts, func(file string) bool { return newer(file, Brief) })
+}
+
+func newer(file string, age time.Duration) bool {
+	info, err := os.Stat(file)
+	return err == nil && time.Since(info.ModTime()) < age
+}

@@ -1,0 +1,35 @@
+package silence
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/resources"
+)
+
+// Parameter is the parameter of a monitor that sets the length of a round.
+const Parameter = "check_timeout"
+
+// Round returns the length of a round that a monitor's parameters ask for. It is the usual one if they name none, or an invalid one.
+func Round(params map[string]string, usual time.Duration) (time.Duration, error) {
+	text := params[Parameter]
+	if text == "" {
+		return usual, nil
+	}
+	length, err := resources.ParseTime(text)
+	if err != nil || length < time.Second {
+		return usual, fmt.Errorf("%s=%q is not valid: expected 1s or more", Parameter, text)
+	}
+	return length, nil
+}
+
+// Most is a round with most of the time that the administrator has given the operation.
+func Most(ctx context.Context) time.Duration { return max(Brief, remaining(ctx)*3/4) }
+
+func remaining(ctx context.Context) time.Duration {
+	if end, bounded := ctx.Deadline(); bounded {
+		return time.Until(end)
+	}
+	return resources.DefaultTimeout
+}

@@ -1,0 +1,212 @@
+// Package silence tells a busy server from a hung one, for the monitors of all agents that ask a server. DESIGN.md has the rule.
+//
+// It only looks: it never signals a process. No goroutine outlives a call.
+package silence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+// Server is a resource's server, as one operation sees it.
+type Server struct {
+	// Dir is for state that ends with the boot. With "" nothing is remembered, so a server in doubt fails after one round.
+	Dir  string
+	Op   resources.Op
+	Kind Kind
+	// Has chooses the server's processes, and may be nil. If none of them listens, those that listen at Address count.
+	Has func(pid int) bool
+	// Address is a local HOST:PORT or the path of a socket; it may be "".
+	Address string
+	// Firm says that the administrator has limited the silence to one round, unless the server is clearly busy.
+	Firm bool
+	// Spare tells whether another copy could take over. Nil means that there is none.
+	Spare func(context.Context) bool
+	// Announce tells the other copies whether this one is silent. It may be nil.
+	Announce func(ctx context.Context, silent bool) error
+}
+
+// Kind says which excuses a server has.
+type Kind int
+
+const (
+	// General is a server of which nothing more is known.
+	General Kind = iota
+	// Pool gives each request a worker, which may run an application for a long time.
+	Pool
+	// Database answers a login whatever its other clients do.
+	Database
+	// Watched belongs to another resource, which is the one to fail.
+	Watched
+)
+
+// Question asks a server something. It must return when its context ends.
+type Question func(context.Context) error
+
+// ErrHung is in the error of a server that has failed by its silence.
+var ErrHung = errors.New("the server is hung")
+
+// TurnedAway marks an answer in which the server itself says that it is busy.
+func TurnedAway(why error) error { return turnedAway{why} }
+
+type turnedAway struct{ error }
+
+const (
+	// Brief is the silence after which a server is reported as busy, and the round of a unit.
+	Brief = 4 * time.Second
+	// Grace is how long a hung server has to stop by itself.
+	Grace = time.Second
+
+	sampleEvery = 500 * time.Millisecond
+	// clusterWithin bounds a request to the cluster, which may have no DC.
+	clusterWithin = 2 * time.Second
+)
+
+// Pulse asks something that costs the server nothing. The monitor's check_timeout overrides the length of the round. It returns
+// the question's own error, a warning that the server is busy, or [ErrHung].
+func (s Server) Pulse(ctx context.Context, round time.Duration, ask Question) error {
+	round, _ = Round(s.Op.Params, round) // the agent warns of an invalid one
+	return s.examine(ctx, pulse, round, ask)
+}
+
+// Page is like Pulse for a question that may rightly take long, and so always gets its whole round.
+func (s Server) Page(ctx context.Context, round time.Duration, ask Question) error {
+	return s.examine(ctx, page, round, ask)
+}
+
+// topic is what a question is about.
+type topic string
+
+const (
+	pulse topic = "pulse"
+	page  topic = "page"
+)
+
+func (s Server) examine(ctx context.Context, about topic, length time.Duration, ask Question) error {
+	began := time.Now()
+	past := s.recall(about, began)
+	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), spell: past}
+	answer := r.await(ctx, ask)
+	defer func() { s.remember(about, past, r.spell) }()
+	refusal, refused := errors.AsType[turnedAway](answer)
+	switch {
+	case refused:
+		r.glance(ctx)
+	case !errors.Is(answer, errSilent):
+		s.Acquit()
+		r.announce(ctx, false)
+		r.spell = r.spell.ended()
+		return answer
+	}
+	c := circumstances{
+		kind: s.Kind, about: about, firm: s.Firm || s.Dir == "", refusal: refusal.error,
+		spare: s.hasSpare(ctx), began: began, now: time.Now(),
+	}
+	var v verdict
+	v, r.spell = judge(r.seen, r.spell, c)
+	if v.hung() {
+		s.condemn()
+	} else {
+		s.Acquit()
+	}
+	return v.err()
+}
+
+func (s Server) hasSpare(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, clusterWithin)
+	defer cancel()
+	return s.Spare != nil && s.Spare(ctx)
+}
+
+// round is the wait for one answer.
+type round struct {
+	Server
+	about  topic
+	length time.Duration
+	spell  spell
+	seen   evidence
+}
+
+var errSilent = errors.New("the server does not answer")
+
+// await returns the answer or errSilent, and gathers evidence meanwhile.
+func (r *round) await(ctx context.Context, ask Question) error {
+	// Questions take their own limits from the deadline, and must not give up before the round does.
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*r.length+time.Minute)
+	answer := make(chan error, 1)
+	go func() {
+		defer close(answer)
+		answer <- insist(asking, ask)
+	}()
+	defer func() {
+		cancel()
+		<-answer
+	}()
+	for waited := time.Duration(0); !r.isOver(waited); {
+		began := time.Now()
+		select {
+		case err := <-answer:
+			return err
+		case <-ctx.Done(): // a round that is cut short proves nothing
+			return fmt.Errorf("the server has not answered: %w", context.Cause(ctx))
+		case <-time.After(min(sampleEvery, r.length-waited)):
+		}
+		r.seen.add(r.sample(), r.Kind)
+		waited += min(time.Since(began), 2*sampleEvery) // more is a pause of the machine, in which the server could not answer
+		if waited >= r.length/2 {
+			r.announce(ctx, true)
+		}
+	}
+	if len(answer) > 0 {
+		return <-answer
+	}
+	return errSilent
+}
+
+func (r *round) isOver(waited time.Duration) bool {
+	switch {
+	case waited >= r.length:
+		return true
+	case r.Kind == Watched:
+		return waited > 0 && r.recoveryWaits()
+	}
+	return r.about == pulse && waited >= Brief && r.seen.clearlyBusy()
+}
+
+// insist asks again while the server's queue is full, or the question gives up by itself.
+func insist(ctx context.Context, ask Question) error {
+	for {
+		err := ask(ctx)
+		if !Unanswered(err) || !retry.Sleep(ctx, sampleEvery/5) {
+			return err
+		}
+	}
+}
+
+// Unanswered tells whether an error only says that the server was silent.
+func Unanswered(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ETIMEDOUT)
+}
+
+// glance looks for progress in a server that has turned the question away.
+func (r *round) glance(ctx context.Context) {
+	r.seen.add(r.sample(), r.Kind)
+	retry.Sleep(ctx, sampleEvery)
+	r.seen.add(r.sample(), r.Kind)
+}
+
+func (r *round) announce(ctx context.Context, silent bool) {
+	if r.Announce == nil || r.spell.Announced == silent {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterWithin)
+	defer cancel()
+	err := r.Announce(ctx, silent)
+	r.spell.Announced = silent || err != nil // a request that has timed out may still take effect
+}

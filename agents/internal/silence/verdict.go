@@ -1,0 +1,155 @@
+package silence
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file decides what follows from a finding, and words it.
+
+// How long a server may serve nobody.
+const (
+	// stalledAfter is when that becomes critical: most visitors have given up by then.
+	stalledAfter = 30 * time.Second
+	// doubtFor is the usual timeout of proxies, and twice PHP's max_execution_time.
+	doubtFor = time.Minute
+	// waitFor outlasts the locks of a usual backup, and the templates' failure-timeout.
+	waitFor = 10 * time.Minute
+)
+
+// spell is an unbroken series of silent rounds.
+type spell struct {
+	Began, Served, Seen time.Time
+	Clients             []uint64 // the oldest ones at the end of the last round
+	Peak                int
+
+	// These outlast the spell.
+	Doubted   time.Time // when the server last failed in doubt
+	Announced bool
+}
+
+// clientsKept is enough to notice progress between two rounds.
+const clientsKept = 256
+
+func (s spell) ended() spell { return spell{Doubted: s.Doubted, Announced: s.Announced} }
+
+// circumstances are what counts besides the evidence.
+type circumstances struct {
+	kind        Kind
+	about       topic
+	firm, spare bool
+	refusal     error // the server's own word that it is busy
+	began, now  time.Time
+}
+
+type verdict struct {
+	busy   resources.Busy // "" if the server is hung
+	reason string
+}
+
+func (v verdict) hung() bool { return v.busy == "" }
+
+func (v verdict) err() error {
+	switch v.busy {
+	case resources.BusySlow:
+		return ocferr.Busyf(v.busy, "the server is busy: %s", v.reason)
+	case resources.BusyStalled:
+		return ocferr.Busyf(v.busy, "the server is busy, and has served nobody for more than %v: %s", stalledAfter, v.reason)
+	}
+	return fmt.Errorf("%w: it does not answer, and %s", ErrHung, v.reason)
+}
+
+// judge ends a silent round.
+func judge(e evidence, past spell, c circumstances) (verdict, spell) {
+	f := e.finding()
+	s := past.extended(e, c)
+	reason := f.words(e.backend)
+	if c.refusal != nil {
+		reason = c.refusal.Error()
+	}
+	if c.refusal == nil && c.kind != Watched && fails(f, e, s, c) {
+		if f.doubtful() {
+			s.Doubted = c.now
+		}
+		return verdict{reason: reason}, s.ended()
+	}
+	if e.queue && s.Peak > 0 {
+		reason += fmt.Sprintf("; new connections queue behind the %d that it has taken%s", s.Peak, limitOf(e.program))
+	}
+	if c.now.Sub(s.Served) > stalledAfter {
+		return verdict{resources.BusyStalled, reason}, s
+	}
+	return verdict{resources.BusySlow, reason}, s
+}
+
+// extended adds a round to a spell.
+func (s spell) extended(e evidence, c circumstances) spell {
+	if s.Began.IsZero() {
+		s.Began = c.began
+		s.Served = c.began
+	}
+	full := e.queue || c.refusal != nil && c.kind == Database
+	oneLeft := e.turnover || slices.ContainsFunc(s.Clients, func(id uint64) bool { return e.clients[id].cookie != id })
+	if e.finding() == serving || full && oneLeft {
+		s.Served = c.now
+	}
+	s.Seen = c.now
+	s.Peak = max(s.Peak, e.peak)
+	s.Clients = slices.Sorted(maps.Keys(e.clients))[:min(len(e.clients), clientsKept)]
+	return s
+}
+
+func (f finding) doubtful() bool { return f == starved || f == onFileLock || f == working }
+
+func fails(f finding, e evidence, s spell, c circumstances) bool {
+	unserved := c.now.Sub(s.Served)
+	switch {
+	case f == serving:
+		return c.about == page && !e.queue && c.now.Sub(s.Began) > waitFor
+	case f == onStorage:
+		return c.spare
+	case f == onServer && !e.queue && (c.spare || c.firm):
+		quiet := !e.turnover && s.Served.Equal(s.Began)
+		return quiet || unserved > stalledAfter
+	case f == onServer, f == onClients:
+		return unserved > waitFor
+	case f.doubtful():
+		return c.firm || unserved > doubtFor && c.now.Sub(s.Doubted) > waitFor
+	}
+	return true
+}
+
+func (f finding) words(backend string) string {
+	return [...]string{
+		serving:    "it is serving other clients",
+		onStorage:  "it is waiting for storage",
+		onServer:   "it is waiting for " + cmp.Or(backend, "another server"),
+		onClients:  "it is waiting for clients that keep their connections open",
+		starved:    "it is short of processor time",
+		onFileLock: "it is waiting for a file that another program has locked",
+		working:    "its workers have not finished their requests",
+		frozen:     "its processes are suspended",
+		spinning:   "it uses processor time without serving anyone",
+		stuck:      "it shows no progress",
+	}[f]
+}
+
+// limitOf names the setting that bounds the connections of a well-known program.
+func limitOf(program string) string {
+	for prefix, setting := range map[string]string{
+		"apache2": "MaxRequestWorkers", "httpd": "MaxRequestWorkers", "/usr/sbin/apach": "MaxRequestWorkers",
+		"haproxy": "maxconn", "nginx": "worker_connections", "php-fpm": "pm.max_children",
+	} {
+		if strings.HasPrefix(program, prefix) {
+			return " (the limit is set by " + setting + ")"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,82 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+)
+
+// Request is the one way in which agents ask a web server: on a connection of its own, through no proxy, and without following
+// redirects. What a status means is up to the caller, and what silence means is up to package silence.
+type Request struct {
+	URL *url.URL // a user and a password in it are sent to the server
+	// Method is GET, Address is the URL's, and UserAgent is "systole" by default.
+	Method, Address, UserAgent string
+	// Verify demands a certificate that this node trusts.
+	Verify bool
+	// MaxBody is how many bytes of the body are read.
+	MaxBody int64
+}
+
+// Response is a server's answer.
+type Response struct {
+	Status      int
+	Location    string
+	Body        []byte
+	Certificate *x509.Certificate // nil without TLS
+}
+
+// Do asks with and without the PROXY protocol, until the server has understood.
+func (r Request) Do(ctx context.Context) (Response, error) {
+	proxied := expectsProxy(ctx)
+	first, err := r.send(ctx, proxied)
+	if understood(first, err) {
+		return first, err
+	}
+	if second, err := r.send(ctx, !proxied); understood(second, err) {
+		return second, err
+	}
+	return first, err
+}
+
+func understood(r Response, err error) bool {
+	_, distrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return distrusted || r.Status != 0 && r.Status != http.StatusBadRequest
+}
+
+func (r Request) send(ctx context.Context, proxied bool) (Response, error) {
+	dial := new(net.Dialer).DialContext
+	if proxied {
+		dial = dialAsProxy
+	}
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: !r.Verify},
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return dial(ctx, network, cmp.Or(r.Address, address))
+		},
+	}
+	defer transport.CloseIdleConnections()
+	request := &http.Request{Method: r.Method, URL: r.URL, Header: http.Header{"User-Agent": {cmp.Or(r.UserAgent, "systole")}}}
+	if user := r.URL.User; user != nil {
+		password, _ := user.Password()
+		request.SetBasicAuth(user.Username(), password)
+	}
+	raw, err := transport.RoundTrip(request.WithContext(ctx))
+	if err != nil {
+		return Response{}, err
+	}
+	defer raw.Body.Close()
+	response := Response{Status: raw.StatusCode, Location: raw.Header.Get("Location")}
+	if raw.TLS != nil {
+		response.Certificate = raw.TLS.PeerCertificates[0]
+	}
+	response.Body, err = io.ReadAll(io.LimitReader(raw.Body, r.MaxBody))
+	return response, err
+}

@@ -1,0 +1,90 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/proc"
+	"systole/agents/internal/silence"
+	"systole/resources"
+)
+
+// This file applies the rule of package silence to a unit.
+
+// Copies is what an instance of a cloned unit knows of the others.
+type Copies interface {
+	// Silent tells them whether this instance's server is silent.
+	Silent(ctx context.Context, op resources.Op, silent bool) error
+	// Spare tells whether another node has an instance that runs and answers.
+	Spare(ctx context.Context, op resources.Op) (bool, error)
+	// Managed tells whether the cluster may restart this instance.
+	Managed(op resources.Op) bool
+}
+
+func (a *Agent) hasCopies(op resources.Op) bool { return a.cfg.Copies != nil && op.Meta["clone"] != "" }
+
+func (a *Agent) server(op resources.Op, st State, c serverCheck) silence.Server {
+	units, _ := proc.Systemd()
+	server := silence.Server{
+		Dir: a.cfg.StateDir, Op: op, Address: c.address.String(), Firm: op.Params[silence.Parameter] != "",
+		Has: func(pid int) bool { return units.Of(pid) == cmp.Or(st.ID, a.unit) },
+	}
+	if a.hasCopies(op) {
+		server.Announce = func(ctx context.Context, silent bool) error { return a.cfg.Copies.Silent(ctx, op, silent) }
+		server.Spare = func(ctx context.Context) bool {
+			spare, _ := a.cfg.Copies.Spare(ctx, op)
+			return spare
+		}
+	}
+	return server
+}
+
+// isLastCopy tells whether a failure of this instance would leave its address nowhere to go.
+func (a *Agent) isLastCopy(ctx context.Context, op resources.Op) bool {
+	wantsRestart := cmp.Or(op.Meta["on_fail"], "restart") == "restart"
+	if !a.hasCopies(op) || !wantsRestart {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, silence.Brief)
+	defer cancel()
+	spare, err := a.cfg.Copies.Spare(ctx, op)
+	return err == nil && !spare && a.cfg.Copies.Managed(op)
+}
+
+// revive restarts a hung unit without a failure, so that what depends on it stays.
+func (a *Agent) revive(ctx context.Context, bus Bus, op resources.Op, hung error) error {
+	a.endIfHung(ctx, bus, op)
+	err := a.stop(ctx, bus)
+	if err == nil && !a.cfg.Copies.Managed(op) {
+		return hung
+	}
+	if err == nil {
+		err = a.start(ctx, bus)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; its restart failed: %w", hung, err)
+	}
+	return ocferr.Busyf(resources.BusyStalled, "%v; it was restarted in place, because no other copy answers", hung)
+}
+
+// endIfHung precedes a stop, which reports what goes wrong. It gives a unit that a monitor has found hung only a short time to end.
+func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
+	server := silence.Server{Dir: a.cfg.StateDir, Op: op}
+	if !server.Hung() {
+		return
+	}
+	defer server.Acquit()
+	if bus.Queue(ctx, Stop, a.unit, InTurn) != nil {
+		return
+	}
+	grace, cancel := context.WithTimeout(ctx, silence.Grace)
+	defer cancel()
+	for range polls(grace) {
+		if st, err := bus.State(ctx, a.unit); err != nil || st.down() {
+			return
+		}
+	}
+	_ = bus.Kill(ctx, a.unit)
+}
