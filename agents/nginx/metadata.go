@@ -6,7 +6,7 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "nginx", Version: "1.0", API: "1.0",
 	Short: "Manages an nginx web or proxy server",
-	Long:  "Tests the configuration, starts nginx, waits until it responds, and monitors its master process. The stop operation tries a graceful shutdown first.",
+	Long:  "Tests the configuration, starts nginx, waits until it responds, and monitors its master process. Every monitor also checks that the server is not hung. The stop operation tries a graceful shutdown first.",
 	Parameters: []resources.Parameter{
 		{Name: "configfile", Type: resources.ParamString, Unique: true, Short: "Configuration file",
 			Long: "The default is the path compiled into nginx."},

@@ -18,7 +18,7 @@ var Metadata = resources.Metadata{
 		{Name: "options", Type: resources.ParamString, Short: "Additional options", Long: "Command-line options for php-fpm, separated by spaces, for example \"-c /etc/php/site.ini\"."},
 		{Name: "pools", Type: resources.ParamString, Short: "Pools to check",
 			Long: "Space-separated pool addresses. If set, the start and every monitor check these pools. If not set, all configured pools are checked, but only " +
-				"by monitor operations at check level 10 or higher."},
+				"by monitor operations at check level 10 or higher. Every monitor checks that the first pool is not hung."},
 		{Name: "max_listen_queue", Type: resources.ParamInteger, Default: "0", Short: "Maximum number of queued requests",
 			Long: "A monitor at check level 10 fails if a pool has more queued requests than this. Only pools with a status page are checked. 0 means no limit."},
 		{Name: "graceful", Type: resources.ParamTime, Default: "5s", Short: "Grace period for requests when stopping",

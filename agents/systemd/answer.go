@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -166,8 +165,8 @@ func fetch(ctx context.Context, server netip.AddrPort, page string) error {
 		return err
 	}
 	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxPage}.Do(ctx)
-	if err == nil && response.Status != http.StatusOK {
-		return fmt.Errorf("HTTP status %d: expected 200", response.Status)
+	if err == nil && response.Status/100 != 2 {
+		return fmt.Errorf("HTTP status %d: expected 200-299", response.Status)
 	}
 	return err
 }

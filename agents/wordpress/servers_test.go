@@ -57,6 +57,25 @@ func TestBehindApache(t *testing.T) {
 	}
 }
 
+func TestLockedTable(t *testing.T) {
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	w := newWorld(t)
+	a, _ := w.agent("a")
+	w.do(a, resources.ActionStart, 0, resources.OK)
+	w.do(a, resources.ActionStop, 0, resources.OK)
+	w.sql("LOCK TABLES wordpress.wp_options WRITE")
+	began := time.Now()
+	w.do(a, resources.ActionStart, 0, resources.OK)
+	if took := time.Since(began); took > 2*askWithin {
+		t.Errorf("the start has waited %v for the lock", took)
+	}
+	if res := w.do(a, resources.ActionMonitor, 10, resources.Degraded); res.Busy == "" || !strings.Contains(res.Reason, "locked") {
+		t.Errorf("monitor: %+v", res)
+	}
+}
+
 func TestPages(t *testing.T) {
 	const wordpress, form = `<link href="/wp-content/a.css">`, `<form name="loginform" id="loginform" action="http://%s/wp-login.php" method="post">`
 	for name, c := range map[string]struct {

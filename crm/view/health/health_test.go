@@ -168,6 +168,9 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 		r.Type = e.Get("type")
 	}
 	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson)}
+	if rest, busy := strings.CutPrefix(reason, "[busy "); busy {
+		r.Extra[command.AttrBusy], r.Reason, _ = strings.Cut(rest, "] ")
+	}
 	switch {
 	case how == resources.StatusPending:
 	case spec.RC != spec.RC.Plain():

@@ -1,0 +1,102 @@
+package silence
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// oneAtATime is a server that takes one connection, and then runs the code in its argument.
+const oneAtATime = `
+import fcntl, os, signal, socket, sys, threading, time
+server = socket.create_server(("127.0.0.1", 0))
+print(server.getsockname()[1], flush=True)
+client, _ = server.accept()
+client.recv(1)
+print(flush=True)
+exec(sys.argv[1])
+`
+
+func occupy(t *testing.T, code string) (address string, pid int) {
+	t.Helper()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("needs python3")
+	}
+	cmd := exec.CommandContext(t.Context(), "python3", "-S", "-c", oneAtATime, code)
+	cmd.Stderr = os.Stderr
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cmd.Wait() })
+	lines := bufio.NewScanner(out)
+	lines.Scan()
+	address = "127.0.0.1:" + lines.Text()
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	fmt.Fprint(conn, "?")
+	lines.Scan()
+	return address, cmd.Process.Pid
+}
+
+func TestRealProcesses(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	backend, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { backend.Close() })
+	for name, c := range map[string]struct {
+		code, says string
+		hung       bool
+	}{
+		"SIGSTOP":    {"os.kill(os.getpid(), signal.SIGSTOP)", "suspended", true},
+		"deadlock":   {"l = threading.Lock(); l.acquire(); l.acquire()", "no progress", true},
+		"file locks": {fmt.Sprintf("for f in [open(%q, 'w') for _ in 'ab']: fcntl.flock(f, fcntl.LOCK_EX)", path+".lock"), "no progress", true},
+		"download":   {"while True: client.send(bytes(1000)); time.sleep(0.1)", "serving other clients; new connections queue behind the 1 ", false},
+		"keep-alive": {"client.send(b'!'); client.recv(1)", "keep their connections open", false},
+		"backend":    {fmt.Sprintf("b = socket.socket(socket.AF_UNIX); b.connect(%q); b.recv(1)", path), "waiting for another server", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			address, pid := occupy(t, c.code)
+			s := Server{Dir: t.TempDir(), Op: resources.Op{Resource: "web"}, Has: func(p int) bool { return p == pid }}
+			err := s.Pulse(t.Context(), 2*time.Second, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+			busy := ocferr.Busy(err) == resources.BusySlow
+			if errors.Is(err, ErrHung) != c.hung || s.Hung() != c.hung || busy == c.hung || !strings.Contains(err.Error(), c.says) {
+				t.Errorf("%v; want hung=%v and %q", err, c.hung, c.says)
+			}
+			if err := s.Pulse(t.Context(), time.Minute, func(context.Context) error { return nil }); err != nil || s.Hung() {
+				t.Errorf("after an answer: %v, hung=%v", err, s.Hung())
+			}
+		})
+	}
+}
+
+func TestCancelledRoundCondemnsNobody(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	s := Server{Dir: t.TempDir()}
+	err := s.Pulse(ctx, time.Minute, func(asking context.Context) error {
+		cancel()
+		<-asking.Done()
+		return nil
+	})
+	if !errors.Is(err, context.Canceled) || s.Hung() {
+		t.Errorf("%v, hung=%v", err, s.Hung())
+	}
+}

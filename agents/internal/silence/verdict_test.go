@@ -1,0 +1,107 @@
+package silence
+
+import (
+	"testing"
+	"time"
+
+	"systole/resources"
+)
+
+func showing(f finding, queue bool) evidence {
+	e := evidence{samples: 1, queue: queue}
+	if f != stuck {
+		e.shown[f] = 1
+	}
+	return e
+}
+
+func TestEveryPatienceEnds(t *testing.T) {
+	const never = 0
+	type course struct{ critical, fails, failsAgain int } // in seconds, with rounds of 5
+	for name, c := range map[string]struct {
+		seen evidence
+		in   circumstances
+		want course
+	}{
+		"rush":                      {showing(serving, true), circumstances{about: page, spare: true, firm: true}, course{}},
+		"one page is stuck":         {showing(serving, false), circumstances{about: page}, course{never, 605, never}},
+		"locked table":              {showing(onServer, true), circumstances{spare: true}, course{35, 605, never}},
+		"this machine's backend":    {showing(onServer, false), circumstances{spare: true}, course{never, 5, 10}},
+		"shared backend":            {showing(onServer, false), circumstances{}, course{35, 605, never}},
+		"storage":                   {showing(onStorage, true), circumstances{}, course{35, never, never}},
+		"storage beside a spare":    {showing(onStorage, true), circumstances{spare: true}, course{never, 5, 10}},
+		"doubt":                     {showing(working, true), circumstances{}, course{35, 65, 670}},
+		"doubt with a firm limit":   {showing(working, true), circumstances{firm: true}, course{never, 5, 10}},
+		"deadlock":                  {showing(stuck, true), circumstances{}, course{never, 5, 10}},
+		"another resource's server": {showing(frozen, true), circumstances{kind: Watched}, course{35, never, never}},
+	} {
+		var got course
+		var s spell
+		for second := 5; second < 900 && got.failsAgain == never; second += 5 {
+			c.in.began = time.Unix(int64(second-5), 0)
+			c.in.now = time.Unix(int64(second), 0)
+			var v verdict
+			v, s = judge(c.seen, s, c.in)
+			switch {
+			case v.hung() && got.fails == never:
+				got.fails = second
+			case v.hung():
+				got.failsAgain = second
+			case v.busy == resources.BusyStalled && got.critical == never:
+				got.critical = second
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestFindings(t *testing.T) {
+	worker := func(a activity, clients ...socket) process {
+		return process{threads: []thread{{activity: a}}, clients: clients}
+	}
+	asking := socket{cookie: 1, received: 80, turn: thisEnd}
+	for name, c := range map[string]struct {
+		kind Kind
+		at   func(n uint64) process
+		want finding
+	}{
+		"download":          {General, func(n uint64) process { return worker(inSocket, socket{written: n << 16}) }, serving},
+		"heartbeats":        {Database, func(n uint64) process { return worker(inSocket, socket{written: 50 * n, turn: otherEnd}) }, stuck},
+		"queries":           {Database, func(n uint64) process { return worker(inSocket, socket{written: 50 * n, received: n}) }, serving},
+		"handshakes":        {General, func(n uint64) process { return worker(inSocket, socket{cookie: n, written: 4000, turn: thisEnd}) }, stuck},
+		"sleeping loop":     {General, func(uint64) process { return worker(asleep, asking) }, stuck},
+		"sleeping worker":   {Pool, func(uint64) process { return worker(asleep, asking) }, working},
+		"deadlocked worker": {Pool, func(uint64) process { return worker(inLock, asking) }, stuck},
+		"overloaded host":   {General, func(uint64) process { return worker(runnable) }, starved},
+		"endless loop": {General, func(n uint64) process {
+			return process{threads: []thread{{activity: runnable, cpu: time.Duration(n) * sampleEvery}}, clients: []socket{asking}}
+		}, spinning},
+		"deadlocked proxy": {General, func(uint64) process {
+			p := worker(inLock, asking)
+			p.backends = []socket{{turn: otherEnd}}
+			return p
+		}, stuck},
+	} {
+		var e evidence
+		for n := range uint64(8) {
+			e.add(sample{processes: []process{c.at(n)}}, c.kind)
+		}
+		if got := e.finding(); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got.words(""), c.want.words(""))
+		}
+	}
+}
+
+func FuzzProcFiles(f *testing.F) {
+	f.Add("7 (a) b) S 1 7 7 0 -1 0 0 0 0 0 3 4", "1: FLOCK ADVISORY WRITE 5 0:1:2 0 EOF\n1: -> FLOCK ADVISORY WRITE 7 0:1:2 0 EOF\n")
+	f.Fuzz(func(t *testing.T, stat, locks string) {
+		if thread, alive := parseThread(stat, "futex_wait"); alive && thread.activity == asleep {
+			t.Error("the lock was missed")
+		}
+		if lockedOut(locks, nil) {
+			t.Error("a server without processes waits")
+		}
+	})
+}
