@@ -151,8 +151,17 @@ func assigned(ip netip.Addr) bool {
 func Alive(ctx context.Context, addr string) error {
 	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
+	proxied := expectsProxy(ctx)
+	err := alive(ctx, addr, proxied)
+	if err != nil && alive(ctx, addr, !proxied) == nil {
+		return nil
+	}
+	return err
+}
+
+func alive(ctx context.Context, addr string, proxied bool) error {
 	ask := func(method, target string) error {
-		if _, err := (Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}}).Do(ctx); err != nil {
+		if _, err := (Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}}).send(ctx, proxied); err != nil {
 			return fmt.Errorf("cannot query %s: %w", addr, err)
 		}
 		return nil
