@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,4 +100,42 @@ func TestCancelledRoundCondemnsNobody(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || s.Hung() {
 		t.Errorf("%v, hung=%v", err, s.Hung())
 	}
+}
+
+func TestUnixConnections(t *testing.T) {
+	for _, name := range []string{"a", "ab", "abc", "abcd"} { // the kernel pads names to four bytes
+		path := filepath.Join(t.TempDir(), name)
+		listener, err := net.Listen("unix", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer listener.Close()
+		datagrams, err := net.ListenPacket("unixgram", path+".log") // it must not end the list
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer datagrams.Close()
+		for _, open := range []func() (net.Conn, error){func() (net.Conn, error) { return net.Dial("unix", path) }, listener.Accept} {
+			conn, err := open()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+		}
+		self := Server{Has: func(pid int) bool { return pid == os.Getpid() }}.sample().processes[0]
+		accepted := slices.ContainsFunc(self.clients, func(s socket) bool { return s.local == path })
+		dialled := slices.ContainsFunc(self.backends, func(s socket) bool { return s.remote == path })
+		if !accepted || !dialled {
+			t.Errorf("%s is missing from the clients %+v or the backends %+v", path, self.clients, self.backends)
+		}
+	}
+}
+
+func FuzzParseUnix(f *testing.F) {
+	f.Add([]byte("\x01\x01\x0a\x00inodcookie..\x08\x00\x00\x00/db\x00"))
+	f.Fuzz(func(t *testing.T, message []byte) {
+		if s, ok := parseUnix(message); ok && s.listens && s.connected {
+			t.Errorf("a listener is connected: %+v", s)
+		}
+	})
 }

@@ -48,7 +48,7 @@ func readSockets() socketTable {
 	failed := func(err error) bool { return err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) }
 	v4, tcpErr := netlink.SocketDiagTCPInfo(unix.AF_INET)
 	v6, _ := netlink.SocketDiagTCPInfo(unix.AF_INET6) // IPv6 may be turned off
-	local, unixErr := netlink.UnixSocketDiagInfo()
+	local, unixErr := unixSockets()
 	t.blind = failed(tcpErr) || failed(unixErr)
 	for _, entry := range slices.Concat(v4, v6) {
 		t.addTCP(entry.InetDiagMsg, entry.TCPInfo)
@@ -86,27 +86,15 @@ func (t socketTable) addTCP(m *netlink.Socket, info *netlink.TCPInfo) {
 	t.byInode[m.INode] = s
 }
 
-func (t socketTable) addUnix(all []*netlink.UnixDiagInfoResp) {
+func (t socketTable) addUnix(all []unixSocket) {
 	paths := map[uint32]string{}
-	for _, entry := range all {
-		if entry.Name != nil {
-			paths[entry.DiagMsg.INode] = strings.Trim(*entry.Name, "\x00")
-		}
+	for _, s := range all {
+		paths[s.inode] = s.local
 	}
-	for _, entry := range all {
-		m := entry.DiagMsg
-		if m.Type != unix.SOCK_STREAM {
-			continue
-		}
-		s := socket{cookie: cookie(m.Cookie), local: paths[m.INode], listens: m.State == netlink.TCP_LISTEN}
-		s.queue = entry.Queue != nil && entry.Queue.RQueue > 0
-		if entry.Peer != nil {
-			s.remote = paths[*entry.Peer]
-			open := entry.Shutdown == nil || *entry.Shutdown == 0
-			queued := *entry.Peer == 0
-			s.dialled = open && (queued || isBackend(s.remote))
-		}
-		t.byInode[m.INode] = s
+	for _, s := range all {
+		s.remote = paths[s.peer]
+		s.dialled = s.connected && (s.peer == 0 || isBackend(s.remote))
+		t.byInode[s.inode] = s.socket
 	}
 }
 
