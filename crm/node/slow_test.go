@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,6 +119,21 @@ func TestStatusNamesWhatIsHeldBack(t *testing.T) {
 				t.Errorf("awaited: %+v", got)
 			}
 			a.leaveNote(fmt.Sprint("note", i))
+		}
+	})
+}
+
+func TestNodeInMaintenanceIsNotJoining(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.until("all is started", func() bool { return c.settled() && len(c.world.where("r1")) == 1 })
+		n := c.holder("r1")
+		n.change(t, api.CIBOperation{Op: api.OpModify, Section: "nodes", XML: `<node id="` + command.NodeID(n.CIB(), n.name) +
+			`"><instance_attributes id="work"><nvpair id="work-on" name="maintenance" value="true"/></instance_attributes></node>`})
+		time.Sleep(15 * time.Second)
+		problems, err := n.backend().Problems(t.Context())
+		if text := fmt.Sprint(problems, err); strings.Contains(text, "joining") || !strings.Contains(text, "maintenance") {
+			t.Error(text)
 		}
 	})
 }

@@ -97,3 +97,15 @@ func TestMove(t *testing.T) {
 		})
 	}
 }
+
+func TestMoveBackDuringAMigration(t *testing.T) {
+	const pending = `<lrm_rsc_op id="A_migrate_to_0" operation="migrate_to" transition-key="4:2:0:aaaaaaaa-1111-1111-1111-111111111111"
+call-id="-1" rc-code="193" op-status="-1" interval="0" migrate_source="n1" migrate_target="n2"/></lrm_resource>`
+	root, err := cib.Parse([]byte(strings.Replace(doc, "</lrm_resource>", pending, 1)))
+	if err == nil {
+		_, _, err = Move(root, Relocation{Resource: "A", Node: "n1"}, time.Time{})
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
