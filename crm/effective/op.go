@@ -44,6 +44,9 @@ func (op Op) Timeout() time.Duration {
 // defaultMaxStartTime is enough for the crash recovery of a large database.
 const defaultMaxStartTime = time.Hour
 
+// stockUnitTimeout is nobody's choice: the vip template and pcs write it for every unit, to outlast systemd's own 90 s.
+const stockUnitTimeout = 100 * time.Second
+
 // MaxStartTime is how long the start of a primitive may take while it shows progress; 0 if its timeout is the limit.
 func (v *View) MaxStartTime(r Resource) time.Duration {
 	if text := v.Meta(r)["max-start-time"]; text != "" {
@@ -51,7 +54,9 @@ func (v *View) MaxStartTime(r Resource) time.Duration {
 		return limit
 	}
 	clone, _ := v.Cloned(r) // the promotion of another instance may be waiting for the start
-	if clone.Promotable || v.Op(r.Resource, string(resources.ActionStart), 0, false).timeoutIsSet {
+	start := v.Op(r.Resource, string(resources.ActionStart), 0, false)
+	isStock := r.Agent().Class == resources.ClassSystemd && start.Timeout() == stockUnitTimeout
+	if clone.Promotable || start.timeoutIsSet && !isStock {
 		return 0
 	}
 	return defaultMaxStartTime

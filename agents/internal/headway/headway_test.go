@@ -26,12 +26,23 @@ func TestOnlyMovedDataCounts(t *testing.T) {
 			signs := make(chan string, 100)
 			ctx := resources.WithProgress(t.Context(), func(sign string) { signs <- sign })
 			defer Watch(ctx, func() []int { return []int{server.Process.Pid} })()
-			time.Sleep(3200 * time.Millisecond)
-			for end := time.Now().Add(time.Minute); works && len(signs) < 2 && time.Now().Before(end); {
-				time.Sleep(100 * time.Millisecond)
+			watch := 3200 * time.Millisecond
+			if works {
+				watch = time.Minute
 			}
-			if got := len(signs) > 1; got != works { // loading the programs may count once
-				t.Errorf("%d signs of progress", len(signs))
+			over := time.After(watch)
+			for range 2 { // loading the programs may count once
+				select {
+				case <-signs:
+				case <-over:
+					if works {
+						t.Error("no progress was reported")
+					}
+					return
+				}
+			}
+			if !works {
+				t.Error("progress was reported")
 			}
 		})
 	}
