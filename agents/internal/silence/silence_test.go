@@ -139,3 +139,17 @@ func FuzzParseUnix(f *testing.F) {
 		}
 	})
 }
+
+func TestEndlessLoopIsHung(t *testing.T) {
+	address, pid := occupy(t, "while True: pass")
+	s := Server{Dir: t.TempDir(), Has: func(p int) bool { return p == pid }}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var err error
+	for round := 2 * time.Second; round < time.Minute && !s.Hung(); round *= 2 { // on a loaded host, the loop is short of processor time at first
+		err = s.Pulse(ctx, round, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+	}
+	if !errors.Is(err, ErrHung) || !strings.Contains(err.Error(), "without serving anyone") {
+		t.Errorf("got %v", err)
+	}
+}
