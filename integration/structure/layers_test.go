@@ -12,7 +12,7 @@ import (
 var core = []string{
 	"acl", "cib", "clitext", "command", "effective", "exit", "isotime", "lease", "model", "options", "problem", "quorum",
 	"redact", "rules", "scheduler", "score", "simulate", "status", "transition",
-	"control/audit", "control/bounds", "control/controller", "control/division", "control/drill", "control/forecast",
+	"control/audit", "control/bounds", "control/controller", "control/division", "control/drill", "control/forecast", "control/interlock",
 	"control/pair", "control/recheck", "control/risk",
 	"view", "service/lockspace",
 }
