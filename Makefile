@@ -320,11 +320,14 @@ bench-failover: build demo-tool ## client outages by cause, with their phases (T
 	@bin/systole-demo failover --trials $(or $(TRIALS),20) $(if $(D),--detect-within $(D)) $(if $(filter pairs fencing,$(PEERS)),--$(PEERS),$(if $(PEERS),--peers))
 
 .PHONY: bench-year
+bench-year: export DPKG_DEB_COMPRESSOR_TYPE = none
+bench-year: PACKAGE_DIR = build/uncompressed
 bench-year: package ## a year's kinds of event on pairs with systemd, beside keepalived and Pacemaker (EVENTS='pauses|typo' PAIRS=systole; root)
-	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)); \
-	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)); sites=$$($(DEBIAN_ROOT)); \
+	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_YEAR=1 SYSTOLE_YEAR_EVENTS='$(EVENTS)' SYSTOLE_YEAR_PAIRS='$(PAIRS)' \
-		go test -C integration/lab/systemd -count=1 -timeout 60m -run '^TestYear$$' $(TESTFLAGS) | tee build/bench-year.log
+		go test -C integration/lab/systemd -count=1 -timeout 90m -run '^TestYear$$' $(TESTFLAGS) | tee build/bench-year.log
+	$(if $(EVENTS)$(PAIRS),,SYSTOLE_YEAR=1 $(MAKE) lab RUN=pair TESTFLAGS='-run TestYearOfDirectors' | tee -a build/bench-year.log)
 
 bench-quiet: build demo-tool ## false alarms while the machine is idle, and while it is busy (IDLE=10m BUSY=2m D=350ms)
 	@bin/systole-demo quiet --time $(or $(IDLE),10m) $(if $(D),--detect-within $(D))

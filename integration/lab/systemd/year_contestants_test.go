@@ -30,8 +30,10 @@ type manager struct {
 var contestants = []contestant{
 	{"systole-nginx", "web", nginx, installVIPTemplate, systole},
 	{"keepalived", "vrrp", nginx, installKeepalived, keepalived},
+	{"nginx-alone", "one", nginx, enable("nginx"), noCluster},
 	{"systole-mariadb", "db", mariadb, installSystoleDatabase, systole},
 	{"pacemaker", "pcmk", mariadb, installPacemaker, pacemaker},
+	{"mariadb-alone", "sql", mariadb, enable("mariadb"), noCluster},
 }
 
 const (
@@ -40,7 +42,8 @@ const (
 )
 
 var (
-	systole = manager{
+	noCluster = manager{}
+	systole   = manager{
 		units: "systoled", process: "systoled",
 		ready:   bothOnline + "; crm status | tee /dev/stderr | grep -c 'Pair: together'",
 		cleanup: cleanFailures,
@@ -59,6 +62,10 @@ var (
 	}
 )
 
+func enable(units string) func(*testing.T, *pair) {
+	return func(t *testing.T, p *pair) { p.onBoth(t, "systemctl enable --now "+units) }
+}
+
 func installSystole(t *testing.T, p *pair) {
 	p.onBoth(t, "dpkg -i /root/systole.deb")
 	said := run(t, p.machines[0], "crm cluster init --start")
@@ -67,7 +74,7 @@ func installSystole(t *testing.T, p *pair) {
 
 func installVIPTemplate(t *testing.T, p *pair) {
 	installSystole(t, p)
-	run(t, p.machines[0], "crm template vip --apply --yes service=nginx address="+p.address)
+	run(t, p.machines[0], "crm template vip --apply --yes service="+p.service.process+" address="+p.address)
 	run(t, p.machines[1], "crm template vip --apply --yes")
 }
 

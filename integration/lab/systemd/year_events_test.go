@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/integration/namespaces/browsers"
 	"systole/integration/namespaces/netlab"
 )
 
@@ -18,6 +19,11 @@ type event struct {
 	play func(*testing.T, *pair)
 	// repair brings back what the event has broken, once the pair serves again or has had its time. It may be nil.
 	repair func(*testing.T, *pair)
+	// needs says whether a pair can have the event; nil means that all can.
+	needs func(*pair) bool
+	// crowd visits during the event, and its URL is a path. With endsCrowd, the crowd is the event, and leaves when play returns.
+	crowd     *browsers.Crowd
+	endsCrowd bool
 	// interrupts says that no cluster could hide the event from the visitors.
 	interrupts bool
 	// The event itself calls for this many starts of the service, and fencings. Further ones are needless.
@@ -35,28 +41,29 @@ var (
 var events = []event{
 	{name: "active machine pauses for 2 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.active, 2*time.Second) }, interrupts: true},
 	{name: "active machine pauses for 5 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.active, 5*time.Second) }, interrupts: true},
-	{name: "idle machine pauses for 5 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.idle, 5*time.Second) }},
+	{name: "idle machine pauses for 5 s", needs: (*pair).clustered, play: func(t *testing.T, p *pair) { pauseMachine(t, p.idle, 5*time.Second) }},
 	{name: "switch reboots for 20 s", play: func(t *testing.T, p *pair) { rebootSwitch(t, p, 20*time.Second) }, interrupts: true},
 	{name: "storage stalls for 20 s", play: func(t *testing.T, p *pair) { stallStorage(t, p, 20*time.Second) }},
 	{name: "server is restarted 3 times", play: restartServer, starts: map[*service]int{nginx: 2 * restartRounds, mariadb: restartRounds}},
 	{name: "server is reloaded", play: func(t *testing.T, p *pair) { p.onServers(t, p.service.reload) }},
 	{name: "typo is corrected after 5 s", play: correctTypo, interrupts: true, starts: eachInstance},
 	{name: "server is upgraded", play: upgradeServer, starts: eachInstance},
-	{name: "cluster software is upgraded", play: upgradeManager},
+	{name: "cluster software is upgraded", needs: (*pair).clustered, play: upgradeManager},
 	{name: "firewall is reloaded", play: reloadFirewall},
 	{name: "network is reloaded", play: reloadNetwork},
-	{name: "idle machine reboots", play: func(t *testing.T, p *pair) { rebootCleanly(t, p.idle) }, starts: map[*service]int{nginx: 1}},
+	{name: "idle machine reboots", needs: (*pair).clustered, play: func(t *testing.T, p *pair) { rebootCleanly(t, p.idle) }, starts: map[*service]int{nginx: 1}},
 	{name: "active machine reboots", play: func(t *testing.T, p *pair) { rebootCleanly(t, p.active) }, starts: oneStart},
 	{name: "server hangs for 15 s", play: func(t *testing.T, p *pair) { suspendServer(t, p, 15*time.Second) }, interrupts: true},
 	{name: "server hangs for good", play: signalServer("STOP"), repair: reviveServer, interrupts: true, starts: oneStart},
 	{name: "server crashes", play: signalServer("KILL"), repair: reviveServer, interrupts: true, starts: oneStart},
 	{name: "active machine crashes", play: crashMachine, repair: resetMachine, interrupts: true, starts: oneStart, fencings: 1},
 	{name: "active machine loses power", play: cutPower, repair: resetMachine, interrupts: true, starts: oneStart, fencings: 1},
+	{name: "server crashes and recovers for 130 s", needs: (*pair).hasDatabase, play: recoverSlowly, repair: endRecovery, interrupts: true, starts: oneStart},
 }
 
 // servers returns the machines that run the service.
 func (p *pair) servers() []*machine {
-	if p.service.cloned {
+	if p.service.cloned && p.clustered() {
 		return []*machine{p.idle, p.active}
 	}
 	return []*machine{p.active}
@@ -64,6 +71,10 @@ func (p *pair) servers() []*machine {
 
 func (p *pair) onServers(t *testing.T, script string) {
 	t.Helper()
+	if !p.clustered() {
+		const restart = "systemctl restart mariadb"
+		script = strings.NewReplacer(mariadb.restart, restart, mariadb.afterTypo, restart).Replace(script)
+	}
 	for _, m := range p.servers() {
 		run(t, m, script)
 	}
@@ -222,11 +233,27 @@ func suspendServer(t *testing.T, p *pair, length time.Duration) {
 	run(t, p.active, fmt.Sprintf("pids=$(pgrep --exact %s); kill -STOP $pids; sleep %g; kill -CONT $pids || true", p.service.process, length.Seconds()))
 }
 
-// reviveServer kills a server that still hangs, and starts a unit that no cluster manager would start.
-func reviveServer(t *testing.T, p *pair) {
-	run(t, p.active, fmt.Sprintf(`for pid in $(pgrep --runstates T --exact %[1]s); do kill -KILL $pid || true; done
-		if systemctl is-enabled %[1]s; then systemctl restart %[1]s; fi`, p.service.process))
+func reviveServer(t *testing.T, p *pair) { revive(t, p, p.service.process) }
+
+// revive kills a server that still hangs, and starts a unit that neither systemd nor a cluster manager has started.
+func revive(t *testing.T, p *pair, process string) {
+	unit := strings.Replace(process, "mariadbd", "mariadb", 1)
+	run(t, p.active, fmt.Sprintf(`hung=$(pgrep --runstates T --exact %[1]s) && kill -KILL $hung || true
+		if systemctl is-enabled %[2]s && { [ "$hung" ] || ! systemctl is-active %[2]s; }; then systemctl restart %[2]s; fi`, process, unit))
 }
+
+// recoverSlowly has every start of MariaDB write for longer than its timeout before it takes a connection, and kills the server.
+func recoverSlowly(t *testing.T, p *pair) {
+	const seconds = 130
+	p.onBoth(t, fmt.Sprintf(`for i in $(seq %d); do
+		printf 'INSERT INTO year.visits VALUES (REPEAT("x", 60000));\nDO SLEEP(1);\n'; done >>/etc/mysql/year.sql`, seconds))
+	signalServer("KILL")(t, p)
+	if p.visitors.awaitSteady(seconds * time.Second) {
+		t.Fatal("the recovery was shorter")
+	}
+}
+
+func endRecovery(t *testing.T, p *pair) { p.onBoth(t, "sed -Ei '/REPEAT|SLEEP/d' /etc/mysql/year.sql") }
 
 // crashMachine leaves the power and the carrier on, as a kernel panic does.
 func crashMachine(t *testing.T, p *pair) { freeze(t, p.active) }

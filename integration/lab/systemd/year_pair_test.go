@@ -18,7 +18,7 @@ import (
 
 // This file builds the machines, the storage and the network on which a contestant of the benchmark runs.
 
-// pair is a contestant on its two machines. One subtest uses it at a time.
+// pair is a contestant on its two machines, or on one if it has no cluster. One subtest uses it at a time.
 type pair struct {
 	contestant
 	machines []*machine
@@ -28,13 +28,17 @@ type pair struct {
 	visitors visitors
 
 	active, idle *machine // at the beginning of the current event
+	remark       string   // on the current event, for its cell
 	retired      bool
 }
+
+func (p *pair) clustered() bool   { return p.manager != noCluster }
+func (p *pair) hasDatabase() bool { return p.service.database }
 
 const networkFile = "[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=10.77.0.1\nLinkLocalAddressing=no\n"
 
 // newPairs makes machines that are off, and starts their visitors.
-func newPairs(t *testing.T, chosen []contestant) []*pair {
+func newPairs(t *testing.T, chosen []contestant, debian string) []*pair {
 	network, cgroups := newNetwork(t)
 	var visiting sync.WaitGroup
 	t.Cleanup(visiting.Wait)
@@ -48,13 +52,17 @@ func newPairs(t *testing.T, chosen []contestant) []*pair {
 			number := 2*i + j + 1
 			node, err := network.Add(c.host+suffix, number)
 			must(t, err)
-			m := p.addMachine(t, node, cgroups)
+			m := p.addMachine(t, node, debian, cgroups)
 			must(t, syscall.Mount(shared, filepath.Join(m.root, "srv"), "", syscall.MS_BIND, ""))
+			if !p.clustered() {
+				p.address = node.Addr.String()
+				break
+			}
 			if c.service == mariadb {
 				p.bmcs = append(p.bmcs, startBMC(t, m, bmcAddress(m)))
 			}
 		}
-		visiting.Go(func() { p.visitors.run(t.Context(), p.visit) })
+		visiting.Go(func() { p.visitors.run(t.Context(), p.service.visitEvery, p.visit) })
 		pairs = append(pairs, p)
 	}
 	return pairs
@@ -75,14 +83,19 @@ func command(t *testing.T, argv ...string) {
 	}
 }
 
-func (p *pair) addMachine(t *testing.T, node *netlab.Node, cgroups string) *machine {
+func (p *pair) addMachine(t *testing.T, node *netlab.Node, debian, cgroups string) *machine {
 	mountDisk(t, filepath.Join(p.storage, node.Name+".img"), node.Dir, "2G")
-	m, err := newMachine(node, os.Getenv("SYSTOLE_ROOT"), cgroups)
+	m, err := newMachine(node, debian, cgroups)
 	must(t, err)
 	t.Cleanup(m.switchOff)
 	must(t, m.write("/etc/resolv.conf", ""))
 	must(t, m.write("/etc/systemd/network/eth0.network", fmt.Sprintf(networkFile, node.Addr)))
-	command(t, "systemctl", "--root", m.root, "disable", "nginx", "mariadb", "mariadb.socket", "keepalived", "corosync", "pacemaker")
+	for _, server := range []string{"nginx", "apache2", "php*-fpm", "mariadb", "nfs-server", "keepalived", "corosync", "pacemaker"} {
+		units, _ := filepath.Glob(m.root + "/lib/systemd/system/" + server + ".s*") // the service, and its socket
+		for _, unit := range units {
+			command(t, "systemctl", "--root", m.root, "disable", filepath.Base(unit))
+		}
+	}
 	command(t, "systemctl", "--root", m.root, "enable", "systemd-networkd", "nftables")
 	command(t, "systemctl", "--root", m.root, "mask", "timers.target") // nothing happens but the events
 	command(t, "cp", os.Getenv("SYSTOLE_PACKAGE"), filepath.Join(m.root, "root/systole.deb"))
@@ -93,7 +106,7 @@ func (p *pair) addMachine(t *testing.T, node *netlab.Node, cgroups string) *mach
 // expand fills in the names and addresses of the pair.
 func (p *pair) expand(text string) string {
 	a := p.machines[0]
-	b := p.machines[1]
+	b := p.machines[len(p.machines)-1]
 	return strings.NewReplacer("{vip}", p.address, "{password}", bmcPassword,
 		"{a}", a.name, "{a.ip}", a.node.Addr.String(), "{a.bmc}", bmcAddress(a),
 		"{b}", b.name, "{b.ip}", b.node.Addr.String(), "{b.bmc}", bmcAddress(b)).Replace(text)
@@ -154,7 +167,9 @@ func (p *pair) awaitWhole(t *testing.T) {
 // rescue is what an administrator does for a pair that has not recovered by itself.
 func (p *pair) rescue(t *testing.T) {
 	p.switchOn(t)
-	p.onBoth(t, "systemctl start "+p.units)
+	if p.clustered() {
+		p.onBoth(t, "systemctl start "+p.units)
+	}
 	p.forgetFailures(t)
 }
 
@@ -178,7 +193,7 @@ func (p *pair) findActive(t *testing.T) {
 		t.Fatalf("%s is served by %q", p.address, name)
 	}
 	p.active = p.machines[i]
-	p.idle = p.machines[1-i]
+	p.idle = p.machines[len(p.machines)-1-i]
 }
 
 func (p *pair) fencings() (n int) {

@@ -4,16 +4,17 @@ import (
 	"context"
 	"database/sql"
 	_ "embed"
-	"errors"
-	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"systole/integration/namespaces/browsers"
 )
 
 // This file has the two services of the benchmark, and the commands with which an administrator looks after them.
@@ -27,6 +28,10 @@ type service struct {
 	deb      string // the package with its program
 	typoFile string // would be read at its start
 	cloned   bool   // it runs on both machines
+	database bool
+	top      string // the resource to move
+
+	visitEvery time.Duration
 
 	// Scripts for a machine on which it runs; install is for both.
 	install, restart, reload string
@@ -39,7 +44,7 @@ type service struct {
 }
 
 var nginx = &service{
-	process: "nginx", deb: "nginx", typoFile: "/etc/nginx/conf.d/typo.conf", cloned: true,
+	process: "nginx", deb: "nginx", typoFile: "/etc/nginx/conf.d/typo.conf", cloned: true, visitEvery: visitEvery,
 	install: `repack nginx
 		printf $HOSTNAME >/var/www/html/index.html
 		mkdir /etc/systemd/system/nginx.service.d
@@ -64,7 +69,7 @@ var nginx = &service{
 }
 
 var mariadb = &service{
-	process: "mariadbd", deb: "mariadb-server-core", typoFile: "/etc/mysql/conf.d/typo.cnf",
+	process: "mariadbd", deb: "mariadb-server-core", typoFile: "/etc/mysql/conf.d/typo.cnf", database: true, visitEvery: visitEvery,
 	install: `repack mariadb-server-core
 		[ -d /srv/mysql ] || cp -a /var/lib/mysql /srv/mysql
 		install -d -o mysql -g mysql /var/log/mysql
@@ -94,20 +99,7 @@ var mariadb = &service{
 var browser = &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: visitTimeout}).DialContext}}
 
 func getPage(ctx context.Context, address string) (string, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
-	if err != nil {
-		return "", err
-	}
-	response, err := browser.Do(request)
-	if err != nil {
-		return "", err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return "", errors.New(response.Status)
-	}
-	page, err := io.ReadAll(response.Body)
-	return string(page), err
+	return browsers.Get(ctx, browser, "http://"+address)
 }
 
 // query runs a statement on a new connection, and returns its only value.

@@ -30,12 +30,12 @@ type visitors struct {
 	visits []visit // in the order of their ends
 }
 
-func (v *visitors) run(ctx context.Context, request func(context.Context) error) {
+func (v *visitors) run(ctx context.Context, every time.Duration, request func(context.Context) error) {
 	var pending sync.WaitGroup
 	defer pending.Wait()
 	previous := time.Now()
 	for ctx.Err() == nil {
-		time.Sleep(visitEvery)
+		time.Sleep(every)
 		next := visit{sent: time.Now(), span: time.Since(previous)}
 		previous = next.sent
 		pending.Go(func() {
@@ -99,7 +99,7 @@ func TestVisitorsAddUpOutages(t *testing.T) {
 			}
 			return ctx.Err()
 		}
-		running.Go(func() { v.run(t.Context(), request) })
+		running.Go(func() { v.run(t.Context(), visitEvery, request) })
 		if v.awaitSteady(6 * time.Second) {
 			t.Error("steady between two outages")
 		}
