@@ -58,10 +58,10 @@ func (d Drain) finish(ctx context.Context, k kernel, within time.Duration) (rele
 		release = func() {}
 	}
 	for began := time.Now(); !r.interrupted(ctx); time.Sleep(lookEvery) {
-		busy, idle := divide(r.look(), time.Since(began))
+		busy, doubtful, idle := r.judge.divide(r.look(), time.Since(began))
 		if len(busy) == 0 || time.Since(began) >= within {
 			r.unfinished = len(busy)
-			r.reset(ctx, append(busy, idle...))
+			r.reset(ctx, slices.Concat(busy, doubtful, idle))
 			break
 		}
 		if r.holdErr == nil { // otherwise their clients would only come back
@@ -75,6 +75,7 @@ func (d Drain) finish(ctx context.Context, k kernel, within time.Duration) (rele
 type run struct {
 	Drain
 	kernel  kernel
+	judge   judge
 	ports   map[uint16]bool   // on which a server listens
 	earlier map[socketID]bool // the connections from before the drain
 

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -47,6 +48,24 @@ func TestInUse(t *testing.T) {
 	} {
 		if got := c.inUse(c.lasted); got != c.want {
 			t.Errorf("%s: in use = %v", c.name, got)
+		}
+	}
+}
+
+func TestOneResumedAnswerSparesTheOthers(t *testing.T) {
+	begun := connection{phase: open, sinceReceived: 500 * ms, sinceSent: 500 * ms, segmentsIn: 1, segmentsOut: 1}
+	other := begun
+	other.id.raw[0] = 1
+	resumed, askedAgain := other, other
+	resumed.segmentsOut++
+	askedAgain.segmentsIn, askedAgain.segmentsOut = 2, 2
+	for next, wantSpared := range map[connection]bool{other: false, resumed: true, askedAgain: false} {
+		var j judge
+		if busy, _, idle := j.divide([]connection{begun, other}, 0); busy != nil || idle != nil {
+			t.Fatalf("at first, %v are waited for and %v are reset", busy, idle)
+		}
+		if busy, _, _ := j.divide([]connection{begun, next}, 300*ms); slices.Contains(busy, begun) != wantSpared {
+			t.Errorf("beside %+v, the busy ones are %+v", next, busy)
 		}
 	}
 }

@@ -52,21 +52,52 @@ const (
 
 func (c connection) spared() bool { return c.local.Port() == portSSH || c.local.Port() == portNFS }
 
-// divide sorts the connections of a drain that has lasted for some time.
-func divide(all []connection, lasted time.Duration) (busy, idle []connection) {
+// judge follows the connections through one drain. The zero value has seen none.
+type judge struct {
+	paused map[socketID]connection // at the last look
+	// streams says that an answer has gone on after a pause, so that others may too.
+	streams bool
+}
+
+// divide sorts the connections of a drain that has lasted for some time. Nobody waits for a doubtful one, but it is not reset early.
+func (j *judge) divide(all []connection, lasted time.Duration) (busy, doubtful, idle []connection) {
+	j.learn(all)
 	for _, c := range all {
-		if c.inUse(lasted) {
+		switch {
+		case c.inUse(lasted), c.pauses() && j.streams && !c.askedLate(lasted):
 			busy = append(busy, c)
-		} else {
+		case c.pauses() && lasted < shortestPause:
+			doubtful = append(doubtful, c)
+		default:
 			idle = append(idle, c)
+			delete(j.paused, c.id)
 		}
 	}
-	return busy, idle
+	return busy, doubtful, idle
+}
+
+// learn looks at what has become of the paused connections. One that is gone may have ended with its last part.
+func (j *judge) learn(all []connection) {
+	paused := map[socketID]connection{}
+	for _, c := range all {
+		if was, known := j.paused[c.id]; known && (c.segmentsIn != was.segmentsIn || c.segmentsOut == was.segmentsOut) {
+			delete(j.paused, c.id)
+		}
+		if c.pauses() && c.sinceSent >= shortestPause {
+			paused[c.id] = c
+		}
+	}
+	j.streams, j.paused = j.streams || len(j.paused) > 0, paused
+}
+
+// pauses says that the server spoke last, and so recently that more may follow.
+func (c connection) pauses() bool {
+	return c.segmentsOut > 0 && !c.owesAnswer() && !c.mayOweAnswer() && c.sinceSent < longestPause && c.retransmissions < unreachable
 }
 
 func (c connection) inUse(lasted time.Duration) bool {
 	silence := min(c.sinceReceived, c.sinceSent)
-	pause := min(c.answeringFor(), longestPause)
+	pause := min(c.answeringFor()/2, longestPause)
 	switch {
 	case c.phase == greeting:
 		return c.retransmissions == 0
@@ -76,11 +107,13 @@ func (c connection) inUse(lasted time.Duration) bool {
 		return silence < longPoll
 	case c.mayOweAnswer():
 		return silence < firstAnswer
-	case lasted-c.sinceReceived > lateRequest:
-		return silence < pause/10
+	case c.askedLate(lasted):
+		return silence < pause/5
 	}
 	return silence < max(pause, shortestPause)+2*c.roundTrip
 }
+
+func (c connection) askedLate(lasted time.Duration) bool { return lasted-c.sinceReceived > lateRequest }
 
 // answeringFor is the time from the client's last data to the server's. It is negative if the client spoke last.
 func (c connection) answeringFor() time.Duration { return c.sinceReceived - c.sinceSent }
