@@ -139,6 +139,7 @@ func configureDatabase(t *testing.T, p *pair, provider, option string) {
 func installSystoleDatabase(t *testing.T, p *pair) {
 	installSystole(t, p)
 	configureDatabase(t, p, "systole", "two-node-tiebreaker=10.77.0.1")
+	run(t, p.machines[0], "crm resource meta db set max-start-time 1h") // as the templates do
 }
 
 const corosyncConf = `totem {
