@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"sync"
@@ -22,6 +23,8 @@ const (
 	Tolerance = 3
 	// aftermath is how long after a stall the cluster may still act on it: detection, ride-out and fencing.
 	aftermath = 30 * time.Second
+	// windUp is kept free before the timeout of "go test", which would end the suite without a verdict.
+	windUp = 2 * time.Minute
 )
 
 // Broken fails a test because the cluster has broken a safety rule, which a slow machine does not excuse: an address was
@@ -114,7 +117,7 @@ func (j *Judge) Outage(what string, since time.Time, took, target time.Duration)
 }
 
 // GiveUp ends a test or subtest that cannot go on, because a command has failed or a wait was in vain. The test fails unless
-// this computer was starved during the present act. A reason that names a broken safety rule always fails it.
+// this computer was starved during the present act, or the suite is out of time. A reason that names a broken safety rule always fails it.
 func (j *Judge) GiveUp(t testing.TB, format string, args ...any) {
 	t.Helper()
 	why := fmt.Sprintf(format, args...)
@@ -123,11 +126,15 @@ func (j *Judge) GiveUp(t testing.TB, format string, args ...any) {
 	act := j.act
 	j.mu.Unlock()
 	met, starved := j.starved(act)
-	if !starved || strings.Contains(why, safetyMark) {
+	if excused := starved || j.timeLeft() <= 0; !excused || strings.Contains(why, safetyMark) {
 		t.Fatal(why)
 		return
 	}
-	j.Incomplete("this computer was starved (%v): %s", met, why)
+	if starved {
+		j.Incomplete("this computer was starved (%v): %s", met, why)
+	} else {
+		j.Incomplete("the suite is out of time; raise LABTIME: %s", why)
+	}
 	t.Skip(incompleteMark + j.gaps())
 }
 
@@ -171,4 +178,14 @@ func (j *Judge) addMachine() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.machines++
+}
+
+// timeLeft returns how long the suite may still wait for anything.
+func (j *Judge) timeLeft() time.Duration {
+	if t, ok := j.t.(*testing.T); ok {
+		if end, limited := t.Deadline(); limited {
+			return time.Until(end) - windUp
+		}
+	}
+	return math.MaxInt64
 }

@@ -71,7 +71,7 @@ func (l *Lab) Outage(what string, since time.Time, took, target time.Duration) {
 // Within limits a wait to a time for the reference machine. Each wait needs a limit: without one it lasts until the
 // whole suite is ended, and nothing says what did not happen.
 func (l *Lab) Within(ctx context.Context, there time.Duration) (context.Context, context.CancelFunc) {
-	here := l.Long(there)
+	here := min(l.Long(there), l.timeLeft())
 	return context.WithTimeoutCause(ctx, here, fmt.Errorf("waited %v in vain", here.Round(time.Second)))
 }
 

@@ -210,8 +210,8 @@ func (s site) sound() {
 	s.Helper()
 	owner := s.owner()
 	s.run(owner, "crm -w resource stop store")
-	if out, err := owner.Shell(s.Context(), "e2fsck -fn "+s.device); err != nil {
-		lab.Broken(s, fmt.Sprintf("the file system is damaged: %v\n%s", err, out))
+	if _, err := owner.Shell(s.Context(), "e2fsck -fn "+s.device); err != nil {
+		s.must(fmt.Errorf("file system check: %w", lab.Damage(err)))
 	}
 }
 

@@ -153,7 +153,7 @@ func (s site) play(acts ...act) {
 func (s site) intact(on *lab.Node) {
 	s.Helper()
 	if _, err := on.Feed(s.Context(), strings.Join(s.printed("stored", s.Nodes...), "\n"), insideName, "read"); err != nil {
-		lab.Broken(s, fmt.Sprintf("files are lost: %.2000v", err))
+		s.Lab.GiveUp(s.T, "reading the files back: %.2000v", lab.Damage(err))
 	}
 }
 

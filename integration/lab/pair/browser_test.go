@@ -43,7 +43,7 @@ func (o *owner) await(condition string) {
 	defer cancel()
 	if err := o.page.Await(ctx, "document.readyState == 'complete' && "+condition); err != nil {
 		o.shot("failure")
-		o.Fatal(err)
+		o.must(err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package three
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"time"
@@ -29,7 +28,7 @@ func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), l.Long(buildWithin))
+	ctx, cancel := l.Within(t.Context(), buildWithin)
 	defer cancel()
 	if err := s.Build(ctx, t.Logf); err != nil {
 		l.GiveUp(t, "the site: %v", err)
