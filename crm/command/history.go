@@ -135,6 +135,21 @@ func (h History) Operations() iter.Seq[Operation] {
 	}
 }
 
+// Monitors yields the recurring operations that still run. A promotion or demotion ends those before it, but their records
+// remain if the DC did not know of them in time to cancel them.
+func (h History) Monitors() iter.Seq[Operation] {
+	last := h.Last()
+	changedRole := last.Action() == resources.ActionPromote || last.Action() == resources.ActionDemote
+	return func(yield func(Operation) bool) {
+		for op := range h.Operations() {
+			ended := changedRole && !op.Pending() && op.Call() < last.Call()
+			if op.Interval() > 0 && !ended && !yield(op) {
+				return
+			}
+		}
+	}
+}
+
 // Operation returns the recorded operation with an [Operation.ID].
 func (h History) Operation(id string) Operation {
 	if !h.Exists() {

@@ -40,3 +40,23 @@ func TestWhatArrivesByLiveMigrationRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeOfRoleEndsEarlierMonitors(t *testing.T) {
+	for action, want := range map[resources.Action][]int{resources.ActionPromote: {3}, resources.ActionDemote: {3}, resources.ActionMonitor: {1, 3}} {
+		history, err := cib.Parse([]byte(`<lrm_resource id="disk"/>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, r := range []Result{{Operation: "monitor", IntervalMS: 11000}, {Operation: string(action)}, {Operation: "monitor", IntervalMS: 10000}} {
+			r.Resource, r.Call = "disk", i+1
+			history = r.write(history)
+		}
+		var calls []int
+		for op := range (History{element: history}).Monitors() {
+			calls = append(calls, op.Call())
+		}
+		if !slices.Equal(calls, want) {
+			t.Errorf("after %s: calls %v, want %v", action, calls, want)
+		}
+	}
+}

@@ -81,8 +81,8 @@ func (c *cluster) complaints(v *service, chosen func(command.Operation) bool) (n
 			continue
 		}
 		node := &c.s.Nodes[r.Active[0]]
-		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
-			if op.Interval() > 0 && op.Degraded() && chosen(op) && !slices.Contains(nodes, node.Name) {
+		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Monitors() {
+			if op.Degraded() && chosen(op) && !slices.Contains(nodes, node.Name) {
 				reason := cmp.Or(op.Reason(), "its agent gave no reason")
 				if saidBy[reason] == nil {
 					reasons = append(reasons, reason)
