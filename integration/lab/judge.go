@@ -24,7 +24,7 @@ const (
 	// aftermath is how long after a stall the cluster may still act on it: detection, ride-out and fencing.
 	aftermath = 30 * time.Second
 	// windUp is kept free before the timeout of "go test", which would end the suite without a verdict.
-	windUp = 2 * time.Minute
+	windUp = 45 * time.Second
 )
 
 // Broken fails a test because the cluster has broken a safety rule, which a slow machine does not excuse: an address was

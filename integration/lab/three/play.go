@@ -13,7 +13,7 @@ import (
 const buildWithin = 8 * time.Minute
 
 // storyTime is how long a site with one fault takes on the reference machine.
-const storyTime = 3 * time.Minute
+const storyTime = 90 * time.Second
 
 // Play tests the first variant. The suite lamp calls it if this computer is too small for six machines.
 func Play(t *testing.T, l *lab.Lab) { tell(t, l, variants[0], (*site).play) }
