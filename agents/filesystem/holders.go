@@ -51,7 +51,7 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	}
 	var all []Holder
 	if c.kind() == onBlock {
-		all = otherMounts(t, p.Dev, unmounted)
+		all = slices.Concat(otherMounts(t, p.Dev, unmounted), overlays(t, c.dir, unmounted))
 	}
 	if c.kind() != onNetwork || !c.force { // otherwise it is unmounted lazily
 		all = slices.Concat(all, loopDevices(c.dir, unmounted), swapFiles(c.dir))
@@ -74,6 +74,21 @@ func otherMounts(t mounts.Table, dev string, unmounted []mounts.Mount) (all []Ho
 		if p, lives := proc.Find(ns.PIDs[0]); lives {
 			all = append(all, Holder{Text: proc.Describe(p) + " has it mounted in a container or another mount namespace",
 				Blocks: true, PIDs: ns.PIDs, Container: slices.ContainsFunc(ns.PIDs, contained)})
+		}
+	}
+	return all
+}
+
+// overlays keep a file system alive after its unmount, if they have a layer on it.
+func overlays(t mounts.Table, dir string, unmounted []mounts.Mount) (all []Holder) {
+	namesLayer := func(option string) bool {
+		_, layers, _ := strings.Cut(option, "=")
+		return slices.ContainsFunc(strings.Split(layers, ":"), func(layer string) bool { return mounts.Under(mounts.Unescape(layer), dir) })
+	}
+	for _, m := range t {
+		stays := !slices.ContainsFunc(unmounted, func(u mounts.Mount) bool { return u.ID == m.ID })
+		if m.Type == "overlay" && stays && slices.ContainsFunc(m.Super, namesLayer) {
+			all = append(all, Holder{Text: "the overlay on " + m.Point + " has a layer on it", Blocks: true})
 		}
 	}
 	return all

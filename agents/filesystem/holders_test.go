@@ -1,6 +1,7 @@
 package filesystem
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"systole/agents/internal/nstest"
 	"systole/resources"
@@ -59,6 +61,7 @@ func TestHoldersForeseeTheStop(t *testing.T) {
 		{session: "unshare -m sh", blocks: true},
 		{session: "unshare -m --propagation slave sh -c 'mount --bind site other; exec sh'", blocks: true},
 		{session: "sh", do: "mount --bind site other", undo: "umount other", blocks: true},
+		{session: "sh", do: "mkdir empty; mount -t overlay o -o lowerdir=$PWD/site:$PWD/empty other", undo: "umount other", blocks: true},
 	} {
 		w.must(resources.OK, w.op(resources.ActionStart, params...))
 		w.sh(c.do)
@@ -66,7 +69,13 @@ func TestHoldersForeseeTheStop(t *testing.T) {
 		stop := w.op(resources.ActionStop, params...)
 		found, err := Holders(t.Context(), stop.Params, nil)
 		foreseen := slices.ContainsFunc(found, func(h Holder) bool { return h.Blocks })
-		if res := w.Execute(t.Context(), stop); err != nil || foreseen != c.blocks || res.Failed(stop) != c.blocks {
+		patience := time.Minute
+		if c.blocks {
+			patience = 2 * time.Second
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if res := w.Execute(ctx, stop); err != nil || foreseen != c.blocks || res.Failed(stop) != c.blocks {
 			t.Errorf("%+v: found %+v (%v), and the stop says %q", c, found, err, res.Reason)
 		}
 		shell.Process.Kill()

@@ -46,7 +46,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 }
 
 // released makes sure that nothing in this kernel has the file system: it lives on in
-// a bind mount, in another namespace or, which is looked for only when it was unmounted
+// a bind mount, under an overlay, in another namespace or, which is looked for only when it was unmounted
 // just now, in an open file after a lazy unmount.
 func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	d, err := c.find(ctx)
@@ -66,14 +66,16 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	if who := inNamespaces(d.dev); who != "" {
 		return fmt.Errorf("%s is not mounted on %s, but it is still mounted in another mount namespace%s: unmount it there, or kill those processes", c.device, c.dir, who)
 	}
-	if !unmounted {
+	if !unmounted && overlays(t, c.dir, nil) == nil {
 		return nil
 	}
 	tick := time.NewTicker(releasePoll)
 	defer tick.Stop()
-	for {
+	for wasBusy := false; ; wasBusy = true {
 		_, err = a.try(ctx, "claim", d.path)
-		if !errors.Is(err, unix.EBUSY) {
+		_, refused := errors.AsType[unix.Errno](err)
+		unanswered := err != nil && !refused // as when the stop's time ends during the question
+		if busy := errors.Is(err, unix.EBUSY) || wasBusy && unanswered; !busy {
 			return nil // free; or not to be opened at all, which a mounted one can be
 		}
 		select {
