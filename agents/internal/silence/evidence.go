@@ -155,6 +155,14 @@ func (p process) count(activities ...activity) (n int) {
 	return n
 }
 
+// occupied counts the threads that may have a request in hand. Where others wait for a lock, one that loops and a timer that sleeps are not two workers.
+func (p process) occupied() int {
+	if p.count(inLock) > 0 {
+		return max(p.count(runnable), p.count(asleep))
+	}
+	return p.count(runnable, asleep)
+}
+
 func (s sample) has(a activity) bool {
 	return slices.ContainsFunc(s.processes, func(p process) bool { return p.count(a) > 0 })
 }
@@ -202,7 +210,7 @@ func (s sample) atWork(kind Kind) bool {
 			continue
 		}
 		workers++
-		occupied += min(len(p.clients), p.count(runnable, asleep))
+		occupied += min(len(p.clients), p.occupied())
 		if s.queue && p.count(inSocket) > 0 {
 			return true // it attends to its connections, and takes no more
 		}

@@ -78,6 +78,10 @@ func TestFindings(t *testing.T) {
 		"endless loop": {General, func(n uint64) process {
 			return process{threads: []thread{{activity: runnable, cpu: time.Duration(n) * sampleEvery}}, clients: []socket{asking}}
 		}, spinning},
+		"loop with a lock, beside a timer": {General, func(n uint64) process {
+			threads := []thread{{activity: runnable, cpu: time.Duration(n) * sampleEvery}, {id: 1, activity: asleep}, {id: 2, activity: inLock}}
+			return process{threads: threads, clients: []socket{asking, asking}}
+		}, spinning},
 		"deadlocked proxy": {General, func(uint64) process {
 			p := worker(inLock, asking)
 			p.backends = []socket{{turn: otherEnd}}
