@@ -61,7 +61,7 @@ var edits = []edit{
 	{"I6 capacity is given away", interlock, "s.holdAll(s.consumers, node, up)", "", withheld},
 	{"I7 successors go ahead", interlock, "s.takeOut(next, then)", "", withheld},
 	{"I8 half a move is made", interlock, "s.holdAll(s.mates(id), anywhere, anyChange)", "", withheld},
-	{"I8 a dependent moves alone", interlock, "s.holdDependents(hold{id, anywhere, up})", "", withheld},
+	{"I8 a dependent moves alone", interlock, "s.holdDependents(hold{id, s.concerned(a), up})", "", withheld},
 	{"I8 a primary moves alone", interlock, "s.holdPrerequisites(hold{id, anywhere, up | down})", "", withheld},
 	{"I9 a node that is being fenced gets work", interlock, "s.besideNodeAction(r.Action)", "", withheld},
 	{"I9 a fencing begins twice", interlock, "s.adoptFencing(r.Action)", "", withheld},

@@ -167,10 +167,18 @@ func (s *sieve) besideWithheld(a *transition.Action) {
 	}
 	id := primitiveOf(a)
 	s.holdAll(s.mates(id), anywhere, anyChange)
-	s.holdDependents(hold{id, anywhere, up})
+	s.holdDependents(hold{id, s.concerned(a), up})
 	if motionOf(a)&down != 0 {
 		s.holdPrerequisites(hold{id, anywhere, up | down})
 	}
+}
+
+// concerned is where the dependents of a withheld action's resource rely on it.
+func (s *sieve) concerned(a *transition.Action) string {
+	if r, configured := s.View.Resource(primitiveOf(a)); configured && s.Replicated(r) && len(a.Nodes()) == 1 {
+		return a.Node
+	}
+	return anywhere
 }
 
 func (s *sieve) hold(h hold) {

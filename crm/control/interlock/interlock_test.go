@@ -62,6 +62,7 @@ func TestWithhold(t *testing.T) {
 		"I8 half a move":     {ordered, "promote x b", "!stop y a > !start y b"},
 		"I8 a dependent":     {"colocation c inf: y x", "monitor x b", "!monitor x b > !start x b, !start y b"},
 		"I8 a primary":       {"colocation c inf: y x", "monitor y a", "!stop y a, !start x b"},
+		"I8 a shared clone":  {cloned + "\norder p Mandatory: xs z", "start y a", "stop z b > !stop x b, start z a"},
 		"I9 it is back":      {"", "stonith b", "!stop x a > !start x b"},
 		"I9 a fencing":       {"", "stonith b", "!stonith b > !start x a, stop x a"},
 		"I10 a lost node":    {"", "stop x a", "!stop x a > stonith lost > start y a"},
