@@ -59,7 +59,7 @@ func (in *inspector) askDevice(ctx context.Context, d readiness.Duty) readiness.
 		}
 		var fault error
 		verify := func(ctx context.Context) { fault = in.verifyDevice(ctx, d.Resource, target) }
-		if !in.Gate.soon(ctx, verify) {
+		if !in.Gate.soon(ctx, anyAgent, verify) {
 			return f.With(readiness.Unanswered, "the node is busy with other operations")
 		}
 		switch {
@@ -108,8 +108,8 @@ func (f Fencer) Fence(ctx context.Context, call fencing.Call) resources.Result {
 // Fencer returns the fencer for real fencing. It ends a check in progress, which may hold the device's only session.
 func (g *Gate) Fencer(fence Fencer) Fencer {
 	return func(ctx context.Context, call fencing.Call) resources.Result {
-		v := g.beginOperation()
-		defer g.endOperation()
+		v, end := g.beginOperation(anyAgent)
+		defer end()
 		if v != nil {
 			v.cancel()
 		}

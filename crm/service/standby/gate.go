@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 const (
 	// quietFor bridges the gap between two operations of one transition.
 	quietFor = time.Second
+	// slowAfter is longer than a server needs to bind its ports.
+	slowAfter = 3 * time.Second
 	// An operation waits for the end of a cancelled validation by its own agent. That takes a millisecond, unless the agent
 	// ignores SIGTERM. A start then goes ahead; a probe, whose mistake would restart the service, waits for the SIGKILL.
 	startWaits = 100 * time.Millisecond
@@ -23,12 +26,27 @@ const (
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
-// Gate lets one validation run while the node does nothing except for recurring monitors. The zero value can be used.
+// Gate lets one validation run while the node does nothing except for recurring monitors and other agents' slow operations. The zero value can be used.
 type Gate struct {
 	mu         sync.Mutex
-	operations int       // in progress
-	lastEnded  time.Time // of an operation
+	operations []*operation // in progress
+	lastEnded  time.Time    // of an operation
 	current    *validation
+}
+
+// operation is a real one. Its agent is anyAgent if it is a fencing.
+type operation struct {
+	agent resources.AgentID
+	began time.Time
+}
+
+// anyAgent stands for what must meet nothing else, noAgent for a check that only reads.
+var anyAgent, noAgent = resources.AgentID{}, resources.AgentID{Type: "none"}
+
+// keepsOut says whether a validation must wait. A slow operation is waited for only by its own agent.
+func (o *operation) keepsOut(v *validation) bool {
+	related := o.agent == v.agent || o.agent == anyAgent || v.agent == anyAgent
+	return related || time.Since(o.began) < slowAfter
 }
 
 type validation struct {
@@ -64,26 +82,27 @@ type gatedWatcher struct {
 // Execute runs the operation in place of any validation.
 func (a gated) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if op.Interval == 0 {
-		v := a.gate.beginOperation()
+		v, end := a.gate.beginOperation(op.Agent)
 		if v != nil {
 			v.yieldTo(ctx, op)
 		}
-		defer a.gate.endOperation()
+		defer end()
 	}
 	return a.Agent.Execute(ctx, op)
 }
 
-func (g *Gate) beginOperation() *validation {
+func (g *Gate) beginOperation(agent resources.AgentID) (running *validation, end func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.operations++
-	return g.current
+	o := &operation{agent, time.Now()}
+	g.operations = append(g.operations, o)
+	return g.current, func() { g.endOperation(o) }
 }
 
-func (g *Gate) endOperation() {
+func (g *Gate) endOperation(ended *operation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.operations--
+	g.operations = slices.DeleteFunc(g.operations, func(o *operation) bool { return o == ended })
 	g.lastEnded = time.Now()
 }
 
@@ -120,12 +139,12 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 const turnWithin = 10 * time.Second
 
 // soon is whenQuiet for such a check. Only its wait is bounded.
-func (g *Gate) soon(ctx context.Context, check func(context.Context)) bool {
+func (g *Gate) soon(ctx context.Context, agent resources.AgentID, check func(context.Context)) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	patience := time.AfterFunc(turnWithin, cancel)
 	defer patience.Stop()
-	return g.whenQuiet(ctx, resources.AgentID{}, func(ctx context.Context) {
+	return g.whenQuiet(ctx, agent, func(ctx context.Context) {
 		patience.Stop()
 		check(ctx)
 	})
@@ -134,7 +153,8 @@ func (g *Gate) soon(ctx context.Context, check func(context.Context)) bool {
 func (g *Gate) admit(v *validation) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	quiet := g.current == nil && g.operations == 0 && time.Since(g.lastEnded) >= quietFor
+	keptOut := slices.ContainsFunc(g.operations, func(o *operation) bool { return o.keepsOut(v) })
+	quiet := g.current == nil && !keptOut && time.Since(g.lastEnded) >= quietFor
 	if quiet {
 		g.current = v
 	}

@@ -49,7 +49,7 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 			all[t.Resource] = needsOf(ctx, t, listeners)
 		}
 	}
-	if !c.cfg.Gate.soon(ctx, look) {
+	if !c.cfg.Gate.soon(ctx, noAgent, look) {
 		return nil, errors.New(c.cfg.Node + " is busy with other operations")
 	}
 	return all, nil

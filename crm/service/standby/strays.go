@@ -18,7 +18,7 @@ func (in *inspector) lookForStray(ctx context.Context, d readiness.Duty) readine
 		defer cancel()
 		running, err = in.Strays(ctx, d.Resource)
 	}
-	in.busy = in.busy || !in.Gate.soon(ctx, look)
+	in.busy = in.busy || !in.Gate.soon(ctx, anyAgent, look)
 	switch {
 	case in.busy:
 		return f.With(readiness.Unanswered, "the node is busy with other operations")
