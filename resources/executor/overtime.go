@@ -67,7 +67,7 @@ func (o *overtime) Err() error {
 func (o *overtime) progress(sign string) {
 	latest := o.began.Add(o.limit())
 	if o.postpone(time.Now(), latest) {
-		o.tell(fmt.Sprintf("making progress: %s; it may take until %s UTC", sign, latest.UTC().Format(time.TimeOnly)))
+		o.tell(fmt.Sprintf("making progress: %s; the cluster waits until %s UTC at most", sign, latest.UTC().Format(time.TimeOnly)))
 	}
 }
 
@@ -95,6 +95,8 @@ func (o *overtime) explain(timeout time.Duration) string {
 	defer o.mu.Unlock()
 	had := o.deadline.Sub(o.began)
 	switch {
+	case had > timeout && o.limit() == 0:
+		return fmt.Sprintf("; it was given %v, until a stop was requested", had.Round(time.Second))
 	case o.wanted.After(o.deadline):
 		return fmt.Sprintf("; it was still making progress after %v (the meta attribute max-start-time allows more)", had.Round(time.Second))
 	case had > timeout:
