@@ -47,7 +47,8 @@ func TestYearOfDirectors(t *testing.T) {
 		fmt.Printf("| lvs-pair: %s | %d of %d requests failed | slowest page %.1f s | %v\n", event, len(seen.Failures), seen.Requests, seen.Slowest.Seconds(), seen.Failures)
 	}
 	measure("site is moved", func(active *lab.Node) {
-		m.run(active, "crm -w resource move site; crm -w resource clear site")
+		target := map[*lab.Node]string{m.a: "b", m.b: "a"}[active]
+		m.run(active, "crm -w resource move site "+target+"; crm -w resource clear site")
 		if holder(active) == active {
 			t.Fatal("the site has not moved")
 		}

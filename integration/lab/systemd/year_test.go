@@ -70,7 +70,7 @@ func TestYear(t *testing.T) {
 		}
 	}
 	if !played {
-		t.Fatal("EVENTS and PAIRS select nothing; docs/performance.md has the names")
+		t.Fatal("EVENTS and PAIRS match no row and column of the same table")
 	}
 }
 
