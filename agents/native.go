@@ -17,7 +17,6 @@ import (
 	"systole/agents/guard"
 	"systole/agents/httpd"
 	"systole/agents/ipvs"
-	"systole/agents/ipvs/control"
 	"systole/agents/mysql"
 	"systole/agents/nfs"
 	"systole/agents/nginx"
@@ -126,7 +125,7 @@ func director(cfg Config) ipvs.Config {
 
 // quiesce tells the directors of this machine that an address is about to leave.
 func quiesce(c ocf.Config) func(context.Context, netip.Addr) {
-	return func(ctx context.Context, a netip.Addr) { control.Quiesced(ctx, c.RscTmp, a) }
+	return func(ctx context.Context, a netip.Addr) { ipvs.HandOver(ctx, c.RscTmp, a) }
 }
 
 // claim asks the VRRP speaker of an address, if this machine has one, before the address is added.

@@ -10,19 +10,37 @@ import (
 
 // This file decides what a stop does for the clients of the address. agents/internal/drain/DESIGN.md has the rule.
 
+// drainEnd is until when a stop that begins now may wait for clients.
+func (c config) drainEnd(ctx context.Context) time.Time {
+	within := c.drainTimeout
+	if deadline, bounded := ctx.Deadline(); bounded {
+		within = min(within, time.Until(deadline)/4)
+	}
+	return time.Now().Add(within)
+}
+
+// contested says that another router may have the address already.
+func (a *Agent) contested(c config) bool { return a.cfg.Shared != nil && a.cfg.Shared(c.ip) }
+
+// urgentAfter bounds the wait of [Config.Leaving] like that of the drain.
+func (a *Agent) urgentAfter(ctx context.Context, c config, end time.Time) context.Context {
+	return resources.WithOccasion(ctx, func() resources.Occasion {
+		if !time.Now().Before(end) || !a.leased() || a.contested(c) {
+			return resources.Urgent
+		}
+		return resources.OccasionOf(ctx)
+	})
+}
+
 // drain ends the connections of an address that is about to be removed. Call release when it is gone.
-func (a *Agent) drain(ctx context.Context, c config) (release func()) {
+func (a *Agent) drain(ctx context.Context, c config, end time.Time) (release func()) {
 	d := drain.Drain{Addr: c.ip, Log: a.cfg.Log, Urgent: func() bool { return resources.OccasionOf(ctx) == resources.Urgent || !a.leased() }}
 	switch {
 	case c.drainTimeout <= 0, d.Urgent(), c.staysOnLoopback():
-	case resources.OccasionOf(ctx) == resources.Recovery, a.cfg.Shared != nil && a.cfg.Shared(c.ip): // another router may have it already
+	case resources.OccasionOf(ctx) == resources.Recovery, a.contested(c):
 		d.Abort(ctx)
 	default:
-		within := c.drainTimeout
-		if deadline, bounded := ctx.Deadline(); bounded {
-			within = min(within, time.Until(deadline)/4)
-		}
-		return d.Finish(ctx, within)
+		return d.Finish(ctx, time.Until(end))
 	}
 	return func() {}
 }

@@ -33,7 +33,7 @@ type Config struct {
 	Guard resources.AddressGuard // nil means there is none
 	Log   *slog.Logger           // nil discards
 	// Leaving, if any, is told of an address before it leaves the device: what hands on
-	// connections in its name takes no new ones. It must be quick.
+	// connections in its name takes no new ones. It must be quick unless the stop is [resources.Planned].
 	Leaving func(context.Context, netip.Addr)
 	// Alone makes a start send all its announcements before it ends, closer
 	// together: this process ends with it.
@@ -242,8 +242,10 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		}
 	}
 	if there {
-		release := a.drain(ctx, c)
+		end := c.drainEnd(ctx)
+		release := a.drain(ctx, c, end)
 		defer release()
+		ctx = a.urgentAfter(ctx, c, end)
 	}
 	for there { // without nic it may be on several devices
 		if err := a.takeDown(ctx, c, p); err != nil {
