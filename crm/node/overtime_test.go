@@ -11,8 +11,8 @@ import (
 )
 
 func TestStartThatMakesProgress(t *testing.T) {
-	const timeout = `<operations><op id="t" name="start" interval="0" timeout="20s"/></operations>`
-	const limit = `<meta_attributes id="m"><nvpair id="l" name="max-start-time" value="5min"/></meta_attributes>`
+	timeout := `<operations><op id="t" name="start" interval="0" timeout="20s"/></operations>`
+	limit := `<meta_attributes id="m"><nvpair id="l" name="max-start-time" value="5min"/></meta_attributes>`
 	for settings, finishes := range map[string]bool{"": true, timeout: false, timeout + limit: true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 1, 0)

@@ -38,6 +38,7 @@ var testedElsewhere = map[string]string{
 	"stonith-watchdog-timeout": "crm/control/controller.TestWaitForAWatchdog",
 	"accept-separate-data":     "crm/control/risk.TestSeparateDatabases",
 	"shared-data":              "crm/control/risk.TestSharedData",
+	"max-start-time":           "crm/node.TestStartThatMakesProgress",
 	"takeover-deadline":        "crm/node.TestPairTakesOverAtTheDeadline",
 	"template-edition":         "crm/view/health.TestOutdatedSite",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",
