@@ -252,7 +252,10 @@ func (l limited) Status(ctx context.Context) (Status, error) {
 		for i := range t.Awaited {
 			a := &t.Awaited[i]
 			a.Node, a.Resource = s.Blot(a.Node), s.Blot(a.Resource)
-			a.HoldsBack = hideNamesIn(s, a.HoldsBack)
+		}
+		t.HeldBack = slices.Clone(t.HeldBack)
+		for i, h := range t.HeldBack {
+			t.HeldBack[i].Resource = s.Blot(h.Resource)
 		}
 		t.Trigger, t.Pending, t.Waiting = s.Blot(t.Trigger), hideNamesIn(s, t.Pending), hideNamesIn(s, t.Waiting)
 		return out, nil

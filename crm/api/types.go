@@ -213,6 +213,8 @@ type TransitionStatus struct {
 	Pending []string `json:"pending,omitempty"`
 	// Awaited are the details of the actions in progress, in the order in which they were issued.
 	Awaited []Awaited `json:"awaited,omitempty"`
+	// HeldBack are the resources that are waiting for those actions to finish.
+	HeldBack []HeldBack `json:"held_back,omitempty"`
 	// Waiting is a list of what the DC is waiting for, if anything.
 	Waiting []string `json:"waiting,omitempty"`
 	// Input is the name of the saved scheduler input.
@@ -230,8 +232,13 @@ type Awaited struct {
 	Since time.Time `json:"since"`
 	// Until is the time when the action will be considered failed, by the DC's clock.
 	Until time.Time `json:"until"`
-	// HoldsBack are the resources that are waiting for the action to finish.
-	HoldsBack []string `json:"holds_back,omitempty"`
+}
+
+// HeldBack is a resource that is waiting for an action in progress.
+type HeldBack struct {
+	Resource string `json:"resource"`
+	// By is the position of that action in the list of awaited actions, from 0.
+	By int `json:"by"`
 }
 
 // Millis is a duration in milliseconds, as JSON has no durations.

@@ -119,8 +119,11 @@ var transitionStates = [...]api.TransitionState{
 func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 	out := api.TransitionStatus{ID: s.Transition, State: transitionStates[s.State], Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
 	held := s.HeldBack()
-	for _, p := range s.InFlight {
-		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline, HoldsBack: held[p.Action]}
+	for i, p := range s.InFlight {
+		for _, id := range held[p.Action] {
+			out.HeldBack = append(out.HeldBack, api.HeldBack{Resource: id, By: i})
+		}
+		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline}
 		if p.Action.Resource != nil {
 			a.Resource = p.Action.Resource.ID
 		}

@@ -115,7 +115,7 @@ func TestStatusNamesWhatIsHeldBack(t *testing.T) {
 		for i := range 2 { // within one transition, and across two
 			time.Sleep(11 * time.Second)
 			s, _ := a.backend().Status(t.Context())
-			if got := s.Transition.Awaited; len(got) != 1 || !slices.Contains(got[0].HoldsBack, "db") || c.settled() {
+			if got := s.Transition; len(got.Awaited) != 1 || !slices.Contains(got.HeldBack, api.HeldBack{Resource: "db"}) || c.settled() {
 				t.Errorf("awaited: %+v", got)
 			}
 			a.leaveNote(fmt.Sprint("note", i))

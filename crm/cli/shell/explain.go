@@ -71,19 +71,20 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 			})
 		})
 		if st, err := c.daemonStatus(ctx); err == nil {
-			answer.Waits = waitsOf(answer, st.Transition.Awaited)
+			answer.Waits = waitsOf(answer, st.Transition)
 		}
 	}
 	return answer, nil
 }
 
 // waitsOf names the running actions that an answer's resource is waiting for.
-func waitsOf(answer explain.Answer, running []api.Awaited) (waits []string) {
+func waitsOf(answer explain.Answer, t api.TransitionStatus) (waits []string) {
 	isMeant := func(id string) bool {
 		return slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool { return status.BaseName(a.Resource) == status.BaseName(id) })
 	}
-	for _, a := range running {
-		if !isMeant(a.Resource) && !slices.ContainsFunc(a.HoldsBack, isMeant) {
+	for i, a := range t.Awaited {
+		holdsBack := slices.ContainsFunc(t.HeldBack, func(h api.HeldBack) bool { return h.By == i && isMeant(h.Resource) })
+		if !isMeant(a.Resource) && !holdsBack {
 			continue
 		}
 		what := fmt.Sprintf("%s of %s on %s", a.Task, a.Resource, a.Node)
