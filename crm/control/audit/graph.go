@@ -33,7 +33,7 @@ func read(s *status.Status, g *transition.Graph) *auditor {
 	for _, synapse := range g.Synapses {
 		x := synapse.Action
 		a.inputs[x.ID] = synapse.Inputs
-		if x.Task == transition.TaskFence && x.Meta("stonith_action") != "on" {
+		if x.Fences() {
 			a.fencings[x.Node] = x.ID
 		}
 		name, _, _, _ := transition.SplitOpKey(x.UniqueKey())

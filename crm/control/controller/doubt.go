@@ -49,7 +49,7 @@ func (c *Controller) startFencing(r *run, a *transition.Action) {
 	m.fenceCause = c.fenceCause(a.Node)
 	f := Fence{Target: a.Node, Action: cmp.Or(a.Meta("stonith_action"), "reboot"), Transition: r.number, ID: a.ID,
 		Timeout: a.Timeout(), Delay: a.FencingDelay(), Reason: m.fenceCause}
-	if f.Action == "on" {
+	if a.Unfences() {
 		c.effects = append(c.effects, f)
 		return
 	}
