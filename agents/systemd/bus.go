@@ -144,8 +144,10 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	st.activation = activation{time.UnixMicro(int64(property[uint64](p, "StateChangeTimestamp"))), property[uint64](p, "TimeoutStartUSec")}
 	st.ID = property[string](p, "Id")
 	st.Parts = property[[]string](p, "Triggers")
-	if property[string](p, "Type") == "oneshot" {
-		st.Parts = property[[]string](p, "ConsistsOf")
+	st.ties = ties{wants: property[[]string](p, "Wants"), consistsOf: property[[]string](p, "ConsistsOf"),
+		requires: slices.Concat(property[[]string](p, "Requires"), property[[]string](p, "Requisite"), property[[]string](p, "BindsTo"))}
+	if st.launch.oneshot {
+		st.Parts = st.ties.consistsOf
 	}
 	for _, c := range property[[][]any](p, "Conditions") { // name, triggering, negated, argument, outcome
 		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain && field[int32](c, 4) < 0 {

@@ -18,6 +18,7 @@ type launch struct {
 	environment      []string
 	environmentFiles []environmentFile
 	directory        string
+	oneshot          bool
 	// ownFiles says that the service sees other files than the daemon does, ownUser that it does not run as root.
 	ownFiles, ownUser bool
 	// made are the directories that systemd makes for it.
@@ -40,6 +41,7 @@ func readLaunch(p map[string]dbus.Variant) launch {
 	for _, f := range property[[][]any](p, "EnvironmentFiles") {
 		l.environmentFiles = append(l.environmentFiles, environmentFile{field[string](f, 0), field[bool](f, 1)})
 	}
+	l.oneshot = property[string](p, "Type") == "oneshot"
 	l.directory = strings.TrimLeft(property[string](p, "WorkingDirectory"), "!-~")
 	l.ownUser = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
 	l.ownFiles = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""

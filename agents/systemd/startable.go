@@ -10,24 +10,10 @@ import (
 	"strings"
 
 	"systole/agents/process"
+	"systole/resources/servers"
 )
 
 // This file finds what would make a unit's next start fail. It starts nothing, and runs no command of the unit except a known test.
-
-// configTest is how a well-known server tests its configuration.
-type configTest struct {
-	flag string
-	// kept are the options of its command line, each with a value, that say which configuration it reads.
-	kept []string
-}
-
-var apacheTest = configTest{"-t", []string{"-f", "-d", "-D", "-C", "-c"}}
-
-var configTests = map[string]configTest{
-	"nginx":     {"-t", []string{"-c", "-p", "-g", "-e"}},
-	"haproxy":   {"-c", []string{"-f", "-C", "-L"}},
-	"apachectl": apacheTest, "apache2ctl": apacheTest, "apache2": apacheTest, "httpd": apacheTest,
-}
 
 func (a *Agent) startable(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
@@ -65,11 +51,12 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 	if err != nil {
 		return fmt.Errorf("its EnvironmentFile cannot be read: %w", err)
 	}
-	test, known := configTests[filepath.Base(server.path)]
-	if !known || l.ownUser { // root must not load another user's configuration, nor create that user's logs
+	known, _ := servers.Lookup(filepath.Base(server.path))
+	test := known.Test
+	if test.Flag == "" || l.ownUser { // root must not load another user's configuration, nor create that user's logs
 		return nil
 	}
-	command := process.Command{Path: server.path, Args: test.args(server.expanded(variables)), Dir: l.directory}
+	command := process.Command{Path: server.path, Args: test.Args(server.expanded(variables)), Dir: l.directory}
 	for name, value := range variables {
 		command.Env = append(command.Env, name+"="+value)
 	}
@@ -81,20 +68,7 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 	if l.awaitsDirectory(said) {
 		return nil
 	}
-	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.flag, said)
-}
-
-func (t configTest) args(ofStart []string) []string {
-	args := []string{t.flag}
-	for i, arg := range ofStart {
-		switch {
-		case slices.Contains(t.kept, arg) && i+1 < len(ofStart):
-			args = append(args, arg, ofStart[i+1])
-		case len(arg) > 2 && slices.Contains(t.kept, arg[:2]):
-			args = append(args, arg)
-		}
-	}
-	return args
+	return fmt.Errorf("%s %s: %s", filepath.Base(server.path), test.Flag, said)
 }
 
 // testComplaint is the reason why a test has failed. HAProxy begins its lines with a level and its process ID.

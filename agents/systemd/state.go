@@ -36,6 +36,7 @@ type State struct {
 	ReloadResult string // of a service's last reload, with the values of Result
 
 	launch     launch
+	ties       ties
 	activation activation
 }
 

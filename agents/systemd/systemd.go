@@ -197,6 +197,14 @@ func failure(ctx context.Context, err error) resources.Result {
 
 // validate says what a commit should warn of. A unit that is missing is reported like any missing agent.
 func (a *Agent) validate(ctx context.Context, bus Bus) error {
+	behind, err := realUnits(ctx, bus, a.unit)
+	if err != nil {
+		return err
+	}
+	if behind != nil {
+		return fmt.Errorf("unit %s only groups other units, so the cluster would not notice a dead server; use systemd:%s instead",
+			a.unit, strings.Join(behind, " and systemd:"))
+	}
 	st, err := bus.State(ctx, a.unit)
 	if st.File == "enabled" {
 		return fmt.Errorf("unit %[1]s is enabled, so systemd will also start it outside the cluster's control; run \"systemctl disable %[1]s\" on all nodes", a.unit)

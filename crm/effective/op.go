@@ -84,6 +84,9 @@ func FindOp(c *model.Resource, name string, intervalMillis uint32, disabled bool
 	return nil
 }
 
+// Monitored says whether a primitive has a recurring monitor that is enabled.
+func Monitored(c *model.Resource) bool { return mostFrequentMonitor(c) != nil }
+
 func intervalOf(op *model.Op) uint32 {
 	ms, _ := Millis(op.Interval)
 	return uint32(ms)

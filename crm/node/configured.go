@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/division"
+	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/model"
@@ -21,6 +22,8 @@ import (
 type configured struct {
 	mu        sync.Mutex // guards the rest: a view belongs to one goroutine at a time
 	view      *effective.View
+	root      *cib.Element             // of the last call
+	edition   risk.Edition             // of the view
 	stops     map[string]time.Duration // the answers of stopTimeout so far, by instance
 	managed   map[string]bool          // those of isManaged
 	reprieves map[division.Layout]lease.Reprieve
@@ -30,12 +33,24 @@ type configured struct {
 func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.followEdition(c.Root())
 	var same bool
 	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
 		k.stops, k.managed = map[string]time.Duration{}, map[string]bool{}
 		k.reprieves = map[division.Layout]lease.Reprieve{}
 	}
 	use(k.view)
+}
+
+// followEdition discards the view when the nodes have come to know other servers.
+func (k *configured) followEdition(root *cib.Element) {
+	if root == k.root {
+		return
+	}
+	k.root = root
+	if edition := risk.Common(root); edition != k.edition {
+		k.view, k.edition = nil, edition
+	}
 }
 
 // stopTimeout is the timeout that the scheduler gives the stop of an operation's resource; 0 if the resource is not configured.

@@ -217,7 +217,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
 		n.keeper.Run, n.runPair, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
-		n.api.overview.tellOfSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
+		n.api.overview.tellOfSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepEditions,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.fences.tellOfCancelled,
 		n.api.fences.shareHistory, n.api.fences.power.Run, n.api.lookout.run,
 		n.revivals.run,

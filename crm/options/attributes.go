@@ -8,6 +8,8 @@ var metaAttributes = []resources.Parameter{
 		"or may differ between the nodes. This ends the warning in crm health"),
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
+	text("client-ports", "", "For a virtual IP: the TCP ports, separated by spaces, that another node tries before and after a move, or \"none\". "+
+		"By default, they are the ports on which its services listen"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),
 	number("clone-min", "1", "Minimum number of running instances; until this number is reached, resources that are ordered after the clone cannot start"),
 	number("clone-node-max", "1", "Maximum number of instances on one node"),
@@ -42,7 +44,7 @@ var metaAttributes = []resources.Parameter{
 	text("requires", "", "What is required before the resource may start: \"nothing\", \"quorum\", \"fencing\" (the default when fencing is enabled) or \"unfencing\""),
 	text("resource-stickiness", "0", "How strongly the resource prefers to stay on its current node; the default is 1 for clones"),
 	text("same-files", "", "Files, directories and shell patterns, separated by spaces, that must be the same on all nodes that may run the resource. "+
-		"They add to the files that the agent names, unless the list has the word \"only\""),
+		"They add to the files that the agent names, unless the list has the word \"only\". Paths after the word \"except\" may differ"),
 	truth("shared-data", "true", "Set to false if the resource writes no data that another node uses, so that two-node-takeover=addresses may take it over. "+
 		"It counts only for agents that the cluster does not know; a database or a file system always has shared data"),
 	choice("target-role", "Started", "The state in which the cluster should keep the resource", "Started", "Stopped", "Promoted", "Unpromoted"),

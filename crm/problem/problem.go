@@ -41,10 +41,14 @@ const (
 	Stray        Kind = "stray"         // a service runs on a node on which the cluster has not started it
 	Held         Kind = "held"          // something outside the cluster would keep a file system from being unmounted
 	SeparateData Kind = "separate-data" // a virtual IP moves between databases that each have their own data
+	Unreachable  Kind = "unreachable"   // since a virtual IP has moved, it does not answer as it did before
+	Unwatched    Kind = "unwatched"     // the cluster would not notice that a unit's server has died
+	Versions     Kind = "versions"      // two nodes have different releases of a resource's software
+	NotEnabled   Kind = "not-enabled"   // a node would not start the daemon at boot
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, NotReady, Held, Files, Drill, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

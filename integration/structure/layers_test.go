@@ -40,7 +40,7 @@ var layerNames = map[layer]string{
 
 func layerOf(pkg string) layer {
 	switch {
-	case pkg == "resources", pkg == "resources/plaintext":
+	case pkg == "resources", pkg == "resources/plaintext", pkg == "resources/servers":
 		return contract
 	case under(pkg, "resources/executor"):
 		return executor

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/options"
 	"systole/crm/service/inspect"
+	"systole/resources/servers"
 )
 
 // This file finds the values of variables in what is known of the cluster. Each function returns "" rather than a guess.
@@ -149,7 +150,7 @@ func findTiebreaker(c Cluster, v values) string {
 	})
 }
 
-var usualServices = []string{"nginx", "haproxy", "apache2", "httpd"}
+var usualServices = servers.Units(servers.Web)
 
 // findService takes the one that runs, or else the one that is installed.
 func findService(c Cluster, v values) string {
@@ -167,10 +168,10 @@ func findService(c Cluster, v values) string {
 // findForward goes by where all real servers are: in the network of the virtual IP, or in another one of the directors.
 func findForward(c Cluster, v values) string {
 	return c.agreed(v, func(m inspect.Machine) string {
-		servers := strings.Split(v["servers"], ",")
-		theirs := netOf(m, servers[0])
+		backends := strings.Split(v["servers"], ",")
+		theirs := netOf(m, backends[0])
 		switch {
-		case theirs.Device == "" || slices.ContainsFunc(servers, func(s string) bool { return netOf(m, s) != theirs }):
+		case theirs.Device == "" || slices.ContainsFunc(backends, func(s string) bool { return netOf(m, s) != theirs }):
 			return ""
 		case theirs == netOf(m, v["address"]):
 			return "dr"

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
+	"systole/resources/servers"
 )
 
 // This file says what lamp-pair needs of its machines.
@@ -24,10 +25,10 @@ const (
 
 // Where distributions install the programs.
 var (
-	databases = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
+	databases = servers.MySQL.Programs
 	webs      = map[string][]debian{
-		"apache": {{"apache2", []string{"/usr/sbin/apache2"}}, {"libapache2-mod-php", []string{"/etc/apache2/mods-enabled/php*.load"}}},
-		"nginx":  {{"nginx", []string{"/usr/sbin/nginx"}}, {"php-fpm", []string{"/usr/sbin/php-fpm*"}}},
+		"apache": {{"apache2", servers.Apache.Programs}, {"libapache2-mod-php", []string{"/etc/apache2/mods-enabled/php*.load"}}},
+		"nginx":  {{"nginx", servers.Nginx.Programs}, {"php-fpm", servers.PHPFPM.Programs}},
 	}
 )
 
@@ -53,6 +54,7 @@ var (
 )
 
 func lampNeeds(v values) needs {
+	webUnits := slices.Concat(servers.Apache.Units, servers.Nginx.Units)
 	n := needs{
 		packages: slices.Concat(webs[v["web"]], []debian{
 			{"mariadb-server", []string{v["database"]}},
@@ -60,8 +62,8 @@ func lampNeeds(v values) needs {
 			{"php-mysql", []string{"/usr/lib/php/*/mysqli.so", "/usr/lib64/php/modules/mysqli.so"}},
 		}),
 		users:   []string{"mysql", v["web_user"]},
-		ports:   map[uint16][]string{80: {"apache2", "httpd", "nginx"}},
-		stopped: []string{"apache2", "httpd", "nginx", "mariadb.socket", "mariadb", "mysql", "mysqld"},
+		ports:   map[uint16][]string{80: webUnits},
+		stopped: slices.Concat(webUnits, []string{"mariadb.socket"}, servers.MySQL.Units),
 		files:   append([]siteFile{databaseFile}, webFiles[v["web"]]...),
 	}
 	n.apparmor = lampRules(v)

@@ -6,6 +6,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/division"
+	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/transition"
@@ -62,6 +63,7 @@ func (c *Controller) promotesBesideSuspect(a *transition.Action) bool {
 // quickSet is the quick resources of one configuration.
 type quickSet struct {
 	configuration *cib.Element
+	edition       risk.Edition
 	ids           lease.Primitives
 }
 
@@ -71,9 +73,10 @@ func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 	if promised == 0 || !r.Promise.Policy.Proves() {
 		return ""
 	}
-	if c.quick.configuration != c.cib.Configuration() {
+	edition := risk.Common(c.cib.Root())
+	if c.quick.configuration != c.cib.Configuration() || c.quick.edition != edition {
 		v := effective.Read(c.cib.Root(), c.now)
-		c.quick = quickSet{c.cib.Configuration(), division.Reprieve(v, division.Majority).Quick}
+		c.quick = quickSet{c.cib.Configuration(), edition, division.Reprieve(v, division.Majority).Quick}
 	}
 	if promised != c.quick.ids.Digest() { // the node goes by another configuration
 		return ""

@@ -47,17 +47,17 @@ func isCheap(v *effective.View, r effective.Resource, layout Layout) bool {
 	case !effective.Managed(v.Meta(r), o.All()), risk.MayShareData(v, r):
 		return false
 	case layout == Pair:
-		return isOneOf(o.Text("two-node-takeover"), "addresses", "everything") && !holdsState(r)
+		return isOneOf(o.Text("two-node-takeover"), "addresses", "everything") && !holdsState(v, r)
 	case o.Fencing():
-		return isOneOf(v.Meta(r)["requires"], "quorum", "nothing") && !holdsState(r)
+		return isOneOf(v.Meta(r)["requires"], "quorum", "nothing") && !holdsState(v, r)
 	}
-	kind := risk.Of(r.Agent())
+	kind := risk.Agreed(v, r.Agent())
 	return kind == risk.None || kind == risk.Address
 }
 
 // holdsState is true of a database or a mount even if no other node writes its data.
-func holdsState(r effective.Resource) bool {
-	kind := risk.Of(r.Agent())
+func holdsState(v *effective.View, r effective.Resource) bool {
+	kind := risk.Agreed(v, r.Agent())
 	return kind == risk.Data || kind == risk.Unknown
 }
 
@@ -85,7 +85,7 @@ func (d Dependencies) tiedTo(some IDs) IDs {
 // TiedToData returns the primitives whose failure may restart or move a resource that holds data.
 func TiedToData(v *effective.View) IDs {
 	d := Read(v)
-	return d.tiedTo(d.Where(func(r effective.Resource) bool { return !isDevice(r) && holdsState(r) }))
+	return d.tiedTo(d.Where(func(r effective.Resource) bool { return !isDevice(r) && holdsState(v, r) }))
 }
 
 // Replicated says whether other nodes have instances of a primitive that do the same work.

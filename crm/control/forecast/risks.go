@@ -71,7 +71,7 @@ func (s Service) risk(p problem.Problem) Cause {
 	onTarget := slices.Contains(p.Nodes, s.To)
 	hasFailed := p.Kind == problem.Failed || p.Kind == problem.Down
 	switch {
-	case p.Kind == problem.NotReady && concerned && onTarget:
+	case (p.Kind == problem.NotReady || p.Kind == problem.Versions) && concerned && onTarget:
 		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
 	case p.Kind == problem.Held && concerned && p.SeenBy == s.Node:
 		return Cause{Reason: Held, Subject: p.Subject, Node: s.Node}

@@ -1,5 +1,5 @@
 // Package risk knows what running on two nodes at once does: for each agent, and for a
-// cluster that nothing fences. There is this one table; the proof of a node's
+// cluster that nothing fences. The proof of a node's
 // loss, the verification of configurations and the displays go by it. It is pure.
 package risk
 
@@ -13,6 +13,7 @@ import (
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/resources"
+	"systole/resources/servers"
 )
 
 // Kind is what a second instance does.
@@ -27,22 +28,19 @@ const (
 	Data                // shared data is written twice and destroyed
 )
 
-// kinds are those of agents by type, for the classes ocf, systemd, service and lsb alike.
+// kinds are those of the agents that are no servers, by type, for the classes ocf, systemd, service and lsb alike.
 var kinds = map[string]Kind{
 	"Dummy": None, "Delay": None,
-	"nginx": None, "httpd": None, "apache": None, // reached through an address, which is exclusive
 	"Route": None, "IPsrcaddr": None, // they only steer what their own node sends
 	"ping": None, "pingd": None, "ClusterMon": None, "MailTo": None, // they only look and tell
 	"IPaddr2": Address,
 	"IPaddr":  Clients, "IPv6addr": Clients, "SendArp": Clients, "Stateful": Clients,
-	"php-fpm": Clients, "website": Clients, "wordpress": Clients, "exportfs": Clients, "haproxy": Clients,
-	"apache2": Clients, "squid": Clients, "keepalived": Clients,
-	"Filesystem": Data, "drbd": Data, "nfsserver": Data, "LVM": Data, "LVM-activate": Data, "ZFS": Data, "Raid1": Data, "mdraid": Data,
-	"iSCSITarget": Data, "iSCSILogicalUnit": Data,
-	"mysql": Data, "mysqld": Data, "mysql.server": Data, "mariadb": Data, "galera": Data, "pgsql": Data, "postgresql": Data, "oracle": Data, "db2": Data,
-	"sybaseASE": Data, "redis": Data, "redis-server": Data, "mongod": Data, "slapd": Data,
-	"VirtualDomain": Data, "Xen": Data, "nfs-server": Data, "nfs-kernel-server": Data,
+	"website": Clients, "wordpress": Clients, "exportfs": Clients,
+	"Filesystem": Data, "drbd": Data, "LVM": Data, "LVM-activate": Data, "ZFS": Data, "Raid1": Data, "mdraid": Data,
+	"iSCSITarget": Data, "iSCSILogicalUnit": Data, "galera": Data, "sybaseASE": Data, "VirtualDomain": Data, "Xen": Data,
 }
+
+var serverKinds = map[servers.Risk]Kind{servers.Harmless: None, servers.WrongAnswers: Clients, servers.Corruption: Data}
 
 // bearable are Systole's own agents of the kind [None]; another provider may use the name for something else.
 var bearable = []string{
@@ -53,16 +51,40 @@ var bearable = []string{
 	"vrrp",  // advertises only while the addresses answer
 }
 
-// Of is the kind of an agent.
+// Of is the kind of an agent in this release. See also [Agreed].
 func Of(id resources.AgentID) Kind {
+	if kind := ofAgent(id); kind != Unknown {
+		return kind
+	}
+	return serverKinds[Server(id).Risk]
+}
+
+// Server returns the known server that an agent runs; the zero value if there is none.
+func Server(id resources.AgentID) (s servers.Server) {
+	switch {
+	case id.Class != resources.ClassOCF:
+		s, _ = servers.Lookup(id.Type)
+	case id.Type == "httpd": // Systole's own small server, and not Apache
+		s = servers.Server{Risk: servers.Harmless}
+	default:
+		s, _ = servers.Named(id.Type)
+	}
+	return s
+}
+
+func ofAgent(id resources.AgentID) Kind {
 	if id.Provider == "systole" && slices.Contains(bearable, id.Type) {
 		return None
 	}
+	return kinds[plainName(id)]
+}
+
+func plainName(id resources.AgentID) string {
 	name := strings.TrimSuffix(id.Type, ".service")
 	if id.Class != resources.ClassOCF {
 		name, _, _ = strings.Cut(name, "@") // postgresql@15-main
 	}
-	return kinds[name]
+	return name
 }
 
 // Waiver is the cluster property by which somebody accepts [Unfenced.Data]. Its value is the
@@ -110,7 +132,7 @@ func IsDay(text string) bool {
 
 // MayShareData tells whether a second instance of a primitive may write the data of the first.
 func MayShareData(v *effective.View, r effective.Resource) bool {
-	kind := Of(r.Agent())
+	kind := Agreed(v, r.Agent())
 	mayWrite := kind == Data || (kind == Unknown && !DeclaredUnshared(v, r))
 	return r.Agent().Class != resources.ClassStonith && mayWrite && shared(v, r, v.Nodes())
 }

@@ -1,7 +1,6 @@
 package risk
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"systole/crm/model"
 	"systole/crm/score"
 	"systole/resources"
+	"systole/resources/servers"
 )
 
 // This file finds an address that moves between databases which the cluster does not keep alike.
@@ -17,25 +17,10 @@ import (
 // AcceptSeparate is the meta attribute by which somebody accepts what [SeparateDatabases] finds.
 const AcceptSeparate = "accept-separate-data"
 
-const databases = "postgres postgresql postgrespro postmaster pgsql edb-as mysql mysqld mariadb mariadbd percona mongod mongodb redis valkey keydb " +
-	"slapd dirsrv mssql oracle oracle-xe oracle-free db2 firebird couchdb couchbase influxd influxdb clickhouse cassandra scylla " +
-	"elasticsearch opensearch neo4j etcd cockroach cockroachdb arangodb rethinkdb"
-
-// Packagers add to a name: a collection before it, and an edition, a version or an instance after it.
-const (
-	packagersPrefix = `^(rh-[a-z]+[0-9]+-|snap\.[a-z0-9-]+\.|container-)?`
-	packagersSuffix = `(pro-[a-z0-9]+)?([-_]?[0-9][0-9.]*(c|ai)?)?(-stack)?([-.](super)?server)?(@.*)?(\.service|\.socket)?$`
-)
-
 // IsDatabase says whether a unit, an init script or a program has the name of a well-known database server.
-// It compiles a pattern only for a likely name, because every tool would pay for a global one at its start.
 func IsDatabase(name string) bool {
-	for server := range strings.FieldsSeq(databases) {
-		if strings.Contains(name, server) && regexp.MustCompile(packagersPrefix+server+packagersSuffix).MatchString(name) {
-			return true
-		}
-	}
-	return false
+	s, _ := servers.Lookup(name)
+	return s.Kind == servers.Database
 }
 
 // SeparateDatabases returns the database units behind a virtual IP that have their own data on each node, unless that was accepted.

@@ -7,6 +7,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
+	"systole/crm/control/risk"
 	"systole/crm/effective"
 )
 
@@ -16,11 +17,12 @@ import (
 type sparing struct {
 	pair.Taker
 	configuration *cib.Element
+	edition       risk.Edition
 }
 
 // keepSpared hands the newest answer on, and asks again when the question has changed.
 func (p *Partner) keepSpared(taker pair.Taker, c *cib.CIB) {
-	question := sparing{taker, c.Configuration()}
+	question := sparing{taker, c.Configuration(), risk.Common(c.Root())}
 	p.mu.Lock()
 	if question != p.sparing {
 		p.jobs.end("spare")

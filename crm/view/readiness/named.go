@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/risk"
 	"systole/crm/status"
 	"systole/resources"
+	"systole/resources/servers"
 )
 
 // This file knows the files that an agent names, and that must be alike although nobody has listed them.
@@ -14,21 +16,10 @@ import (
 // Only is the word in same-files that switches those comparisons off.
 const Only = "only"
 
-var apacheDirs = []string{"/etc/apache2", "/etc/httpd"}
-
 // webDirs has the configuration of a well-known web server or proxy; nil for any other agent.
 func webDirs(agent resources.AgentID) []string {
-	switch strings.TrimSuffix(agent.Type, ".service") {
-	case "apache", "apache2":
-		return apacheDirs
-	case "httpd":
-		if agent.Class != resources.ClassOCF { // ocf:systole:httpd is not Apache
-			return apacheDirs
-		}
-	case "nginx":
-		return []string{"/etc/nginx"}
-	case "haproxy":
-		return []string{"/etc/haproxy"}
+	if server := risk.Server(agent); server.Kind == servers.Web {
+		return server.Config
 	}
 	return nil
 }
@@ -73,10 +64,8 @@ func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
 		return []string{"/etc/drbd.d/" + param("drbd_resource") + ".res", "/etc/drbd.d/global_common.conf"}
 	case cloned:
 		return nil
-	case agent.Type == "mysql":
-		return fileOr(param("config"), "/etc/mysql/my.cnf", "/etc/mysql/mariadb.cnf", "/etc/mysql/*conf.d", "/etc/my.cnf", "/etc/my.cnf.d")
-	case agent.Type == "php-fpm":
-		return fileOr(param("config"), "/etc/php/*/fpm", "/etc/php-fpm.conf", "/etc/php-fpm.d")
+	case agent.Type == "mysql", agent.Type == "php-fpm":
+		return fileOr(param("config"), risk.Server(agent).Config...)
 	case agent.Type == "wordpress", agent.Type == "website": // the timers of lamp-pair
 		return []string{"/etc/systemd/system/systole-site-*"}
 	case webDirs(agent) != nil:

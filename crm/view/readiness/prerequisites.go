@@ -33,7 +33,10 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 	if c.needs == nil {
 		c.readNeeds()
 	}
-	return c.needs.from(id)
+	if c.reached[id] == nil {
+		c.reached[id] = c.needs.from(id)
+	}
+	return c.reached[id]
 }
 
 // graph leads from a primitive to those that it depends on.
@@ -55,6 +58,7 @@ func (g graph) from(id string) map[string]bool {
 
 func (c *Cluster) readNeeds() {
 	c.needs = graph{}
+	c.reached = map[string]map[string]bool{}
 	for _, b := range c.eligible.Bonds {
 		if b.Score > 0 {
 			c.needs.link(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))

@@ -22,7 +22,9 @@ type Cluster struct {
 	s        *status.Status
 	ev       *status.Evaluator
 	eligible placement.Eligibility
-	needs    graph // see prerequisites.go; nil until a validation fails
+	needs    graph                      // see prerequisites.go; nil until it is needed
+	reached  map[string]map[string]bool // the answers of prerequisites so far
+	fronts   []Front                    // nil until they are needed
 }
 
 // Read reads a cib element.

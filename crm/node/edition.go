@@ -1,0 +1,69 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/risk"
+)
+
+// This file keeps the nodes' editions of the known servers in the CIB (crm/control/risk/DESIGN.md).
+
+// renewsWithin is how long a node that has joined may take to record its edition, before it counts as downgraded.
+const renewsWithin = 10 * time.Second
+
+// editions belongs to the goroutine of keepEditions.
+type editions struct {
+	name        string
+	incarnation uint64
+	// stale has since when each online node has had the record of an earlier run.
+	stale map[string]time.Time
+}
+
+func (n *Node) keepEditions(ctx context.Context) {
+	e := editions{name: n.name, incarnation: n.incarnation}
+	for ctx.Err() == nil {
+		s := n.store.Snapshot()
+		change := e.correction(s.CIB, time.Now())
+		if change != nil {
+			entry := n.gateway.entry(command.KindNode)
+			entry.Node = change
+			_, _ = n.gateway.propose(ctx, entry) // the next turn sees what has come of it
+		}
+		if change != nil || len(e.stale) > 0 {
+			wake.Sleep(ctx, lookEvery)
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.Next:
+		}
+	}
+}
+
+// correction returns the next change that the records need; nil if there is none.
+func (e *editions) correction(c *cib.CIB, now time.Time) (change *command.Node) {
+	own := command.RiskEdition{Number: int(risk.Newest), Incarnation: e.incarnation}
+	before := e.stale
+	e.stale = map[string]time.Time{}
+	for r := range command.Records(c) {
+		recorded := r.RiskEdition()
+		switch {
+		case !r.Online:
+		case r.Name == e.name:
+			if r.Incarnation == e.incarnation && recorded != own {
+				return command.SetRiskEdition(e.name, own)
+			}
+		case recorded.Number != 0 && recorded.Incarnation != r.Incarnation:
+			e.stale[r.Name] = cmp.Or(before[r.Name], now)
+			if now.Sub(e.stale[r.Name]) >= renewsWithin {
+				change = command.SetRiskEdition(r.Name, command.RiskEdition{})
+			}
+		}
+	}
+	return change
+}

@@ -1,0 +1,86 @@
+package readiness
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file finds the virtual IPs, and the services that clients reach through them.
+
+// ClientPorts is the meta attribute that lists the ports of a virtual IP.
+const ClientPorts = "client-ports"
+
+// ParsePorts reads a value of [ClientPorts]. The result is nil for an empty text, and empty for "none".
+func ParsePorts(text string) (ports []uint16, _ error) {
+	if strings.TrimSpace(text) == "none" {
+		return []uint16{}, nil
+	}
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		port, err := strconv.ParseUint(word, 10, 16)
+		if err != nil || port == 0 {
+			return nil, fmt.Errorf("%q is not a TCP port; give numbers from 1 to 65535, or only \"none\"", word)
+		}
+		ports = append(ports, uint16(port))
+	}
+	return ports, nil
+}
+
+// Front is a virtual IP that runs on one node.
+type Front struct {
+	Resource, Node string
+	Address        netip.Addr
+	// Ports is nil unless the configuration lists them.
+	Ports []uint16
+	// Behind are the primitives that it depends on, or that depend on it.
+	Behind []string
+	// Partial says that one of those is stopped or unmanaged, so that a port may be closed on purpose.
+	Partial bool
+}
+
+// Fronts returns the managed ones.
+func (c *Cluster) Fronts() []Front {
+	if c.fronts != nil {
+		return c.fronts
+	}
+	c.fronts = []Front{}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		if !isAddress(agentOf(r)) || !r.Managed || r.Orphan || len(r.Active) != 1 || c.cloned(r) {
+			continue
+		}
+		if address, err := netip.ParseAddr(c.ev.Params(r.Index, r.Active[0])["ip"]); err == nil {
+			c.fronts = append(c.fronts, c.front(r, address))
+		}
+	}
+	return c.fronts
+}
+
+func (c *Cluster) front(r *status.Resource, address netip.Addr) Front {
+	f := Front{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
+	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned
+	works := map[string]bool{}
+	for i := range c.s.Resources {
+		other := &c.s.Resources[i]
+		if other.Kind == model.Primitive && c.related(r.BaseID, other.BaseID) {
+			works[other.BaseID] = works[other.BaseID] || other.Managed && other.IsActive()
+		}
+	}
+	for id, working := range works {
+		f.Behind = append(f.Behind, id)
+		f.Partial = f.Partial || !working
+	}
+	slices.Sort(f.Behind)
+	return f
+}
+
+func (c *Cluster) related(a, b string) bool { return c.prerequisites(a)[b] || c.prerequisites(b)[a] }
+
+func (c *Cluster) cloned(r *status.Resource) bool {
+	return c.s.Resources[c.s.Top(r.Index)].Clone != nil
+}

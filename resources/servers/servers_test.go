@@ -1,0 +1,48 @@
+package servers
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestLookup(t *testing.T) {
+	for title, names := range map[string]string{
+		"Apache":     "apache2 httpd.service apache2@shop httpd24-httpd apachectl",
+		"PHP-FPM":    "php-fpm php8.2-fpm.service php-fpm7 php-fpm8.2 php74-php-fpm rh-php73-php-fpm plesk-php82-fpm",
+		"PostgreSQL": "postgresql@15-main postgresql-16 postgrespro-std-15 snap.shop.postgres",
+		"MongoDB":    "rh-mongodb36-mongod",
+		"NFS server": "nfs-server nfs-kernel-server.service",
+		"":           "db php nfs nginx-exporter apache-htcacheclean shop2-nginx php8.2-queue nginx.timer nginx- snap.",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			if s, known := Lookup(name); s.Title != title || known != (title != "") {
+				t.Errorf("%s is %q, want %q", name, s.Title, title)
+			}
+		}
+	}
+}
+
+func FuzzLookup(f *testing.F) {
+	f.Add("rh-php73-php-fpm")
+	f.Fuzz(func(t *testing.T, name string) {
+		one, _ := Lookup(name + "@one")
+		if two, _ := Lookup(name + "@two.service"); one.Title != two.Title {
+			t.Errorf("the instances of %q are %q and %q", name, one.Title, two.Title)
+		}
+	})
+}
+
+func TestManualHasTheTable(t *testing.T) {
+	code := func(words []string) string { return strings.ReplaceAll("`"+strings.Join(words, "`, `")+"`", "``", "") }
+	rows := ""
+	for _, s := range table {
+		rows += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", s.Title, code(s.Units), cmp.Or(s.Risk, "unknown"), code(s.Data), code(s.Config), code(list{s.Test.Flag}))
+	}
+	page, err := os.ReadFile("../../docs/operating/servers.md")
+	if err != nil || !strings.Contains(string(page), "---|\n"+rows+"\n") {
+		t.Errorf("docs/operating/servers.md (%v) must have these rows:\n%s", err, rows)
+	}
+}
