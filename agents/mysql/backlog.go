@@ -109,6 +109,19 @@ func (c *session) stopApplying(ctx context.Context) error {
 	return c.exec(ctx, stop)
 }
 
+// inLongTransaction tells whether the replica is applying something for whose end stopApplying would have to wait.
+func (c *session) inLongTransaction(ctx context.Context, now replication) bool {
+	if !now.applying || now.delay > 0 {
+		return false
+	}
+	before, _ := c.instance(ctx, "") // whatever fails here fails again in what follows
+	if done, _ := c.reach(ctx, now.received, briefly/2); done {
+		return false
+	}
+	after, err := c.instance(ctx, "")
+	return err == nil && before.Applied.Covers(after.Applied)
+}
+
 // onlyCopy tells whether this instance may have transactions of the last primary that it could not fetch again.
 func (r *replica) onlyCopy(ctx context.Context) bool {
 	notes, kept, err := r.notes(ctx)

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
+	"sync"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -16,6 +17,9 @@ import (
 // listens. Then it says good-bye, if it can; without it this stays the last
 // primary on record, which is the safe side.
 func (r *replica) demote(ctx context.Context) (err error) {
+	if r.starting() { // it begins read-only
+		return nil
+	}
 	if r.dialect, err = r.monitor(ctx); err != nil {
 		return err
 	}
@@ -99,18 +103,30 @@ func (r *replica) awaitHeir(ctx context.Context, p Position, kept map[string]map
 	if err != nil {
 		r.log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed", "err", err)
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for len(peers) > 0 && wait.Err() == nil {
-		for _, node := range peers {
-			if i, err := r.askNode(wait, node, kept); err == nil && i.reach().Covers(p) {
-				return node
+	heirs := make(chan string, len(peers))
+	var asking sync.WaitGroup
+	for _, node := range peers {
+		asking.Go(func() {
+			if r.inherits(wait, node, p, kept) {
+				heirs <- node
+				cancel()
 			}
+		})
+	}
+	asking.Wait()
+	close(heirs)
+	return <-heirs
+}
+
+// inherits waits until a node's instance has received everything up to p. It gives up on one that does not answer.
+func (r *replica) inherits(ctx context.Context, node string, p Position, kept map[string]map[string]string) bool {
+	for {
+		i, err := r.askNode(ctx, node, kept)
+		if err == nil && i.reach().Covers(p) {
+			return true
 		}
-		select {
-		case <-wait.Done():
-		case <-tick.C:
+		if err != nil || !retry.Sleep(ctx, pollInterval) {
+			return false
 		}
 	}
-	return ""
 }

@@ -59,6 +59,7 @@ var (
 	// The primary's side.
 	showReplicas = phrase{"SHOW SLAVE HOSTS", "SHOW REPLICAS"}
 	waits        = phrase{"rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled"}
+	statementAge = phrase{"time_ms / 1000", "time + MICROSECOND(NOW(6)) / 1000000"} // in seconds, at most
 	counters     = phrase{"Rpl_semi_sync_master_", "Rpl_semi_sync_source_"}
 
 	// Events.

@@ -14,11 +14,21 @@ import (
 // leastRoom is the free space, in bytes, below which a file system counts as full.
 const leastRoom = 1 << 20
 
+func (s server) full() bool {
+	free, known := room(s.datadir)
+	return known && free < leastRoom
+}
+
+// room is the free space of a directory's file system, in bytes.
+func room(dir string) (free int64, known bool) {
+	var fs unix.Statfs_t
+	err := unix.Statfs(dir, &fs)
+	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
+}
+
 // withRoom adds to the result of an operation that the file system of the data directory is full, if it is.
 func (s server) withRoom(op resources.Op, res resources.Result) resources.Result {
-	var fs unix.Statfs_t
-	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK ||
-		unix.Statfs(s.datadir, &fs) != nil || fs.Blocks == 0 || fs.Bavail*uint64(fs.Bsize) >= leastRoom {
+	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK || !s.full() {
 		return res
 	}
 	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", s.datadir)

@@ -203,7 +203,9 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	for _, m := range last.With {
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
-		case state != StateIn || !present(m.Node):
+		case state != StateIn && present(m.Node):
+			return "", fmt.Errorf("the replica on %s was restarted or had not caught up, so it may lack the latest transactions of the last primary, %s", m.Node, node)
+		case !present(m.Node):
 			return "", fmt.Errorf("the replica on %s cannot provide its data at the moment, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:
 			in = append(in, m.Node)

@@ -176,7 +176,11 @@ type machine struct {
 	params  map[string]string
 	dir     string
 	dialect dialect
+	mark    string
 }
+
+// supervise makes the operations those of a daemon.
+func (m *machine) supervise() { m.agent.Dir, m.mark = m.dir, m.dir }
 
 // socketDir is a directory with a short name: socket paths are bounded.
 func socketDir(t *testing.T) string {
@@ -236,15 +240,19 @@ func (m *machine) signal(sig unix.Signal) {
 	}
 }
 
-func (m *machine) do(action resources.Action, want resources.Code) resources.Result {
-	m.t.Helper()
+func (m *machine) try(action resources.Action) resources.Result {
 	op := m.op
 	op.Action, op.Params = action, m.params
-	ctx, cancel := context.WithTimeout(m.t.Context(), op.Timeout)
+	ctx, cancel := context.WithTimeout(resources.WithMark(m.t.Context(), m.mark), op.Timeout)
 	defer cancel()
-	res := m.agent.Execute(ctx, op)
+	return m.agent.Execute(ctx, op)
+}
+
+func (m *machine) do(action resources.Action, want resources.Code) resources.Result {
+	m.t.Helper()
+	res := m.try(action)
 	if res.Code != want {
-		m.t.Fatalf("%s of %s = %d (%s), want %d", action, op.Node, res.Code, res.Reason, want)
+		m.t.Fatalf("%s of %s = %d (%s), want %d", action, m.op.Node, res.Code, res.Reason, want)
 	}
 	return res
 }
@@ -476,10 +484,7 @@ func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 			return
 		}
 		for _, node := range nodes {
-			m := c.machines[node]
-			op := m.op
-			op.Action, op.Params = resources.ActionMonitor, m.params
-			said[node] = m.agent.Execute(c.t.Context(), op).Reason
+			said[node] = c.machines[node].try(resources.ActionMonitor).Reason
 		}
 	}
 	c.t.Fatalf("never: %s; monitors say %v; kept %v", what, said, c.kept)

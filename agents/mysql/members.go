@@ -15,7 +15,7 @@ type Sight struct {
 	Confirming int
 	// Waiting says that commits wait for a confirmation (semi-sync is on).
 	Waiting bool
-	// Stalled says that commits have waited for some time, and none was confirmed. Then no connection counts.
+	// Stalled says that commits have waited for some time, and none was confirmed. The primary then goes on alone.
 	Stalled bool
 	// Unsound says why a commit may return although no member has it.
 	Unsound error
@@ -41,12 +41,9 @@ type Plan struct {
 // primary is alone before a commit stops waiting.
 func PlanMembers(note Note, s Sight) Plan {
 	p := Plan{Note: note, Wait: s.Waiting}
-	if s.Unsound != nil { // the record must prove nothing
+	if s.Unsound != nil || s.Stalled { // the record must prove nothing
 		p.Note.With, p.Wait = nil, false
 		return p
-	}
-	if s.Stalled {
-		s.Connected, s.Confirming = nil, 0
 	}
 	p.Note.With = slices.Clone(note.With)
 	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool {
@@ -75,8 +72,20 @@ func PlanMembers(note Note, s Sight) Plan {
 	}
 	// The server also counts connections that have died, so a member must have said that it confirms.
 	begun := slices.ContainsFunc(stays, func(m Member) bool { return note.stateOf(m, s.Notes) != "" })
-	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0
+	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !lingers(note, s)
 	return p
+}
+
+// lingers tells whether a replica that was dropped may still confirm. A commit could then return although no member has it.
+func lingers(note Note, s Sight) bool {
+	for node, its := range s.Notes {
+		m, _ := note.Member(node)
+		confirms := its.Role == RoleReplica && note.Is(its.Term, its.Nonce) && its.State != StateOut
+		if confirms && its.Gen != m.Gen && !slices.Contains(s.Stopped, node) {
+			return true
+		}
+	}
+	return false
 }
 
 // Exposure says why, with the plan carried out, commits wait or no replica could take over; nil if one could.

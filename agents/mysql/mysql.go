@@ -79,7 +79,11 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			a.Log.Warn("mysql overrides the configured data directory", "reason", err)
 		}
 	}
-	return s.withRoom(op, care.Review(ctx, a.execute(ctx, s, op)))
+	res := a.execute(ctx, s, op)
+	if !a.replica(s, op).starting() {
+		res = care.Review(ctx, res)
+	}
+	return s.withRoom(op, res)
 }
 
 func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources.Result {
@@ -135,6 +139,8 @@ type server struct {
 
 	diagnosis    silence.Server
 	answerWithin time.Duration // for a login; 0 means askWithin
+	// detach runs beside the wait for a starting server, and ends that wait by returning true. It may be nil.
+	detach func(context.Context) bool
 }
 
 // account is how to come to a server.
@@ -213,7 +219,7 @@ func (a Agent) replica(s server, op resources.Op) *replica {
 	}
 	op.Node = cmp.Or(op.Node, op.Meta["on_node"])
 	return &replica{
-		server: s, op: op, cluster: a.Cluster, log: log.With("rsc", op.Resource, "node", op.Node),
+		server: s, op: op, cluster: a.Cluster, dir: a.Dir, log: log.With("rsc", op.Resource, "node", op.Node),
 		peer: account{v.String("replication_user"), v.String("replication_passwd")}, port: v.String("replication_port"),
 		tls: tlsOptions{v.Bool("replication_require_ssl"), v.String("replication_master_ssl_ca"),
 			v.String("replication_master_ssl_cert"), v.String("replication_master_ssl_key")},

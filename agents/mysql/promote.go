@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -18,16 +19,16 @@ import (
 
 // How an instance becomes the primary, and only after it is shown to hold everything.
 
-// promoteOrWait puts a promotion off that has to wait for a backlog, or cannot ask the only copy. To the cluster it was then never
+// promoteOrWait puts a promotion off that has to wait for a backlog, for a start or for a proof. To the cluster it was then never
 // begun. The instance is no candidate until a monitor, which says why, gives it a score again.
 func (r *replica) promoteOrWait(ctx context.Context) resources.Result {
 	err := r.promote(ctx)
-	if !errors.Is(err, errLater) {
+	if !errors.Is(err, errLater) && !errors.Is(err, errUnproven) {
 		return ocferr.Result(ctx, err)
 	}
 	r.log.Warn("the instance is not promoted yet", "reason", err.Error())
 	score := -1
-	if isEmpty(err) {
+	if isEmpty(err) || errors.Is(err, errUnproven) || errors.Is(err, errDetached) {
 		score = scoreNever
 	}
 	if err := r.setScore(ctx, score); err != nil {
@@ -38,6 +39,9 @@ func (r *replica) promoteOrWait(ctx context.Context) resources.Result {
 
 // errLater marks a promotion that has changed nothing and is to be tried again.
 var errLater = errors.New("not promoted yet")
+
+// errUnproven marks the refusal of [Judge], which no restart would change.
+var errUnproven = errors.New("not promoted")
 
 // takeOverWithin is how long a promotion waits for a backlog while no primary runs, before the status says why.
 const takeOverWithin = 5 * time.Second
@@ -65,6 +69,9 @@ func (r *replica) ready(ctx context.Context) (self Instance, err error) {
 
 // promote makes this instance the primary, after it is shown to hold everything.
 func (r *replica) promote(ctx context.Context) error {
+	if r.starting() {
+		return fmt.Errorf("%w: %w", errLater, errDetached)
+	}
 	self, err := r.ready(ctx)
 	if errors.Is(err, errBacklog) || err != nil && r.lives() && r.onlyCopy(ctx) {
 		return fmt.Errorf("%w: %w", errLater, err)
@@ -94,10 +101,10 @@ func (r *replica) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	instances := append(r.askPeers(ctx, peers, kept), self)
+	instances := r.gather(ctx, self, peers, notes, kept)
 	v, err := Judge(Facts{Self: r.op.Node, Instances: instances, Notes: notes, Accept: r.accept})
 	if err != nil {
-		return fmt.Errorf("not promoted: %w", err)
+		return fmt.Errorf("%w: %w", errUnproven, err)
 	}
 	if err := r.checkEmpty(ctx, c, self, notes, kept); err != nil {
 		return fmt.Errorf("%w: %w", errLater, err)
@@ -125,25 +132,44 @@ func (r *replica) promote(ctx context.Context) error {
 	return r.becomePrimary(ctx, c, v)
 }
 
-// askPeers asks all other instances; one that does not answer within a third of
-// the time is left out, and then proves nothing.
-func (r *replica) askPeers(ctx context.Context, silent []string, kept map[string]map[string]string) (out []Instance) {
-	wait, cancel := context.WithTimeout(ctx, remaining(ctx)/3)
-	defer cancel()
-	err := retry.Until(wait, askAgain, func(ctx context.Context) (errs error) {
-		silent = slices.DeleteFunc(silent, func(node string) bool {
-			i, err := r.askNode(ctx, node, kept)
-			if errs = errors.Join(errs, err); err == nil {
-				out = append(out, i)
-			}
-			return err == nil
-		})
-		return errs
-	})
-	if err != nil {
-		r.log.Warn("instance is not responding", "peer", strings.Join(silent, ","), "err", err)
+// gather returns this instance and those that answer. It waits for the silent ones only while there is no proof without them.
+func (r *replica) gather(ctx context.Context, self Instance, silent []string, notes map[string]Note, kept map[string]map[string]string) []Instance {
+	_, _, known := Latest(notes)
+	patience := remaining(ctx) / 3
+	if known && !r.accept { // a refusal loses nothing, and monitors ask again
+		patience = min(patience, askWithin)
 	}
-	return out
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all := []Instance{self}
+	for within := briefly; ; within = askWithin {
+		for _, i := range r.askPeers(ctx, silent, kept, within) {
+			all = append(all, i)
+			silent = slices.DeleteFunc(silent, func(node string) bool { return node == i.Node })
+		}
+		if len(silent) == 0 {
+			return all
+		}
+		_, refusal := Judge(Facts{Self: self.Node, Instances: all, Notes: notes})
+		if known && refusal == nil || !retry.Sleep(ctx, askAgain) {
+			r.log.Warn("instance is not responding", "peer", strings.Join(silent, ","))
+			return all
+		}
+	}
+}
+
+// stillRefused is for the monitor of an instance whose promotion was refused: it says why another would be.
+func (r *replica) stillRefused(ctx context.Context, self Instance, notes map[string]Note, kept map[string]map[string]string) error {
+	attributes, _ := r.cluster.Transient(ctx, r.op) // a promotion judges for itself
+	if attributes[r.op.Node][r.scoreAttr()] != strconv.Itoa(scoreNever) {
+		return nil
+	}
+	peers, _ := r.activePeers(ctx)
+	instances := append(r.askPeers(ctx, peers, kept, 2*briefly), self)
+	if _, err := Judge(Facts{Self: self.Node, Instances: instances, Notes: notes, Accept: r.accept}); err != nil {
+		return ocferr.Lastingf("%w: %w", errUnproven, err)
+	}
+	return nil
 }
 
 const askAgain = 200 * time.Millisecond

@@ -34,17 +34,12 @@ func (m *machine) notices(done func()) {
 }
 
 // A replica that stands still keeps its connection, as one whose packets are lost does.
-func TestCommitsThatWaitAreReported(t *testing.T) {
+func TestSilentReplicaIsDropped(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newPair(t)
 		b.hang()
 		var told <-chan error
 		a.notices(func() { told = a.commit("CREATE DATABASE shop") })
-		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked", "from b")
-
-		out := c.note("b") // as its monitor does
-		out.State = StateOut
-		c.put(c.kept, "b", "db-lineage", out.String())
 		for range 3 { // the silent connection does not make it a member again
 			a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 		}
@@ -66,7 +61,7 @@ func TestCommitThatReturnsUnconfirmedIsNoticed(t *testing.T) {
 	if err := <-told; err != nil {
 		t.Fatal("docs/safety.md says that this commit returns: ", err)
 	}
-	a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked")
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 }
 
 func TestOutsiderThatConfirms(t *testing.T) {
@@ -290,7 +285,7 @@ func TestPrimaryDiesWithinATransaction(t *testing.T) {
 		}
 		go writer.exec(context.Background(), "COMMIT")
 		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
-		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked")
+		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' AND time > 2", "1")
 		a.kill()
 		b.signal(unix.SIGCONT)
 		c.running("b")

@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"systole/agents/internal/ocferr"
@@ -22,6 +21,7 @@ type replica struct {
 	server
 	op       resources.Op
 	cluster  Cluster
+	dir      string // as in Agent
 	log      *slog.Logger
 	peer     account
 	port     string
@@ -50,7 +50,7 @@ func (r *replica) execute(ctx context.Context) resources.Result {
 	case resources.ActionDemote:
 		err = r.demote(ctx)
 	case resources.ActionNotify:
-		err = r.notified(ctx)
+		r.notified(ctx)
 	case resources.ActionValidateAll:
 		if _, err = r.vet(ctx); err == nil {
 			err = r.overruled(ctx, r.op)
@@ -108,16 +108,13 @@ func (r *replica) keep(ctx context.Context, n Note) error {
 	return nil
 }
 
-// begin starts the instance read-only.
-func (r *replica) begin(ctx context.Context) error {
-	if r.peer.password == "" {
-		return ocferr.Errorf(resources.ErrConfigured, "parameter \"replication_passwd\" of mysql is required in a promotable clone: set it with \"crm resource secret set\"")
-	}
-	set, err := r.vet(ctx)
-	if err != nil {
+// enrol makes a server that has begun to answer an instance of the clone.
+func (r *replica) enrol(ctx context.Context) (err error) {
+	if r.dialect, err = r.monitor(ctx); err != nil {
 		return err
 	}
-	if err := r.launch(ctx, set); err != nil {
+	set, err := r.settings(ctx)
+	if err != nil {
 		return err
 	}
 	if err := r.prepareAccount(ctx); err != nil {
@@ -141,28 +138,39 @@ func (r *replica) begin(ctx context.Context) error {
 
 // launch starts the server, unless it runs. What it had received and not applied is lost with a restart, so its word does not
 // count any more: that goes on record first. It stands only if the last stop left no backlog.
-func (r *replica) launch(ctx context.Context, set settings) error {
+func (r *replica) launch(ctx context.Context, after phase) (phase, error) {
+	set, err := r.vet(ctx)
+	if err != nil {
+		return phaseWaiting, err
+	}
 	notes, _, err := r.notes(ctx)
 	if err != nil {
-		return err
+		return phaseWaiting, err
 	}
 	was, drained := r.wasDrained()
 	if r.lives() {
-		return r.start(ctx)
+		return phaseRecovering, r.start(ctx)
 	}
 	if !drained {
 		if err := r.resign(ctx, notes); err != nil {
-			return err
+			return phaseWaiting, err
 		}
 	}
 	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
-	if err := r.recover(ctx, set, notes); err != nil || !drained {
-		return err
+	next := phaseRecovering
+	if after == phaseWaiting && MayCut(r.op.Node, notes) {
+		next = r.arrangeCut(set, notes)
 	}
-	if self, err := r.askNode(ctx, r.op.Node, nil); err != nil || !self.Applied.Covers(was) { // older data was put back
-		return errors.Join(err, r.resign(ctx, notes))
+	err = r.start(ctx)
+	if !drained || err == nil && r.holds(ctx, was) {
+		return next, err
 	}
-	return nil
+	return next, cmp.Or(r.resign(ctx, notes), err) // older data may have been put back
+}
+
+func (r *replica) holds(ctx context.Context, p Position) bool {
+	self, err := r.askNode(ctx, r.op.Node, nil)
+	return err == nil && self.Applied.Covers(p)
 }
 
 // resign puts on record that what this instance confirmed as a replica may be lost.
@@ -176,19 +184,13 @@ func (r *replica) resign(ctx context.Context, notes map[string]Note) error {
 	return r.keep(ctx, own)
 }
 
-// recover starts the server. If it may cut, it leaves out what it had not yet committed
-// when it died. That is refused if such a transaction is followed by a statement that cannot be undone: then all stays.
-func (r *replica) recover(ctx context.Context, set settings, notes map[string]Note) error {
+// arrangeCut has the server leave out what it had not yet committed when it died. That is refused if such a transaction is followed
+// by a statement that cannot be undone: then all stays.
+func (r *replica) arrangeCut(set settings, notes map[string]Note) phase {
 	switch {
-	case !MayCut(r.op.Node, notes):
 	case r.dialect == mariaDB:
-		s := r.server
-		s.clone = append(slices.Clone(s.clone), "--init-rpl-role=SLAVE")
-		err := s.start(ctx)
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		r.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
+		r.clone = append(r.clone, "--init-rpl-role=SLAVE")
+		return phaseCutting
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
@@ -197,7 +199,7 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 			r.log.Info("unacknowledged transactions were moved out of the binary log", "file", saved)
 		}
 	}
-	return r.start(ctx)
+	return phaseRecovering
 }
 
 // scoreWithin bounds what a stop says to the cluster, which may have no DC.
@@ -209,6 +211,9 @@ const soon = 100 * time.Millisecond
 // end stops the server. The stop does not fail when the cluster cannot be told to remove the promotion score.
 func (r *replica) end(ctx context.Context) error {
 	if err := r.stop(ctx, r.windUp(ctx)); err != nil {
+		return err
+	}
+	if err := r.forgetStart(); err != nil {
 		return err
 	}
 	if r.cluster != nil {
@@ -224,6 +229,9 @@ func (r *replica) end(ctx context.Context) error {
 // windUp prepares a stop, and says how long the server then has to end in order. It has no time if a commit may still wait
 // for a replica: it would let that through, and have what the next primary lacks. As after a power cut, the log then has it and the tables have not.
 func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
+	if r.full() && r.isDispensable(ctx) {
+		return 0
+	}
 	until := time.Now().Add(stopGrace(r.op))
 	quick, cancel := context.WithTimeout(ctx, time.Until(until)/4)
 	defer cancel()
@@ -238,10 +246,19 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	}
 	quick, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if now, err := c.commits(quick); err != nil || now.waiting > 0 {
+	if now, err := c.commits(quick); err != nil || now.waiting > 0 || r.full() { // a shutdown would wait for room
 		return 0
 	}
 	return time.Until(until)
+}
+
+// isDispensable tells whether the server is known to have no backlog that only it has.
+func (r *replica) isDispensable(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, scoreWithin)
+	defer cancel()
+	var err error
+	r.dialect, _, err = r.version(ctx)
+	return err == nil && !r.onlyCopy(ctx)
 }
 
 // prepareAccount makes the replication user on this server alone: every
@@ -289,22 +306,6 @@ func (r *replica) park(ctx context.Context, c *session) error {
 	return nil
 }
 
-// ask asks the instance of a node.
-func (r *replica) askNode(ctx context.Context, node string, kept map[string]map[string]string) (Instance, error) {
-	if node == r.op.Node {
-		c := r.local()
-		defer c.Close()
-		return r.own(ctx, c)
-	}
-	c := r.remote(r.address(node, kept))
-	defer c.Close()
-	i, err := c.instance(ctx, node)
-	if r.filtered(node, kept) {
-		i.Filter = cmp.Or(i.Filter, "on record")
-	}
-	return i, err
-}
-
 // follow makes this instance a replica of the present primary, if there is one.
 func (r *replica) follow(ctx context.Context) error {
 	notes, kept, err := r.notes(ctx)
@@ -337,6 +338,9 @@ func (r *replica) follow(ctx context.Context) error {
 	}
 	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
 		return fmt.Errorf("the server on %s is not currently acting as the primary", node)
+	}
+	if c.inLongTransaction(ctx, now) {
+		return errors.New("it is still applying a long transaction of the former primary")
 	}
 	if own := notes[r.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
 		if err := r.resign(ctx, notes); err != nil {
@@ -413,50 +417,16 @@ func (r *replica) changeMaster(host, port string) string {
 	return change
 }
 
-// peersOf are the nodes where the cluster says instances run, except for this one.
-func (r *replica) peersOf(ctx context.Context) (nodes []string, err error) {
-	list := func(name string) []string { return strings.Fields(r.op.Meta["notify_"+name+"_uname"]) }
-	stopping := list("stop")
-	all := slices.Concat(list("active"), list("promoted"), list("master"), list("unpromoted"), list("slave"), list("start"))
-	if len(all) == 0 {
-		if all, err = r.cluster.Active(ctx, r.op); err != nil {
-			return nil, err
-		}
-	}
-	slices.Sort(all)
-	for _, n := range slices.Compact(all) {
-		if n != r.op.Node && !slices.Contains(stopping, n) {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes, nil
-}
-
-// notified reacts at once to what a monitor would see later.
-func (r *replica) notified(ctx context.Context) error {
-	if r.op.Meta["notify_type"] != "post" {
-		return nil
-	}
-	named := func(list string) bool {
-		return slices.Contains(strings.Fields(r.op.Meta["notify_"+list+"_uname"]), r.op.Node)
-	}
-	if named("promote") {
-		return nil // the promotion does all, and the address of the new primary waits for this answer
-	}
-	if primary := (named("promoted") || named("master")) && !named("demote"); !primary && r.op.Meta["notify_operation"] != "promote" {
-		return nil // only a primary has something to do, and the next step of a move waits for this answer
-	}
-	if _, running := r.running(); !running || r.diagnosis.Hung() {
-		return nil
-	}
-	if res := r.watchOver(ctx); !slices.Contains([]resources.Code{resources.OK, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted}, res.Code) {
-		r.log.Info("this instance failed its health check after a "+r.op.Meta["notify_operation"]+" operation on another instance", "reason", res.Reason)
-	}
-	return nil // the cluster ignores it, and a monitor follows
-}
-
 // watchOver is the monitor. A server that may have the only copy of something does not fail while its process lives.
 func (r *replica) watchOver(ctx context.Context) resources.Result {
+	if st, unfinished := r.unfinishedStart(); unfinished {
+		if r.op.IsProbe() {
+			return resources.Result{}
+		}
+		if err := r.resume(ctx, st); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+	}
 	sooner, cancel := context.WithTimeout(ctx, remaining(ctx)*3/4)
 	defer cancel()
 	primary, err := r.examine(sooner)

@@ -265,7 +265,7 @@ func TestReplicaThatLostItsWordIsNotPromoted(t *testing.T) {
 	b.stopReplica("IO_THREAD")
 	a.kill()
 	c.running("b")
-	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "the replica on b cannot provide its data") {
+	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "the replica on b was restarted or had not caught up") {
 		t.Errorf("reason %q", res.Reason)
 	}
 }

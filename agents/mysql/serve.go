@@ -84,7 +84,11 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	switch {
 	case backlog != nil:
 		score, trouble = -1, fmt.Errorf("no primary is running, and this replica cannot take over now: %w", backlog)
-	case !led, unfit != nil:
+	case !led:
+		if refused := r.stillRefused(ctx, self, notes, kept); refused != nil {
+			score, trouble = scoreNever, refused
+		}
+	case unfit != nil:
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica is not following the primary (%s): %w", node, notFollowing)
 	case !now.connected:
@@ -138,7 +142,7 @@ func (r *replica) unproven(ctx context.Context) error {
 	return err
 }
 
-// withdraw ends the membership of an unfit replica. One that it never took up is declined only if the primary waits for that,
+// withdraw ends the membership of a replica that is unfit or was dropped. One that it never took up is declined only if the primary waits for that,
 // or will not offer another.
 func (r *replica) withdraw(ctx context.Context, c *session, notes map[string]Note, marked bool) error {
 	if err := r.confirm(ctx, c, false); err != nil {
@@ -204,7 +208,7 @@ func (r *replica) duty(ctx context.Context, c *session, now replication, notes m
 		return r.keep(ctx, own)
 	}
 	if m.Node == "" {
-		return r.confirm(ctx, c, false)
+		return r.withdraw(ctx, c, notes, false)
 	}
 	return nil
 }
@@ -267,4 +271,4 @@ func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note)
 }
 
 // catchUpWithin bounds the wait of one monitor; the next one tries again.
-const catchUpWithin = 5 * time.Second
+const catchUpWithin = time.Second

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -136,6 +137,7 @@ func (s server) await(ctx context.Context, p proc.Process, from output) error {
 	alive, release := while(ctx, h)
 	defer release()
 	defer headway.Watch(ctx, func() []int { return []int{p.PID} })()
+	alive, detached := s.detachable(alive)
 	err = retry.Until(alive, pollInterval, func(ctx context.Context) error {
 		p, _ := proc.Find(p.PID) // it shows its options only some time after it was started
 		switch _, err := s.identify(ctx, p); {
@@ -149,10 +151,29 @@ func (s server) await(ctx context.Context, p proc.Process, from output) error {
 			return fmt.Errorf("the server was started but is not responding: %w", err)
 		}
 	})
+	if detached() && err != nil {
+		err = errDetached
+	}
 	if h.Ended() {
 		return s.died(from)
 	}
 	return err
+}
+
+// detachable returns a context that also ends when s.detach says so. The caller must call detached, which tells whether it has.
+func (s server) detachable(ctx context.Context) (_ context.Context, detached func() bool) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		if s.detach != nil && s.detach(ctx) {
+			cancel(errDetached)
+		}
+	})
+	return ctx, func() bool {
+		cancel(nil)
+		waiting.Wait()
+		return context.Cause(ctx) == errDetached
+	}
 }
 
 // output is where the messages of a starting server are.

@@ -99,7 +99,7 @@ const (
 	stallTime = 2 * time.Second
 	// hiccupTime takes its place while nothing else speaks against the members. After a network loss as long as the default
 	// ride-out, TCP has retransmitted by then.
-	hiccupTime = 7 * time.Second
+	hiccupTime = 6700 * time.Millisecond
 )
 
 // progress finds out whether commits are stalled: a connection whose packets are lost looks like any other.
@@ -107,9 +107,14 @@ func (r *replica) progress(ctx context.Context, c *session) (now commits, stalle
 	first, err := c.commits(ctx)
 	now = first
 	patience := max(stallTime, min(hiccupTime, remaining(ctx)/2))
+	var before time.Duration
+	if first.waiting > 0 {
+		before = c.waitedSoFar(ctx)
+	}
 	for began := time.Now(); err == nil && now.stuck(first); now, err = c.commits(ctx) {
-		waited := time.Since(began)
-		if waited > patience || waited > stallTime && !r.mayBeHiccup(ctx, now) {
+		waited := before + time.Since(began)
+		overdue := waited > patience || waited > stallTime && !r.mayBeHiccup(ctx, now)
+		if overdue && time.Since(began) > briefly/2 {
 			return now, true, nil
 		}
 		time.Sleep(5 * pollInterval) // the next question ends with ctx
@@ -119,6 +124,14 @@ func (r *replica) progress(ctx context.Context, c *session) (now commits, stalle
 	}
 	stalled, err = r.unconfirmed(ctx, c, now.unconfirmed)
 	return now, stalled, err
+}
+
+// waitedSoFar estimates for how long commits have waited. The server knows only the age of their statements, so no more counts than
+// it takes [Agent.Watch] to notice them.
+func (c *session) waitedSoFar(ctx context.Context) time.Duration {
+	age, _ := c.word(ctx, "SELECT MAX("+statementAge[c.dialect]+") FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'")
+	waited, _ := time.ParseDuration(age + "s") // 0 if it is not known
+	return min(waited, 3*pulseInterval)
 }
 
 // mayBeHiccup tells whether the members that commits wait for may only be paused.
@@ -172,8 +185,13 @@ func (r *replica) look(ctx context.Context, c *session, notes map[string]Note, n
 			s.Connected = append(s.Connected, row["Host"])
 		}
 	}
+	for node := range notes { // a replica has a note before it connects
+		if !slices.Contains(active, node) {
+			s.Stopped = append(s.Stopped, node)
+		}
+	}
 	for _, m := range notes[r.op.Node].With {
-		if !slices.Contains(active, m.Node) {
+		if _, noted := notes[m.Node]; !noted && !slices.Contains(active, m.Node) { // its node was removed
 			s.Stopped = append(s.Stopped, m.Node)
 		}
 	}

@@ -19,6 +19,9 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
+	if a.replica(s, op).starting() {
+		return retry.Sleep(ctx, briefly)
+	}
 	p, running := s.running()
 	if !running {
 		return ctx.Err() == nil

@@ -27,15 +27,11 @@ func Watch(ctx context.Context, pids func() []int) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		var last uint64
+		var last Reading
 		for retry.Sleep(ctx, time.Second) {
-			var t traffic
-			for _, pid := range pids() {
-				counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // it may have ended
-				t.add(string(counters))
-			}
-			if t.work() >= last+step {
-				last = t.work()
+			t := trafficOf(pids()...)
+			if now := Reading(t.work()); now.Beyond(last) {
+				last = now
 				resources.Progress(ctx, fmt.Sprintf("%.1f MiB read or written", float64(t.total())/(1<<20)))
 			}
 		}
@@ -44,6 +40,23 @@ func Watch(ctx context.Context, pids func() []int) (stop func()) {
 		cancel()
 		watching.Wait()
 	}
+}
+
+// Reading is how much work a process has done, for a caller that cannot [Watch] it.
+type Reading uint64
+
+// Read is 0 for a process that has ended.
+func Read(pid int) Reading { return Reading(trafficOf(pid).work()) }
+
+// Beyond tells whether there has been progress since an earlier reading.
+func (r Reading) Beyond(earlier Reading) bool { return r >= earlier+step }
+
+func trafficOf(pids ...int) (t traffic) {
+	for _, pid := range pids {
+		counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // it may have ended
+		t.add(string(counters))
+	}
+	return t
 }
 
 // traffic is a sum of the counters of proc_pid_io(5), in bytes. Asynchronous I/O shows only in those of the disk.
