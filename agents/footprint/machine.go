@@ -2,18 +2,21 @@ package footprint
 
 import (
 	"context"
+	"net/netip"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
 	"systole/agents/process"
 )
 
-// This file looks at programs, kernel modules and the owners of files.
+// This file looks at programs, kernel modules, routes and the owners of files.
 
 // Program returns the path of an installed program; "" if there is none.
 func Program(name string) string {
@@ -74,15 +77,38 @@ func find(ctx context.Context, dir string, expression ...string) string {
 
 // Owners returns the UIDs, by name, of the users who own something in the top two levels of a directory.
 func Owners(ctx context.Context, dir string) map[string]string {
-	owners := map[string]string{}
-	lines := slices.Sorted(strings.Lines(find(ctx, dir, "-maxdepth", "2", "!", "-uid", "0", "-printf", `%U\n`)))
-	for _, line := range slices.Compact(lines) {
-		uid, complete := strings.CutSuffix(line, "\n")
-		if u, err := user.LookupId(uid); err == nil && complete {
-			owners[u.Username] = uid
+	return owners(ctx, dir, "-uid", `%u %U\n`)
+}
+
+// Groups is [Owners] for groups. It leaves out a group that has the name of the file's owner, who does not need it.
+func Groups(ctx context.Context, dir string) map[string]string {
+	return owners(ctx, dir, "-gid", `%g %G %u\n`)
+}
+
+// owners reads lines of a name, its ID, and other words that the name must not be.
+func owners(ctx context.Context, dir, test, format string) map[string]string {
+	all := map[string]string{}
+	for line := range strings.Lines(find(ctx, dir, "-maxdepth", "2", "!", test, "0", "-printf", format)) {
+		words := strings.Fields(line)
+		if counts := len(words) >= 2 && !slices.Contains(words[1:], words[0]); counts && strings.HasSuffix(line, "\n") {
+			all[words[0]] = words[1]
 		}
 	}
-	return owners
+	return all
+}
+
+// HasDefaultRoute says whether any routing table has one for the family of an address. If in doubt, there is one.
+func HasDefaultRoute(address netip.Addr) bool {
+	family := netlink.FAMILY_V6
+	if address.Is4() {
+		family = netlink.FAMILY_V4
+	}
+	found := false
+	err := netlink.RouteListFilteredIter(family, &netlink.Route{Type: unix.RTN_UNICAST}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_TYPE, func(r netlink.Route) bool {
+		found = found || r.Dst == nil || r.Dst.IP.IsUnspecified()
+		return !found
+	})
+	return found || err != nil
 }
 
 // Renews says whether certbot is installed, and has a certificate to renew in a configuration directory.

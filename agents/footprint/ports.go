@@ -39,6 +39,17 @@ func Listeners() (all []Listener) {
 	return slices.Compact(all)
 }
 
+// Sockets returns the [Listeners], and without a program those of process 1 and of the kernel.
+func Sockets() []Listener {
+	all := Listeners()
+	for _, addr := range daemon.TCPSockets() {
+		if !slices.ContainsFunc(all, func(l Listener) bool { return l.Addr == addr }) {
+			all = append(all, Listener{Addr: addr})
+		}
+	}
+	return all
+}
+
 // firstDescriptors ignores errors, which mean that a process or a descriptor has just gone.
 func firstDescriptors(pid int) (targets []string) {
 	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))

@@ -49,7 +49,7 @@ func (g *Guards) Set(ctx context.Context, mountPoints map[string][]string) error
 		}
 	}
 	if g.unread {
-		err := g.reload(ctx)
+		err := g.ReadUnits(ctx)
 		g.unread = err != nil
 		errs = append(errs, err)
 	}
@@ -93,8 +93,9 @@ func (g *Guards) remove(file string) error {
 	return nil
 }
 
-func (g *Guards) reload(ctx context.Context) error {
-	bus, err := g.dial(ctx)
+// ReadUnits is "systemctl daemon-reload".
+func (c Config) ReadUnits(ctx context.Context) error {
+	bus, err := c.dial(ctx)
 	if err != nil {
 		return err
 	}

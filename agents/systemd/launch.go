@@ -14,13 +14,18 @@ import (
 
 // launch is zero for other units.
 type launch struct {
-	before, main     []commandLine // ExecStartPre, ExecStart
+	before, main []commandLine // ExecStartPre, ExecStart
+	later        []commandLine // ExecStartPost, ExecStop
+	accounts     []account
+	// places are the paths in its conditions, its sandbox and its credentials.
+	places           []string
 	environment      []string
 	environmentFiles []environmentFile
 	directory        string
 	oneshot          bool
 	// ownFiles says that the service sees other files than the daemon does, ownUser that it does not run as root.
 	ownFiles, ownUser bool
+	ownRoot           bool
 	// made are the directories that systemd makes for it.
 	made []string
 }
@@ -44,7 +49,13 @@ func readLaunch(p map[string]dbus.Variant) launch {
 	l.oneshot = property[string](p, "Type") == "oneshot"
 	l.directory = strings.TrimLeft(property[string](p, "WorkingDirectory"), "!-~")
 	l.ownUser = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
-	l.ownFiles = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""
+	l.ownRoot = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""
+	l.ownFiles = l.ownRoot
+	l.later = slices.Concat(commandLines(p, "ExecStartPost"), commandLines(p, "ExecStop"))
+	l.places = readPlaces(p)
+	if !l.ownRoot && !property[bool](p, "DynamicUser") {
+		l.accounts = readAccounts(p)
+	}
 	for _, name := range []string{"BindPaths", "BindReadOnlyPaths", "LoadCredential", "LoadCredentialEncrypted"} {
 		l.ownFiles = l.ownFiles || len(property[[][]any](p, name)) > 0
 	}
@@ -54,6 +65,34 @@ func readLaunch(p map[string]dbus.Variant) launch {
 		}
 	}
 	return l
+}
+
+// account is a user or a group, with the database of getent(1) that has it.
+type account struct{ kind, database, name string }
+
+// readAccounts leaves out numbers, which need no entry.
+func readAccounts(p map[string]dbus.Variant) []account {
+	all := []account{{"user", "passwd", property[string](p, "User")}}
+	for _, name := range append(property[[]string](p, "SupplementaryGroups"), property[string](p, "Group")) {
+		all = append(all, account{"group", "group", name})
+	}
+	return slices.DeleteFunc(all, func(a account) bool { return strings.Trim(a.name, "0123456789") == "" })
+}
+
+// readPlaces leaves the "-" before an optional path, which is therefore not absolute.
+func readPlaces(p map[string]dbus.Variant) []string {
+	places := slices.Concat(property[[]string](p, "ReadWritePaths"), property[[]string](p, "ReadOnlyPaths"), []string{property[string](p, "PIDFile")})
+	for _, c := range slices.Concat(property[[][]any](p, "Conditions"), property[[][]any](p, "Asserts")) {
+		if plain := !field[bool](c, 1) && !field[bool](c, 2); plain {
+			places = append(places, field[string](c, 3))
+		}
+	}
+	for name, source := range map[string]int{"BindPaths": 0, "BindReadOnlyPaths": 0, "LoadCredential": 1, "LoadCredentialEncrypted": 1} {
+		for _, entry := range property[[][]any](p, name) {
+			places = append(places, field[string](entry, source))
+		}
+	}
+	return places
 }
 
 func commandLines(p map[string]dbus.Variant, name string) (all []commandLine) {

@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -27,8 +28,39 @@ func (a *Agent) startable(ctx context.Context, bus Bus) error {
 	case st.Load != "loaded":
 		return fmt.Errorf("unit %[1]s cannot be loaded (%[2]s); see \"systemctl status %[1]s\"", a.unit, st.Load)
 	}
-	if err := st.launch.obstacle(ctx, st.phase() == running); err != nil {
+	if err := cmp.Or(st.ties.obstacle(ctx, bus), st.launch.missingAccount(ctx), st.launch.obstacle(ctx, st.phase() == running)); err != nil {
 		return fmt.Errorf("unit %s: %w", a.unit, err)
+	}
+	return nil
+}
+
+// obstacle finds a required service or socket that cannot start. Mounts and devices may come with the cluster's resources.
+func (t ties) obstacle(ctx context.Context, bus Bus) error {
+	for _, unit := range t.requires {
+		if kind := filepath.Ext(unit); kind != ".service" && kind != ".socket" {
+			continue
+		}
+		st, err := bus.State(ctx, unit)
+		switch {
+		case err != nil:
+			return err
+		case st.Load == notFound:
+			return fmt.Errorf("it requires %s, which is not installed", unit)
+		case st.Load == "masked" && st.phase() != running:
+			return fmt.Errorf("it requires %s, which is masked", unit)
+		}
+	}
+	return nil
+}
+
+// missingAccount asks getent(1), which also knows the accounts of a directory service.
+func (l launch) missingAccount(ctx context.Context) error {
+	const noSuchKey = 2
+	for _, a := range l.accounts {
+		exit, err := process.Run(ctx, process.Command{Path: "/usr/bin/getent", Args: []string{"--", a.database, a.name}})
+		if err == nil && exit.Code == noSuchKey {
+			return fmt.Errorf("the %s %s does not exist", a.kind, a.name)
+		}
 	}
 	return nil
 }
@@ -38,6 +70,9 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 		return nil
 	}
 	for _, c := range slices.Concat(l.before, l.main) {
+		if anyShared(ctx, c.path) {
+			continue
+		}
 		if _, err := exec.LookPath(c.path); err != nil && !c.optional {
 			return fmt.Errorf("the program %s is missing or not executable", c.path)
 		}
@@ -47,7 +82,8 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 	if !runs && slices.ContainsFunc(l.before, mayWriteFiles) {
 		return nil
 	}
-	variables, err := l.variables()
+	local := l.unshared(ctx)
+	variables, err := local.variables()
 	if err != nil {
 		return fmt.Errorf("its EnvironmentFile cannot be read: %w", err)
 	}
@@ -57,6 +93,10 @@ func (l launch) obstacle(ctx context.Context, runs bool) error {
 		return nil
 	}
 	command := process.Command{Path: server.path, Args: test.Args(server.expanded(variables)), Dir: l.directory}
+	needsShared := anyShared(ctx, slices.Concat(known.Config, command.Args, []string{command.Path, command.Dir})...)
+	if needsShared && !runs || len(local.environmentFiles) < len(l.environmentFiles) {
+		return nil
+	}
 	for name, value := range variables {
 		command.Env = append(command.Env, name+"="+value)
 	}

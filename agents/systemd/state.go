@@ -35,6 +35,7 @@ type State struct {
 	CanReload    bool
 	ReloadResult string // of a service's last reload, with the values of Result
 
+	fragment   string // the unit file
 	launch     launch
 	ties       ties
 	activation activation

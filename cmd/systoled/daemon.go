@@ -297,9 +297,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Reload: d.reloadResource, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
-		Remember: d.node.Remember, Check: d.standby.Everywhere, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
+		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	setupAdmin, setupPeers := setup.Handlers()
 	moveAdmin, movePeers := d.standby.MoveHandlers()
@@ -319,7 +320,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
 			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
-			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers),
+			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers), standby.QuestionsPrefix: members(d.standby.QuestionsHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -338,6 +339,11 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
 	})
+}
+
+func (d *daemon) reloadResource(ctx context.Context, resource string) error {
+	_, err := d.node.Backend().Resource(ctx, api.ResourceRequest{Verb: api.ResourceReload, Resource: resource})
+	return err
 }
 
 // native says whether an agent is part of this program.

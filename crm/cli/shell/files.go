@@ -139,13 +139,16 @@ func (c *call) copyFiles(ctx context.Context, client *api.Client, found samefile
 	if err := c.agreed(ctx, "Copy from "+found.From+" to "+found.To+" (y/n)? "); err != nil {
 		return err
 	}
-	kept, err := samefiles.Copy(ctx, client, found)
+	outcome, err := samefiles.Copy(ctx, client, found)
 	if err != nil {
 		return source.Coded(err)
 	}
 	c.io.Printf("Copied from %s to %s.\n", found.From, found.To)
-	if kept != "" {
-		c.io.Printf("The old versions are in %s on %s.\n", kept, found.To)
+	for _, note := range outcome.Notes {
+		c.io.Printf("%s\n", display.Folded(note))
+	}
+	if outcome.Kept != "" {
+		c.io.Printf("The old versions are in %s on %s.\n", outcome.Kept, found.To)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cli/source"
+	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/exit"
 	"systole/crm/problem"
@@ -28,6 +29,8 @@ type healthAnswer struct {
 	Problems []problem.Problem `json:"problems"`
 	// Failover is what would happen to each running service if its node failed now.
 	Failover []forecast.Service `json:"failover,omitempty"`
+	// Basis is a sentence that says whether Failover rests on checks alone, or also on a drill.
+	Basis string `json:"basis,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 }
@@ -53,6 +56,7 @@ func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
 		outlook, err = c.src.Failover(ctx, all)
 	}
 	a := judgeHealth(all, outlook, reports)
+	a.Basis = c.basisOf(ctx, forecast.Forecast{Services: a.Failover})
 	switch {
 	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
 		a.State, a.Summary = "CRITICAL", err.Error()
@@ -85,6 +89,22 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	return a
 }
 
+// basisOf is "" if no failover is promised, and for a file, which nobody checks.
+func (c *call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
+	var promised []string
+	for _, s := range outlook.With(forecast.Ready, forecast.Manual) {
+		promised = append(promised, s.Name)
+	}
+	if promised == nil || !c.src.Live() {
+		return ""
+	}
+	doc, err := c.src.Read(ctx)
+	if err != nil {
+		return ""
+	}
+	return drill.Last(doc.Root()).Basis(promised)
+}
+
 // checkStandbys has the nodes run their checks, if --check asks for that.
 func (c *call) checkStandbys(ctx context.Context) (reports []standby.Report) {
 	if check, _ := c.flags.GetBool("check"); !check {
@@ -110,6 +130,9 @@ func tellHealth(c *call, a healthAnswer) error {
 		text += "\n" + c.describeProblem(p)
 	}
 	text += failoverTable(a.Failover)
+	if a.Basis != "" {
+		text += "\n" + a.Basis + "\n"
+	}
 	if len(a.NotChecked) > 0 {
 		text += "\nNot checked:\n  " + strings.Join(a.NotChecked, "\n  ") + "\n"
 	}

@@ -10,8 +10,10 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/verify"
 	"systole/crm/control/risk"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/validate"
+	"systole/crm/view/readiness"
 	"systole/resources"
 )
 
@@ -22,9 +24,23 @@ func (sh *Shell) unfenced(conf *cib.Element) {
 	}
 }
 
+// unmonitored warns of the servers that a change leaves without a monitor in a running cluster.
+func (sh *Shell) unmonitored(before, after *cib.Element) {
+	if !sh.src.Live() {
+		return
+	}
+	was, is := effective.Read(before, sh.now()), effective.Read(after, sh.now())
+	for _, r := range is.Resources() {
+		if readiness.Unmonitored(is, r.ID) && !readiness.Unmonitored(was, r.ID) {
+			sh.warn(`%s: the cluster will not notice if it fails; add "op monitor interval=10s"`, r.ID)
+		}
+	}
+}
+
 // taken has the agents of a running cluster look at the parameters of new and changed
 // resources. Its error names those that cannot run; what is in doubt is a warning.
 func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
+	sh.unmonitored(before, after)
 	known := map[string]verify.Primitive{}
 	for _, p := range verify.Primitives(before) {
 		known[p.ID] = p

@@ -230,9 +230,10 @@ func clusterCommands() []*command {
 				"The exit status is 1 if files differ, and 69 if a node could not be compared."},
 		{name: "copy", args: "[--from NODE] [--to NODE] [--yes] [PATH…]", short: "Copy files to other nodes, keeping the old versions", max: -1,
 			flags: clusterCopyFlags, run: clusterCopy, example: "crm cluster copy\ncrm cluster copy --from a --to b /etc/apache2",
-			long: "Without paths, the command copies the files that agents name, " +
+			long: "Without paths, the command copies the files that agents and units name, " +
 				"and those that resources list in the meta attribute same-files. Only root may run it. " +
-				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target."},
+				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target. " +
+				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone."},
 		fencingCommand(),
 		{name: "drill", args: "[--fence] [--force] [--yes]", short: "Test a failover: move each service to its standby, check it, and move it back",
 			flags: clusterDrillFlags, run: clusterDrill, example: "crm cluster drill\ncrm cluster drill --fence",

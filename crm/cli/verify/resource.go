@@ -24,6 +24,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 		if understood {
 			c.attributes(e.ID(), "meta attribute", r.Meta, options.MetaAttributes())
 			c.sameFiles(r)
+			c.clientPorts(r)
 		}
 		switch e.Name() {
 		case "primitive":
@@ -41,10 +42,19 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 // sameFiles warns of paths that cannot be compared.
 func (c *checker) sameFiles(r effective.Resource) {
 	for _, list := range c.view.Possible(r.Meta)[readiness.SameFiles] {
-		for _, text := range readiness.Listed(list) {
+		setting := readiness.ReadSetting(list)
+		for _, text := range slices.Concat(setting.Paths, setting.Except) {
 			if _, err := readiness.ParsePattern(text); err != nil {
 				c.add(cib.Warning, r.ID, "%s: %v", readiness.SameFiles, err)
 			}
+		}
+	}
+}
+
+func (c *checker) clientPorts(r effective.Resource) {
+	for _, list := range c.view.Possible(r.Meta)[readiness.ClientPorts] {
+		if _, err := readiness.ParsePorts(list); err != nil {
+			c.add(cib.Warning, r.ID, "%s: %v", readiness.ClientPorts, err)
 		}
 	}
 }

@@ -126,3 +126,16 @@ func TestRecordEndsTheConstraints(t *testing.T) {
 		t.Errorf("got %s", ended.Child("configuration"))
 	}
 }
+
+func TestBasis(t *testing.T) {
+	day := time.Date(2026, 12, 18, 9, 0, 0, 0, time.UTC)
+	for want, r := range map[string]Record{
+		"checks alone":          {State: Interrupted, Began: day},
+		"drill of 2026-12-18.":  {State: Passed, Began: day, Services: "mail site"},
+		"did not include mail.": {State: Passed, Began: day, Services: "site"},
+	} {
+		if got := r.Basis([]string{"site", "mail"}); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

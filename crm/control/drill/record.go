@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,8 @@ type Record struct {
 	Began time.Time // in UTC and whole seconds
 	// Detail is a few words for people.
 	Detail string
+	// Services are those that a passed drill has moved, separated by spaces. Release 1.1.0 did not record them.
+	Services string
 }
 
 // RecordID is the ID of the property set that holds the record.
@@ -49,7 +52,8 @@ func Last(root *cib.Element) Record {
 	if err != nil {
 		return Record{}
 	}
-	return Record{State: State(values["drill-state"]), Node: values["drill-node"], Began: began.UTC(), Detail: values["drill-detail"]}
+	return Record{State: State(values["drill-state"]), Node: values["drill-node"], Began: began.UTC(), Detail: values["drill-detail"],
+		Services: values["drill-services"]}
 }
 
 // Into returns a CIB that has this record, and no constraint of a drill.
@@ -64,6 +68,7 @@ func (r Record) Into(root *cib.Element) *cib.Element {
 	add("node", r.Node)
 	add("began", r.Began.Format(time.RFC3339))
 	add("detail", r.Detail)
+	add("services", r.Services)
 	return replaceIn(Pinned(root, nil), "crm_config", isRecord, set)
 }
 
@@ -73,4 +78,19 @@ func (r Record) String() string {
 		return ""
 	}
 	return strings.TrimSuffix(string(r.State)+", "+r.Began.Format("2006-01-02 15:04 MST")+" ("+r.Detail+")", " ()")
+}
+
+// Basis says in a sentence what the forecast rests on that some services would fail over.
+func (r Record) Basis(services []string) string {
+	untested := slices.DeleteFunc(slices.Clone(services), func(id string) bool {
+		return r.State == Passed && (r.Services == "" || slices.Contains(strings.Fields(r.Services), id))
+	})
+	drilled := "This rests on checks, and on the drill of " + r.Began.Format(time.DateOnly)
+	switch len(untested) {
+	case len(services):
+		return `This rests on checks alone; "crm cluster drill" also tests a real start, the firewall and the network.`
+	case 0:
+		return drilled + "."
+	}
+	return drilled + ", which did not include " + strings.Join(untested, ", ") + "."
 }

@@ -40,7 +40,7 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	if err := refuseSecond(c.CIB().Root()); err != nil {
 		return drill.Plan{}, err
 	}
-	if err := c.refuseUnready(ctx); err != nil && !r.Force {
+	if err := c.refuseUnready(ctx, r); err != nil && !r.Force {
 		return drill.Plan{}, err
 	}
 	c.CatchUp(ctx)
@@ -60,16 +60,20 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	return plan, nil
 }
 
-func (c *Conductor) refuseUnready(ctx context.Context) error {
+func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
 	settled, settleErr := c.Backend.Settle(ctx, idleWithin)
 	reports := c.Check(ctx)
 	known, err := c.Backend.Problems(ctx)
 	if err != nil {
 		return err
 	}
+	tolerated := []problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated, problem.Unwatched}
+	if !r.Fence {
+		tolerated = append(tolerated, problem.NotEnabled)
+	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if !slices.Contains([]problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated}, p.Kind) {
+		if !slices.Contains(tolerated, p.Kind) {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}

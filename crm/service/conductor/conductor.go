@@ -32,7 +32,8 @@ type Conductor struct {
 	// Remember writes an event into the history.
 	Remember func(context.Context, command.Told)
 	// Check runs the standby checks of all nodes.
-	Check func(context.Context) []standby.Report
+	Check   func(context.Context) []standby.Report
+	Clients Clients
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers *http.Client
 	Log   *slog.Logger

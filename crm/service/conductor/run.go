@@ -28,6 +28,8 @@ type run struct {
 	online     []string         // the nodes that must stay online
 	boot       string           // of the node that is being fenced
 	fenced     []string
+	addresses  []address     // of the current round
+	tested     []string      // the services of a drill that has passed
 	tooSlow    string        // a warning about the fence device
 	retreatsTo string        // after a failed step, only failures on this node count
 	longest    time.Duration // of the interruptions
@@ -97,6 +99,11 @@ func (r *run) carryOut(request context.Context, plan drill.Plan) Progress {
 			return Progress{Error: err.Error(), Detail: step.Home.Whereabouts(r.status())}
 		}
 	}
+	for _, round := range plan.Rounds {
+		for _, v := range round.Home {
+			r.tested = append(r.tested, v.ID)
+		}
+	}
 	summary := fmt.Sprintf("longest interruption %.1f s", r.longest.Seconds())
 	if r.fenced != nil {
 		summary += ", fenced " + strings.Join(r.fenced, ", ")
@@ -132,6 +139,7 @@ func (r *run) finish(ctx context.Context, state drill.State, detail string) Prog
 	ended := r.record
 	ended.State = state
 	ended.Detail = detail
+	ended.Services = strings.Join(r.tested, " ")
 	if err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) { return ended.Into(root), nil }); err != nil {
 		return Progress{Error: "its result cannot be recorded: " + err.Error()}
 	}

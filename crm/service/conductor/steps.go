@@ -32,9 +32,10 @@ const (
 func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	switch s.Action {
 	case drill.MoveAway:
+		r.survey(ctx, s.Round)
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
-		err = r.check(ctx, s.Away)
+		return r.checkServed(ctx, s.Away, s.Home)
 	case drill.Empty:
 		err = r.empty(ctx, s.Round)
 	case drill.Fence:
@@ -46,12 +47,12 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	case drill.MoveHome:
 		return r.move(ctx, s.Home)
 	case drill.CheckHome:
-		err = r.check(ctx, s.Home)
+		detail, err = r.checkServed(ctx, s.Home, s.Away)
 		if err == nil {
 			err = r.awaitReady(ctx, s.Away) // the cluster is to be as ready as the drill has found it
 		}
 	}
-	return "", err
+	return detail, err
 }
 
 // pin replaces the drill's constraints, if the services would run under the new ones.

@@ -81,6 +81,9 @@ func (in *installation) prepareRemoval(dir string) error {
 			return err
 		}
 		path := name[len(in.root):]
+		if readiness.Covers(in.excepted, path) {
+			return fmt.Errorf("%s cannot be removed, because %s may differ; list the directory after \"except\" too", dir, path)
+		}
 		in.old[path], err = in.read(path)
 		return err
 	})
@@ -138,7 +141,7 @@ func (in *installation) keep(dir string) error {
 
 // apply makes the changes. Links come after the files that they may lead to, and removals last.
 func (in *installation) apply() error {
-	paths := slices.Sorted(maps.Keys(in.wanted))
+	paths := in.paths()
 	for _, kind := range []Kind{Directory, File, Link, Absent} {
 		for _, path := range paths {
 			if in.wanted[path].Kind != kind || in.goesWithParent(path) {

@@ -32,14 +32,14 @@ func (p pairing) compare(q pairing) int {
 }
 
 // pairings returns the patterns for each pair of nodes. workers are the members except witnesses.
-func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pairing][]string, error) {
+func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pairing]Scope, error) {
 	if len(r.Paths) > 0 {
 		lists = r.namedLists(lists, workers)
 	}
 	if len(lists) == 0 {
 		return nil, usage("no files are listed: name a path, or set the meta attribute same-files of a resource")
 	}
-	all := map[pairing][]string{}
+	all := map[pairing]Scope{}
 	for _, l := range lists {
 		from := r.From
 		if !slices.Contains(l.Nodes, from) {
@@ -51,7 +51,7 @@ func (r Request) pairings(lists []readiness.FileList, workers []string) (map[pai
 		for _, to := range l.Nodes {
 			if to != from && (r.To == "" || r.To == to) {
 				pair := pairing{from, to}
-				all[pair] = append(all[pair], l.Patterns...)
+				all[pair] = Scope{Patterns: append(all[pair].Patterns, l.Patterns...), Units: append(all[pair].Units, l.Units...)}
 			}
 		}
 	}

@@ -37,7 +37,11 @@ type State struct {
 type Entry struct {
 	State
 	Modified time.Time
+	// Unused marks a saved copy that nothing refers to.
+	Unused bool `json:",omitempty"`
 }
+
+func (e Entry) matters() bool { return e.Kind != Absent && !e.Unused }
 
 // Listing has the entries of a node by their paths.
 type Listing map[string]Entry
@@ -55,8 +59,10 @@ func differences(from, to Listing) (all []Difference) {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(from)), maps.Keys(to))
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
-		if from[path].State != to[path].State {
-			all = append(all, Difference{Path: path, From: from[path], To: to[path]})
+		d := Difference{Path: path, From: from[path], To: to[path]}
+		if d.From.State != d.To.State && (d.From.matters() || d.To.matters()) {
+			d.From.Unused, d.To.Unused = false, false // release 1.1.0 would refuse the field
+			all = append(all, d)
 		}
 	}
 	return all

@@ -22,7 +22,7 @@ import (
 const configuration = `<cib admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
 <nodes><node id="1" uname="a"/><node id="2" uname="b"/><node id="3" uname="c"/></nodes><resources>
 <primitive id="web" class="ocf" provider="systole" type="apache">
-<meta_attributes id="m"><nvpair id="m1" name="same-files" value="/etc/web/ /etc/php/*/web.ini /nowhere /srv"/></meta_attributes></primitive>
+<meta_attributes id="m"><nvpair id="m1" name="same-files" value="/etc/web/ /etc/php/*/web.ini /nowhere /srv except /etc/web/conf.d/local-*"/></meta_attributes></primitive>
 <primitive id="data" class="ocf" provider="systole" type="Filesystem">
 <instance_attributes id="i"><nvpair id="i1" name="directory" value="/srv/site/"/></instance_attributes></primitive>
 </resources><constraints><rsc_location id="l" rsc="web" node="c" score="-INFINITY"/></constraints></configuration><status/></cib>`
@@ -45,11 +45,21 @@ func newSite(t *testing.T) site {
 		s.nodes[m.Name] = &Server{Node: m.Name, StateDir: "/state", RunDir: "/run", root: t.TempDir(), Log: slog.New(slog.DiscardHandler),
 			CIB: func() *cib.CIB { return doc }, Members: func() []cluster.Member { return members }, Peers: &http.Client{Transport: s}}
 		s.nodes[m.Name].CatchUp = func(context.Context) {}
+		s.nodes[m.Name].Services = services{}
 		s.handlers[m.Name] = s.nodes[m.Name].PeerHandler()
 		s.sh(m.Name, "mkdir -p etc/web srv/site state")
 	}
 	return s
 }
+
+// services name no files, and break on any change if there is an error.
+type services struct{ broken error }
+
+func (services) Files(context.Context, []string) ([]string, error) { return nil, nil }
+func (services) Upgrading(context.Context, string, string) string  { return "" }
+func (s services) Try(context.Context, []string) (Trial, error)    { return s, nil }
+func (s services) Adopt(context.Context) ([]string, error)         { return nil, s.broken }
+func (services) Revert(context.Context) error                      { return nil }
 
 func (s site) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.handlers[r.URL.Host] == nil {
@@ -100,11 +110,20 @@ func TestCopy(t *testing.T) {
 			if len(found.Differences) == 0 || found.Describe(found.Differences[0]) != c.difference {
 				t.Fatalf("got %+v, want %s", found, c.difference)
 			}
-			kept, err := s.nodes["c"].copy(t.Context(), found)
+			const list = `find etc -printf '%p %y %m %l\n' -type f -exec cksum {} + | sort`
+			s.sh("b", list+" >before")
+			s.nodes["b"].Services = services{errors.New("web fails")}
+			if _, err := s.nodes["c"].copy(t.Context(), found); err == nil || !strings.Contains(err.Error(), "undone, because web fails") {
+				t.Fatalf("a copy that breaks a service: %v", err)
+			}
+			s.sh("b", list+" | diff before -")
+
+			s.nodes["b"].Services = services{}
+			outcome, err := s.nodes["c"].copy(t.Context(), found)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.sh("b", "kept=$PWD"+kept+"/etc/web; cd etc/web; "+c.after)
+			s.sh("b", "kept=$PWD"+outcome.Kept+"/etc/web; cd etc/web; "+c.after)
 			if diff := cmp.Diff([]Comparison{{From: "a", To: "b"}}, s.diff(Request{})); diff != "" {
 				t.Error(diff)
 			}

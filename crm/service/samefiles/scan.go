@@ -42,11 +42,12 @@ func isBackup(path string) bool {
 type tree struct {
 	root     string   // is put before each path
 	excluded []string // with the root, and without symbolic links
+	excepted []string // patterns
 	accounts accounts
 }
 
-func newTree(root string, excluded []string) *tree {
-	t := &tree{root: root, accounts: newAccounts()}
+func newTree(root string, excluded, excepted []string) *tree {
+	t := &tree{root: root, excepted: excepted, accounts: newAccounts()}
 	for _, dir := range excluded {
 		t.excluded = append(t.excluded, Resolve(root+dir))
 	}
@@ -58,11 +59,21 @@ const maxLinks = 40
 
 // Resolve follows the symbolic links in an absolute path, even if they lead to something that does not exist.
 func Resolve(path string) string {
-	resolved := "/"
+	resolved, _ := ResolveOutside(path)
+	return resolved
+}
+
+// ResolveOutside is [Resolve], but gives up without looking into any of some directories.
+func ResolveOutside(path string, dirs ...[]string) (resolved string, outside bool) {
+	avoided := slices.Concat(dirs...)
+	resolved = "/"
 	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(resolved, rest[0])
 		rest = rest[1:]
+		if readiness.Within(next, avoided...) {
+			return "", false
+		}
 		target, err := os.Readlink(next)
 		if err != nil || links == maxLinks {
 			resolved = next
@@ -74,7 +85,7 @@ func Resolve(path string) string {
 		}
 		rest = append(strings.Split(target, "/"), rest...)
 	}
-	return resolved
+	return resolved, true
 }
 
 // place is where a path really is. If the path itself is a link, that is not followed.
@@ -89,6 +100,9 @@ func (t *tree) admit(path string) error {
 	if !filepath.IsAbs(path) || path != filepath.Clean(path) {
 		return fmt.Errorf("%q is not a plain absolute path", path)
 	}
+	if readiness.Covers(t.excepted, path) {
+		return fmt.Errorf("%s may differ, according to same-files; leave it out, or remove the exception", path)
+	}
 	if t.excludes(path) {
 		return fmt.Errorf("%s belongs to the kernel, to systoled or to a file system that the cluster mounts; leave it out", path)
 	}
@@ -97,7 +111,7 @@ func (t *tree) admit(path string) error {
 
 // scan lists what the patterns match, and all that is below it.
 func (t *tree) scan(ctx context.Context, patterns []string) (Listing, error) {
-	s := scanner{tree: t, found: Listing{}}
+	s := scanner{tree: t, found: Listing{}, contents: map[string][]byte{}}
 	for _, text := range patterns {
 		pattern, err := readiness.ParsePattern(text)
 		if err != nil {
@@ -117,17 +131,19 @@ func (t *tree) scan(ctx context.Context, patterns []string) (Listing, error) {
 			}
 		}
 	}
+	s.markUnused(patterns)
 	return s.found, nil
 }
 
 type scanner struct {
 	*tree
-	found Listing
-	bytes int
+	found    Listing
+	contents map[string][]byte
+	bytes    int
 }
 
 func (s *scanner) walk(ctx context.Context, path string) error {
-	if ctx.Err() != nil || s.found[path].Kind != Absent || s.excludes(path) {
+	if ctx.Err() != nil || s.found[path].Kind != Absent || s.excludes(path) || readiness.Covers(s.excepted, path) {
 		return ctx.Err()
 	}
 	f, err := s.read(path)
@@ -135,6 +151,7 @@ func (s *scanner) walk(ctx context.Context, path string) error {
 		return err
 	}
 	s.found[path] = f.Entry
+	s.contents[path] = f.Contents
 	s.bytes += len(f.Contents)
 	switch {
 	case len(s.found) > maxEntries || s.bytes > maxTotalBytes:

@@ -24,6 +24,8 @@ import (
 // ErrNoAnswer means that a node is unreachable, or runs a release that does not compare files.
 var ErrNoAnswer = errors.New("no answer")
 
+var errOlder = errors.New("runs an older release; upgrade it")
+
 // Server answers for this node's files, and asks the other nodes on behalf of a tool. It is safe for concurrent use.
 type Server struct {
 	Node string
@@ -34,8 +36,9 @@ type Server struct {
 	// CatchUp waits until CIB has the change that the user may just have made.
 	CatchUp func(context.Context)
 	// Peers is an HTTP client whose URL host is a node name.
-	Peers *http.Client
-	Log   *slog.Logger
+	Peers    *http.Client
+	Services Services
+	Log      *slog.Logger
 
 	root       string // tests give each node a directory for "/"
 	installing atomic.Bool
@@ -57,7 +60,9 @@ func (s *Server) PeerHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+PeerPrefix+"scan", api.Endpoint(api.MaxBody, s.scan))
 	mux.Handle("POST "+PeerPrefix+"read", api.Endpoint(api.MaxBody, s.read))
-	mux.Handle("POST "+PeerPrefix+"install", api.Endpoint(api.MaxBody, s.install))
+	mux.Handle("POST "+PeerPrefix+"install", api.Endpoint(api.MaxBody, keptOnly(s.install)))
+	mux.Handle("POST "+PeerPrefix+"apply", api.Endpoint(api.MaxBody, s.install))
+	mux.Handle("POST "+PeerPrefix+"named", api.Endpoint(api.MaxBody, s.Services.Files))
 	return mux
 }
 
@@ -65,7 +70,8 @@ func (s *Server) PeerHandler() http.Handler {
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+AdminPrefix+"diff", api.Endpoint(api.MaxBody, s.diff))
-	mux.Handle("POST "+AdminPrefix+"copy", api.Endpoint(api.MaxBody, s.copy))
+	mux.Handle("POST "+AdminPrefix+"copy", api.Endpoint(api.MaxBody, keptOnly(s.copy)))
+	mux.Handle("POST "+AdminPrefix+"apply", api.Endpoint(api.MaxBody, s.copy))
 	return api.RootOnly("compare or copy files", mux)
 }
 
@@ -75,10 +81,14 @@ func Diff(ctx context.Context, c *api.Client, r Request) (all []Comparison, err 
 	return all, err
 }
 
-// Copy removes the differences that [Diff] has found. It returns the target's directory with the old versions; "" if there were none.
-func Copy(ctx context.Context, c *api.Client, found Comparison) (kept string, err error) {
-	err = c.Do(ctx, http.MethodPost, AdminPrefix+"copy", found, &kept)
-	return kept, err
+// Copy removes the differences that [Diff] has found, unless that breaks a resource.
+func Copy(ctx context.Context, c *api.Client, found Comparison) (outcome Outcome, err error) {
+	err = c.Do(ctx, http.MethodPost, AdminPrefix+"apply", found, &outcome)
+	if api.ExitCode(err) != api.CodeSoftware { // an older daemon answers 404
+		return outcome, err
+	}
+	err = c.Do(ctx, http.MethodPost, AdminPrefix+"copy", found, &outcome.Kept)
+	return untested(outcome.Kept), err
 }
 
 // ask has a node answer a request. local is how this node answers it.
@@ -97,20 +107,46 @@ func ask[In, Out any](ctx context.Context, s *Server, node, verb string, local f
 	case node == s.Node, answered && refusal.Code == api.CodeError:
 		return out, fmt.Errorf("on %s: %w", node, err)
 	case answered && refusal.Code == api.CodeProtocol:
-		return out, fmt.Errorf("%w from %s, which runs an older release; upgrade it", ErrNoAnswer, node)
+		return out, fmt.Errorf("%w from %s, which %w", ErrNoAnswer, node, errOlder)
 	}
 	return out, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 }
 
-func (s *Server) tree(mountPoints []string) *tree {
-	return newTree(s.root, append([]string{"/proc", "/sys", "/dev", s.StateDir, s.RunDir}, mountPoints...))
+func (s *Server) tree(scope Scope) *tree {
+	return newTree(s.root, append([]string{"/proc", "/sys", "/dev", s.StateDir, s.RunDir}, scope.MountPoints...), scope.Except)
 }
 
 // Scope is what is compared: all that the patterns match, except for what is at or below the mount points.
-type Scope struct{ Patterns, MountPoints []string }
+type Scope struct {
+	Patterns, MountPoints []string
+	Except                []string `json:",omitempty"`
+	// Units are the resources whose units name more files.
+	Units []string `json:"-"`
+}
+
+// In adds what a cluster leaves out of all comparisons.
+func (s Scope) In(c *readiness.Cluster) Scope {
+	s.MountPoints, s.Except = c.MountPoints(), c.Exceptions()
+	return s
+}
+
+// named returns the files that the units name on any of some nodes.
+func (s *Server) named(ctx context.Context, units []string, nodes ...string) (patterns []string, _ error) {
+	if units == nil {
+		return nil, nil
+	}
+	for _, node := range nodes {
+		there, err := ask(ctx, s, node, "named", s.Services.Files, units)
+		if err != nil && !errors.Is(err, errOlder) {
+			return nil, err
+		}
+		patterns = append(patterns, there...)
+	}
+	return patterns, nil
+}
 
 func (s *Server) scan(ctx context.Context, scope Scope) (Listing, error) {
-	return s.tree(scope.MountPoints).scan(ctx, scope.Patterns)
+	return s.tree(scope).scan(ctx, scope.Patterns)
 }
 
 // Compare finds the differences between two nodes.
@@ -118,6 +154,11 @@ func (s *Server) Compare(ctx context.Context, from, to string, scope Scope) (Com
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
 	c := Comparison{From: from, To: to}
+	named, err := s.named(ctx, scope.Units, from, to)
+	if err != nil {
+		return c, err
+	}
+	scope.Patterns = slices.Concat(scope.Patterns, named)
 	source, err := ask(ctx, s, from, "scan", s.scan, scope)
 	if err != nil {
 		return c, err
@@ -137,7 +178,7 @@ type readRequest struct {
 }
 
 func (s *Server) read(_ context.Context, r readRequest) (file, error) {
-	t := s.tree(nil)
+	t := s.tree(Scope{})
 	if err := t.admit(r.Path); err != nil {
 		return file{}, err
 	}
@@ -152,34 +193,43 @@ func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err err
 	r.From = cmp.Or(r.From, s.Node)
 	s.CatchUp(ctx)
 	config := readiness.Read(s.CIB().Root(), time.Now())
-	mountPoints := config.MountPoints()
 	if err := s.checkNodes(r.From, r.To); err != nil {
 		return nil, err
 	}
 	for i, text := range r.Paths {
 		r.Paths[i], err = readiness.ParsePattern(text)
 		if err == nil {
-			err = s.tree(mountPoints).admit(r.Paths[i])
+			err = s.tree(Scope{}.In(config)).admit(r.Paths[i])
 		}
 		if err != nil {
 			return nil, usage("%v", err)
 		}
 	}
-	patterns, err := r.pairings(config.FileLists(), s.Workers())
+	scopes, err := r.pairings(config.FileLists(), s.Workers())
 	if err != nil {
 		return nil, err
 	}
-	for _, pair := range slices.SortedFunc(maps.Keys(patterns), pairing.compare) {
-		c, err := s.Compare(ctx, pair.from, pair.to, Scope{patterns[pair], mountPoints})
+	for _, pair := range slices.SortedFunc(maps.Keys(scopes), pairing.compare) {
+		c, err := s.Compare(ctx, pair.from, pair.to, scopes[pair].In(config))
 		if err != nil {
 			c.Error = err.Error()
 		}
 		if r.Display {
 			s.addLines(ctx, c)
+		} else if len(r.Paths) == 0 && len(c.Differences) > 0 {
+			c.Error = s.objection(ctx, c)
 		}
 		all = append(all, c)
 	}
 	return all, nil
+}
+
+// objection is why all files must not be copied now; "" if they may.
+func (s *Server) objection(ctx context.Context, c Comparison) string {
+	if skew := s.Services.Upgrading(ctx, c.From, c.To); skew != "" {
+		return skew + "; finish the upgrade first, or name the paths to copy"
+	}
+	return ""
 }
 
 // Workers returns the names of the members that are not witnesses, in order.
@@ -222,39 +272,56 @@ func (s *Server) addLines(ctx context.Context, c Comparison) {
 	}
 }
 
-func (s *Server) copy(ctx context.Context, c Comparison) (kept string, err error) {
+func (s *Server) copy(ctx context.Context, c Comparison) (Outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyWithin)
 	defer cancel()
 	if err := s.checkNodes(c.From, c.To); err != nil {
-		return "", err
+		return Outcome{}, err
 	}
-	return ask(ctx, s, c.To, "install", s.install, c)
+	outcome, err := ask(ctx, s, c.To, "apply", s.install, c)
+	if !errors.Is(err, errOlder) {
+		return outcome, err
+	}
+	kept, err := ask(ctx, s, c.To, "install", keptOnly(s.install), c)
+	return untested(kept), err
 }
 
 // install makes this node's files like those of the source. Once it writes, it goes on even if the caller has gone.
-func (s *Server) install(ctx context.Context, c Comparison) (kept string, err error) {
+func (s *Server) install(ctx context.Context, c Comparison) (Outcome, error) {
 	if !s.installing.CompareAndSwap(false, true) {
-		return "", errors.New("nothing was copied: another copy is in progress; try again")
+		return Outcome{}, errors.New("nothing was copied: another copy is in progress; try again")
 	}
 	defer s.installing.Store(false)
 	in := installation{
-		tree:   s.tree(readiness.Read(s.CIB().Root(), time.Now()).MountPoints()),
+		tree:   s.tree(Scope{}.In(readiness.Read(s.CIB().Root(), time.Now()))),
 		fetch:  func(r readRequest) (file, error) { return ask(ctx, s, c.From, "read", s.read, r) },
 		wanted: map[string]file{},
 		old:    map[string]file{},
 	}
 	if err := in.prepare(c.Differences); err != nil {
-		return "", fmt.Errorf("nothing was copied: %v", err)
+		return Outcome{}, fmt.Errorf("nothing was copied: %v", err)
 	}
+	trial, err := s.Services.Try(ctx, in.paths())
+	if err != nil {
+		return Outcome{}, fmt.Errorf("nothing was copied: %v", err)
+	}
+	kept := ""
 	if len(in.old) > 0 {
 		kept = filepath.Join(s.StateDir, "replaced", time.Now().UTC().Format("20060102T150405.000000Z"))
 	}
 	if err := in.keep(s.root + kept); err != nil {
-		return "", fmt.Errorf("nothing was copied, because the old versions cannot be kept: %w", err)
+		return Outcome{}, fmt.Errorf("nothing was copied, because the old versions cannot be kept: %w", err)
 	}
 	if err := in.apply(); err != nil {
-		return "", fmt.Errorf("the copy is incomplete: %w; fix that, and run the command again", err)
+		return Outcome{}, fmt.Errorf("the copy is incomplete: %w; fix that, and run the command again", err)
+	}
+	lasting, cancel := context.WithTimeout(context.WithoutCancel(ctx), copyWithin)
+	defer cancel()
+	notes, err := trial.Adopt(lasting)
+	if err != nil {
+		s.Log.Warn("copied files do not work on this node, and the old ones are restored", "peer", c.From, "kept", kept)
+		return Outcome{}, in.undo(lasting, trial, err, kept)
 	}
 	s.Log.Info("files were copied to this node", "peer", c.From, "count", len(c.Differences), "kept", kept)
-	return kept, nil
+	return Outcome{kept, notes}, nil
 }

@@ -34,8 +34,7 @@ func (in *inspector) controlled(ctx context.Context, f readiness.Finding, d read
 func (c *Checker) ControlHandler() http.Handler { return api.Endpoint(api.MaxBody, c.control) }
 
 func (c *Checker) control(ctx context.Context, resource string) (code resources.Code, err error) {
-	in := inspector{Config: c.cfg}
-	in.refresh()
+	in := c.passing()
 	op, runs := in.cluster.Control(resource, in.Node)
 	if !runs {
 		return 0, errors.New("the cluster does not manage it on " + in.Node + " now")

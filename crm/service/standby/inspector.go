@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"systole/agents/footprint"
+	"systole/agents/systemd"
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/service/samefiles"
+	"systole/crm/service/usage"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
@@ -26,6 +28,10 @@ const quietWithin = 5 * time.Second
 // inspector runs the checks of one round.
 type inspector struct {
 	Config
+	checker   *Checker
+	machine   usage.Machine
+	workloads func() []readiness.Workload
+	usages    map[string]observed // by resource
 	suspected func(readiness.Key) bool
 	read      *cib.CIB
 	cluster   *readiness.Cluster
@@ -40,7 +46,8 @@ type inspector struct {
 }
 
 func (c *Checker) inspector(suspected func(readiness.Key) bool) *inspector {
-	in := &inspector{Config: c.cfg, suspected: suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+	in := &inspector{Config: c.cfg, checker: c, usages: map[string]observed{},
+		suspected: suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.refresh()
 	return in
 }
@@ -51,7 +58,9 @@ func (in *inspector) refresh() {
 	if now != in.read {
 		in.read = now
 		in.cluster = readiness.Read(now.Root(), time.Now())
-		in.duties = slices.Concat(in.cluster.Releases(in.Node), in.cluster.Duties(in.Node), in.cluster.Absences(in.Node))
+		in.duties = slices.Concat(in.cluster.Releases(in.Node), readiness.WithVersions(in.cluster.Duties(in.Node)), in.cluster.Absences(in.Node))
+		in.workloads = sync.OnceValue(func() []readiness.Workload { return in.cluster.Workloads(in.Node) })
+		in.machine = usage.In(in.cluster, &in.checker.cache)
 	}
 }
 
@@ -63,6 +72,14 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 		return in.lookForStray(ctx, d)
 	case d.Check == readiness.Held:
 		return in.lookForHolders(ctx, d)
+	case d.Check == readiness.Versions:
+		return in.compareVersions(ctx, d)
+	case d.Check == readiness.Clients:
+		return in.checkArrival(ctx, d)
+	case d.Check == readiness.Watched:
+		return in.lookForMonitor(ctx, d)
+	case d.Check == readiness.Enabled:
+		return in.lookAtBoot(ctx, d)
 	case d.Targets != nil:
 		return in.askDevice(ctx, d)
 	}
@@ -107,7 +124,11 @@ func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness
 	}
 	d := in.duties[i]
 	res := in.askInTime(ctx, d.Op)
-	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists}), res
+	return in.judge(d, res), res
+}
+
+func (in *inspector) judge(d readiness.Duty, res resources.Result) readiness.Finding {
+	return in.cluster.Judge(d, res, readiness.Machine{Native: in.native, Resolve: samefiles.Resolve, Exists: exists})
 }
 
 func exists(path string) bool {
@@ -135,7 +156,7 @@ func (in *inspector) askAgent(ctx context.Context, op resources.Op) resources.Re
 	if err != nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Code: resources.ErrInstalled, Reason: err.Error()}
 	}
-	res := agent.Execute(ctx, op)
+	res := agent.Execute(systemd.WithShared(ctx, in.machine.Shared), op)
 	if op.Agent.Class != resources.ClassOCF && res.Code == resources.ErrUnimplemented {
 		return resources.Result{}
 	}
@@ -157,13 +178,14 @@ func lacksValidation(ctx context.Context, agent resources.Agent) bool {
 
 func (in *inspector) compare(ctx context.Context, d readiness.Duty) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
-	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, MountPoints: in.cluster.MountPoints()})
+	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, Units: d.Units}.In(in.cluster))
 	switch {
 	case errors.Is(err, samefiles.ErrNoAnswer):
 		return f.With(readiness.Unanswered, err.Error())
 	case err != nil:
 		return f.With(readiness.Unreadable, err.Error())
 	case len(found.Differences) > 0:
+		f.Upgrading = in.checker.Upgrading(ctx, d.Peer, in.Node)
 		return f.With(readiness.Faulty, firstDifferences(found))
 	}
 	return f.With(readiness.Passed, "")

@@ -59,7 +59,7 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	c.cfg.CatchUp(ctx)
-	in := c.inspector(func(readiness.Key) bool { return false })
+	in := c.passing()
 	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
 	for _, d := range in.duties {
 		switch {

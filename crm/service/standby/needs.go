@@ -30,6 +30,9 @@ type needs struct {
 	Ports             []netip.AddrPort  `json:",omitempty"`
 	Modules, Programs []string          `json:",omitempty"`
 	Owners            map[string]string `json:",omitempty"` // UIDs by name
+	Groups            map[string]string `json:",omitempty"`
+	// DefaultRoute says that the node of a virtual IP has one.
+	DefaultRoute bool `json:",omitempty"`
 }
 
 // survey is the answer of one node, by resource.
@@ -45,8 +48,12 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 	all := map[string]needs{}
 	look := func(ctx context.Context) {
 		listeners := footprint.Listeners()
-		for _, t := range readiness.Read(c.cfg.CIB().Root(), time.Now()).Tenants(c.cfg.Node) {
+		cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
+		for _, t := range cluster.Tenants(c.cfg.Node) {
 			all[t.Resource] = needsOf(ctx, t, listeners)
+		}
+		for _, f := range cluster.Fronts() {
+			all[f.Resource] = needs{DefaultRoute: footprint.HasDefaultRoute(f.Address)}
 		}
 	}
 	if !c.cfg.Gate.soon(ctx, noAgent, look) {
@@ -72,6 +79,7 @@ func needsOf(ctx context.Context, t readiness.Tenant, listeners []footprint.List
 	}
 	if t.MountPoint != "" {
 		n.Owners = footprint.Owners(ctx, t.MountPoint)
+		n.Groups = footprint.Groups(ctx, t.MountPoint)
 	}
 	return n
 }
@@ -88,7 +96,11 @@ func (in *inspector) withNeeds(ctx context.Context, d readiness.Duty, found read
 		return found.With(readiness.Unanswered, "its ports, users and modules are not known: "+active.err.Error())
 	}
 	n := active.needs[d.Resource]
-	lacks := slices.Concat(missingSoftware(ctx, n, d.Peer), otherOwners(n, d.Peer), in.takenPorts(n, d))
+	unmet, err := in.unmetUsage(ctx, d)
+	if err != nil {
+		return found.With(readiness.Unanswered, "its files and programs are not known: "+err.Error())
+	}
+	lacks := slices.Concat(missingSoftware(ctx, n, d.Peer), otherOwners(n, d.Peer), otherGroups(n, d.Peer), in.takenPorts(n, d), in.missingRoute(n, d), unmet)
 	if len(lacks) > 0 {
 		return found.With(readiness.Lacking, strings.Join(lacks, "; "))
 	}
@@ -136,6 +148,29 @@ func otherOwners(n needs, active string) (lacks []string) {
 		}
 	}
 	return lacks
+}
+
+func otherGroups(n needs, active string) (lacks []string) {
+	for _, name := range slices.Sorted(maps.Keys(n.Groups)) {
+		there, _ := strconv.Atoi(n.Groups[name])
+		here, err := user.LookupGroup(name)
+		switch {
+		case err != nil && there < firstPerson:
+			lacks = append(lacks, fmt.Sprintf("the group %s does not exist, but owns shared files as GID %d on %s", name, there, active))
+		case err == nil && here.Gid != n.Groups[name]:
+			lacks = append(lacks, fmt.Sprintf("the group %s has GID %s, but owns shared files as GID %d on %s", name, here.Gid, there, active))
+		}
+	}
+	return lacks
+}
+
+// missingRoute finds what no drill can, because the nodes need no router to reach each other. A resource or its script may add the route.
+func (in *inspector) missingRoute(n needs, d readiness.Duty) []string {
+	f, err := in.front(d.Resource)
+	if err != nil || !n.DefaultRoute || footprint.HasDefaultRoute(f.Address) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
+		return nil
+	}
+	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}
 }
 
 // takenPorts ignores the cluster's own resources, which a constraint may stop first.

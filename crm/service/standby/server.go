@@ -19,6 +19,13 @@ import (
 const (
 	PeerPath  = cluster.PeerPrefix + "readiness"
 	AdminPath = api.PathCluster + "readiness"
+	// QuestionsPrefix is for [Checker.QuestionsHandler].
+	QuestionsPrefix = PeerPath + "/ask/"
+
+	usagePath = QuestionsPrefix + "usage"
+	skewPath  = QuestionsPrefix + "skew"
+	portsPath = QuestionsPrefix + "ports"
+	visitPath = QuestionsPrefix + "visit"
 )
 
 // answerWithin bounds the wait for a node's round, which goes on afterwards.
@@ -57,6 +64,25 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 
 // PeerHandler answers other daemons.
 func (c *Checker) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, c.now) }
+
+// QuestionsHandler answers what the checks of other daemons want to know.
+func (c *Checker) QuestionsHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST "+usagePath, api.Endpoint(api.MaxBody, c.usage))
+	mux.Handle("POST "+skewPath, api.Endpoint(api.MaxBody, c.packageSkew))
+	mux.Handle("POST "+portsPath, api.Endpoint(api.MaxBody, c.ports))
+	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
+	return mux
+}
+
+// ask has a node answer a question. local is how this node answers it.
+func ask[In, Out any](ctx context.Context, c *Checker, node, path string, local func(context.Context, In) (Out, error), in In) (out Out, err error) {
+	if node == c.cfg.Node {
+		return local(ctx, in)
+	}
+	err = api.AskNode(ctx, c.cfg.Peers, node, path, api.MaxBody, in, &out)
+	return out, err
+}
 
 // AdminHandler answers [Cluster].
 func (c *Checker) AdminHandler() http.Handler {

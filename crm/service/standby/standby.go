@@ -19,6 +19,7 @@ import (
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
 	"systole/crm/service/samefiles"
+	"systole/crm/service/usage"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
@@ -55,6 +56,8 @@ type Config struct {
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
 	// Strays returns the units of a resource that run here without the cluster's knowledge.
 	Strays func(ctx context.Context, resource string) ([]string, error)
+	// Reload is "crm resource reload" on this node.
+	Reload func(ctx context.Context, resource string) error
 	// Fence is not behind the Gate either.
 	Fence Fencer
 	// Answers says whether another node is running at this moment.
@@ -75,6 +78,9 @@ type Checker struct {
 	suspect map[readiness.Key]time.Time
 	// devicesAsked is when a round last did not spare the fence devices.
 	devicesAsked time.Time
+	// expected is by virtual IP. Only Run uses it.
+	expected map[string]expectation
+	cache    usage.Cache
 }
 
 // request asks for a whole round now.
@@ -82,7 +88,7 @@ type request struct{ answer chan<- []readiness.Finding }
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, requests: make(chan request), suspect: map[readiness.Key]time.Time{}}
+	return &Checker{cfg: cfg, requests: make(chan request), suspect: map[readiness.Key]time.Time{}, expected: map[string]expectation{}}
 }
 
 // Problems returns the confirmed faults, and never waits. Until the first round, those of the daemon's last run stay open.
@@ -161,7 +167,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 	if patience == 0 {
 		in.purpose = fencing.AskedCheck
 	}
-	for _, d := range slices.Concat(in.duties, in.deviceDuties()) {
+	for _, d := range slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties()) {
 		if due(d.Key) && ctx.Err() == nil {
 			findings = append(findings, in.check(ctx, d))
 		}
@@ -170,6 +176,9 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 		return append(findings, unfinished(c.cfg.Node, "its daemon is stopping"))
 	}
 	c.note(findings, patience)
+	if due(readiness.Key{Check: readiness.Clients}) { // only in a whole round
+		c.learn(ctx, in)
+	}
 	if !in.sparesDevices {
 		c.devicesAsked = time.Now()
 	}

@@ -21,7 +21,8 @@ type Duty struct {
 	// Peer is the node with which a check of the kind [Files] compares the Patterns. For a validation, it runs the resource.
 	Peer     string
 	Patterns []string
-	// Runs says that the resource of a validation already runs on this node. Then the Peer is where it is promoted, or "".
+	Units    []string // as in [FileList]
+	// Runs says that the resource of a validation already runs on this node. Then the Peer is where it is promoted or has its virtual IP, or "".
 	Runs bool
 	// Targets are the nodes that a fence device is asked about, in place of a validate-all.
 	Targets []string
@@ -36,6 +37,28 @@ func (c *Cluster) Duties(node string) []Duty {
 		return nil
 	}
 	return slices.Concat(c.comparisons(n), c.validations(n), c.restarts(n))
+}
+
+// ComparesUsage says whether a validation is that of a server which works on another node.
+func (d Duty) ComparesUsage() bool {
+	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
+}
+
+// WithVersions adds a check of the kind [Versions] for each such validation.
+func WithVersions(duties []Duty) []Duty {
+	for _, d := range duties {
+		if d.ComparesUsage() {
+			d.Check = Versions
+			duties = append(duties, d)
+		}
+	}
+	return duties
+}
+
+// Validation returns that of a workload, also if it is not due.
+func (c *Cluster) Validation(w Workload) Duty {
+	n, _ := c.s.Node(w.Node)
+	return Duty{Key: Key{Validation, w.Resource}, Op: w.Op, Runs: w.Runs, node: n.Index}
 }
 
 // comparisons compares each list with the first node before this one, and prefers one that is online.
@@ -54,7 +77,7 @@ func (c *Cluster) comparisons(here *status.Node) (duties []Duty) {
 			}
 		}
 		if peer != nil {
-			duties = append(duties, Duty{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns})
+			duties = append(duties, Duty{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns, Units: l.Units})
 		}
 	}
 	return duties
@@ -90,7 +113,11 @@ func (c *Cluster) restarts(here *status.Node) (duties []Duty) {
 			continue
 		}
 		covered[r.BaseID] = true
-		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: c.promotedOn(r.BaseID), Runs: true, node: here.Index})
+		peer := c.promotedOn(r.BaseID)
+		if active := c.servedFrom(r); active != "" && active != here.Name {
+			peer = active
+		}
+		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: peer, Runs: true, node: here.Index})
 	}
 	return duties
 }

@@ -2,6 +2,7 @@ package readiness
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"systole/crm/problem"
@@ -15,10 +16,14 @@ type Check problem.Kind
 
 // The checks.
 const (
-	Validation = Check(problem.NotReady) // the agent's validate-all, and what goes with it
-	Files      = Check(problem.Files)    // the comparison of same-files
-	Stray      = Check(problem.Stray)    // whether a unit runs that should not; the detail of a fault lists the units
-	Held       = Check(problem.Held)     // whether a file system could be unmounted
+	Validation = Check(problem.NotReady)    // the agent's validate-all, and what goes with it
+	Files      = Check(problem.Files)       // the comparison of same-files
+	Stray      = Check(problem.Stray)       // whether a unit runs that should not; the detail of a fault lists the units
+	Held       = Check(problem.Held)        // whether a file system could be unmounted
+	Versions   = Check(problem.Versions)    // whether the active node has the same software
+	Clients    = Check(problem.Unreachable) // whether a virtual IP answers as it did on the Peer
+	Watched    = Check(problem.Unwatched)   // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
+	Enabled    = Check(problem.NotEnabled)  // whether the daemon starts at boot
 )
 
 // Key identifies a check on one node.
@@ -30,7 +35,7 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, check == Validation || check == Files || check == Stray || check == Held
+	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Watched, Enabled}, check)
 }
 
 // Verdict is the outcome of a check.
@@ -55,8 +60,10 @@ type Finding struct {
 	// Peer is the node with which files were compared, or the target of a fence device.
 	Peer string
 	// Runs says that the resource already runs on the Node.
-	Runs    bool
-	Verdict Verdict
+	Runs bool
+	// Upgrading says how the packages differ between two nodes whose files do.
+	Upgrading string `json:",omitempty"`
+	Verdict   Verdict
 	// Detail is one line for people.
 	Detail string
 }
@@ -110,12 +117,35 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Cause = "The cluster has not started it there, so it may be working on the wrong data."
 		p.Command = "systemctl disable --now " + f.Detail
 		p.Remedy = fmt.Sprintf("Run %q on %s.", p.Command, f.Node)
+	case f.Check == Versions:
+		p.Summary = fmt.Sprintf("The software of %s differs between %s and %s", f.Resource, f.Peer, f.Node)
+		p.Resources = []string{f.Resource}
+		p.Remedy = fmt.Sprintf("Finish the upgrade, so that both have the same release, then run %q.", p.Command)
+	case f.Check == Clients:
+		p.Summary = fmt.Sprintf("%s does not serve clients on %s as it did on %s", f.Resource, f.Node, f.Peer)
+		p.Resources = []string{f.Resource}
+		p.Remedy = fmt.Sprintf("Check the firewall, the network and the server on %s, or move the service back. "+
+			"If the change is intended, list the other ports in the meta attribute %s.", f.Node, ClientPorts)
+	case f.Check == Watched:
+		p.Summary = "The cluster would not notice a failure of " + f.Resource + " on " + f.Node
+		p.Command = "crm configure edit " + f.Resource
+		p.Cause, p.Remedy = "It has no recurring monitor.", fmt.Sprintf(`Add "op monitor interval=10s" with %q.`, p.Command)
+		if f.Verdict == Faulty {
+			p.Cause, p.Remedy = "Its unit only groups other units.", fmt.Sprintf("Use %s instead; see %q.", f.Detail, p.Command)
+		}
+	case f.Check == Enabled:
+		p.Summary = f.Node + " would not rejoin the cluster after a reboot"
+		p.Command = "systemctl enable systoled"
+		p.Remedy = fmt.Sprintf("Run %q on %s.", p.Command, f.Node)
 	case f.Check == Files:
 		p.Summary = fmt.Sprintf("The files of %s differ between %s and %s", f.Resource, f.Peer, f.Node)
 		p.Nodes = []string{f.Peer, f.Node}
 		p.Command = "crm cluster diff"
 		p.Remedy = fmt.Sprintf(`Review them with %q, then run "crm cluster copy" on the node that has the right version.`, p.Command)
-		p.Remedy += fmt.Sprintf(" If they differ on purpose, set same-files to %q, followed by the paths that must be alike.", Only)
+		p.Remedy += ` If a file differs on purpose, add "except" and its path to the meta attribute same-files.`
+		if f.Upgrading != "" {
+			p.Remedy = "Finish the upgrade before you copy any files: " + f.Upgrading + "."
+		}
 	default:
 		p.Summary = f.Node + " is not ready to take over " + f.Resource
 		p.Cause = "The resource agent reports on " + f.Node + ": " + p.Cause

@@ -13,9 +13,6 @@ import (
 
 // This file knows the files that an agent names, and that must be alike although nobody has listed them.
 
-// Only is the word in same-files that switches those comparisons off.
-const Only = "only"
-
 // webDirs has the configuration of a well-known web server or proxy; nil for any other agent.
 func webDirs(agent resources.AgentID) []string {
 	if server := risk.Server(agent); server.Kind == servers.Web {
@@ -26,11 +23,8 @@ func webDirs(agent resources.AgentID) []string {
 
 // namedFiles returns the paths of a primitive that are the same for all its nodes, and that no list around it covers.
 func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
-	var listed []string
-	for outer := r.Index; outer != status.NoRes; outer = c.s.Resources[outer].Parent {
-		listed = append(listed, strings.Fields(c.s.Resources[outer].Meta[SameFiles])...)
-	}
-	if slices.Contains(listed, Only) || c.s.Bundled(r.Index) {
+	listed := c.listsAround(r)
+	if listed.Only || c.s.Bundled(r.Index) {
 		return nil
 	}
 	for i, name := range c.nodesFor(r) {
@@ -43,26 +37,41 @@ func (c *Cluster) namedFiles(r *status.Resource) (paths []string) {
 	}
 	return slices.DeleteFunc(slices.Clone(paths), func(name string) bool {
 		_, err := ParsePattern(name)
-		return err != nil || Within(name, listed...)
+		return err != nil || Within(name, listed.Paths...)
 	})
+}
+
+// listsAround joins the lists of a resource, its group and its clone.
+func (c *Cluster) listsAround(r *status.Resource) (all Setting) {
+	for outer := r.Index; outer != status.NoRes; outer = c.s.Resources[outer].Parent {
+		s := ReadSetting(c.s.Resources[outer].Meta[SameFiles])
+		all.Paths = append(all.Paths, s.Paths...)
+		all.Only = all.Only || s.Only
+	}
+	return all
+}
+
+// hasOneConfiguration is false for most clones, whose instances often have settings of their own, such as a server ID.
+func (c *Cluster) hasOneConfiguration(r *status.Resource) bool {
+	return !c.cloned(r) || c.servedFrom(r) != ""
 }
 
 func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
 	agent := agentOf(r)
 	param := func(name string) string { return c.ev.Params(r.Index, n)[name] }
-	// The instances of a clone often have settings of their own, such as a server ID.
-	cloned := c.s.Resources[c.s.Top(r.Index)].Clone != nil
 	switch {
-	case IsUnit(agent) && !cloned:
+	case IsUnit(agent) && c.hasOneConfiguration(r):
 		unit := "/etc/systemd/system/" + strings.TrimSuffix(agent.Type, ".service") + ".service"
-		return slices.Concat(webDirs(agent), []string{unit, unit + ".d"})
+		return slices.Concat(risk.Server(agent).Config, []string{unit, unit + ".d"})
+	case agent.Class != resources.ClassOCF && c.hasOneConfiguration(r):
+		return risk.Server(agent).Config
 	case agent.Class != resources.ClassOCF:
 		return webDirs(agent)
 	case agent.Type == "ipvs":
 		return []string{param("config")}
 	case agent.Type == "drbd":
 		return []string{"/etc/drbd.d/" + param("drbd_resource") + ".res", "/etc/drbd.d/global_common.conf"}
-	case cloned:
+	case c.cloned(r):
 		return nil
 	case agent.Type == "mysql", agent.Type == "php-fpm":
 		return fileOr(param("config"), risk.Server(agent).Config...)

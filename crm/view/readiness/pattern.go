@@ -3,6 +3,7 @@ package readiness
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -35,6 +36,15 @@ func (l FileList) Touches(name string) bool {
 		}
 	}
 	return false
+}
+
+// Covers says whether a path matches one of some patterns, or is below something that does.
+func Covers(patterns []string, name string) bool {
+	parts := strings.Split(name, "/")
+	return slices.ContainsFunc(patterns, func(text string) bool {
+		pattern, err := ParsePattern(text)
+		return err == nil && strings.Count(pattern, "/") < len(parts) && overlap(strings.Split(pattern, "/"), parts)
+	})
 }
 
 func overlap(a, b []string) bool {

@@ -36,15 +36,48 @@ func Read(root *cib.Element, now time.Time) *Cluster {
 // SameFiles is the meta attribute that lists files.
 const SameFiles = "same-files"
 
-// Listed returns the paths in a value of [SameFiles].
-func Listed(value string) []string {
-	return slices.DeleteFunc(strings.Fields(value), func(word string) bool { return word == Only })
+// Setting is a value of [SameFiles].
+type Setting struct {
+	// Paths must be alike. Except may differ, whichever resource names them.
+	Paths, Except []string
+	// Only switches off the comparison of the files that agents and units name.
+	Only bool
+}
+
+// ReadSetting reads "[only] PATH… [except PATH…]".
+func ReadSetting(value string) (s Setting) {
+	list := &s.Paths
+	for word := range strings.FieldsSeq(value) {
+		switch word {
+		case "only":
+			s.Only, list = true, &s.Paths
+		case "except":
+			list = &s.Except
+		default:
+			*list = append(*list, word)
+		}
+	}
+	return s
+}
+
+// Exceptions returns the patterns of the files that may differ.
+func (c *Cluster) Exceptions() (patterns []string) {
+	for i := range c.s.Resources {
+		for _, text := range ReadSetting(c.s.Resources[i].Meta[SameFiles]).Except {
+			if pattern, err := ParsePattern(text); err == nil && !slices.Contains(patterns, pattern) { // the commit has warned of an error
+				patterns = append(patterns, pattern)
+			}
+		}
+	}
+	return patterns
 }
 
 // FileList is the same-files attribute of one primitive, group or clone, and the files that a primitive's agent names.
 type FileList struct {
 	Resource string
 	Patterns []string
+	// Units has the resource if its unit names more files.
+	Units []string
 	// Nodes may run the resource. They are in the order of their names.
 	Nodes []string
 	index status.ResID
@@ -62,10 +95,14 @@ func (c *Cluster) FileLists() (lists []FileList) {
 		patterns := c.namedFiles(r)
 		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[SameFiles] == r.Meta[SameFiles]
 		if !inherited {
-			patterns = append(Listed(r.Meta[SameFiles]), patterns...)
+			patterns = append(ReadSetting(r.Meta[SameFiles]).Paths, patterns...)
 		}
-		if len(patterns) > 0 {
-			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Nodes: c.nodesFor(r), index: r.Index})
+		var units []string
+		if IsUnit(agentOf(r)) && c.hasOneConfiguration(r) && !c.listsAround(r).Only {
+			units = []string{r.BaseID}
+		}
+		if len(patterns)+len(units) > 0 {
+			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesFor(r), index: r.Index})
 		}
 	}
 	return lists
@@ -87,7 +124,11 @@ func works(n *status.Node) bool { return !n.IsRemote() && !n.DiscoveryOff }
 func (c *Cluster) MountPoints() (dirs []string) {
 	for i := range c.s.Resources {
 		for _, n := range c.s.NodesByName {
-			dir := c.mountPoint(&c.s.Resources[i], n)
+			r := &c.s.Resources[i]
+			if !Mounts(agentOf(r)) {
+				break
+			}
+			dir := MountPoint(agentOf(r), c.ev.Params(r.Index, n))
 			if dir != "" && !slices.Contains(dirs, dir) {
 				dirs = append(dirs, dir)
 			}

@@ -207,8 +207,8 @@ func (s *site) checkModules() {
 		touch $(echo /etc/php/*/mods-available)/extra.ini
 		phpenmod extra
 		crm health --check | grep extra.ini
-		crm cluster copy --yes
-		crm health --check | grep 'module extra is enabled but not installed'`)
+		crm cluster copy --yes 2>&1 | grep 'undone.*module extra is enabled but not installed'
+		crm health --check | grep extra.ini`)
 }
 
 // bringApplication replaces the running WordPress with another PHP application, first with a broken one.

@@ -1,0 +1,115 @@
+// Package client asks a TCP port as a client would, and compares its answers before and after a move.
+package client
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"systole/agents/internal/web"
+)
+
+// Question is for one port. Without HTTP, nothing is sent to it.
+type Question struct {
+	Port uint16
+	HTTP bool
+}
+
+// Answer is what a client sees.
+type Answer struct {
+	Port uint16
+	// Refusal says why there was no connection; "" if there was one.
+	Refusal string
+	// Status is that of "GET /"; 0 without HTTP.
+	Status      int
+	Certificate *Certificate
+}
+
+// Certificate is what matters about a server's.
+type Certificate struct {
+	Names []string
+	// Key is a checksum of the public key.
+	Key                          string
+	SelfSigned, Trusted, Expired bool
+}
+
+const (
+	connectWithin = 2 * time.Second
+	// greetsWithin is how long a server may take to speak first, as those for mail, SSH and MySQL do.
+	greetsWithin = 200 * time.Millisecond
+	// Within bounds one question.
+	Within = 8 * time.Second
+)
+
+// IsLocal says whether this machine would answer for an address itself.
+func IsLocal(address netip.Addr) bool { return web.Reachable(address) }
+
+// Ask connects to a port.
+func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
+	ctx, cancel := context.WithTimeout(ctx, Within)
+	defer cancel()
+	a := Answer{Port: q.Port}
+	target := url.URL{Scheme: "http", Host: netip.AddrPortFrom(address, q.Port).String(), Path: "/"}
+	conn, err := (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "tcp", target.Host)
+	if err != nil {
+		a.Refusal = "no answer"
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
+			a.Refusal = errno.Error()
+		}
+		return a
+	}
+	if !q.HTTP || greets(conn) {
+		conn.Close()
+		return a
+	}
+	if q.Port != 80 {
+		a.Certificate = handshake(ctx, conn)
+	}
+	conn.Close() // a server may take one client at a time
+	if a.Certificate != nil {
+		target.Scheme = "https"
+	}
+	response, _ := web.Request{URL: &target, UserAgent: "systole-check"}.Do(ctx) // it may speak another protocol
+	a.Status = response.Status
+	return a
+}
+
+func greets(conn net.Conn) bool {
+	_ = conn.SetReadDeadline(time.Now().Add(greetsWithin)) // it fails only if the read does too
+	_, err := conn.Read(make([]byte, 1))
+	return !errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// handshake returns nil without TLS. It gets the certificate also from a server that demands one of the client.
+func handshake(ctx context.Context, conn net.Conn) (c *Certificate) {
+	_ = conn.SetDeadline(time.Now().Add(connectWithin))
+	_ = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		c = describe(s.PeerCertificates)
+		return nil
+	}}).HandshakeContext(ctx)
+	return c
+}
+
+func describe(chain []*x509.Certificate) *Certificate {
+	leaf, intermediates := chain[0], x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
+	}
+	_, distrust := leaf.Verify(x509.VerifyOptions{Intermediates: intermediates})
+	c := &Certificate{Names: leaf.DNSNames, Key: fmt.Sprintf("%x", sha256.Sum256(leaf.RawSubjectPublicKeyInfo)),
+		SelfSigned: slices.Equal(leaf.RawIssuer, leaf.RawSubject), Trusted: distrust == nil, Expired: time.Now().After(leaf.NotAfter)}
+	if len(c.Names) == 0 {
+		c.Names = []string{leaf.Subject.CommonName}
+	}
+	return c
+}

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Again is the question that gets this answer again.
+func (a Answer) Again() Question { return Question{a.Port, a.Status != 0 || a.Certificate != nil} }
+
+// String is "port 443 with TLS, HTTP 200".
+func (a Answer) String() string {
+	text := fmt.Sprint("port ", a.Port)
+	if a.Certificate != nil {
+		text += " with TLS"
+	}
+	if a.Status != 0 {
+		text += fmt.Sprint(", HTTP ", a.Status)
+	}
+	return text
+}
+
+// Regression says how an answer is worse than the one that a node gave before. It continues "port 80", and is "" if nothing is worse.
+func (a Answer) Regression(before Answer, node string) string {
+	repaired := before.Status >= http.StatusInternalServerError || before.Status >= http.StatusBadRequest && a.Status < http.StatusBadRequest
+	switch {
+	case before.Refusal != "":
+		return ""
+	case a.Refusal != "":
+		return "cannot be reached (" + a.Refusal + ")"
+	case before.Certificate != nil && a.Certificate == nil:
+		return "no longer offers TLS"
+	case before.Status != 0 && a.Status == 0:
+		return "does not answer HTTP requests"
+	case before.Status != 0 && a.Status != before.Status && !repaired:
+		return fmt.Sprintf("answers with HTTP status %d instead of %d", a.Status, before.Status)
+	case before.Certificate != nil:
+		return a.Certificate.regression(before.Certificate, node)
+	}
+	return ""
+}
+
+// regression allows each node a certificate of its own, as long as clients would accept it. They do not ask for the node's own name.
+func (c *Certificate) regression(before *Certificate, node string) string {
+	names := slices.DeleteFunc(slices.Clone(before.Names), func(name string) bool { return name == "localhost" || strings.HasPrefix(name+".", node+".") })
+	lost := slices.DeleteFunc(slices.Clone(names), c.covers)
+	switch {
+	case before.Expired:
+		return ""
+	case c.Expired:
+		return "has an expired certificate"
+	case len(lost) > 0:
+		return "has a certificate that is not for " + lost[0]
+	case before.Trusted && !c.Trusted:
+		return "has a certificate that is not trusted"
+	case c.SelfSigned && c.Key != before.Key && len(names) > 0:
+		return "has another certificate, which is self-signed"
+	}
+	return ""
+}
+
+func (c *Certificate) covers(name string) bool {
+	_, domain, _ := strings.Cut(name, ".")
+	return slices.Contains(c.Names, name) || slices.Contains(c.Names, "*."+domain)
+}

@@ -1,0 +1,70 @@
+package footprint
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// This file looks at the processes of a resource.
+
+// Code is what they run.
+type Code struct {
+	// Programs are their executables. Modules are the plug-ins from /usr/lib that the main processes have loaded.
+	Programs, Modules []string
+	// Newest is when the last of them was started.
+	Newest time.Time
+}
+
+// CodeOf reads only /proc.
+func CodeOf(resource string, agent resources.AgentID) (c Code) {
+	all := proc.Select(func(pid int) bool { return OriginOf(pid).Is(resource, agent) })
+	for _, p := range all {
+		if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); err == nil {
+			c.Programs = append(c.Programs, strings.TrimSuffix(program, " (deleted)"))
+		}
+		if !slices.ContainsFunc(all, func(parent proc.Process) bool { return parent.PID == p.Parent }) {
+			c.Modules = append(c.Modules, modulesOf(p.PID)...)
+		}
+		if began := startOf(p.PID); began.After(c.Newest) {
+			c.Newest = began
+		}
+	}
+	c.Programs = slices.Compact(slices.Sorted(slices.Values(c.Programs)))
+	c.Modules = slices.Compact(slices.Sorted(slices.Values(c.Modules)))
+	return c
+}
+
+// modulesOf leaves out the libraries, which come with the program's package, and their own plug-ins.
+func modulesOf(pid int) (files []string) {
+	mapped, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
+	for word := range strings.FieldsSeq(string(mapped)) {
+		isLibrary := strings.Contains(word, "-linux-gnu") || filepath.Dir(filepath.Dir(word)) == "/usr"
+		if strings.HasPrefix(word, "/usr/lib") && strings.HasSuffix(word, ".so") && !isLibrary {
+			files = append(files, word)
+		}
+	}
+	return files
+}
+
+// startOf is zero for a process that has gone. The time is rounded up.
+func startOf(pid int) time.Time {
+	const afterName, tick = 19, 10 * time.Millisecond // starttime in proc_pid_stat(5)
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	var up unix.Timespec
+	if len(fields) <= afterName || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
+		return time.Time{}
+	}
+	ticks, _ := strconv.Atoi(fields[afterName])
+	return time.Now().Add(time.Duration(ticks+1)*tick - time.Duration(up.Nano()))
+}

@@ -1,0 +1,123 @@
+package systemd
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file says which files a unit names.
+
+// Definition is what a unit says about itself. A path in it may be anything, or nothing.
+type Definition struct {
+	// Unit is its own name, and File its unit file.
+	Unit, File string
+	// Settings are read only at a start: the unit file, its drop-ins and its environment files.
+	Settings []string
+	// Commands are the programs and the paths on its command lines.
+	Commands []string
+	// Places are the other paths: its working directory, and those of its conditions, variables and sandbox.
+	Places []string
+	// Made are the paths that its start may create.
+	Made []string
+	// Changed is when it was last started or reloaded, if it runs.
+	Changed  time.Time
+	Disabled bool
+}
+
+// Define reads a unit. It opens no file that is shared ([WithShared]).
+func (c Config) Define(ctx context.Context, name string) (Definition, error) {
+	bus, err := c.dial(ctx)
+	if err != nil {
+		return Definition{}, err
+	}
+	defer bus.Close()
+	st, err := bus.State(ctx, unitName(name))
+	if err != nil {
+		return Definition{}, err
+	}
+	d := st.launch.unshared(ctx).definition()
+	d.Unit, d.File, d.Changed = st.ID, st.fragment, st.activation.since
+	d.Settings = append(d.Settings, absolute(append([]string{st.fragment}, st.DropIns...))...)
+	d.Disabled = slices.Contains([]string{"disabled", "masked", "enabled-runtime"}, st.File)
+	return d, nil
+}
+
+func (l launch) definition() (d Definition) {
+	for _, f := range l.environmentFiles {
+		d.Settings = append(d.Settings, f.path)
+	}
+	if l.ownRoot {
+		return d
+	}
+	variables, _ := l.variables() // the validation reports a missing file
+	for _, c := range slices.Concat(l.before, l.main, l.later) {
+		d.Commands = append(d.Commands, c.paths(variables, l.directory)...)
+	}
+	d.Made = absolute(l.made)
+	for _, c := range l.before {
+		if c.creates() {
+			d.Made = append(d.Made, c.paths(variables, l.directory)[1:]...)
+		}
+	}
+	d.Places = absolute(append([]string{l.directory}, l.places...))
+	for name, value := range variables {
+		if name != "PATH" {
+			d.Places = append(d.Places, absolute([]string{value})...)
+		}
+	}
+	return d
+}
+
+// paths returns the program, and each word that may be a path. Those within "sh -c" and "--option=" count too.
+func (c commandLine) paths(variables map[string]string, directory string) []string {
+	paths := []string{c.path}
+	for word := range strings.FieldsFuncSeq(strings.Join(c.expanded(variables), " "), func(r rune) bool { return strings.ContainsRune(" \t\n=:,;'\"<>|&()", r) }) {
+		switch {
+		case word[0] == '-':
+			paths = append(paths, absolute([]string{word[min(2, len(word)):]})...) // -c/etc/app.conf
+		case filepath.IsAbs(word):
+			paths = append(paths, filepath.Clean(word))
+		case directory != "":
+			paths = append(paths, filepath.Join(directory, word))
+		}
+	}
+	return paths
+}
+
+// creates says whether a command may make the files that it names.
+func (c commandLine) creates() bool {
+	program := filepath.Base(c.path)
+	isInline := strings.HasSuffix(program, "sh") && slices.Contains(c.args, "-c")
+	return isInline || slices.Contains([]string{"mkdir", "install", "touch", "cp", "ln", "mount"}, program)
+}
+
+func absolute(words []string) (paths []string) {
+	for _, word := range words {
+		if filepath.IsAbs(word) {
+			paths = append(paths, filepath.Clean(word))
+		}
+	}
+	return paths
+}
+
+type sharedKey struct{}
+
+// WithShared returns the context for a check of a unit. shared says whether a path is on a file system that the cluster mounts.
+// What a standby has in such a place says nothing about a start.
+func WithShared(ctx context.Context, shared func(path string) bool) context.Context {
+	return context.WithValue(ctx, sharedKey{}, shared)
+}
+
+func anyShared(ctx context.Context, paths ...string) bool {
+	shared, stated := ctx.Value(sharedKey{}).(func(string) bool)
+	return stated && slices.ContainsFunc(absolute(paths), shared)
+}
+
+// unshared is the launch without its shared environment files.
+func (l launch) unshared(ctx context.Context) launch {
+	l.environmentFiles = slices.DeleteFunc(slices.Clone(l.environmentFiles), func(f environmentFile) bool { return anyShared(ctx, f.path) })
+	return l
+}

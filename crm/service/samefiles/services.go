@@ -1,0 +1,65 @@
+package samefiles
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// This file keeps a copy from breaking the services that read the files.
+
+// Services are the resources of this node.
+type Services interface {
+	// Files returns the patterns that the units of some resources name.
+	Files(ctx context.Context, resources []string) ([]string, error)
+	// Upgrading says how the packages of two nodes differ; "" if that is not known of any.
+	Upgrading(ctx context.Context, from, to string) string
+	// Try tests the readers of some paths before these change.
+	Try(ctx context.Context, paths []string) (Trial, error)
+}
+
+// Trial follows one change of files.
+type Trial interface {
+	// Adopt tests the new files, and reloads what runs. It returns sentences for the user, or what the change has broken.
+	Adopt(context.Context) (notes []string, err error)
+	// Revert has those who have loaded the new files load the old ones again.
+	Revert(context.Context) error
+}
+
+// Outcome is that of a copy.
+type Outcome struct {
+	// Kept is the target's directory with the old versions; "" if there were none.
+	Kept  string
+	Notes []string
+}
+
+// untested is the outcome of a copy by release 1.1.0.
+func untested(kept string) Outcome {
+	return Outcome{kept, []string{"Nothing was tested or reloaded, because a node runs an older release."}}
+}
+
+// keptOnly answers as release 1.1.0 did.
+func keptOnly(do func(context.Context, Comparison) (Outcome, error)) func(context.Context, Comparison) (string, error) {
+	return func(ctx context.Context, c Comparison) (string, error) {
+		outcome, err := do(ctx, c)
+		return outcome.Kept, err
+	}
+}
+
+func (in *installation) paths() []string { return slices.Sorted(maps.Keys(in.wanted)) }
+
+// undo restores the old versions after a change has broken something, and returns the error for the user.
+func (in *installation) undo(ctx context.Context, trial Trial, broken error, kept string) error {
+	back := installation{tree: in.tree, wanted: maps.Clone(in.old)}
+	for path := range in.wanted {
+		back.wanted[path] = in.old[path]
+	}
+	if err := back.apply(); err != nil {
+		return fmt.Errorf("%v, and the copy cannot be undone: %v; the old versions are in %s", broken, err, kept)
+	}
+	if err := trial.Revert(ctx); err != nil {
+		return fmt.Errorf("the copy was undone, because %v; but %v", broken, err)
+	}
+	return fmt.Errorf("the copy was undone, because %v; fix that, or list files that must differ after \"except\" in same-files", broken)
+}

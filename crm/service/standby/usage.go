@@ -1,0 +1,137 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/control/risk"
+	"systole/crm/service/usage"
+	"systole/crm/view/readiness"
+	"systole/resources/servers"
+)
+
+// This file compares a server's files and programs with those of its active node.
+
+const usageWithin = 20 * time.Second
+
+// observed is the answer of an active node.
+type observed struct {
+	usage.Usage
+	err error
+}
+
+// passing is an inspector for a request, outside of the rounds.
+func (c *Checker) passing() *inspector { return c.inspector(func(readiness.Key) bool { return false }) }
+
+// open returns a resource as this machine has it.
+func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
+	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
+	if i < 0 {
+		return usage.Server{Machine: in.machine}, nil // it is kept off this node, and so uses nothing
+	}
+	return in.machine.Open(ctx, in.workloads()[i])
+}
+
+func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, error) {
+	s, err := c.passing().open(ctx, resource)
+	if err != nil || !s.Runs {
+		return usage.Usage{}, err
+	}
+	return s.Usage(ctx)
+}
+
+// bothSides asks the active node once in a round. One of an older release seems to use nothing.
+func (in *inspector) bothSides(ctx context.Context, d readiness.Duty) (usage.Server, usage.Usage, error) {
+	there, asked := in.usages[d.Resource]
+	if !asked {
+		there.err = api.AskNode(ctx, in.Peers, d.Peer, usagePath, api.MaxBody, d.Resource, &there.Usage)
+		if api.ExitCode(there.err) == api.CodeProtocol {
+			there.err = nil
+		}
+		in.usages[d.Resource] = there
+	}
+	here, err := in.open(ctx, d.Resource)
+	return here, there.Usage, errors.Join(there.err, err)
+}
+
+func (in *inspector) unmetUsage(ctx context.Context, d readiness.Duty) ([]string, error) {
+	if !d.ComparesUsage() {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	defer cancel()
+	here, there, err := in.bothSides(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	return here.Lacks(ctx, d.Peer, there)
+}
+
+func (in *inspector) skew(ctx context.Context, d readiness.Duty) (usage.Skew, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	defer cancel()
+	here, there, err := in.bothSides(ctx, d)
+	if err != nil {
+		return usage.Skew{}, err
+	}
+	return here.Skew(ctx, d.Peer, there)
+}
+
+func (in *inspector) compareVersions(ctx context.Context, d readiness.Duty) readiness.Finding {
+	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
+	skew, err := in.skew(ctx, d)
+	detail := strings.Trim(skew.Packages+"; "+skew.Binaries, "; ")
+	switch {
+	case err != nil:
+		return f.With(readiness.Unanswered, "its versions are not known: "+err.Error())
+	case skew.Packages != "" && risk.Server(d.Op.Agent).Kind == servers.Database:
+		return f.With(readiness.Faulty, detail+". A move to the newer release is one-way, because that may convert the data")
+	case detail != "":
+		return f.With(readiness.Faulty, detail)
+	}
+	return f.With(readiness.Passed, "")
+}
+
+// Upgrading implements samefiles.Services. Either node may be the standby.
+func (c *Checker) Upgrading(ctx context.Context, from, to string) string {
+	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	defer cancel()
+	forward, _ := ask(ctx, c, to, skewPath, c.packageSkew, from) // the check of the versions reports an error
+	backward, _ := ask(ctx, c, from, skewPath, c.packageSkew, to)
+	return cmp.Or(forward, backward)
+}
+
+func (c *Checker) packageSkew(ctx context.Context, active string) (string, error) {
+	in := c.passing()
+	for _, d := range in.duties {
+		if d.Check != readiness.Versions || d.Peer != active {
+			continue
+		}
+		if skew, err := in.skew(ctx, d); err != nil || skew.Packages != "" {
+			return skew.Packages, err
+		}
+	}
+	return "", nil
+}
+
+// Files implements samefiles.Services.
+func (c *Checker) Files(ctx context.Context, resources []string) (patterns []string, _ error) {
+	in := c.passing()
+	for _, id := range resources {
+		s, err := in.open(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		files, err := s.Files(ctx)
+		if err != nil {
+			return nil, err
+		}
+		patterns = append(patterns, files...)
+	}
+	return patterns, nil
+}

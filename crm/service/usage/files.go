@@ -1,0 +1,154 @@
+package usage
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"systole/crm/service/samefiles"
+	"systole/crm/view/readiness"
+)
+
+// This file finds a server's configuration, and the paths in it.
+
+// maxText is more than a script, a configuration file or a certificate has.
+const maxText = 1 << 20
+
+// housekeeping are the configuration files of a package that its server does not read.
+var housekeeping = []string{"/etc/init.d", "/etc/cron.*", "/etc/logrotate.d", "/etc/logcheck", "/etc/ufw"}
+
+// personal are the files of which each machine has its own.
+var personal = []string{"/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssh/ssh_host_*", "/etc/ssl/*/*snakeoil*"}
+
+// Files returns the patterns for what the unit reads, and its package's configuration. They must be alike on all nodes.
+func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
+	candidates := slices.Clone(s.unit.Settings)
+	for _, path := range s.unit.Commands {
+		if !isOutput(path) && s.text(path) != nil {
+			candidates = append(candidates, path)
+		}
+	}
+	if s.Server.Title == "" && isVendors(s.unit.File) {
+		packages, err := s.Cache.packages.Of(ctx, s.unit.File)
+		if err != nil {
+			return nil, err
+		}
+		candidates = append(candidates, packages[s.unit.File].Config...)
+	}
+	for _, path := range slices.DeleteFunc(candidates, func(path string) bool { return !s.knowable(path) || isVendors(path) }) {
+		patterns = append(patterns, path)
+		if _, err := os.Readlink(path); err == nil {
+			patterns = append(patterns, samefiles.Resolve(path))
+		}
+	}
+	return slices.DeleteFunc(sorted(patterns), func(path string) bool {
+		return isNoPattern(path) || isVendors(path) || readiness.Covers(housekeeping, path) || readiness.Covers(personal, path)
+	}), nil
+}
+
+// Reads returns the patterns for all that the server loads: its configuration, and the files that this names.
+func (s Server) Reads(ctx context.Context) ([]string, error) {
+	files, err := s.Files(ctx)
+	if err != nil {
+		return nil, err
+	}
+	named, _, err := s.named(ctx)
+	for _, path := range named {
+		if info := s.stat(path); s.lacks(path) || info != nil && !info.IsDir() {
+			files = append(files, path, samefiles.Resolve(path))
+		}
+	}
+	return append(files, s.Config...), err
+}
+
+// Settings returns the files that only a start reads.
+func (s Server) Settings() []string { return s.unit.Settings }
+
+func isNoPattern(path string) bool {
+	_, err := readiness.ParsePattern(path)
+	return err != nil
+}
+
+// isVendors says whether a file is in a place that belongs to the packages.
+func isVendors(path string) bool {
+	return readiness.Within(path, "/usr", "/bin", "/sbin", "/lib") && !readiness.Within(path, "/usr/local")
+}
+
+// text returns the contents of a small text file, and nil for anything else.
+func (s Server) text(path string) []byte {
+	if info := s.stat(path); info == nil || !info.Mode().IsRegular() || info.Size() > maxText {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	contents, err := io.ReadAll(io.LimitReader(f, maxText))
+	if err != nil || bytes.IndexByte(contents, 0) >= 0 {
+		return nil
+	}
+	return contents
+}
+
+// named returns the paths in the unit and in the configuration, and when that or a certificate in it was last changed.
+func (s Server) named(ctx context.Context) (paths []string, edited time.Time, _ error) {
+	files, err := s.Files(ctx)
+	if err != nil {
+		return nil, edited, err
+	}
+	config := slices.DeleteFunc(slices.Concat(s.Config, files), func(path string) bool { return isNoPattern(path) || readiness.Within(path, "/etc/systemd") })
+	texts, _ := samefiles.InUse(ctx, samefiles.Scope{Patterns: config, MountPoints: s.MountPoints, Except: s.Except}) // the comparison reports an error
+	paths = slices.Concat(s.unit.Commands, s.unit.Places)
+	for _, text := range texts {
+		edited = later(edited, text.Modified)
+		if bytes.HasPrefix(text.Contents, []byte("#!")) { // a script may make what it names
+			continue
+		}
+		for _, word := range samefiles.Words(text.Contents) {
+			if filepath.IsAbs(word) {
+				paths = append(paths, filepath.Clean(word))
+			}
+		}
+	}
+	for _, dir := range sorted(paths) {
+		paths = append(paths, s.certificatesIn(dir)...)
+	}
+	paths = sorted(paths)
+	for _, path := range paths {
+		if info := s.stat(path); info != nil && !s.expiry(path).IsZero() {
+			edited = later(edited, info.ModTime())
+		}
+	}
+	return paths, edited, ctx.Err()
+}
+
+// certificatesIn is for a server that loads a whole directory of them, as HAProxy does. /etc/ssl/certs has the authorities.
+func (s Server) certificatesIn(dir string) []string {
+	if !strings.HasPrefix(dir, "/etc/") || dir == "/etc/ssl/certs" || s.stat(dir) == nil {
+		return nil
+	}
+	files, _ := filepath.Glob(dir + "/*.pem") // a malformed pattern matches nothing
+	return files
+}
+
+// expiry is that of the first certificate in a file; zero if it has none, or is the machine's list of authorities.
+func (s Server) expiry(path string) time.Time {
+	if name := filepath.Base(path); strings.HasPrefix(name, "ca-") || filepath.Ext(name) == ".so" || readiness.Within(path, "/var/log") {
+		return time.Time{}
+	}
+	for block, rest := pem.Decode(s.text(path)); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return certificate.NotAfter
+		}
+	}
+	return time.Time{}
+}

@@ -1,0 +1,112 @@
+package usage
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/footprint"
+	"systole/crm/view/readiness"
+)
+
+// This file compares a standby with the active node. What is wrong on both is no obstacle to a failover.
+
+const (
+	// expiresSoon leaves time for a node that renews its own certificates.
+	expiresSoon = 7 * 24 * time.Hour
+	leastRoom   = 1 << 20
+)
+
+// Lacks returns clauses that continue "On b, ". It asks for a path only if this machine's own configuration names it too.
+func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []string, _ error) {
+	named, edited, err := s.named(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wanted := slices.DeleteFunc(slices.Clone(there.Paths), func(path string) bool {
+		return !slices.ContainsFunc(named, func(own string) bool { return own == path || filepath.Dir(own) == path })
+	})
+	for _, p := range there.Programs {
+		if !s.Runs {
+			wanted = append(wanted, p.Path)
+		}
+	}
+	if missing := slices.DeleteFunc(sorted(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
+		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", few(missing, " or "), active))
+	}
+	for _, path := range named {
+		if theirs, isCertificate := there.Expiry[path]; isCertificate && isOutdated(s.expiry(path), theirs) {
+			lacks = append(lacks, fmt.Sprintf("the certificate %s is valid only until %s, but %s has a newer one", path, s.expiry(path).Format(time.DateOnly), active))
+		}
+	}
+	if own := s.accounts(ctx); own != "" && there.Accounts != "" && own != there.Accounts {
+		lacks = append(lacks, fmt.Sprintf("%s has other users or passwords than on %s", s.Server.Title, active))
+	}
+	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.code().Newest)}, there) {
+		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
+	}
+	return append(lacks, s.fullDisk(wanted)...), ctx.Err()
+}
+
+func isOutdated(own, theirs time.Time) bool {
+	return !own.IsZero() && own.Before(theirs) && time.Until(own) < min(expiresSoon, time.Until(theirs)/10)
+}
+
+// missedReload says whether both nodes have got a change, and only the active one has loaded it.
+func missedReload(here, there Usage) bool {
+	changedOnBoth := here.Edited.After(here.Loaded) && there.Edited.After(here.Loaded)
+	return changedOnBoth && here.Edited.Before(time.Now()) && !there.Edited.After(there.Loaded)
+}
+
+// fullDisk names the first of the server's directories in which it could not write.
+func (s Server) fullDisk(paths []string) []string {
+	for _, dir := range slices.Concat([]string{"/var/log"}, s.unit.Made, paths) {
+		var disk unix.Statfs_t
+		if s.Shared(dir) || unix.Statfs(dir+"/", &disk) != nil || disk.Blocks == 0 || disk.Flags&unix.ST_RDONLY != 0 {
+			continue
+		}
+		noRoom := disk.Bavail*uint64(disk.Bsize) < leastRoom && disk.Bavail <= disk.Blocks/10
+		if noRoom || disk.Files > 0 && disk.Ffree == 0 {
+			return []string{"the file system of " + dir + " is full"}
+		}
+	}
+	return nil
+}
+
+// accounts is "" if the server has none of its own, or if they move with its data.
+func (s Server) accounts(ctx context.Context) string {
+	listing := s.Server.Accounts
+	places := slices.Concat(s.Server.Data, s.Server.Config)
+	mountedWithin := slices.ContainsFunc(s.MountPoints, func(dir string) bool { return readiness.Within(dir, places...) })
+	if listing.Command == nil || mountedWithin || slices.ContainsFunc(places, func(path string) bool { return !s.knowable(path) }) {
+		return ""
+	}
+	text, ok := footprint.Output(ctx, listing.Command[0], listing.Command[1:]...)
+	if !ok {
+		return ""
+	}
+	sum := sha256.New()
+	for _, line := range slices.Sorted(strings.Lines(text)) {
+		fields := strings.Split(line, ":")
+		for i, field := range fields {
+			if len(fields) > slices.Max(listing.Fields) && slices.Contains(listing.Fields, i) {
+				fmt.Fprintln(sum, field)
+			}
+		}
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+func few(all []string, between string) string {
+	const shown = 3
+	if len(all) <= shown {
+		return strings.Join(all, between)
+	}
+	return fmt.Sprintf("%s (and %d more)", strings.Join(all[:shown], between), len(all)-shown)
+}

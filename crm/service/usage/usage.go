@@ -1,0 +1,163 @@
+// Package usage finds out what a server uses on the machine where it works, and what another machine lacks of that.
+//
+// It goes by the server's unit, processes, packages and configuration files, whatever the product is. It only looks, and never
+// into a file system that the cluster mounts. See crm/view/readiness/DESIGN.md.
+package usage
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/footprint"
+	"systole/agents/systemd"
+	"systole/crm/service/samefiles"
+	"systole/crm/view/readiness"
+)
+
+// Usage is what a server uses on one machine.
+type Usage struct {
+	// Paths are the existing files and directories that its unit or its configuration names.
+	Paths []string
+	// Expiry has the certificates among them.
+	Expiry   map[string]time.Time
+	Programs []Program
+	// Accounts is a checksum of its own users and their passwords.
+	Accounts string
+	// Edited is the last change of its configuration, and Loaded the last time at which it may have read that.
+	Edited, Loaded time.Time
+}
+
+// Machine is this one.
+type Machine struct {
+	Systemd systemd.Config
+	Cache   *Cache
+	// MountPoints are those of the cluster, and Except the patterns of the files that may differ.
+	MountPoints, Except []string
+}
+
+// In returns this machine as a member of a cluster.
+func In(c *readiness.Cluster, cache *Cache) Machine {
+	m := Machine{Cache: cache, Except: c.Exceptions()}
+	dirs := c.MountPoints()
+	for _, dir := range dirs {
+		m.MountPoints = append(m.MountPoints, dir)
+		if parent, outside := samefiles.ResolveOutside(filepath.Dir(dir), dirs); outside { // the way there may have a link
+			m.MountPoints = append(m.MountPoints, filepath.Join(parent, filepath.Base(dir)))
+		}
+	}
+	return m
+}
+
+// Shared says whether a path leads into a file system that the cluster mounts.
+func (m Machine) Shared(path string) bool {
+	_, local := samefiles.ResolveOutside(path, m.MountPoints)
+	return !local
+}
+
+// volatile are the directories that are filled while a machine or a service runs.
+var volatile = []string{"/run", "/var/run", "/var/lock", "/tmp", "/var/tmp", "/var/cache", "/proc", "/sys", "/dev", "/snap", "/etc/systemd/system.control"}
+
+// Server is a workload on this machine.
+type Server struct {
+	Machine
+	readiness.Workload
+	unit systemd.Definition // zero for another agent
+}
+
+// Open reads the unit of a workload, if it has one.
+func (m Machine) Open(ctx context.Context, w readiness.Workload) (s Server, err error) {
+	s = Server{Machine: m, Workload: w}
+	if readiness.IsUnit(w.Agent) {
+		s.unit, err = m.Systemd.Define(systemd.WithShared(ctx, m.Shared), w.Agent.Type)
+	}
+	if errors.Is(err, systemd.ErrNoSystemd) {
+		return s, nil
+	}
+	return s, err
+}
+
+// knowable says whether a path must be there before the start.
+func (s Server) knowable(path string) bool {
+	switch {
+	case !filepath.IsAbs(path), readiness.Within(path, s.unit.Made...), readiness.Covers(s.Except, path):
+		return false
+	case strings.Contains(path, "/.well-known"): // an ACME client makes it when it needs it
+		return false
+	case s.ForeignStorage && !readiness.Within(path, "/etc", "/usr"):
+		return false
+	}
+	_, lasting := samefiles.ResolveOutside(path, volatile, s.MountPoints)
+	return lasting
+}
+
+// stat is nil for a path that is absent or not knowable.
+func (s Server) stat(path string) fs.FileInfo {
+	if !s.knowable(path) {
+		return nil
+	}
+	info, _ := os.Stat(path)
+	return info
+}
+
+func (s Server) lacks(path string) bool {
+	if !s.knowable(path) {
+		return false
+	}
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// isOutput says whether a file is likely to be written by the server.
+func isOutput(path string) bool {
+	inVar := readiness.Within(path, "/var") && !readiness.Within(path, "/var/www")
+	amongLogs := slices.Contains([]string{"log", "logs"}, filepath.Base(filepath.Dir(path))) || strings.HasSuffix(path, "_log")
+	return inVar || amongLogs || slices.Contains([]string{".log", ".out", ".err", ".pid", ".lock", ".state", ".db", ".sqlite", ".sqlite3"}, filepath.Ext(path))
+}
+
+// Usage looks at a server that runs here.
+func (s Server) Usage(ctx context.Context) (u Usage, err error) {
+	named, edited, err := s.named(ctx)
+	if err != nil {
+		return u, err
+	}
+	code := s.code()
+	u = Usage{Expiry: map[string]time.Time{}, Accounts: s.accounts(ctx), Edited: edited, Loaded: later(s.unit.Changed, code.Newest)}
+	for _, path := range named {
+		switch info := s.stat(path); {
+		case info == nil:
+		case info.IsDir(), info.Mode().IsRegular() && !isOutput(path):
+			u.Paths = append(u.Paths, path)
+		default:
+			u.Paths = append(u.Paths, filepath.Dir(path))
+		}
+		if end := s.expiry(path); !end.IsZero() {
+			u.Expiry[path] = end
+		}
+	}
+	u.Paths = sorted(u.Paths)
+	u.Programs, err = s.programs(ctx, code)
+	return u, err
+}
+
+func (s Server) code() footprint.Code {
+	agent := s.Agent
+	if s.unit.Unit != "" { // the resource may name an alias
+		agent.Type = s.unit.Unit
+	}
+	return footprint.CodeOf(s.Resource, agent)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+func sorted(words []string) []string { return slices.Compact(slices.Sorted(slices.Values(words))) }

@@ -1,0 +1,145 @@
+package usage
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/agents/footprint"
+	"systole/resources/servers"
+)
+
+// This file compares the software that is installed now. What a running server has loaded earlier does not matter to a start.
+
+// Program is a file with a server's code.
+type Program struct {
+	Path             string
+	Package, Version string
+	// Checksum stands for the version of a binary without a package, on one Architecture.
+	Checksum, Architecture string
+}
+
+// Cache spares the machine the same work in every round. The zero value is ready, and safe for concurrent use.
+type Cache struct {
+	packages footprint.Packages
+	mu       sync.Mutex
+	sums     map[string]checksum
+}
+
+type checksum struct {
+	size     int64
+	modified time.Time
+	text     string
+}
+
+func (c *Cache) checksum(path string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return ""
+	}
+	if known := c.sums[path]; known.size == info.Size() && known.modified.Equal(info.ModTime()) {
+		return known.text
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
+		return ""
+	}
+	if c.sums == nil {
+		c.sums = map[string]checksum{}
+	}
+	c.sums[path] = checksum{info.Size(), info.ModTime(), fmt.Sprintf("%x", sum.Sum(nil))}
+	return c.sums[path].text
+}
+
+// programs leaves out Systole's own, which an agent may run, and which differ during a rolling upgrade.
+func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, error) {
+	paths := slices.DeleteFunc(code.Programs, func(path string) bool { return slices.Contains([]string{"systoled", "crm"}, filepath.Base(path)) })
+	for _, path := range s.unit.Commands {
+		if slices.Contains([]string{".jar", ".war"}, filepath.Ext(path)) {
+			paths = append(paths, path)
+		}
+	}
+	if isVendors(s.unit.File) && s.Server.Title == "" { // its processes may only show an interpreter
+		paths = append(paths, s.unit.File)
+	}
+	return s.identify(ctx, append(paths, code.Modules...))
+}
+
+func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ error) {
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		info := s.stat(path)
+		return info == nil || !info.Mode().IsRegular()
+	})
+	packages, err := s.Cache.packages.Of(ctx, paths...)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		p := Program{Path: path, Package: packages[path].Name, Version: packages[path].Version}
+		if p.Package == "" {
+			p.Checksum, p.Architecture = s.Cache.checksum(path), runtime.GOARCH
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// Skew is how the software of two nodes differs, in words; "" where it does not.
+type Skew struct{ Packages, Binaries string }
+
+// Skew compares the programs that both nodes have.
+func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, error) {
+	var paths, packages, binaries []string
+	for _, p := range there.Programs {
+		paths = append(paths, p.Path)
+	}
+	here, err := s.identify(ctx, slices.Clone(paths))
+	for _, own := range here {
+		theirs := there.Programs[slices.Index(paths, own.Path)]
+		clause := fmt.Sprintf("%s has %s %s, but %s has %s", s.Node, own.Package, upstream(own.Version), active, upstream(theirs.Version))
+		switch {
+		case own.Package != "" && theirs.Package != "":
+			if s.release(own) != s.release(theirs) && !slices.Contains(packages, clause) {
+				packages = append(packages, clause)
+			}
+		case own.Architecture == theirs.Architecture && own.Checksum != theirs.Checksum:
+			binaries = append(binaries, own.Path+" is not the same program")
+		}
+	}
+	return Skew{few(packages, "; "), few(binaries, "; ")}, err
+}
+
+// upstream is the numbers that the authors have given a version: 10.11.6 for 1:10.11.6-0+deb12u1.
+func upstream(version string) string {
+	version = version[strings.Index(version, ":")+1:]
+	return strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789."))
+}
+
+// release is the part of a version that must be alike. Security updates reach two machines hours apart, and must not raise an
+// alarm. Nothing is known of how the package of an unknown unit numbers them.
+func (s Server) release(p Program) string {
+	numbers := strings.Split(upstream(p.Version), ".")
+	switch {
+	case p.Path == s.unit.File:
+	case len(numbers) == 2 && s.Server.Kind == servers.Database: // 15.4 is an update of PostgreSQL 15
+		numbers = numbers[:1]
+	default:
+		numbers = numbers[:min(2, len(numbers))]
+	}
+	return strings.Join(numbers, ".")
+}
