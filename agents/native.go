@@ -56,7 +56,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),
-		"mysql":      mysql.Agent{Cluster: cluster, Dir: tmp, Log: cfg.Log},
+		"mysql":      cfg.database(),
 		"nginx":      nginx.Agent{Lease: cfg.Lease, Dir: tmp},
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
 		"notify":     script.NewNotifier(scripts),
@@ -73,6 +73,13 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		all[name] = frank{a, cfg.Log, absent, restorer}
 	}
 	return all
+}
+
+// Database is the agent mysql, for its work outside of operations.
+func (r *Registry) Database() mysql.Agent { return r.cfg.database() }
+
+func (cfg Config) database() mysql.Agent {
+	return mysql.Agent{Cluster: record{cfg}, Dir: cfg.tmp(), Log: cfg.Log, Daemon: cfg.Databases}
 }
 
 // tmp is the directory for state that ends with the boot.

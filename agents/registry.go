@@ -19,6 +19,7 @@ import (
 	"systole/agents/controld"
 	"systole/agents/fence"
 	"systole/agents/lsb"
+	"systole/agents/mysql"
 	"systole/agents/ocf"
 	"systole/agents/process"
 	"systole/agents/systemd"
@@ -59,6 +60,8 @@ type Config struct {
 	Tool func(ctx context.Context, name string, args, env []string) process.Exit
 	// Lockspaces does the work of controld; nil means that it cannot start.
 	Lockspaces controld.Service
+	// Databases lets replicated databases seed and compare their instances. It may be nil.
+	Databases *mysql.Daemon
 	// Log; nil discards.
 	Log *slog.Logger
 

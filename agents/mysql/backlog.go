@@ -44,7 +44,7 @@ func (r *replica) applyBacklog(ctx context.Context, c *session, d time.Duration)
 		}
 	}
 	if now, err := c.replication(ctx); err == nil && now.applyError != "" {
-		return fmt.Errorf("%w, and replication has stopped: %s; fix the replication error, or set accept_data_loss=true", errBacklog, now.applyError)
+		return fmt.Errorf("%w, and replication has stopped: %s; fix the replication error, or set accept_data_loss=true", errBacklog, withoutQuery(now.applyError))
 	}
 	return errBacklog
 }
@@ -70,6 +70,7 @@ func (r *replica) drain(ctx context.Context, c *session, within time.Duration) (
 	if err := r.applyBacklog(ctx, c, within); err != nil {
 		return Instance{}, err
 	}
+	r.forgetFollowing()
 	if err := c.stopFetching(ctx); err != nil {
 		return Instance{}, err
 	}

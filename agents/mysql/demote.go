@@ -31,6 +31,7 @@ func (r *replica) demote(ctx context.Context) (err error) {
 	if err := r.closeWrites(ctx, c); err != nil {
 		return err
 	}
+	r.refreshAccounts(ctx)
 	if err := r.farewell(ctx, c); err != nil {
 		r.log.Warn("the instance was demoted, but the demotion could not be recorded, so the cluster still regards this node as the last primary", "err", err)
 	}

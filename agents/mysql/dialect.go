@@ -67,11 +67,11 @@ var (
 	parkedEvent    = phrase{"SLAVESIDE_DISABLED", "REPLICA_SIDE_DISABLED"}
 	eventScheduler = phrase{"OFF", "ON"} // unless it is configured
 
-	// rebuild copies the primary's data. The arguments are: data directory, primary, socket.
-	rebuild = phrase{
-		"mkdir %[1]s && ssh %[2]s mariadb-backup --backup --socket=%[3]s --stream=mbstream | mbstream -x -C %[1]s && mariadb-backup --prepare --target-dir=%[1]s",
-		`ssh %[2]s 'install -d -m 1777 %[1]s.copy && mysql -S %[3]s -e "CLONE LOCAL DATA DIRECTORY='"'%[1]s.copy/data'"'"' && ` +
-			"scp -r %[2]s:%[1]s.copy/data %[1]s && ssh %[2]s rm -r %[1]s.copy"}
+	// resetLog deletes the binary log, and logBegins says what came before the new one.
+	resetLog  = phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
+	logBegins = phrase{"gtid_binlog_state", "gtid_purged"}
+
+	statementLimit = phrase{"max_statement_time", "max_execution_time"}
 )
 
 // askDialect has the number of the dialect for an answer: only MariaDB runs what is in such a comment. VERSION() can be configured.
@@ -121,6 +121,7 @@ var cloneOptions = [...][]option{
 		{"rpl-semi-sync-master-enabled", "OFF", atStart}, {"rpl-semi-sync-slave-enabled", "OFF", atStart},
 		{"rpl-semi-sync-master-wait-point", "AFTER_SYNC", always}, {"rpl-semi-sync-master-wait-no-slave", "ON", always},
 		{"rpl-semi-sync-master-timeout", forever, always}, {"rpl-semi-sync-slave-kill-conn-timeout", "1", advised},
+		{"ignore-db-dirs", hiddenDir, advised},
 	},
 	mySQL: {
 		{"plugin-load-add", "semisync_source.so;semisync_replica.so;mysql_clone.so", advised},

@@ -13,10 +13,7 @@ import (
 )
 
 // Data that is older than the binary log shows in no position, so a freshly installed server looks as complete as one that has it.
-// Each node therefore records whether its server has tables, and the first primary records whether it began with any.
-
-// originTable has one row if the first primary's binary log was empty: whether that server had tables.
-const originTable = "systole.origin"
+// Each node therefore records whether its server has tables.
 
 // builtInSchemas hold no data of the user's.
 var builtInSchemas = append([]string{"systole"}, systemSchemas...)
@@ -90,7 +87,7 @@ type rivals struct {
 func (v rivals) objection() string {
 	for _, node := range v.withTables {
 		if slices.Contains(v.active, node) {
-			return fmt.Sprintf("the server on %s has data; if replication does not deliver it, rebuild this instance from a copy", node)
+			return fmt.Sprintf("the server on %s has data; if replication does not deliver it, use \"crm database rebuild\"", node)
 		}
 	}
 	const remedy = "; start the database there, or set accept_data_loss=true to begin with an empty database"
@@ -158,37 +155,4 @@ func (r *replica) rivals(ctx context.Context, kept map[string]map[string]string)
 	allRun := r.op.Meta["clone_max"] == strconv.Itoa(len(v.active)+1)
 	v.absentCount = !allRun && !r.accept
 	return v, err
-}
-
-// recordOrigin is for the first promotion of a server whose binary log is empty.
-func (r *replica) recordOrigin(ctx context.Context, c *session) error {
-	has, err := r.hasTables(ctx, c)
-	if err != nil {
-		return err
-	}
-	return c.exec(ctx, "CREATE TABLE IF NOT EXISTS "+originTable+" (had_tables BOOL PRIMARY KEY) ENGINE=InnoDB",
-		fmt.Sprintf("REPLACE INTO %s VALUES (%t)", originTable, has))
-}
-
-// checkOrigin refuses a server that is new to the clone, and does not begin as the first primary did: replication would never make them equal.
-func (r *replica) checkOrigin(ctx context.Context, c *session, primary, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	p := r.remote(addr)
-	defer p.Close()
-	origin, err := p.rows(ctx, "SELECT had_tables FROM "+originTable)
-	if missing(err) {
-		return nil
-	}
-	if len(origin) == 0 {
-		return err
-	}
-	has, err := r.hasTables(ctx, c)
-	switch {
-	case err != nil, has == isOn(origin[0]["had_tables"]):
-		return err
-	case has:
-		return DivergedError{r.op.Node, primary, "this instance has tables of its own, and the primary began empty; save them if you need them"}
-	}
-	return DivergedError{r.op.Node, primary, "this instance is empty, and the primary has data that is older than its binary log"}
 }

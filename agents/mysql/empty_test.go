@@ -54,7 +54,7 @@ func testEmptyTwin(t *testing.T) {
 	c.barred(a, "the server on b has data")
 	delete(a.params, "accept_data_loss")
 	b.do(resources.ActionPromote, resources.OK)
-	a.says(resources.ActionMonitor, resources.ErrPerm, "this instance is empty", "to rebuild")
+	a.says(resources.ActionMonitor, resources.ErrPerm, "this instance is empty", "crm database rebuild")
 	c.noCandidate(a)
 
 	b.exec("DROP TABLE " + originTable) // as after a first promotion by a release that did not record it

@@ -4,17 +4,24 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/nofollow"
 )
 
 // A replica that has had a filter lacks writes that its position says it has, and goes on lacking them when the filter is gone.
 // So it is marked, by a file that lives and goes with its data. A node attribute repeats the mark for the other instances.
+
+// The same mark stands for other flaws of the data, so that all releases respect it. Its text then begins with one of these.
+const (
+	flawStray   = "stray: "
+	flawDiffers = "differs: "
+)
 
 func (s server) markFile() string { return filepath.Join(s.datadir, "systole-filtered") }
 
@@ -34,18 +41,24 @@ func (s server) mark(filter string) error {
 	if filter == "" || s.marked() != "" {
 		return nil
 	}
-	f, err := nofollow.OpenFile(s.markFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644)
+	f, err := nofollow.OpenFile(s.markFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644) // even a full disk has room for an empty one
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	dir, err := os.Open(s.datadir)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
 	_, err = f.WriteString(filter)
-	return errors.Join(err, dir.Sync())
+	return errors.Join(err, syncPath(s.datadir))
+}
+
+// remark replaces the mark; "" removes it.
+func (s server) remark(text string) error {
+	switch {
+	case s.marked() == "":
+		return s.mark(text)
+	case text == "":
+		return removeIfThere(s.markFile())
+	}
+	return nofollow.Replace(s.markFile(), []byte(text), 0o644)
 }
 
 // own asks this node's server what it holds, and marks a replica that has a filter.
@@ -75,17 +88,24 @@ func (r *replica) tellMark(ctx context.Context, is bool, kept map[string]map[str
 
 // unmark is for a promotion by accept_data_loss: what this instance has is then all there is.
 func (r *replica) unmark(ctx context.Context, kept map[string]map[string]string) error {
-	if err := os.Remove(r.markFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.remark(""); err != nil {
 		return err
 	}
 	return r.tellMark(ctx, false, kept)
 }
 
-// incomplete says what a filter means for this replica; nil if it had none.
-func (r *replica) incomplete(filter, primary string) error {
-	if filter == "" {
+// incomplete says what a mark means for this replica; nil if it has none.
+func (r *replica) incomplete(mark string) error {
+	const because = "this replica cannot take over, because "
+	if statement, is := strings.CutPrefix(mark, flawStray); is {
+		return ocferr.Lastingf(because+"it has a change that the primary lacks (%s); %s", statement, r.rebuilding())
+	}
+	if tables, is := strings.CutPrefix(mark, flawDiffers); is {
+		return ocferr.Lastingf(because+"its data differs from the primary's (in %s); %s", tables, r.rebuilding())
+	}
+	if mark == "" {
 		return nil
 	}
-	return fmt.Errorf("this replica cannot take over, because it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, stop the instance and rebuild it; %s",
-		filter, r.markFile(), r.rebuilding(cmp.Or(primary, "PRIMARY")))
+	return ocferr.Lastingf(because+"it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, %s",
+		mark, r.markFile(), r.rebuilding())
 }

@@ -64,6 +64,13 @@ func (s gtidSet) items() (items []string) {
 	return items
 }
 
+func (s gtidSet) size(source string) (n uint64) {
+	for _, r := range s[source] {
+		n += r.last - r.first + 1
+	}
+	return n
+}
+
 func (s gtidSet) has(source string, r span) bool {
 	return slices.ContainsFunc(s[source], func(have span) bool { return have.first <= r.first && r.last <= have.last })
 }

@@ -20,7 +20,7 @@ type Instance struct {
 	ReadOnly bool
 	// History are all promotions in its history, by term.
 	History []Promotion
-	// Filter names one that it has or has had: it may lack what Applied says it has.
+	// Filter names one that it has or has had, or another flaw of its data: it may lack what Applied says it has.
 	Filter string
 }
 
@@ -33,6 +33,11 @@ type Promotion struct {
 }
 
 func (i Instance) reach() Position { return i.Applied.Union(i.Received) }
+
+// descendsFrom tells whether the instance holds the row of a promotion. The data of another cluster does not, whatever its term.
+func (i Instance) descendsFrom(n Note) bool {
+	return n.Is(i.Term, i.Nonce) || slices.ContainsFunc(i.History, func(p Promotion) bool { return n.Is(p.Term, p.Nonce) })
+}
 
 // Facts are what a promotion is judged by.
 type Facts struct {
@@ -85,7 +90,7 @@ func Judge(f Facts) (Verdict, error) {
 	if len(filtered) == 0 {
 		return judge(f)
 	}
-	why := strings.Join(filtered, " and ") + " had a replication filter and may lack acknowledged writes"
+	why := strings.Join(filtered, " and ") + " had a replication filter or data of its own, and may lack acknowledged writes"
 	v, err := judge(whole)
 	switch self := slices.Contains(filtered, f.Self); {
 	case self && !f.Accept:
@@ -120,7 +125,7 @@ func judge(f Facts) (v Verdict, err error) {
 	best, found := furthest(line, f.Self)
 	if !found {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; choose one instance to keep, and rebuild the others", describe(line))
+			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; put the nodes whose data you do not want in standby, and rebuild their instances later", describe(line))
 		}
 		best, v.Loss = line[slices.IndexFunc(line, func(i Instance) bool { return i.Node == f.Self })], true
 	}
@@ -163,7 +168,7 @@ func MayCut(node string, notes map[string]Note) bool {
 // the recorded one and that row.
 func lineage(f Facts, last Note, known bool) (line []Instance) {
 	for _, i := range f.Instances {
-		if !known || i.Term > last.Term || last.Is(i.Term, i.Nonce) {
+		if !known || i.descendsFrom(last) {
 			line = append(line, i)
 		}
 	}

@@ -713,12 +713,13 @@ func testCutOffReplicaResigns(t *testing.T) {
 	if got := a.word("SELECT @@global." + waits[a.dialect]); got != "1" {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
-	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
+	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
 	if n := c.note("b"); n.State != StateOut {
 		t.Errorf("note of b: %v", n)
 	}
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 	a.exec("CREATE DATABASE shop") // alone
+	b.exec(startReplica[b.dialect])
 	c.settle("b is back", c.protected("b"), "a", "b")
 }
 

@@ -60,6 +60,8 @@ type Agent struct {
 	Log *slog.Logger
 	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
 	Dir string
+	// Daemon is nil outside of one. Nothing is seeded then.
+	Daemon *Daemon
 }
 
 // MetaData is the OCF document.
@@ -104,7 +106,7 @@ func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources
 		_, err = s.check(ctx, op)
 	case resources.ActionValidateAll:
 		err = s.overruled(ctx, op)
-	case resources.ActionNotify:
+	case resources.ActionNotify, resources.ActionReloadAgent:
 	default:
 		err = fmt.Errorf("outside a promotable clone, %w", ocferr.Unsupported("mysql", op.Action))
 	}
@@ -131,6 +133,7 @@ type server struct {
 	args                                           []string // the user's own, last
 	clone                                          []string // of a promotable clone
 	dialect                                        dialect  // once it is found out
+	replicated                                     bool
 	create                                         bool
 	account                                        account
 	loginOptional                                  bool // no account is configured, and none is needed: a refusal is an answer too
@@ -157,7 +160,8 @@ func read(op resources.Op) (server, error) {
 		user: v.String("user"), group: v.String("group"), create: v.Bool("enable_creation"), table: v.String("test_table"),
 		account: account{v.String("test_user"), v.String("test_passwd")},
 	}
-	s.loginOptional = !promotable(op) && s.account == account{user: "root"}
+	s.replicated = promotable(op)
+	s.loginOptional = !s.replicated && s.account == account{user: "root"}
 	if s.args, err = process.Words(v.String("additional_parameters")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
 	}
@@ -219,7 +223,7 @@ func (a Agent) replica(s server, op resources.Op) *replica {
 	}
 	op.Node = cmp.Or(op.Node, op.Meta["on_node"])
 	return &replica{
-		server: s, op: op, cluster: a.Cluster, dir: a.Dir, log: log.With("rsc", op.Resource, "node", op.Node),
+		server: s, op: op, cluster: a.Cluster, dir: a.Dir, daemon: a.Daemon, log: log.With("rsc", op.Resource, "node", op.Node),
 		peer: account{v.String("replication_user"), v.String("replication_passwd")}, port: v.String("replication_port"),
 		tls: tlsOptions{v.Bool("replication_require_ssl"), v.String("replication_master_ssl_ca"),
 			v.String("replication_master_ssl_cert"), v.String("replication_master_ssl_key")},

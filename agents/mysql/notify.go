@@ -39,6 +39,8 @@ func (r *replica) taskOfNotification() func(context.Context) error {
 		return r.releaseMembers
 	case after && operation == "promote":
 		return r.follow
+	case operation == "promote" && !named("demote"):
+		return r.prepareToBeAsked
 	}
 	return nil
 }
@@ -58,4 +60,17 @@ func (r *replica) releaseMembers(ctx context.Context) error {
 	c := r.local()
 	defer c.Close()
 	return c.turn(ctx, waits, false)
+}
+
+// prepareToBeAsked keeps a promotion from fetching stray transactions that no monitor has seen yet.
+func (r *replica) prepareToBeAsked(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*briefly)
+	defer cancel()
+	r.refreshAccounts(ctx)
+	c := r.local()
+	defer c.Close()
+	if err := r.settleStrays(ctx, c); err != nil || r.marked() == "" {
+		return err
+	}
+	return r.tellMark(ctx, true, nil)
 }

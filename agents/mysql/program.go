@@ -74,6 +74,12 @@ func (s server) version(ctx context.Context) (dialect, version, error) {
 	return d, v, nil
 }
 
+// learnDialect is for an operation that has no server to ask.
+func (s *server) learnDialect(ctx context.Context) (err error) {
+	s.dialect, _, err = s.version(ctx)
+	return err
+}
+
 // settings are those that a server would begin with.
 func (s server) settings(ctx context.Context) (settings, error) {
 	text, err := run(ctx, s.program, append(s.configuration(), "--print-defaults"))
@@ -222,7 +228,7 @@ func (s server) entries() (names []string, err error) {
 		return nil, fmt.Errorf("cannot read the mysql data directory: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" {
+		if e.Name() != "lost+found" && e.Name() != hiddenDir {
 			names = append(names, e.Name())
 		}
 	}

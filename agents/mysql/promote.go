@@ -64,12 +64,16 @@ func (r *replica) ready(ctx context.Context) (self Instance, err error) {
 	}
 	c := r.local()
 	defer c.Close()
+	r.refreshAccounts(ctx)
+	if err := r.settleStrays(ctx, c); err != nil {
+		return self, fmt.Errorf("%w: %w", errLater, err)
+	}
 	return r.drain(ctx, c, within)
 }
 
 // promote makes this instance the primary, after it is shown to hold everything.
 func (r *replica) promote(ctx context.Context) error {
-	if r.starting() {
+	if r.starting() || r.managed() && r.lacksOptions(ctx) {
 		return fmt.Errorf("%w: %w", errLater, errDetached)
 	}
 	self, err := r.ready(ctx)
@@ -112,7 +116,7 @@ func (r *replica) promote(ctx context.Context) error {
 	if v.Source != r.op.Node {
 		i := slices.IndexFunc(instances, func(i Instance) bool { return i.Node == v.Source })
 		if err := r.fetch(ctx, notes[r.op.Node], instances[i], kept); err != nil {
-			return fmt.Errorf("not promoted: %s has more transactions than this instance, and fetching the missing transactions failed: %w", v.Source, err)
+			return fmt.Errorf("%w: %s has more transactions than this instance, and fetching the missing transactions failed: %w", errUnproven, v.Source, err)
 		}
 		if done, err := c.reach(ctx, v.Target, remaining(ctx)/3); !done {
 			return fmt.Errorf("%w: %s has more transactions than this instance: %w", errLater, v.Source, cmp.Or(err, r.unblock(ctx, c), errBacklog))
@@ -129,7 +133,10 @@ func (r *replica) promote(ctx context.Context) error {
 	if err := r.unmark(ctx, kept); err != nil {
 		return err
 	}
-	return r.becomePrimary(ctx, c, v)
+	if err := r.discardCopy(); err != nil {
+		r.log.Warn("cannot remove a copy of the former primary's data", "err", err)
+	}
+	return r.becomePrimary(ctx, c, v, kept)
 }
 
 // gather returns this instance and those that answer. It waits for the silent ones only while there is no proof without them.
@@ -186,7 +193,7 @@ func remaining(ctx context.Context) time.Duration {
 // between row and record leaves a row that nobody else has, on this node alone;
 // the other way round there would be a term of which nobody could say whether
 // something was written in it.
-func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) error {
+func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict, kept map[string]map[string]string) error {
 	if err := c.stopApplying(ctx); err != nil {
 		return err
 	}
@@ -198,16 +205,13 @@ func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) erro
 		return err
 	}
 	if len(self.History) == 0 {
+		if err := r.recordOrigin(ctx, c, self, kept); err != nil {
+			return err
+		}
 		if err := c.exec(ctx,
-			"CREATE DATABASE IF NOT EXISTS systole",
 			"CREATE TABLE IF NOT EXISTS "+termTable+" (term BIGINT UNSIGNED PRIMARY KEY, node VARCHAR(64) NOT NULL, nonce CHAR(8) NOT NULL, at TEXT NOT NULL) ENGINE=InnoDB",
 			"CREATE TABLE IF NOT EXISTS "+beatTable+" (id INT PRIMARY KEY, beat BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB"); err != nil {
 			return err
-		}
-		if self.Applied.String() == "" {
-			if err := r.recordOrigin(ctx, c); err != nil {
-				return err
-			}
 		}
 		if self, err = c.instance(ctx, r.op.Node); err != nil { // a replica that has the tables and not yet the row has nothing of its own
 			return err

@@ -95,7 +95,7 @@ func TestJudge(t *testing.T) {
 	for _, c := range []situation{
 		{name: "first of all", instances: []string{"b", "c"}, source: "b", says: "first promotion"},
 		{name: "an imported database goes first", instances: []string{"b", "c 0 - 0-9-7"}, source: "c", says: "first promotion"},
-		{name: "two databases of their own", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, says: "choose one instance to keep, and rebuild the others"},
+		{name: "two databases of their own", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, says: "rebuild their instances later"},
 		{name: "one of which is given up", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, accept: true, source: "b", says: "first promotion"},
 		{name: "all confirmations are here", instances: []string{"b 1 x 0-1-8", "c 1 x 0-1-7 0-1-9"},
 			notes: map[string]string{"a": primary, "b": in("1"), "c": in("2")}, source: "c", says: "had first been received by b or c"},

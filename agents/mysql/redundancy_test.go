@@ -260,7 +260,7 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 			t.Fatalf("%+v, attributes %v", res, c.transient["b"])
 		}
 		b.says(resources.ActionMonitor, resources.Degraded, "has not yet applied")
-		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy")
+		b.but("socket", b.params["socket"]+"2").says(resources.ActionMonitor, resources.Degraded, "only copy")
 		c.settle("b is a candidate", func() bool { return c.transient["b"]["master-db"] == "100" }, "b")
 		b.takesOver()
 	})

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -22,6 +20,7 @@ type replica struct {
 	op       resources.Op
 	cluster  Cluster
 	dir      string // as in Agent
+	daemon   *Daemon
 	log      *slog.Logger
 	peer     account
 	port     string
@@ -49,6 +48,7 @@ func (r *replica) execute(ctx context.Context) resources.Result {
 		return r.promoteOrWait(ctx)
 	case resources.ActionDemote:
 		err = r.demote(ctx)
+	case resources.ActionReloadAgent: // each operation reads the parameters
 	case resources.ActionNotify:
 		r.notified(ctx)
 	case resources.ActionValidateAll:
@@ -117,7 +117,7 @@ func (r *replica) enrol(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.prepareAccount(ctx); err != nil {
+	if err := r.keepAccounts(ctx, remaining(ctx)); err != nil {
 		return err
 	}
 	if err := r.placeCopy(ctx); err != nil {
@@ -128,7 +128,10 @@ func (r *replica) enrol(ctx context.Context) (err error) {
 	}
 	err = r.follow(ctx)
 	if d, diverged := errors.AsType[DivergedError](err); diverged {
-		return errors.Join(r.needsRebuild(d, d.Primary), r.stop(context.WithoutCancel(ctx), stopGrace(r.op)))
+		if r.awaitsCopy(ctx) { // its monitor sees to that
+			return r.setScore(ctx, scoreNever)
+		}
+		return errors.Join(r.needsRebuild(d), r.stop(context.WithoutCancel(ctx), stopGrace(r.op)))
 	}
 	if err != nil {
 		r.log.Info("this replica is not following a primary yet", "reason", err.Error())
@@ -156,6 +159,10 @@ func (r *replica) launch(ctx context.Context, after phase) (phase, error) {
 			return phaseWaiting, err
 		}
 	}
+	if err := r.installCopy(ctx, notes); err != nil {
+		return phaseWaiting, fmt.Errorf("cannot install the copy of the primary's data: %w", err)
+	}
+	r.forgetFollowing()
 	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
 	next := phaseRecovering
 	if after == phaseWaiting && MayCut(r.op.Node, notes) {
@@ -210,6 +217,7 @@ const soon = 100 * time.Millisecond
 
 // end stops the server. The stop does not fail when the cluster cannot be told to remove the promotion score.
 func (r *replica) end(ctx context.Context) error {
+	r.abandonSeeding()
 	if err := r.stop(ctx, r.windUp(ctx)); err != nil {
 		return err
 	}
@@ -256,26 +264,7 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 func (r *replica) isDispensable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, scoreWithin)
 	defer cancel()
-	var err error
-	r.dialect, _, err = r.version(ctx)
-	return err == nil && !r.onlyCopy(ctx)
-}
-
-// prepareAccount makes the replication user on this server alone: every
-// instance has its own, and no replica is needed to get it.
-func (r *replica) prepareAccount(ctx context.Context) error {
-	c := r.local()
-	defer c.Close()
-	if err := c.admitAgent(ctx); err != nil {
-		return err
-	}
-	who := quote(r.peer.user) + "@'%'"
-	return c.exec(ctx, "SET SESSION sql_log_bin=0",
-		"CREATE USER IF NOT EXISTS "+who,
-		"ALTER USER "+who+" IDENTIFIED BY "+quote(r.peer.password),
-		"GRANT "+privileges[c.dialect]+" ON *.* TO "+who,
-		"GRANT SELECT ON systole.* TO "+who,
-		"SET SESSION sql_log_bin=1")
+	return r.learnDialect(ctx) == nil && !r.onlyCopy(ctx)
 }
 
 // beReplica parks the events of a primary that died, before the scheduler runs, and closes the server to writers again.
@@ -306,117 +295,6 @@ func (r *replica) park(ctx context.Context, c *session) error {
 	return nil
 }
 
-// follow makes this instance a replica of the present primary, if there is one.
-func (r *replica) follow(ctx context.Context) error {
-	notes, kept, err := r.notes(ctx)
-	if err != nil {
-		return err
-	}
-	node, last, known := Latest(notes)
-	if !known || last.Role != RolePrimary || node == r.op.Node {
-		return nil
-	}
-	c := r.local()
-	defer c.Close()
-	now, err := c.replication(ctx)
-	if err != nil {
-		return err
-	}
-	if now.source == r.address(node, kept) && (now.fetching && now.applying || now.refused) {
-		return nil // also where it is refused: asking again would make the server forget that
-	}
-	active, err := r.cluster.Active(ctx, r.op)
-	if err != nil {
-		return err
-	}
-	if !slices.Contains(active, node) {
-		return fmt.Errorf("the last primary, %s, is not running", node)
-	}
-	primary, err := r.askNode(ctx, node, kept)
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, r.linkAdvice(ctx, c))
-	}
-	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
-		return fmt.Errorf("the server on %s is not currently acting as the primary", node)
-	}
-	if c.inLongTransaction(ctx, now) {
-		return errors.New("it is still applying a long transaction of the former primary")
-	}
-	if own := notes[r.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
-		if err := r.resign(ctx, notes); err != nil {
-			return err
-		}
-	}
-	return r.fetch(ctx, notes[r.op.Node], primary, kept)
-}
-
-// fetch has this instance, whose note is own, fetch from another, whose history must hold its own.
-func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[string]map[string]string) error {
-	self, err := r.askNode(ctx, r.op.Node, nil)
-	if err != nil {
-		return err
-	}
-	if err := Joins(self, from); err != nil {
-		return err
-	}
-	c := r.local()
-	defer c.Close()
-	if self.Term == 0 {
-		if err := r.checkOrigin(ctx, c, from.Node, r.address(from.Node, kept)); err != nil {
-			return err
-		}
-	}
-	if own.Term < from.Term { // from now on it has what others confirmed
-		if err := r.keep(ctx, Note{Role: RoleReplica, Term: from.Term, Nonce: from.Nonce, State: StateOut}); err != nil {
-			return err
-		}
-	}
-	host, port, err := net.SplitHostPort(r.address(from.Node, kept))
-	if err != nil {
-		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
-	}
-	// What was fetched before is thrown away in any case, and after a power cut its files may be
-	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
-	// A primary that was demoted while it was cut off still waits for replicas, also with what it fetches.
-	if err := c.stopApplying(ctx); err != nil {
-		return err
-	}
-	if err := c.exec(ctx, stopReplica[c.dialect], resetReplica[c.dialect], "SET GLOBAL "+waits[c.dialect]+"=OFF"); err != nil {
-		return err
-	}
-	if c.dialect == mariaDB { // it keeps its place as a replica in a table of its own
-		if err := c.admitAgent(ctx); err != nil {
-			return err
-		}
-		if self, err = c.instance(ctx, r.op.Node); err != nil { // it has gone on until it was stopped
-			return err
-		}
-		if err := c.exec(ctx, "SET GLOBAL gtid_slave_pos="+quote(self.Applied.String())); err != nil {
-			return err
-		}
-	}
-	if err := c.exec(ctx, r.changeMaster(host, port), startReplica[c.dialect]); err != nil {
-		return err
-	}
-	r.log.Info("following", "primary", from.Node, "from", self.Applied.String())
-	return nil
-}
-
-// changeMaster is the statement that says where to fetch from, and how.
-func (r *replica) changeMaster(host, port string) string {
-	change := fmt.Sprintf(changeSource[r.dialect], quote(host), port, quote(r.peer.user), quote(r.peer.password))
-	if !r.tls.require {
-		return change + ", " + optionalTLS[r.dialect]
-	}
-	change += ", " + requiredTLS[r.dialect]
-	for _, file := range []struct{ name, path string }{{"CA", r.tls.ca}, {"CERT", r.tls.cert}, {"KEY", r.tls.key}} {
-		if file.path != "" {
-			change += ", " + sourceTLS[r.dialect] + "_" + file.name + "=" + quote(file.path)
-		}
-	}
-	return change
-}
-
 // watchOver is the monitor. A server that may have the only copy of something does not fail while its process lives.
 func (r *replica) watchOver(ctx context.Context) resources.Result {
 	if st, unfinished := r.unfinishedStart(); unfinished {
@@ -426,6 +304,9 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 		if err := r.resume(ctx, st); err != nil {
 			return ocferr.Result(ctx, err)
 		}
+	}
+	if why := r.reasonToRestart(ctx); why != "" {
+		return ocferr.Result(ctx, r.restart(ctx, why))
 	}
 	sooner, cancel := context.WithTimeout(ctx, remaining(ctx)*3/4)
 	defer cancel()
@@ -439,11 +320,14 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 		return resources.Result{Code: r.whileBusy(ctx), Reason: err.Error(), Busy: ocferr.Busy(err)}
 	case err == nil, ocferr.Is(err, resources.Degraded):
 		return ocferr.Result(context.WithoutCancel(ctx), err)
+	case denied(err): // the server lives, and a restart would not let the agent in
+		notes, _, _ := r.notes(ctx)
+		return resources.Result{Code: r.unasked(notes), Reason: fmt.Errorf(lockedOut, err).Error(), NeedsPerson: true}
 	case crowded(err):
 		if code := r.whileBusy(ctx); code != resources.ErrGeneric {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
-	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
+	case r.lives() && !r.expectedPromoted() && r.onlyCopy(ctx):
 		res := resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
 		if errors.Is(err, silence.ErrHung) {
 			res.Busy = resources.BusyStalled
@@ -457,15 +341,25 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 // fails only if it has lost a member: its commits may be waiting for the agent then, and would keep their connections for ever.
 func (r *replica) whileBusy(ctx context.Context) resources.Code {
 	notes, _, _ := r.notes(ctx) // without them the monitor's role decides
-	node, last, _ := Latest(notes)
-	role := r.op.Meta["role"]
-	if recorded := node == r.op.Node && last.Role == RolePrimary; role != "Promoted" && role != "Master" && (role != "" || !recorded) {
-		return resources.Degraded
-	}
-	if r.lostMember(ctx, notes) {
+	code := r.unasked(notes)
+	if code == resources.DegradedPromoted && r.lostMember(ctx, notes) {
 		return resources.ErrGeneric
 	}
-	return resources.DegradedPromoted
+	return code
+}
+
+// unasked is the state of a running server that cannot be asked for its role.
+func (r *replica) unasked(notes map[string]Note) resources.Code {
+	node, last, _ := Latest(notes)
+	recorded := node == r.op.Node && last.Role == RolePrimary
+	if r.expectedPromoted() || r.op.Meta["role"] == "" && recorded {
+		return resources.DegradedPromoted
+	}
+	return resources.Degraded
+}
+
+func (r *replica) expectedPromoted() bool {
+	return r.op.Meta["role"] == "Promoted" || r.op.Meta["role"] == "Master"
 }
 
 // examine looks, and does what is due. The error of a server that serves as primary is no failure.
@@ -482,9 +376,10 @@ func (r *replica) examine(ctx context.Context) (primary bool, err error) {
 	case r.op.IsProbe():
 		return !self.ReadOnly, nil
 	case self.ReadOnly:
-		return false, r.serve(ctx, c)
+		outdated := r.keepAccounts(ctx, askWithin)
+		return false, cmp.Or(r.serve(ctx, c), ocferr.Warnings(outdated))
 	}
-	return true, r.tend(ctx, c)
+	return true, cmp.Or(r.tend(ctx, c), r.keepAccounts(ctx, askWithin))
 }
 
 // score sets the promotion score that fits the instance now.
@@ -514,7 +409,7 @@ func scoreOf(self Instance, notes map[string]Note) int {
 	switch {
 	case !self.ReadOnly:
 		return scorePrimary
-	case self.Filter != "", known && !last.Is(self.Term, self.Nonce) && self.Term <= last.Term:
+	case self.Filter != "", known && !self.descendsFrom(last):
 		return 1 // only with accept_data_loss
 	case own.Role == RoleReplica && own.State == StateIn && last.Is(own.Term, own.Nonce):
 		return scoreIn

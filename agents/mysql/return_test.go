@@ -125,7 +125,7 @@ func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	c.running("b")
 	b.do(resources.ActionPromote, resources.OK)
 	c.running("a", "b")
-	if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "ssh b mariadb-backup") {
+	if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "crm database rebuild db a") {
 		t.Errorf("reason %q", res.Reason)
 	}
 	a.probe(resources.NotRunning)
@@ -250,8 +250,9 @@ func testReplicaResignsBeforeItFetchesAnew(t *testing.T) {
 	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
 	b.stopReplica("IO_THREAD")
-	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
-	if n := c.note("b"); n.State != StateOut {
+	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
+	b.exec(startReplica[b.dialect])
+	if n := c.note("b"); n.State != StateOut && !traits[b.dialect].keepsBacklog {
 		t.Errorf("note of b: %v", n)
 	}
 	c.settle("b holds everything again", c.protected("b"), "a", "b")

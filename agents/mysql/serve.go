@@ -40,7 +40,7 @@ const backlogWithin = 2 * time.Second
 func (r *replica) serve(ctx context.Context, c *session) error {
 	notFollowing := r.follow(ctx) // the primary may be dead: that is not a fault of this one
 	if d, diverged := errors.AsType[DivergedError](notFollowing); diverged {
-		return errors.Join(r.needsRebuild(d, d.Primary), r.setScore(ctx, scoreNever))
+		return r.cannotRejoin(ctx, d, d.Primary)
 	}
 	notes, kept, err := r.notes(ctx)
 	if err != nil {
@@ -63,11 +63,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return err
 	}
 	if now.refused {
-		return errors.Join(r.needsRebuild(fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
-			r.setScore(ctx, scoreNever))
-	}
-	if now.applyError != "" && led {
-		return fmt.Errorf("replication of %s has stopped: %s", r, now.applyError)
+		return r.cannotRejoin(ctx, fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node)
 	}
 	self, err := r.own(ctx, c)
 	if err != nil {
@@ -78,7 +74,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	if err != nil {
 		return err
 	}
-	unfit := cmp.Or(r.incomplete(self.Filter, node), set.unfit(c.dialect, always))
+	unfit := cmp.Or(r.incomplete(self.Filter), set.unfit(c.dialect, always))
 
 	score, trouble := scoreOf(self, notes), unfit
 	switch {
@@ -91,6 +87,8 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case unfit != nil:
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica is not following the primary (%s): %w", node, notFollowing)
+	case !now.applying:
+		trouble = fmt.Errorf("replication has stopped: %s", cmp.Or(withoutQuery(now.applyError), "no reason is given"))
 	case !now.connected:
 		trouble = fmt.Errorf("this replica cannot replicate from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
@@ -119,8 +117,22 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 			err = r.unproven(ctx)
 		}
 	}
-	if trouble = cmp.Or(trouble, err, untold); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
+	if copying, _ := r.seeding(); copying.running() {
+		trouble = fmt.Errorf("this instance is being rebuilt (%v)", copying)
+	}
+	if trouble = cmp.Or(trouble, r.lagging(lag), err, untold); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
 		return ocferr.With(resources.Degraded, trouble)
+	}
+	return nil
+}
+
+// toleratedLag is the most that is not reported, unless max_slave_lag is less.
+const toleratedLag = 30 * time.Second
+
+// lagging does not name the lag, because each new text of a monitor is an event.
+func (r *replica) lagging(lag int) error {
+	if limit := min(r.maxLag, int(toleratedLag.Seconds())); lag > max(limit, 0) {
+		return fmt.Errorf(`this replica is more than %d seconds behind the primary, and a failover would wait for it to catch up; "crm status" shows the lag`, limit)
 	}
 	return nil
 }
@@ -182,7 +194,7 @@ func (r *replica) duty(ctx context.Context, c *session, now replication, notes m
 	own := Note{Role: RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
 	switch ReplicaDuty(r.op.Node, primary, notes[r.op.Node]) {
 	case DutyConfirm:
-		if !now.connected || !r.keepsUp(ctx, c, r.address(node, kept)) {
+		if !now.connected || !now.applying || !r.keepsUp(ctx, c, r.address(node, kept)) {
 			return nil // commits would wait for it
 		}
 		own.State = StateAcking // on record before it confirms anything
@@ -195,6 +207,9 @@ func (r *replica) duty(ctx context.Context, c *session, now replication, notes m
 		}
 		return r.confirm(ctx, c, true)
 	case DutyCatchUp:
+		if !now.applying {
+			return nil
+		}
 		if err := r.confirm(ctx, c, true); err != nil || !now.connected {
 			return err
 		}
@@ -238,7 +253,28 @@ func (r *replica) confirm(ctx context.Context, c *session, on bool) error {
 	if err := c.turn(ctx, confirms, on); err != nil {
 		return err
 	}
-	return c.exec(ctx, stopReplica[c.dialect]+" IO_THREAD", startReplica[c.dialect]+" IO_THREAD")
+	if err := r.reconnect(ctx, c); err != nil {
+		r.forgetFollowing()
+		return err
+	}
+	return nil
+}
+
+// reconnect leaves a replica alone that does not fetch. One that does not apply may lose its backlog by it, and so resigns.
+func (r *replica) reconnect(ctx context.Context, c *session) error {
+	if now, err := c.replication(ctx); err != nil || !now.fetching {
+		return err
+	}
+	if err := c.exec(ctx, stopReplica[c.dialect]+" IO_THREAD"); err != nil {
+		return err
+	}
+	if now, _ := c.replication(ctx); !now.keeps {
+		notes, _, err := r.notes(ctx)
+		if err := cmp.Or(err, r.resign(ctx, notes)); err != nil {
+			return err
+		}
+	}
+	return c.exec(ctx, startReplica[c.dialect]+" IO_THREAD")
 }
 
 // catchUp puts on record that this replica lacks nothing, if the primary waits

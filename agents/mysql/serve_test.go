@@ -62,13 +62,13 @@ func TestReplicaThatLags(t *testing.T) {
 		want         resources.Code
 		readable     string
 	}{
-		{"1000000", "true", resources.OK, "1"},
-		{"600", "false", resources.OK, "0"},
+		{"1000000", "true", resources.Degraded, "1"},
+		{"600", "false", resources.Degraded, "0"},
 		{"600", "true", resources.ErrGeneric, "0"},
 	} {
 		b.params["max_slave_lag"], b.params["evict_outdated_slaves"] = s.limit, s.evict
 		res := b.do(resources.ActionMonitor, s.want)
-		if s.want != resources.OK && !strings.Contains(res.Reason, "more than max_slave_lag") {
+		if s.want != resources.Degraded && !strings.Contains(res.Reason, "more than max_slave_lag") {
 			t.Errorf("reason %q", res.Reason)
 		}
 		got := c.transient["b"]

@@ -37,12 +37,12 @@ func (c *session) Close() {
 
 // local is a session at this node's server, by its socket.
 func (s server) local() *session {
-	return open(s.dialect, "unix", s.socket, s.account, tlsOptions{})
+	return open(s.dialect, "unix", s.socket, tlsOptions{}, s.logins()...)
 }
 
 // remote is a session at another instance.
 func (r *replica) remote(addr string) *session {
-	return open(r.dialect, "tcp", addr, r.peer, r.tls)
+	return open(r.dialect, "tcp", addr, r.tls, r.peer)
 }
 
 // tlsOptions are how instances trust each other.
@@ -74,10 +74,11 @@ func (o tlsOptions) config() (*tls.Config, error) {
 	return c, nil
 }
 
-func open(d dialect, network, addr string, a account, o tlsOptions) *session {
+// open logs in with the first of the accounts that the server accepts.
+func open(d dialect, network, addr string, o tlsOptions, accounts ...account) *session {
 	c := &session{where: addr, dialect: d}
 	cfg := driver.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = network, addr, a.user, a.password
+	cfg.Net, cfg.Addr = network, addr
 	cfg.Timeout = askWithin
 	cfg.InterpolateParams = true // one round trip
 	cfg.Logger = quiet{}
@@ -91,12 +92,30 @@ func open(d dialect, network, addr string, a account, o tlsOptions) *session {
 	if cfg.TLS, c.wrong = o.config(); c.wrong != nil {
 		return c
 	}
-	connector, err := driver.NewConnector(cfg)
-	if c.wrong = err; err == nil {
-		c.db = sql.OpenDB(isolated{connector})
-		c.db.SetMaxOpenConns(1) // SET SESSION holds for what follows
+	logins := make(firstAccepted, len(accounts))
+	for i, a := range accounts {
+		cfg.User, cfg.Passwd = a.user, a.password
+		if logins[i], c.wrong = driver.NewConnector(cfg); c.wrong != nil {
+			return c
+		}
 	}
+	c.db = sql.OpenDB(isolated{logins})
+	c.db.SetMaxOpenConns(1) // SET SESSION holds for what follows
 	return c
+}
+
+// firstAccepted tries one login after the other.
+type firstAccepted []sqldriver.Connector
+
+func (f firstAccepted) Driver() sqldriver.Driver { return f[0].Driver() }
+
+func (f firstAccepted) Connect(ctx context.Context) (conn sqldriver.Conn, err error) {
+	for _, login := range f {
+		if conn, err = login.Connect(ctx); !denied(err) {
+			break
+		}
+	}
+	return conn, err
 }
 
 // isolated gives each connection the one isolation level that works with every binlog_format. The variable's name differs
@@ -155,20 +174,25 @@ func (c *session) word(ctx context.Context, query string, args ...any) (string, 
 }
 
 // rows are an answer's fields by name.
-func (c *session) rows(ctx context.Context, query string) ([]map[string]string, error) {
+func (c *session) rows(ctx context.Context, query string) (all []map[string]string, err error) {
+	err = c.eachRow(ctx, query, func(row map[string]string) { all = append(all, row) })
+	return all, err
+}
+
+// eachRow is for an answer that may be too long to keep.
+func (c *session) eachRow(ctx context.Context, query string, take func(map[string]string)) error {
 	if c.wrong != nil {
-		return nil, c.wrong
+		return c.wrong
 	}
 	rows, err := c.db.QueryContext(ctx, query)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.where, err)
+		return fmt.Errorf("%s: %w", c.where, err)
 	}
 	defer rows.Close()
 	names, err := rows.Columns()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.where, err)
+		return fmt.Errorf("%s: %w", c.where, err)
 	}
-	var out []map[string]string
 	for rows.Next() {
 		fields := make([]sql.NullString, len(names))
 		into := make([]any, len(names))
@@ -176,15 +200,15 @@ func (c *session) rows(ctx context.Context, query string) ([]map[string]string, 
 			into[i] = &fields[i]
 		}
 		if err := rows.Scan(into...); err != nil {
-			return nil, fmt.Errorf("%s: %w", c.where, err)
+			return fmt.Errorf("%s: %w", c.where, err)
 		}
 		row := map[string]string{}
 		for i, name := range names {
 			row[name] = fields[i].String
 		}
-		out = append(out, row)
+		take(row)
 	}
-	return out, rows.Err()
+	return rows.Err()
 }
 
 // quote makes a string literal, for the statements that take no parameters.
@@ -209,8 +233,8 @@ func crowded(err error) bool { return refusal(err, 1040, 1203, 1226) }
 
 const noRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections. Also, do not let applications log in as an administrator, or they may take the connection reserved for administrators"
 
-// denied tells whether a login was refused for its user or password. MySQL may tell an unknown user that its plugin is missing.
-func denied(err error) bool { return refusal(err, 1045, 1698, 1524) }
+// denied tells whether a login was refused for its user or password, or the account has expired or is locked. MySQL may tell an unknown user that its plugin is missing.
+func denied(err error) bool { return refusal(err, 1045, 1698, 1524, 1820, 1862, 3118, 4151) }
 
 // isOn reads a variable's value. Switches answer 0 or 1, and lists of degrees with a name: MariaDB 12
 // made one of read_only. Only what says so is off.
@@ -370,7 +394,9 @@ type replication struct {
 	lag        string // seconds; "" if not known
 	fetchError string
 	refused    bool // the source does not have what it asks for next
+	denied     bool // the source refuses the password that it was given
 	applyError string
+	applyErrno string
 	filter     string
 	delay      int // seconds by which it applies late on purpose
 }
@@ -386,6 +412,7 @@ func (c *session) replication(ctx context.Context) (r replication, err error) {
 		configured: true, source: net.JoinHostPort(s[columnHost[d]], s[columnPort[d]]),
 		fetching: s[columnFetching[d]] != "No", connected: s[columnFetching[d]] == "Yes", applying: s[columnApplying[d]] == "Yes",
 		lag: s[columnLag[d]], fetchError: s["Last_IO_Error"], refused: s["Last_IO_Errno"] == lostPlace[d], applyError: s["Last_SQL_Error"],
+		denied: s["Last_IO_Errno"] == "1045", applyErrno: s["Last_SQL_Errno"],
 	}
 	r.keeps = r.fetching || r.applying || traits[d].keepsBacklog
 	columns := settings{}

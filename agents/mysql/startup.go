@@ -132,6 +132,35 @@ func (r *replica) resume(ctx context.Context, st startup) error {
 	return ocferr.With(resources.ErrPerm, err)
 }
 
+// reasonToRestart says why the agent restarts a replica without an order; "" if it does not.
+func (r *replica) reasonToRestart(ctx context.Context) string {
+	switch {
+	case !r.supervised(ctx) || r.op.IsProbe() || r.expectedPromoted() || !r.managed():
+	case r.lacksOptions(ctx):
+		return "to give it the options for replication"
+	case r.mayInstallCopy(ctx):
+		return "with a copy of the primary's data"
+	}
+	return ""
+}
+
+// lacksOptions tells whether the server was already running when it became part of the clone.
+func (r *replica) lacksOptions(ctx context.Context) bool {
+	if p, running := r.running(); !running || given(p, "report-host", r.op.Node) {
+		return false
+	}
+	notes, _, err := r.notes(ctx)
+	_, noted := notes[r.op.Node]
+	return err == nil && !noted
+}
+
+// restart stops the server, and leaves its start to the next monitor.
+func (r *replica) restart(ctx context.Context, why string) error {
+	const patience = 2 * time.Minute // the advised timeout of a start; a monitor does not know the configured one
+	warning := r.postpone(ctx, startup{Phase: phaseWaiting, Patience: patience, Since: time.Now()}, errors.New("the server is being restarted "+why))
+	return cmp.Or(r.stop(ctx, min(r.windUp(ctx), remaining(ctx)/2)), warning)
+}
+
 // advance takes a start as far as it can go now. It returns a warning if the start is unfinished.
 func (r *replica) advance(ctx context.Context, st startup) error {
 	if why := r.reasonToWait(ctx, st); why != nil {
@@ -174,7 +203,7 @@ func (r *replica) reasonToWait(ctx context.Context, st startup) error {
 	switch {
 	case known && r.full():
 		return ocferr.Lastingf("the server starts as soon as there is room")
-	case crashed && time.Since(st.Since) < yieldFor && r.anotherIsReady(ctx, notes, kept):
+	case crashed && time.Since(st.Since) < yieldFor && r.learnDialect(ctx) == nil && r.anotherIsReady(ctx, notes, kept):
 		return errors.New("the server starts as soon as a replica has taken over")
 	}
 	return nil

@@ -97,19 +97,27 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 const (
 	// stallTime is how long commits may wait while none is confirmed, before the members count as cut off.
 	stallTime = 2 * time.Second
-	// hiccupTime takes its place while nothing else speaks against the members. After a network loss as long as the default
-	// ride-out, TCP has retransmitted by then.
-	hiccupTime = 6700 * time.Millisecond
+	// retransmitTime is how long after a network loss of longestHiccup, the default ride-out, TCP has tried again.
+	retransmitTime = 1500 * time.Millisecond
+	longestHiccup  = 5 * time.Second
 )
+
+// hiccupTime takes the place of stallTime while nothing else speaks against the members.
+func (r *replica) hiccupTime() time.Duration {
+	if r.daemon == nil {
+		return longestHiccup + retransmitTime
+	}
+	return min(r.daemon.RideOut(), longestHiccup) + retransmitTime
+}
 
 // progress finds out whether commits are stalled: a connection whose packets are lost looks like any other.
 func (r *replica) progress(ctx context.Context, c *session) (now commits, stalled bool, err error) {
 	first, err := c.commits(ctx)
 	now = first
-	patience := max(stallTime, min(hiccupTime, remaining(ctx)/2))
-	var before time.Duration
+	var before, patience time.Duration
 	if first.waiting > 0 {
 		before = c.waitedSoFar(ctx)
+		patience = max(stallTime, min(r.hiccupTime(), remaining(ctx)/2))
 	}
 	for began := time.Now(); err == nil && now.stuck(first); now, err = c.commits(ctx) {
 		waited := before + time.Since(began)

@@ -27,9 +27,10 @@ const glanceWithin = 2 * time.Second
 func (a Agent) upkeep(s server, op resources.Op) upkeep.Server {
 	files := func() []string { return s.inputs().all() }
 	checks := map[string]upkeep.Check{
-		"datadir":  {Run: func(ctx context.Context) error { return s.overruled(ctx, op) }, Files: files},
-		"settings": {Run: s.checkSettings},
-		"tables":   {Run: s.checkTables, Files: s.schemaDirectories},
+		"datadir":     {Run: func(ctx context.Context) error { return s.overruled(ctx, op) }, Files: files},
+		"connections": {Run: s.checkConnections},
+		"settings":    {Run: s.checkSettings},
+		"tables":      {Run: s.checkTables, Files: s.schemaDirectories},
 	}
 	if promotable(op) {
 		checks["events"] = upkeep.Check{Run: s.checkEvents}
@@ -44,6 +45,22 @@ func (a Agent) upkeep(s server, op resources.Op) upkeep.Server {
 		Test:   func(ctx context.Context) error { return a.startable(ctx, s, op) },
 		Checks: checks,
 	}
+}
+
+// checkConnections notices that the agent has got the connection that is reserved for administrators.
+func (s server) checkConnections(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+	defer cancel()
+	c := s.local()
+	defer c.Close()
+	full, err := c.rows(ctx, "SHOW GLOBAL STATUS WHERE Variable_name = 'Threads_connected' AND Value > @@global.max_connections")
+	switch {
+	case err != nil && !crowded(err):
+		return upkeep.ErrUnknown
+	case err != nil, len(full) > 0:
+		return errors.New(`the server refuses new clients, because all its connections are in use; raise max_connections, or find their users with "SHOW PROCESSLIST"`)
+	}
+	return nil
 }
 
 // reopenLogs writes nothing to the binary log: on a replica, that would be a transaction that the primary lacks.

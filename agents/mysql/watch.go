@@ -61,7 +61,8 @@ type pulse struct {
 
 // links are the part of a pulse that stays the same while all is well.
 type links struct {
-	source, mark, events            string
+	source, mark, events, seeding   string
+	strays                          uint64
 	replicas, delay                 int
 	connected, applying, confirming bool
 }
@@ -114,10 +115,10 @@ func (r *replica) awaitNews(ctx context.Context, p proc.Process) {
 }
 
 // pulse keeps no connection: a crowded server has only one for the agent.
-func (s server) pulse(ctx context.Context) (p pulse, err error) {
+func (r *replica) pulse(ctx context.Context) (p pulse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	c := s.local()
+	c := r.local()
 	defer c.Close()
 	if p.commits, err = c.commits(ctx); err != nil {
 		return p, err
@@ -131,12 +132,15 @@ func (s server) pulse(ctx context.Context) (p pulse, err error) {
 		return p, err
 	}
 	var events string
+	var stray strays
 	if replica, _ := c.isOn(ctx, readOnly); replica {
-		_ = s.mark(now.filter) // it may be gone when the monitor comes, which reports what fails here
+		_ = r.mark(now.filter) // it may be gone when the monitor comes, which reports what fails here
+		stray, _ = r.findStrays(ctx, c)
 	} else {
 		events = c.eventsDigest(ctx)
 	}
 	confirming, err := c.isOn(ctx, confirms)
-	p.links = links{now.source, s.marked(), events, len(hosts), now.delay, now.connected, now.applying, confirming}
+	seeding, _ := r.seeding()
+	p.links = links{now.source, r.marked(), events, seeding.String(), stray.count, len(hosts), now.delay, now.connected, now.applying, confirming}
 	return p, err
 }

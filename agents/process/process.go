@@ -48,6 +48,8 @@ type Command struct {
 	Dir   string     // "" is the root directory
 	Stdin []byte     // nil is an empty one
 	Files []*os.File // inherited as descriptors 3, 4, …
+	// Input and Output replace Stdin and [Exit.Stdout] for a program of [Run] that handles a stream. They may be nil.
+	Input, Output *os.File
 	// Said keeps the beginning of what a program of [Spawn] writes; nil drops it.
 	Said *Transcript
 	// Urgent is for what others wait for to be safe: it goes before whatever keeps the machine busy.
@@ -97,6 +99,12 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	stdout, stderr := &collector{max: MaxStdout}, &collector{max: MaxStderr, tail: true}
 	if err := errors.Join(stdout.open(&cmd.Stdout), stderr.open(&cmd.Stderr)); err != nil {
 		return Exit{}, fmt.Errorf("cannot run %s: %w", c.Path, err)
+	}
+	if c.Input != nil {
+		cmd.Stdin = c.Input
+	}
+	if c.Output != nil {
+		cmd.Stdout = c.Output
 	}
 	if c.Lasting {
 		ctx = context.WithoutCancel(ctx)

@@ -22,6 +22,7 @@ import (
 	"systole/agents"
 	"systole/agents/controld"
 	"systole/agents/guard"
+	"systole/agents/mysql"
 	"systole/agents/ocf"
 	"systole/agents/process"
 	"systole/agents/systemd"
@@ -41,6 +42,7 @@ import (
 	"systole/crm/service/alerts"
 	"systole/crm/service/cluster"
 	"systole/crm/service/conductor"
+	"systole/crm/service/database"
 	"systole/crm/service/dlm"
 	"systole/crm/service/events"
 	"systole/crm/service/fencesetup"
@@ -294,10 +296,11 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks}}, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
+	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, Lend: d.secrets.Lend}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Reload: d.reloadResource, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
@@ -312,7 +315,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
 			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
 			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(), conductor.AdminPrefix: d.drills.AdminHandler(),
-			fencesetup.AdminPrefix: setupAdmin, standby.MoveAdminPath: moveAdmin,
+			fencesetup.AdminPrefix: setupAdmin, standby.MoveAdminPath: moveAdmin, database.AdminPath: databases.AdminHandler(),
 		}.handler(),
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
@@ -321,6 +324,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
 			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
 			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers), standby.QuestionsPrefix: members(d.standby.QuestionsHandler()),
+			database.PeerPath: members(databases.PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -333,7 +337,8 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
-		IsProxy: d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
+		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
+		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
 		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{

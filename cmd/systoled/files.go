@@ -22,6 +22,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
@@ -48,6 +49,13 @@ func (l *lateNode) linkPatience(resource string) time.Duration {
 func (l *lateNode) manages(instance string) bool {
 	n := l.node.Load()
 	return n != nil && n.Manages(instance)
+}
+
+func (l *lateNode) rideOut() time.Duration {
+	if n := l.node.Load(); n != nil {
+		return effective.Read(n.CIB().Root(), time.Now()).Options().RideOut()
+	}
+	return 0
 }
 
 // dataLease is the node's lease and the ride-out after it.

@@ -122,6 +122,7 @@ type Row struct {
 type Cell struct {
 	Level Level  `json:"level,omitempty"`
 	State string `json:"state,omitempty"`
+	Lag   *int   `json:"lag,omitempty"` // of a database replica, in seconds
 }
 
 // draw makes the picture of a cluster from its state and what the daemon says of it. It finds no problems itself;

@@ -120,7 +120,7 @@ func cell(parts []*display.ResourceState, n Node) Cell {
 		}
 	}
 	if n.Level == Old && out.State != "" && !n.unknown {
-		return Cell{Old, "was " + out.State}
+		return Cell{Level: Old, State: "was " + out.State}
 	}
 	return out
 }
@@ -132,15 +132,15 @@ func cellOf(i display.InstanceState, lost bool) Cell {
 	role := strings.ToLower(i.Role)
 	switch {
 	case lost && active(i):
-		return Cell{Bad, "unknown"}
+		return Cell{Level: Bad, State: "unknown"}
 	case i.Blocked:
-		return Cell{Bad, "blocked"}
+		return Cell{Level: Bad, State: "blocked"}
 	case i.Doing != "" && doing[i.Doing] != "":
-		return Cell{Busy, doing[i.Doing]}
+		return Cell{Level: Busy, State: doing[i.Doing]}
 	case i.Failed:
-		return Cell{Bad, "failed"}
+		return Cell{Level: Bad, State: "failed"}
 	case !active(i):
 		return Cell{}
 	}
-	return Cell{Fine, role}
+	return Cell{Level: Fine, State: role, Lag: i.Lag}
 }

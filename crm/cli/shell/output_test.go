@@ -23,6 +23,7 @@ var mute = map[string]string{
 	"cluster":   "init form token join leave remove rotate-keys backup restore recover address start stop restart enable disable run wait_for_startup copy drill",
 	"configure": "save refresh schema",
 	"console":   "passwd",
+	"database":  "rebuild",
 	"import":    "keepalived ldirectord ipvsadm piranha haresources cib",
 	"lvs":       "save restore zero feed tell",
 	"node":      "fence clearstate",
@@ -49,7 +50,7 @@ var samples = map[string]string{
 	"resource meta": "off show target-role", "resource param": "vip show ip", "resource utilization": "free show cpu",
 	"resource failcount": "sick show alpha", "resource constraints": "vip", "resource operations": "sick", "resource locate": "web",
 	"node show": "alpha", "node attribute": "alpha show rack", "node status-attr": "alpha show pingd", "node utilization": "beta show cpu",
-	"ra list": "ocf systole", "ra providers": "Dummy", "ra info": "ocf:systole:Dummy", "template show": "ha-lamp", "cib diff": "s",
+	"ra list": "ocf systole", "ra providers": "Dummy", "ra info": "ocf:systole:Dummy", "template show": "ha-lamp", "cib diff": "s", "database compare": "vip",
 }
 
 // TestJSON runs every showing command on a file: what it prints is JSON without null.

@@ -53,6 +53,7 @@ func tree() *command {
 			{name: "site", short: "Look after the web site of lamp-pair, or manage tickets for multi-site clusters", sub: append(websiteCommands(),
 				&command{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},
 			)},
+			{name: "database", short: "Look after a replicated MariaDB or MySQL database", sub: databaseCommands()},
 			{name: "lvs", short: "Manage load balancing", sub: lvsCommands()},
 			{name: "maintenance", short: "Turn maintenance mode on or off", sub: []*command{
 				{name: "on", args: "[RESOURCE…]", short: "Put the whole cluster, or the named resources, into maintenance mode", max: -1, changes: true, run: maintenance(true), complete: theResources},

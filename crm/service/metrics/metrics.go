@@ -110,7 +110,9 @@ func gather(s Source) []prometheus.Metric {
 	corosync(out, s)
 	directors(out, s.Directors)
 	if s.CIB != nil {
-		pacemaker(out, status.Unpack(s.CIB.Root(), s.Now), s.DC)
+		state := status.Unpack(s.CIB.Root(), s.Now)
+		pacemaker(out, state, s.DC)
+		replicas(out, state)
 	}
 	scraped(out, time.Since(began))
 	return out.list

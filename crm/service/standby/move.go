@@ -61,6 +61,8 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 	c.cfg.CatchUp(ctx)
 	in := c.passing()
 	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
+	promotion := make(chan []readiness.Obstacle, 1)
+	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
 	for _, d := range in.duties {
 		switch {
 		case !concerns(d.Key, d.Peer):
@@ -80,7 +82,7 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 	if unfinished != "" {
 		all = append(all, c.lastKnown(m, in.Node, unfinished)...)
 	}
-	return all, nil
+	return append(all, <-promotion...), nil
 }
 
 // weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.

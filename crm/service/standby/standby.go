@@ -58,6 +58,8 @@ type Config struct {
 	Strays func(ctx context.Context, resource string) ([]string, error)
 	// Reload is "crm resource reload" on this node.
 	Reload func(ctx context.Context, resource string) error
+	// Promotion returns the obstacles to switching the primaries of databases.
+	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
 	// Fence is not behind the Gate either.
 	Fence Fencer
 	// Answers says whether another node is running at this moment.

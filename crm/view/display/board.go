@@ -104,6 +104,8 @@ type InstanceState struct {
 	Failed bool   `json:"failed"`
 	// Blocked is true if the instance has failed and the cluster will not act on it until it is cleaned up.
 	Blocked bool `json:"blocked"`
+	// Lag is the number of seconds by which a database replica is behind its primary, if that is known.
+	Lag *int `json:"lag_seconds,omitempty"`
 }
 
 // Operation is a resource operation, as recorded in a node's operation history.
@@ -278,6 +280,10 @@ func (v *View) boardInstances(r *status.Resource) []InstanceState {
 	var all []InstanceState
 	for _, name := range v.names(r.Active) {
 		x.Node = name
+		if n, ok := v.Status.Node(name); ok {
+			lag, _ := lagOf(r, n)
+			x.Lag = lag.Seconds
+		}
 		all = append(all, x)
 	}
 	return all

@@ -38,6 +38,9 @@ func (v *View) summary() Section {
 	if v.Services != "" {
 		add(ShowCounts, "Services: "+v.Services)
 	}
+	for _, lag := range v.Lags {
+		add(ShowCounts, "Replica: "+lag.Resource+" on "+lag.Node+", "+lag.String())
+	}
 	add(ShowTimes, "Last updated: "+v.asctime(v.Updated))
 	add(ShowTimes, "Last change:  "+v.lastChange())
 	if v.Drill != "" {

@@ -96,6 +96,8 @@ type View struct {
 	Danger string
 	// Failover is the forecast in one line, for people.
 	Failover string
+	// Lags are those of the database replicas, for people.
+	Lags []Lag
 	// Pair is the state of a cluster of two with its sentence, "" for any other. Only texts for people show it.
 	Pair string
 	// Services says where the virtual IPs and the units run, for people.

@@ -68,7 +68,7 @@ function row(r, nodes) {
         r.state && el("small", { class: "tag is-" + r.level }, r.state)))),
     r.cells.map((c, i) => el("td", { class: c.level ? "is-" + c.level : null },
       cell({ "data-resource": r.id, "data-node": nodes[i].name, "aria-label": `${r.id} on ${nodes[i].name}: ${c.state ?? "not here"}` },
-        c.state && el("span", { class: "pill " + c.state }, sign(c.level), " " + c.state)))));
+        c.state && el("span", { class: "pill " + c.state }, sign(c.level), " " + c.state + ("lag" in c ? `, ${c.lag}\u00a0s behind` : ""))))));
 }
 
 // cell is what one reaches in the board with the arrow keys; Tab goes past the board at once.

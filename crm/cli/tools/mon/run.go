@@ -155,6 +155,7 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	}
 	if m.daemon != nil {
 		m.daemon.introduce(v, st)
+		v.Lags = display.Lags(v.Status)
 	}
 	v.Failover = m.failover(ctx, st)
 	return v, nil

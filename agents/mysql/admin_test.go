@@ -1,0 +1,308 @@
+package mysql
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"systole/resources"
+)
+
+// What an administrator does to a replicated database.
+
+// withDaemons lets the agents ask each other.
+func (c *clone) withDaemons() {
+	for _, m := range c.machines {
+		m.supervise()
+		m.agent.Daemon = &Daemon{Open: c.open, Manages: func(string) bool { return true }, RideOut: func() time.Duration { return longestHiccup }}
+		c.t.Cleanup(m.agent.Close)
+	}
+}
+
+func (c *clone) open(ctx context.Context, node string, q Request) (io.ReadCloser, error) {
+	m := c.machines[node]
+	out, in := io.Pipe()
+	go func() { in.CloseWithError(m.agent.Answer(ctx, m.operation(), q, in)) }()
+	answer := bufio.NewReader(out)
+	_, err := answer.Peek(1)
+	return struct {
+		io.Reader
+		io.Closer
+	}{answer, out}, err
+}
+
+func (m *machine) operation() resources.Op {
+	op := m.op
+	op.Params = m.params
+	return op
+}
+
+func (m *machine) instance() *replica {
+	s, _ := read(m.operation())
+	s.dialect = m.dialect
+	return m.agent.replica(s, m.operation())
+}
+
+// asRoot writes on a replica.
+func (m *machine) asRoot(statements ...string) {
+	m.t.Helper()
+	c := m.session()
+	if err := c.whileAdmitted(m.t.Context(), func() error { return c.exec(m.t.Context(), statements...) }); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// switchSays checks the obstacle to a switch; "" is none.
+func (m *machine) switchSays(want string) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), 3*time.Second)
+	defer cancel()
+	if err := m.agent.CheckSwitch(ctx, m.operation()); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		m.t.Errorf("the check of a switch to %s says %v, want %q", m.op.Node, err, want)
+	}
+}
+
+// newShop is a pair with daemons, and the rows 1 and 2 on both servers.
+func newShop(t *testing.T) (c *clone, a, b *machine) {
+	c, a, b = newPair(t)
+	c.withDaemons()
+	a.shop()
+	a.exec("INSERT INTO shop.t VALUES (1), (2)")
+	c.level(a, b)
+	return c, a, b
+}
+
+// level runs monitors until the replica is well, and has applied everything.
+func (c *clone) level(primary, replica *machine) {
+	c.t.Helper()
+	target, _ := primary.session().logged(c.t.Context())
+	c.settle("the replica is level", func() bool {
+		return replica.try(resources.ActionMonitor).Code == resources.OK && replica.instance().holds(c.t.Context(), target)
+	}, primary.op.Node, replica.op.Node)
+}
+
+const shopRows = "SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t"
+
+func TestHarmlessStatementsOnAReplica(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		member := c.note("b").String()
+		b.asRoot("FLUSH PRIVILEGES", "USE shop", "analyze table t")
+		a.exec("INSERT INTO shop.t VALUES (3)")
+		c.level(a, b)
+		if now := c.note("b").String(); now != member {
+			t.Errorf("the note %q has become %q", member, now)
+		}
+		b.asRoot("OPTIMIZE TABLE shop.t")
+		a.exec("INSERT INTO shop.t VALUES (4)")
+		a.kill()
+		c.running("b")
+		b.do(resources.ActionPromote, resources.OK)
+		b.awaitWord(shopRows, "1,2,3,4")
+		c.running("a", "b")
+		a.do(resources.ActionStart, resources.OK)
+		c.level(b, a)
+	})
+}
+
+func TestWriteOnAReplicaCostsARebuild(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		b.asRoot("DELETE FROM shop.t", "FLUSH PRIVILEGES")
+		b.switchSays("statements were run")
+		a.do(resources.ActionDemote, resources.OK)
+		b.says(resources.ActionPromote, resources.ErrGeneric, "data of its own")
+		b.says(resources.ActionMonitor, resources.Degraded)
+		a.do(resources.ActionPromote, resources.OK)
+		b.says(resources.ActionMonitor, resources.Degraded, "shop.t", "crm database rebuild db b")
+		if _, err := a.instance().rebuild(t.Context()); err == nil {
+			t.Fatal("the primary is being rebuilt")
+		}
+		c.fetchCopy(b)
+		c.level(a, b)
+		b.awaitWord(shopRows, "1,2")
+		if done, _ := b.instance().seedingNow(t.Context()); done.Stage != StageDone || !exists(filepath.Join(done.Old, "shop/t.ibd")) {
+			t.Errorf("%#v", done)
+		}
+	})
+}
+
+func (c *clone) fetchCopy(m *machine) {
+	c.t.Helper()
+	if _, err := m.instance().rebuild(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+	<-m.agent.Daemon.seedings.jobs["db"].ended
+	if now, _ := m.instance().seeding(); now.Stage != StageReady {
+		c.t.Fatal(now)
+	}
+}
+
+func TestCopyNeverReplacesTheOnlyData(t *testing.T) {
+	long(t)
+	c, a, b := newShop(t)
+	c.fetchCopy(b)
+	a.exec("INSERT INTO shop.t VALUES (3)")
+	a.kill()
+	c.running("b")
+	b.do(resources.ActionStop, resources.OK)
+	b.do(resources.ActionStart, resources.OK)
+	b.takesOver()
+	if b.instance().hasCopy() {
+		t.Error("the primary keeps an outdated copy")
+	}
+}
+
+func TestStoppedReplicationIsLeftAlone(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		b.stopReplica("SQL_THREAD")
+		a.exec("INSERT INTO shop.t VALUES (3)")
+		b.says(resources.ActionMonitor, resources.Degraded, "an administrator")
+		b.switchSays("has stopped")
+		b.asRoot("SET sql_log_bin=0", "INSERT INTO shop.t VALUES (3)", startReplica[b.dialect])
+		c.settle("b names the error", func() bool { return strings.Contains(b.try(resources.ActionMonitor).Reason, "stopped at an error") })
+		b.do(resources.ActionMonitor, resources.Degraded)
+		b.asRoot("SET sql_log_bin=0", "DELETE FROM shop.t WHERE n = 3", startReplica[b.dialect])
+		c.level(a, b)
+		b.switchSays("")
+		reader("LOCK TABLE shop.t READ")(b)
+		a.exec("INSERT INTO shop.t VALUES (4)")
+		b.switchSays("behind the primary")
+	})
+}
+
+func TestPasswordsChange(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		root := b.session()
+		root.exec(t.Context(), "DO 1")
+		a.exec("ALTER USER root@localhost IDENTIFIED BY 'new'")
+		a.params["replication_passwd"], b.params["replication_passwd"] = "other", "other"
+		b.switchSays("log in")
+		a.do(resources.ActionMonitor, resources.RunningPromoted)
+		c.level(a, b)
+		b.switchSays("")
+		if err := root.exec(t.Context(), stopReplica[b.dialect]+" IO_THREAD", startReplica[b.dialect]); err != nil {
+			t.Fatal(err)
+		}
+		c.level(a, b)
+		a.do(resources.ActionDemote, resources.OK)
+		b.do(resources.ActionPromote, resources.OK)
+		a.do(resources.ActionStop, resources.OK)
+		a.do(resources.ActionStart, resources.OK)
+		c.level(b, a)
+
+		os.Remove(filepath.Join(b.params["datadir"], loginFile))
+		b.says(resources.ActionMonitor, resources.DegradedPromoted, "test_passwd")
+		b.but("test_passwd", "new").do(resources.ActionMonitor, resources.RunningPromoted)
+		b.do(resources.ActionMonitor, resources.RunningPromoted)
+	})
+}
+
+func TestCompareUnderWrites(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		a.exec("CREATE TABLE shop.`o``dd` (id INT PRIMARY KEY, x TEXT, y TEXT, j JSON, g POINT, at TIMESTAMP NULL)")
+		a.exec("INSERT INTO shop.`o``dd` VALUES (1, NULL, '', '{}', POINT(1, 2), NOW())")
+		ctx, cancel := context.WithCancel(t.Context())
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		defer cancel()
+		writer := a.session()
+		writing.Go(func() {
+			for n := 10; writer.exec(ctx, "BEGIN", fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n), "DO SLEEP(0.005)", "COMMIT") == nil; n++ {
+			}
+		})
+		expect := func(want ...TableFinding) {
+			t.Helper()
+			all, err := a.instance().compareAll(ctx)
+			if err != nil || all[0].Error != "" || all[0].Skipped != nil || !slices.Equal(all[0].Different, want) {
+				t.Fatalf("%+v, %v; want %v", all, err, want)
+			}
+		}
+		for range 20 {
+			expect()
+		}
+		b.asRoot("SET sql_log_bin=0", "UPDATE shop.`o``dd` SET x = '', y = NULL", "CREATE TABLE shop.u (n INT)")
+		expect(TableFinding{"`shop`.`o``dd`", "the rows have other values"}, TableFinding{"shop.u", "only the replica has the table"})
+		b.says(resources.ActionMonitor, resources.Degraded, "differs", "shop.u")
+		c.settle("a goes on alone", func() bool { return len(c.note("a").With) == 0 }, "a", "b")
+		b.asRoot("SET sql_log_bin=0", "UPDATE shop.`o``dd` SET x = NULL, y = ''", "DROP TABLE shop.u")
+		expect()
+		c.level(a, b)
+	})
+}
+
+func TestMySQLDoesNotCloneMyISAM(t *testing.T) {
+	_, a, _ := newShop(t)
+	a.exec("CREATE TABLE shop.m (n INT) ENGINE=MyISAM")
+	if _, err := a.instance().offerCopy(t.Context()); !strings.Contains(fmt.Sprint(err), "shop.m") {
+		t.Errorf("the offer fails with %v", err)
+	}
+}
+
+func TestStalledCopyHoldsUpNoClient(t *testing.T) {
+	long(t)
+	_, a, _ := newShop(t)
+	out, in := io.Pipe()
+	defer out.Close()
+	go a.instance().sendBackup(t.Context(), in)
+	for seen := bufio.NewReader(out); ; { // these files are copied under the lock
+		text, err := seen.ReadString(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(text, "mysql/user.frm") {
+			break
+		}
+	}
+	began := time.Now()
+	a.exec("CREATE TABLE shop.u (n INT)")
+	if took := time.Since(began); took < time.Second || took > 20*time.Second {
+		t.Errorf("the client has waited for %v", took)
+	}
+}
+
+func TestReservedConnectionIsNoticed(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		m := newMachine(t, "a")
+		m.params["additional_parameters"] += " --max-connections=10"
+		m.do(resources.ActionStart, resources.OK)
+		m.do(resources.ActionMonitor, resources.OK)
+		for range 10 {
+			m.word("SELECT 1")
+		}
+		m.says(resources.ActionMonitor, resources.Degraded, "max_connections")
+	})
+}
+
+func TestUnequalCopyDoesNotJoin(t *testing.T) {
+	long(t)
+	c := newClone(t, "a", "b")
+	c.withDaemons()
+	c.running("a", "b")
+	for _, m := range c.machines {
+		m.withOldData()
+		m.do(resources.ActionStart, resources.OK)
+	}
+	c.machines["b"].asRoot("SET sql_log_bin=0", "INSERT INTO shop.t VALUES (1)")
+	c.machines["a"].do(resources.ActionPromote, resources.OK)
+	c.machines["b"].says(resources.ActionMonitor, resources.ErrPerm, "tables of its own")
+}
+
+func TestDataOfAnotherClusterIsNotPromoted(t *testing.T) {
+	foreign := Instance{Node: "a", Term: 2, Nonce: "z", History: []Promotion{{Term: 1, Nonce: "y"}, {Term: 2, Nonce: "z"}}}
+	notes := map[string]Note{"a": {Role: RolePrimary, Term: 1, Nonce: "x"}}
+	if v, err := Judge(Facts{Self: "a", Instances: []Instance{foreign}, Notes: notes}); err == nil {
+		t.Errorf("%+v", v)
+	}
+}

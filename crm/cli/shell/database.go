@@ -1,0 +1,149 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"systole/agents/mysql"
+	"systole/crm/api"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/database"
+	"systole/crm/view/display"
+)
+
+// This file has "crm database".
+
+func databaseCommands() []*command {
+	return []*command{
+		{name: "compare", args: "RESOURCE", short: "Compare the tables of each replica with the primary's", min: 1, max: 1,
+			shows: shows(databaseCompare, tellDatabaseComparisons), complete: theResources, example: "crm database compare db",
+			long: "The database stays in service. A replica that differs cannot take over until it is rebuilt, or a later comparison finds it equal. " +
+				"Only root may run the command. The exit status is 1 if tables differ, and 69 if some could not be compared."},
+		{name: "rebuild", args: "RESOURCE NODE [--yes]", short: "Replace a replica's data with a copy of the primary's, keeping the old files", min: 2, max: 2,
+			flags: func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
+			run:   databaseRebuild, complete: inTurn(theResources, theNodes), example: "crm database rebuild db b",
+			long: "The primary stays in service. The command checks for room, shows the progress, and returns when the replica can take over. " +
+				"If you interrupt it, the copy goes on; run the command again to follow it. Only root may run it."},
+	}
+}
+
+func databaseCompare(ctx context.Context, c *call) (all []mysql.Comparison, verdict error) {
+	client, err := c.src.Client()
+	if err != nil {
+		return nil, err
+	}
+	all, err = database.Ask[[]mysql.Comparison](ctx, client, database.Command{Task: mysql.TaskCompare, Resource: c.args[0]})
+	if err != nil {
+		return nil, source.Coded(err)
+	}
+	for _, found := range all {
+		if len(found.Different) > 0 {
+			return all, exit.With(exit.Error, errJudged)
+		}
+		if found.Error != "" || len(found.Skipped) > 0 {
+			verdict = exit.With(exit.Unavailable, errJudged)
+		}
+	}
+	return all, verdict
+}
+
+func tellDatabaseComparisons(c *call, all []mysql.Comparison) error {
+	for _, found := range all {
+		switch {
+		case len(found.Different) > 0:
+			c.io.Printf("The data on %s differs from the primary's on %s; to replace it, run: crm database rebuild %s %[1]s\n", found.Replica, found.Primary, c.args[0])
+		case found.Error != "" || len(found.Skipped) > 0:
+			c.io.Printf("The data on %s could not be fully compared with the primary's on %s (equal tables: %d).\n", found.Replica, found.Primary, found.Equal)
+		default:
+			c.io.Printf("The data on %s is the same as the primary's on %s (tables: %d).\n", found.Replica, found.Primary, found.Equal)
+		}
+		for _, t := range found.Different {
+			c.io.Printf("  %s\n", display.Folded(t.Table+": "+t.Reason))
+		}
+		for _, t := range found.Skipped {
+			c.io.Printf("  %s\n", display.Folded(t.Table+" was not compared: "+t.Reason))
+		}
+		if found.Error != "" {
+			c.io.Printf("  The comparison did not finish: %s\n", display.Folded(found.Error))
+		}
+	}
+	return nil
+}
+
+func databaseRebuild(ctx context.Context, c *call) error {
+	client, err := c.src.Client()
+	if err != nil {
+		return err
+	}
+	r := rebuilding{call: c, client: client, resource: c.args[0], node: c.args[1]}
+	if r.node == "" {
+		return c.stray(r.node)
+	}
+	if err := c.known(ctx, r.resource, r.node); err != nil {
+		return err
+	}
+	if err := c.agreed(ctx, fmt.Sprintf("Replace the data of %v with a copy of the primary's (y/n)? ", r)); err != nil {
+		return err
+	}
+	return r.follow(ctx)
+}
+
+// rebuilding is one run of "crm database rebuild".
+type rebuilding struct {
+	*call
+	client         *api.Client
+	resource, node string
+}
+
+func (r rebuilding) String() string { return r.resource + " on " + r.node }
+
+// stagePatience is how long the command waits in the stages that depend on the cluster.
+var stagePatience = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Minute, mysql.StageInstalled: time.Hour}
+
+func (r rebuilding) follow(ctx context.Context) error {
+	var last mysql.Seeding
+	var since time.Time
+	for task := mysql.TaskRebuild; ; task = mysql.TaskProgress {
+		now, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
+		if err != nil {
+			return fmt.Errorf("cannot rebuild %v: %w", r, source.Coded(err))
+		}
+		if now.Stage == "" || now.String() != last.String() {
+			if err := r.enter(ctx, now); err != nil || now.Stage == mysql.StageDone {
+				return err
+			}
+			last, since = now, time.Now()
+		}
+		if patience, bounded := stagePatience[now.Stage]; bounded && time.Since(since) > patience {
+			return exit.Errorf(exit.Timeout, `the copy is complete, but %v is not ready yet; the rebuild ends by itself once the instance runs, so see "crm health"`, r)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+}
+
+// enter reports a step.
+func (r rebuilding) enter(ctx context.Context, now mysql.Seeding) error {
+	switch now.Stage {
+	case "":
+		return fmt.Errorf(`the rebuild of %v was interrupted by a stop, a promotion or a restart of the daemon; see "crm health", and run the command again`, r)
+	case mysql.StageFailed:
+		return fmt.Errorf("cannot rebuild %v, so its data is unchanged: %s", r, display.Folded(now.Error))
+	case mysql.StageDone:
+		r.io.Printf("Rebuilt %v. The old files are in %s there; delete them when you no longer need them.\n", r, now.Old)
+		return nil
+	}
+	r.io.Printf("%s: %v\n", r.node, now)
+	if now.Stage != mysql.StageReady {
+		return nil
+	}
+	_, err := r.client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup, Resource: r.resource, Node: r.node}) // one that could not rejoin is stopped
+	return source.Coded(err)
+}

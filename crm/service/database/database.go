@@ -1,0 +1,187 @@
+// Package database carries the requests of "crm database", and those between the agents of a replicated database, to the agent of
+// the right node. It has no state. Parameters and paths always come from the answering node's own CIB. See agents/mysql/DESIGN.md.
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/mysql"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/service/cluster"
+	"systole/crm/view/readiness"
+	"systole/resources"
+)
+
+// Where the handlers are mounted.
+const (
+	AdminPath = api.PathCluster + "database"
+	PeerPath  = cluster.PeerPrefix + "database"
+)
+
+// Command is a task for a node's instance. Without a node, it is for the primary.
+type Command struct {
+	Task     mysql.Task `json:"task"`
+	Resource string     `json:"resource"`
+	Node     string     `json:"node,omitempty"`
+}
+
+// Ask sends a command through a running daemon. The task says what T is.
+func Ask[T mysql.Seeding | []mysql.Comparison](ctx context.Context, c *api.Client, command Command) (answer T, err error) {
+	err = c.Do(ctx, http.MethodPost, AdminPath, command, &answer)
+	return answer, err
+}
+
+// Opener returns [mysql.Daemon.Open]. The client takes node names as hosts, and must not be shared: a copy occupies a connection.
+func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io.ReadCloser, error) {
+	return func(ctx context.Context, node string, q mysql.Request) (io.ReadCloser, error) {
+		return api.OpenNode(ctx, peers, node, PeerPath, q)
+	}
+}
+
+// Server answers for one node. All fields are required.
+type Server struct {
+	Node   string
+	CIB    func() *cib.CIB
+	Agent  mysql.Agent
+	Native func(resources.AgentID) bool
+	// Lend is that of the node's secrets.
+	Lend func(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result
+}
+
+// AdminHandler answers [Ask], to root only.
+func (s Server) AdminHandler() http.Handler {
+	return api.RootOnly("work on a database", api.Stream(api.MaxBody, s.route))
+}
+
+// PeerHandler answers other daemons.
+func (s Server) PeerHandler() http.Handler {
+	stream := api.Stream(api.MaxBody, s.answer)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { stream.ServeHTTP(unbuffered{w}, r) })
+}
+
+// stalledAfter is when a node that takes no more data is given up.
+const stalledAfter = 2 * time.Minute
+
+// unbuffered sends each write at once.
+type unbuffered struct{ http.ResponseWriter }
+
+func (u unbuffered) Write(p []byte) (int, error) {
+	control := http.NewResponseController(u.ResponseWriter)
+	_ = control.SetWriteDeadline(time.Now().Add(stalledAfter)) // else TCP gives up, later
+	defer control.SetWriteDeadline(time.Time{})
+	n, err := u.ResponseWriter.Write(p)
+	if err != nil {
+		return n, err
+	}
+	return n, control.Flush()
+}
+
+func (s Server) route(ctx context.Context, c Command, w io.Writer) error {
+	if !slices.Contains([]mysql.Task{mysql.TaskRebuild, mysql.TaskProgress, mysql.TaskCompare}, c.Task) {
+		return fmt.Errorf("%q is not a task for a database", c.Task)
+	}
+	d, err := s.find(s.cluster(), c.Resource)
+	if err != nil {
+		return err
+	}
+	if c.Node == "" {
+		c.Node = d.Primary
+	}
+	q := mysql.Request{Resource: c.Resource, Task: c.Task}
+	switch c.Node {
+	case "":
+		return fmt.Errorf(`%s has no primary; see "crm health"`, c.Resource)
+	case s.Node:
+		return s.answer(ctx, q, w)
+	}
+	answer, err := s.Agent.Daemon.Open(ctx, c.Node, q)
+	if err != nil {
+		return err
+	}
+	defer answer.Close()
+	_, err = io.Copy(w, answer)
+	return err
+}
+
+func (s Server) answer(ctx context.Context, q mysql.Request, w io.Writer) error {
+	d, err := s.find(s.cluster(), q.Resource)
+	if err != nil {
+		return err
+	}
+	return s.withSecrets(ctx, d.Op, func(op resources.Op) error { return s.Agent.Answer(ctx, op, q, w) })
+}
+
+// checkWithin is how long an obstacle may take to pass. It leaves the check of a move time to answer.
+const checkWithin = 4 * time.Second
+
+// Obstacles returns this node's reasons against the switches of primaries that are part of a move.
+func (s Server) Obstacles(ctx context.Context, m readiness.Move) []readiness.Obstacle {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	now := s.cluster()
+	var reasons []string
+	for _, id := range m.Stops[s.Node] {
+		if d, err := s.find(now, id); err == nil && d.Primary == s.Node && d.LosesPrimary(m) {
+			reasons = append(reasons, fmt.Sprintf(`no replica of %s is ready to be promoted (see "crm health")`, id))
+		}
+	}
+	promoted := map[string]resources.Op{}
+	for _, id := range m.Starts[s.Node] {
+		if d, err := s.find(now, id); err == nil && d.Primary != "" && slices.Contains(d.Replicas, s.Node) {
+			promoted[id] = d.Op
+		}
+	}
+	reasons = append(reasons, api.FromAll(slices.Sorted(maps.Keys(promoted)), func(id string) string { return s.unready(ctx, promoted[id]) })...)
+	var all []readiness.Obstacle
+	for _, reason := range reasons {
+		if reason != "" {
+			all = append(all, readiness.Obstacle{Weight: readiness.Fatal, Text: reason})
+		}
+	}
+	return all
+}
+
+// unready is "" for a replica that is ready.
+func (s Server) unready(ctx context.Context, op resources.Op) string {
+	if err := s.withSecrets(ctx, op, func(op resources.Op) error { return s.Agent.CheckSwitch(ctx, op) }); err != nil {
+		return fmt.Sprintf("%s is not ready to be promoted on %s: %v", op.Resource, s.Node, err)
+	}
+	return ""
+}
+
+func (s Server) cluster() *readiness.Cluster { return readiness.Read(s.CIB().Root(), time.Now()) }
+
+func (s Server) find(now *readiness.Cluster, id string) (readiness.Database, error) {
+	d, found := now.Database(id, s.Node)
+	if !found || !s.Native(d.Op.Agent) {
+		return d, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("%s is not a replicated database: name a promotable clone of ocf:systole:mysql", id)}
+	}
+	return d, nil
+}
+
+// withSecrets also takes them out of the error.
+func (s Server) withSecrets(ctx context.Context, op resources.Op, work func(resources.Op) error) error {
+	res := s.Lend(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
+		if len(missing) > 0 {
+			return resources.Result{Reason: fmt.Sprintf(`the secret %s is not known on %s: set it with "crm resource secret set"`, strings.Join(missing, ", "), s.Node)}
+		}
+		op.Params = params
+		if err := work(op); err != nil {
+			return resources.Result{Reason: err.Error()}
+		}
+		return resources.Result{}
+	})
+	if res.Reason != "" {
+		return errors.New(res.Reason)
+	}
+	return nil
+}

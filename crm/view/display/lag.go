@@ -1,0 +1,47 @@
+package display
+
+import (
+	"strconv"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// Lag is how far a database replica is behind its primary, as its last monitor has published it.
+type Lag struct {
+	Resource, Node string
+	Seconds        *int // nil while it does not replicate
+}
+
+// String is the lag alone, for people.
+func (l Lag) String() string {
+	if l.Seconds == nil {
+		return "not replicating"
+	}
+	return strconv.Itoa(*l.Seconds) + " s behind"
+}
+
+// Lags are those of all running replicas, by node.
+func Lags(s *status.Status) (all []Lag) {
+	for _, id := range s.NodesByName {
+		n := &s.Nodes[id]
+		for _, r := range n.Active {
+			if lag, is := lagOf(&s.Resources[r], n); is {
+				all = append(all, lag)
+			}
+		}
+	}
+	return all
+}
+
+func lagOf(r *status.Resource, n *status.Node) (lag Lag, isReplica bool) {
+	if r.Kind != model.Primitive || !r.Promotable || r.Role == status.RolePromoted || !n.Online {
+		return lag, false
+	}
+	text, published := n.Attributes[r.BaseID+"-lag"]
+	lag = Lag{Resource: r.BaseID, Node: n.Name}
+	if seconds, err := strconv.Atoi(text); err == nil {
+		lag.Seconds = &seconds
+	}
+	return lag, published
+}

@@ -1,0 +1,51 @@
+package readiness
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// Database is a replicated database, as one node is to run it.
+type Database struct {
+	// Op has the node's parameters.
+	Op resources.Op
+	// Primary is the node with the promoted instance; "" if there is none.
+	Primary string
+	// Replicas are the nodes with the other instances.
+	Replicas []string
+}
+
+// Database finds one by the id of its primitive or of its clone.
+func (c *Cluster) Database(id, node string) (d Database, found bool) {
+	n, known := c.s.Node(node)
+	if !known {
+		return d, false
+	}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		top := &c.s.Resources[c.s.Top(r.Index)]
+		named := r.BaseID == id || top.ID == id
+		if !named || r.Kind != model.Primitive || !top.Promotable || agentOf(r).Type != "mysql" {
+			continue
+		}
+		d.Op, found = c.validateAll(r, n), true
+		switch {
+		case !r.IsActive():
+		case r.Role == status.RolePromoted:
+			d.Primary = c.s.NameOf(r.Active[0])
+		default:
+			d.Replicas = append(d.Replicas, c.s.NameOf(r.Active[0]))
+		}
+	}
+	return d, found
+}
+
+// LosesPrimary tells whether a move stops the primary, and leaves replicas running of which none would be promoted.
+func (d Database) LosesPrimary(m Move) bool {
+	stays := func(node string) bool { return !slices.Contains(m.Stops[node], d.Op.Resource) }
+	promoted := func(node string) bool { return slices.Contains(m.Starts[node], d.Op.Resource) }
+	return !stays(d.Primary) && slices.ContainsFunc(d.Replicas, stays) && !slices.ContainsFunc(d.Replicas, promoted)
+}
