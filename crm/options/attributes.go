@@ -25,7 +25,7 @@ var metaAttributes = []resources.Parameter{
 	truth("maintenance", "false", "Whether the resource is in maintenance mode, in which the cluster neither manages nor monitors it"),
 	number("master-max", "1", "The former name of promoted-max"),
 	number("master-node-max", "1", "The former name of promoted-node-max"),
-	span("max-start-time", "", "How long a start may take while it shows progress. The default is one hour, unless a start timeout is set or the resource is promotable"),
+	span("max-start-time", "", "How long a start may take while it shows progress. The default is one hour, unless the resource is promotable or has a start timeout; a unit's usual 100s does not count as one"),
 	text("migration-threshold", "INFINITY", "Number of failures after which the resource is moved off a node"),
 	choice("multiple-active", "stop_start", "What to do with a resource found running on several nodes: stop it everywhere and start it on one node (stop_start), stop it everywhere (stop_only), stop it only where it should not run (stop_unexpected), or leave it alone (block)",
 		"stop_start", "stop_only", "stop_unexpected", "block"),
