@@ -43,7 +43,12 @@ func (s *site) besideSlowStart(boot step) cause {
 	}
 	end := func(ctx context.Context, _ *netlab.Node) error {
 		started := []string{"cibadmin", "--query", "--xpath", `//lrm_resource[@id='slow']/lrm_rsc_op[@rc-code='0'][@operation!='stop']`}
-		if err := run(ctx, awaitIdle, started); err != nil {
+		err := run(ctx, awaitIdle, started)
+		for tries := 0; err != nil && ctx.Err() == nil && tries < 60; tries++ { // Pacemaker's wait can end before the start does
+			time.Sleep(time.Second)
+			err = run(ctx, started)
+		}
+		if err != nil {
 			return errors.Join(errors.New("the slow resource has not started; it needs the package resource-agents"), err)
 		}
 		return run(ctx, slowRole("Stopped"), awaitIdle, []string{"cibadmin", "--delete", "--xml-text", `<rsc_location id="slow-place"/>`},
