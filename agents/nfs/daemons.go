@@ -127,19 +127,22 @@ func end(ctx context.Context, spareRivals bool, names ...string) error {
 			if spareRivals && scope.Rival(p.PID) != "" {
 				continue
 			}
-			h, err := proc.Open(p.PID)
-			if err != nil {
-				continue // gone
-			}
-			ended := h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
-			h.Close()
-			if !ended {
+			if !endProcess(ctx, p.PID) {
 				return fmt.Errorf("%s (process %d) did not exit", name, p.PID)
 			}
 		}
 	}
 	// Other programs may have registered with rpcbind.
 	return process.EndAll(ctx, "the NFS server", func(pid int) bool { return scope.Has(pid) && !proc.Is(pid, named("rpcbind")) })
+}
+
+func endProcess(ctx context.Context, pid int) (ended bool) {
+	h, err := proc.Open(pid)
+	if err != nil {
+		return true
+	}
+	defer h.Close()
+	return h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 }
 
 // ending are the daemons that end with the server, in order.

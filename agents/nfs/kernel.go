@@ -23,9 +23,11 @@ import (
 type paths struct {
 	lib  string // what nfs-utils keeps
 	nfsd string // the kernel's own, mount point of nfsd
+	// anchor is a second mount point of nfsd. The server ends with the last mount, and Debian's package upgrade restarts the usual one.
+	anchor string
 }
 
-var system = paths{lib: "/var/lib/nfs", nfsd: "/proc/fs/nfsd"}
+var system = paths{lib: "/var/lib/nfs", nfsd: "/proc/fs/nfsd", anchor: "/run/systole-nfsd"}
 
 func (p paths) state(name string) string { return filepath.Join(p.lib, name) }
 

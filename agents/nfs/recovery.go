@@ -130,10 +130,21 @@ func (a *Server) letGo(ctx context.Context, s server) error {
 		case !errors.Is(err, unix.EBUSY):
 			return fmt.Errorf("cannot unmount %s: %w", next, err)
 		}
+		a.evict(ctx, next)
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s is in use: %v", next, mounts.Users(next))
 		case <-tick.C:
+		}
+	}
+}
+
+// evict ends the processes that use a mount. The NFS client's rpc.statd does if it was started after the server, as by a package upgrade.
+func (a *Server) evict(ctx context.Context, dir string) {
+	for _, u := range mounts.Users(dir) {
+		if u.PID != os.Getpid() && u.PID != 1 {
+			a.log.Warn("killing a process that blocks the unmount", "dir", dir, "process", u.String())
+			endProcess(ctx, u.PID)
 		}
 	}
 }

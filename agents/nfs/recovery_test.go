@@ -1,7 +1,9 @@
 package nfs
 
 import (
+	"log/slog"
 	"os"
+	"os/exec"
 	"slices"
 	"testing"
 
@@ -16,7 +18,7 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	if !nstest.IsolatedRoot(t) {
 		return
 	}
-	a, s := &Server{paths: paths{lib: t.TempDir()}}, server{infodir: t.TempDir()}
+	a, s := &Server{paths: paths{lib: t.TempDir()}, log: slog.New(slog.DiscardHandler)}, server{infodir: t.TempDir()}
 	mount := func(name, dir string) {
 		os.MkdirAll(a.paths.lib+dir, 0o755)
 		if err := unix.Mount(name, a.paths.lib+dir, "tmpfs", 0, ""); err != nil {
@@ -28,6 +30,11 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	if err := a.recall(s); err != nil {
 		t.Fatal(err)
 	}
+	statd := exec.Command("sleep", "60")
+	statd.Dir = a.paths.lib
+	if err := statd.Start(); err != nil {
+		t.Fatal(err)
+	}
 	mount("nested", "/rpc_pipefs")
 	mount("stacked", "")
 	if ours, other, err := a.bound(s); ours || other != "" || err == nil {
@@ -35,6 +42,9 @@ func TestLetGoOfRecoveryDirectory(t *testing.T) {
 	}
 	if err := a.letGo(t.Context(), s); err != nil {
 		t.Error(err)
+	}
+	if statd.Wait() == nil {
+		t.Error("the stop has waited for a process instead of ending it")
 	}
 	table, err := mounts.Read()
 	table = slices.DeleteFunc(table, func(m mounts.Mount) bool { return !mounts.Under(m.Point, a.paths.lib) })

@@ -20,6 +20,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
@@ -143,7 +145,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 			return fmt.Errorf("the kernel has no NFS server: %w", err)
 		}
 	}
-	if err := mounted("nfsd", a.paths.nfsd); err != nil {
+	if err := errors.Join(mounted("nfsd", a.paths.nfsd), mounted("nfsd", a.paths.anchor)); err != nil {
 		return err
 	}
 	if err := a.recall(s); err != nil {
@@ -231,6 +233,7 @@ func (a *Server) down(ctx context.Context, s server) error {
 	if err := end(ctx, false, s.ending()...); err != nil {
 		return err
 	}
+	_ = unix.Unmount(a.paths.anchor, unix.MNT_DETACH) // it may not be mounted, and holds no data
 	if s.infodir == "" {
 		return nil
 	}
