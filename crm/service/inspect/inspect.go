@@ -40,6 +40,11 @@ type Questions struct {
 	Ports     []uint16     `json:"ports"`
 	Addresses []netip.Addr `json:"addresses"` // that should be free
 	Hosts     []string     `json:"hosts"`     // that should answer: ADDRESS to a ping, HOST:PORT to a connection
+
+	Groups   []string `json:"groups,omitempty"`
+	Dirs     []string `json:"dirs,omitempty"`
+	Services []string `json:"services,omitempty"` // units, to be described with those behind them
+	Volumes  []string `json:"volumes,omitempty"`  // disks
 }
 
 // Machine is what one machine answers. What it does not have is missing from the maps.
@@ -71,6 +76,21 @@ type Machine struct {
 	Ports   map[uint16][]string `json:"ports"`  // the programs that listen there
 	Taken   []netip.Addr        `json:"taken"`  // those of the addresses for which another station answers
 	Silent  []string            `json:"silent"` // those of the hosts that do not answer
+
+	// Sites are all files in AnswersDir. Releases up to 1.1.0 report neither these nor the following.
+	Sites    map[string]Saved     `json:"sites"`
+	Groups   map[string]string    `json:"groups"` // their numbers
+	Dirs     map[string]Dir       `json:"dirs"`
+	Services map[string][]Service `json:"services"`
+	Volumes  map[string]Volume    `json:"volumes"`
+	Mirrors  Mirrors              `json:"mirrors"`
+	Exports  []string             `json:"exports"`
+}
+
+// Saved are the answers with which a machine was prepared for a site.
+type Saved struct {
+	Text    string    `json:"text"`
+	Written time.Time `json:"written"`
 }
 
 // Net is an address of the machine, with the length of its network.
@@ -122,17 +142,21 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Profiles = enforcedProfiles(os.DirFS("/"))
 	m.Distribution = setting("ID", "/usr/lib/os-release", "/etc/os-release")
 	m.Networkd = networkd()
-	var errs [4]error
+	var errs [5]error
 	m.Hostname, errs[0] = os.Hostname()
 	m.Nets, errs[1] = nets()
 	m.Disks, errs[2] = disks(ctx, "/sys/class/block", "/dev")
 	m.Units, errs[3] = units(ctx, q.Units)
 	m.DRBD, _ = output(ctx, "/sbin/modinfo", "--field", "version", "drbd") // most machines have none
+	m.Services, errs[4] = services(ctx, q.Services)
+	m.Dirs = dirs(q.Dirs)
+	m.Volumes = volumes(q.Volumes)
+	m.Mirrors = mirrors(ctx)
+	m.Exports = exports()
+	m.Groups = groups(q.Groups)
+	m.Sites = sites()
+	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 
-	saved := filepath.Join(AnswersDir, filepath.Base(q.Template))
-	if text, info := small(saved); info != nil {
-		m.Answers, m.Answered = text, info.ModTime()
-	}
 	for _, pattern := range q.Files {
 		if f, ok := file(pattern); ok {
 			m.Files[pattern] = f
@@ -163,6 +187,27 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 		}
 	}
 	return m, errors.Join(errs[:]...)
+}
+
+func sites() map[string]Saved {
+	all := map[string]Saved{}
+	paths, _ := filepath.Glob(AnswersDir + "/[^.]*")
+	for _, path := range paths {
+		if text, info := small(path); info != nil {
+			all[filepath.Base(path)] = Saved{text, info.ModTime()}
+		}
+	}
+	return all
+}
+
+func groups(names []string) map[string]string {
+	all := map[string]string{}
+	for _, name := range names {
+		if g, err := user.LookupGroup(name); err == nil {
+			all[name] = g.Gid
+		}
+	}
+	return all
 }
 
 // answerWithin is how long a host may take to answer.

@@ -1,0 +1,154 @@
+package inspect
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file surveys the directories that a service is to take to shared storage. It reads no file's contents.
+
+// Dir is a directory and what is in it.
+type Dir struct {
+	// Obstacle says why nothing can be mounted in its place, such as "is a mount point".
+	Obstacle string `json:"obstacle,omitempty"`
+	Files    int    `json:"files"`
+	Bytes    int64  `json:"bytes"`   // that its files take on the disk
+	Partial  bool   `json:"partial"` // the survey ran out of time, so there is more
+	// Users and Groups own files or appear in their ACLs. Numbers without a local name are left out.
+	Users  []string `json:"users"`
+	Groups []string `json:"groups"`
+	// Links are the first symbolic links to directories outside, with their targets.
+	Links map[string]string `json:"links"`
+}
+
+const (
+	surveyWithin = 5 * time.Second // for all directories together
+	mostLinks    = 16
+)
+
+func dirs(paths []string) map[string]Dir {
+	all := map[string]Dir{}
+	for _, path := range paths {
+		real, err := filepath.EvalSymlinks(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			all[path] = Dir{Obstacle: "cannot be read: " + err.Error()}
+		case real != path:
+			all[path] = Dir{Obstacle: "leads to " + real + " by a symbolic link; specify that directory"}
+		default:
+			all[path] = surveyDir(path, time.Now().Add(surveyWithin/time.Duration(len(paths))))
+		}
+	}
+	return all
+}
+
+// dirSurvey is one walk through a directory.
+type dirSurvey struct {
+	Dir
+	top        string
+	end        time.Time
+	uids, gids map[uint32]bool
+	counted    map[uint64]bool // the inodes that have several names
+}
+
+func surveyDir(top string, end time.Time) Dir {
+	s := dirSurvey{Dir{Links: map[string]string{}}, top, end, map[uint32]bool{}, map[uint32]bool{}, map[uint64]bool{}}
+	if err := filepath.WalkDir(top, s.visit); err != nil {
+		s.Obstacle = err.Error()
+	}
+	for uid := range s.uids {
+		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
+			s.Users = append(s.Users, u.Username)
+		}
+	}
+	for gid := range s.gids {
+		if g, err := user.LookupGroupId(strconv.Itoa(int(gid))); err == nil {
+			s.Groups = append(s.Groups, g.Name)
+		}
+	}
+	slices.Sort(s.Users)
+	slices.Sort(s.Groups)
+	return s.Dir
+}
+
+// visit returns the obstacle as an error.
+func (s *dirSurvey) visit(path string, entry fs.DirEntry, err error) error {
+	var st unix.Statx_t
+	if err != nil || unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS, &st) != nil {
+		return nil // the service is running, and removes files; the copy reports those that cannot be read
+	}
+	mounted := st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	switch {
+	case path == s.top && !entry.IsDir():
+		return errors.New("is not a directory")
+	case path == s.top && mounted:
+		s.Obstacle = "is a mount point; specify the directories in it"
+	case mounted:
+		return errors.New("contains the mount point " + path + "; unmount that, or specify the directories beside it")
+	case time.Now().After(s.end):
+		s.Partial = true
+		return filepath.SkipAll
+	case entry.Type() == fs.ModeSymlink:
+		s.noteLink(path)
+	case entry.Type().IsRegular():
+		s.count(st)
+	}
+	s.uids[st.Uid] = true
+	s.gids[st.Gid] = true
+	s.noteACLs(path)
+	return nil
+}
+
+func (s *dirSurvey) count(st unix.Statx_t) {
+	if s.counted[st.Ino] {
+		return
+	}
+	if st.Nlink > 1 {
+		s.counted[st.Ino] = true
+	}
+	s.Files++
+	s.Bytes += int64(min(st.Size, st.Blocks*512))
+}
+
+func (s *dirSurvey) noteLink(path string) {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() || len(s.Links) == mostLinks {
+		return
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if relative, _ := filepath.Rel(s.top, target); err == nil && !filepath.IsLocal(relative) {
+		s.Links[path] = target
+	}
+}
+
+func (s *dirSurvey) noteACLs(path string) {
+	var acl [4096]byte
+	for _, name := range []string{"system.posix_acl_access", "system.posix_acl_default"} {
+		if size, err := unix.Lgetxattr(path, name, acl[:]); err == nil {
+			noteNamed(acl[:size], s.uids, s.gids)
+		}
+	}
+}
+
+// noteNamed reads the named users and groups of an ACL, in the kernel's format.
+func noteNamed(acl []byte, uids, gids map[uint32]bool) {
+	const header, entry, namedUser, namedGroup = 4, 8, 0x02, 0x08
+	for at := header; at+entry <= len(acl); at += entry {
+		id := binary.LittleEndian.Uint32(acl[at+4:])
+		switch binary.LittleEndian.Uint16(acl[at:]) {
+		case namedUser:
+			uids[id] = true
+		case namedGroup:
+			gids[id] = true
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package inspect
+
+import (
+	"errors"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestDirs(t *testing.T) {
+	top, outside := t.TempDir(), t.TempDir()
+	write(t, top+"/sub/file", "12345")
+	if err := errors.Join(os.Link(top+"/sub/file", top+"/twin"), os.Symlink(outside, top+"/out"), os.Symlink("sub", top+"/in")); err != nil {
+		t.Fatal(err)
+	}
+	got := dirs([]string{top, top + "/in", top + "/twin", top + "/missing"})
+	if d := got[top]; d.Files != 1 || d.Bytes != 5 || d.Obstacle != "" || !reflect.DeepEqual(d.Links, map[string]string{top + "/out": outside}) {
+		t.Errorf("got %+v", d)
+	}
+	if len(got) != 3 || !strings.Contains(got[top+"/in"].Obstacle, "symbolic link") || got[top+"/twin"].Obstacle != "is not a directory" {
+		t.Errorf("got %+v", got)
+	}
+	if d := surveyDir("/proc", time.Now()); !d.Partial || !strings.Contains(d.Obstacle, "is a mount point") {
+		t.Errorf("got %+v", d)
+	}
+}
+
+const (
+	someACL  = "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x04\x00\x21\x00\x00\x00" + "\x08\x00\x04\x00\x04\x00\x00\x00"
+	someDump = "resource r {\n  on a {\n    device /dev/drbd4 minor 4;\n    address ipv6 [fd00::1]:7792;\n  }\n}\n"
+)
+
+func TestStorageFormats(t *testing.T) {
+	uids, gids := map[uint32]bool{}, map[uint32]bool{}
+	noteNamed([]byte(someACL), uids, gids)
+	if len(uids) != 1 || !uids[33] || !gids[4] {
+		t.Errorf("users %v, groups %v", uids, gids)
+	}
+	if got := mirrorsIn(someDump); !reflect.DeepEqual(got, Mirrors{[]int{4}, []int{7792}}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func FuzzStorageFormats(f *testing.F) {
+	f.Add(someACL)
+	f.Add(someDump)
+	f.Fuzz(func(t *testing.T, text string) {
+		ids := map[uint32]bool{}
+		noteNamed([]byte(text), ids, ids)
+		var superblock [superblockSize]byte
+		copy(superblock[:], text)
+		_, isExt4 := volumeOf(superblock)
+		if len(ids) > len(text)/8 || len(mirrorsIn(text).Minors) > strings.Count(text, "minor") || isExt4 && !strings.Contains(text, "\x53\xef") {
+			t.Errorf("more was found than %q has", text)
+		}
+	})
+}

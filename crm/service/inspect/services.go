@@ -1,0 +1,78 @@
+package inspect
+
+import (
+	"context"
+	"net/netip"
+	"path"
+	"strconv"
+	"strings"
+
+	"systole/agents/realserver/survey"
+	"systole/agents/systemd"
+)
+
+// This file describes the units that really run when a person names a service.
+
+// Service is a unit that does work of its own.
+type Service struct {
+	Name     string           `json:"name"`
+	Umbrella string           `json:"umbrella,omitempty"` // the unit behind which it was found
+	Users    []string         `json:"users"`
+	Groups   []string         `json:"groups"`
+	State    []string         `json:"state"`   // the directories of its StateDirectory=
+	Listens  []netip.AddrPort `json:"listens"` // where its main process does
+}
+
+// services returns the real units for each name, in the order in which they start. An active socket comes before its service.
+func services(ctx context.Context, names []string) (map[string][]Service, error) {
+	known, err := units(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string][]Service{}
+	for name, named := range known {
+		real, err := systemd.Config{}.RealUnits(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		umbrella := named.Name
+		if len(real) == 0 {
+			real, umbrella = []string{named.Name}, ""
+		}
+		for _, unit := range real {
+			found, err := describe(ctx, Service{Name: strings.TrimSuffix(unit, ".service"), Umbrella: umbrella})
+			if err != nil {
+				return nil, err
+			}
+			all[name] = append(all[name], found...)
+		}
+	}
+	return all, nil
+}
+
+func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property=User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy", "--", s.Name)
+	if err != nil {
+		return nil, err
+	}
+	list := func(property string) []string { return strings.Fields(lastValue(shown, property)) }
+	s.Users = list("User")
+	s.Groups = append(list("Group"), list("SupplementaryGroups")...)
+	states := "/var/lib"
+	if lastValue(shown, "DynamicUser") == "yes" {
+		states = "/var/lib/private"
+	}
+	for _, dir := range list("StateDirectory") {
+		s.State = append(s.State, path.Join(states, dir))
+	}
+	pid, _ := strconv.Atoi(lastValue(shown, "MainPID"))
+	s.Listens = survey.ListensAt(pid)
+
+	triggers, err := units(ctx, list("TriggeredBy"))
+	for _, name := range list("TriggeredBy") {
+		if u := triggers[name]; path.Ext(name) == ".socket" && (u.Active || u.Enabled) {
+			withSockets = append(withSockets, Service{Name: name})
+		}
+	}
+	return append(withSockets, s), err
+}
