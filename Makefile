@@ -43,6 +43,7 @@ export SYSTOLE_CASES ?= $(abspath $(CASES))
 export SYSTOLE_SPEC  ?= $(abspath $(RECORDED)/spec)
 export SYSTOLE_SCORE ?= $(abspath $(RECORDED)/tools/sched_score.py)
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
@@ -226,9 +227,9 @@ lab: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT));) \
+	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
-	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 

@@ -63,15 +63,24 @@ func templateCommand(t *template.Template) *command {
 		c.flags = func(fs *pflag.FlagSet) {
 			templateFlags(fs)
 			passwordFileFlag(fs)
-			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
+			fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
 			if t.Updates() {
-				fs.Bool("update", false, "bring a running site up to date, or change its host, aliases, app or webroot; shows the differences and keeps your edits")
+				fs.Bool("update", false, "bring a running "+t.Noun()+" up to date, or change its "+strings.Join(t.Changeable(), ", ")+"; shows the differences and keeps your edits")
+			}
+			if t.Removes() {
+				fs.Bool("remove", false, "take the service out of the cluster, and run it on this machine alone with its current data")
+				fs.Bool("keep-storage", false, "with --remove, mount the storage from /etc/fstab instead of copying the data back")
 			}
 		}
 		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
 			"Run the command with --apply on both machines, at once or in turn; in turn, you enter the values only on the first machine. Repeating the command on a machine that is already set up changes nothing. " +
 			"Without --apply, the command only prints the configuration and the steps that it would take."
 		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
+	}
+	if t.Removes() {
+		c.args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
+		c.example = "crm template service --apply name=pg units=postgresql dirs=/var/lib/postgresql,/etc/postgresql address=192.0.2.21\n" +
+			"crm template service --apply name=files exports=/srv/share address=192.0.2.22\ncrm template service --remove name=pg"
 	}
 	return c
 }
@@ -147,6 +156,33 @@ func tellTemplate(c *call, t siteTemplate) error {
 	return nil
 }
 
+// templateTask is what a template is asked to do, by the name of its option.
+type templateTask string
+
+const (
+	printSite  templateTask = "output"
+	applySite  templateTask = "apply"
+	updateSite templateTask = "update"
+	removeSite templateTask = "remove"
+)
+
+func (c *call) templateTask() (templateTask, error) {
+	tasks := slices.DeleteFunc([]templateTask{applySite, updateSite, removeSite}, func(t templateTask) bool {
+		set, _ := c.flags.GetBool(string(t))
+		return !set
+	})
+	if len(tasks) == 0 || c.flags.Changed("output") {
+		tasks = append(tasks, printSite)
+	}
+	switch {
+	case len(tasks) > 1:
+		return "", exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive", tasks[0], tasks[1])
+	case tasks[0] != removeSite && c.flags.Changed("keep-storage"):
+		return "", exit.Errorf(exit.Usage, "--keep-storage needs --remove")
+	}
+	return tasks[0], nil
+}
+
 func templateWriter(t *template.Template) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		given, _ := c.flags.GetStringArray("var")
@@ -154,21 +190,20 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		apply, _ := c.flags.GetBool("apply")
-		update, _ := c.flags.GetBool("update")
-		switch output := c.flags.Changed("output"); {
-		case apply && output:
-			return exit.Errorf(exit.Usage, "--apply and --output are mutually exclusive")
-		case update && (apply || output):
-			return exit.Errorf(exit.Usage, "--update cannot be combined with --apply or --output")
-		}
-		s, err := c.setup(ctx, t, apply || update)
+		task, err := c.templateTask()
 		if err != nil {
 			return err
 		}
-		if update {
-			return s.update(ctx, t, answers)
+		s, err := c.setup(ctx, t, task, answers)
+		switch {
+		case err != nil:
+			return err
+		case task == updateSite:
+			return s.update(ctx, answers)
+		case task == removeSite:
+			return s.remove(ctx, answers)
 		}
+		t, apply := s.template, task == applySite
 		if s.client == nil {
 			err = t.Complete(answers, s.Cluster, c.asker(ctx))
 		} else {
@@ -195,7 +230,7 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 				return fmt.Errorf("%w\nnothing was changed", err)
 			}
 			if apply {
-				return s.apply(ctx, t.Name, site, plan, secrets)
+				return s.apply(ctx, site, plan, secrets)
 			}
 			s.tell(site, plan)
 			if plan.Loaded {

@@ -20,19 +20,20 @@ func (s *setup) afterwards(ctx context.Context, site template.Site) string {
 	if !server.IsValid() {
 		return site.Afterwards()
 	}
-	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Template: site.Questions().Template, Hosts: []string{server.String()}})
+	running := "WARNING: the " + s.template.Noun() + " is running"
+	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Hosts: []string{server.String()}})
 	if err != nil {
-		return fmt.Sprintf("WARNING: the site is running, but %s could not be tested: %v\n", server, err)
+		return fmt.Sprintf("%s, but %s could not be tested: %v\n", running, server, err)
 	}
 	for _, m := range machines {
 		if len(m.Silent) > 0 {
-			return fmt.Sprintf("WARNING: the site is running, but %s cannot connect to %s; check the firewall, and where the server listens\n", m.Node, server)
+			return fmt.Sprintf("%s, but %s cannot connect to %s; check the firewall, and where the server listens\n", running, m.Node, server)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverAnswersWithin)
 	defer cancel()
 	if check != "tcp" && probe.Alive(ctx, server) != nil {
-		return fmt.Sprintf("WARNING: the site is running, but the server at %s does not answer; run crm health\n", server)
+		return fmt.Sprintf("%s, but the server at %s does not answer; run crm health\n", running, server)
 	}
 	return site.Afterwards()
 }

@@ -5,153 +5,24 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
-	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"text/tabwriter"
-	"time"
-
-	"github.com/google/renameio/v2"
 
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/cli/template"
-	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
-	"systole/crm/service/inspect"
 	"systole/crm/service/secret"
 	"systole/crm/status"
 )
 
-// This file sets up a site for two machines in a running cluster: it inspects the machines, carries out the steps of the one on which
-// it runs, and loads the configuration when no machine has steps left. crm/cli/template decides what the steps are.
-
-// setup is one run of a template in a running cluster.
-type setup struct {
-	*call
-	client  *api.Client
-	status  api.Status
-	choices []template.Choice
-	template.Cluster
-}
-
-// setup inspects the cluster for a template that can be applied. Where no daemon answers, the site is made on paper unless it is to be
-// applied, and the setup has no client.
-func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*setup, error) {
-	if !t.Applies() {
-		return &setup{}, nil
-	}
-	client, err := c.src.Client()
-	if err == nil {
-		_, err = client.Status(ctx)
-	}
-	switch {
-	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
-		return nil, source.Coded(err)
-	case err != nil && apply:
-		return nil, fmt.Errorf("%w\nthis command needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
-	case err != nil:
-		c.info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
-		return &setup{}, nil
-	}
-	s := &setup{call: c, client: client}
-	return s, s.look(ctx, t.Questions())
-}
-
-// look inspects the cluster and all its machines.
-func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
-	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Groups: map[string][]string{}, Attributes: map[string]map[string]string{}}
-	if s.Machines, err = s.steadyMachines(ctx, q); err != nil {
-		return source.Coded(err)
-	}
-	if len(s.Machines) < 2 {
-		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; run crm cluster token here, and crm cluster join on the second machine")
-	}
-	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
-		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
-	}
-	// The configuration is read last. If the other machine has loaded the site meanwhile, its address must not seem to be somebody else's.
-	if s.status, err = s.client.Status(ctx); err != nil {
-		return source.Coded(err)
-	}
-	doc, err := s.src.Read(ctx)
-	if err != nil {
-		return err
-	}
-	view := effective.Read(doc.Root(), s.now())
-	s.Options = view.Options()
-	s.Runs, s.Devices = inUse(doc.Root())
-	for _, n := range s.status.Nodes {
-		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
-		s.Addresses[n.Name] = at.Addr()
-		s.Attributes[n.Name] = view.Node(n.Name)
-		if n.Voter {
-			s.Voters++
-		}
-	}
-	for _, r := range view.Resources() {
-		s.Resources = append(s.Resources, r.ID)
-		for _, member := range r.Members {
-			s.Groups[r.ID] = append(s.Groups[r.ID], member.ID)
-		}
-	}
-	if app, found := siteApp(view); found {
-		s.URL = view.Params(app, nil)["url"]
-	}
-	return nil
-}
-
-// How long a template waits for another machine.
-const (
-	busyWithin   = 15 * time.Minute // it may be formatting a large disk
-	answerWithin = 10 * time.Second // its daemon may just be starting, or reloading for the watchdog
-)
-
-// steadyMachines inspects the machines at a time when no template is changing any of them.
-func (s *setup) steadyMachines(ctx context.Context, q inspect.Questions) ([]inspect.Machine, error) {
-	began := time.Now()
-	heard := began
-	told := false
-	for {
-		machines, err := inspect.Cluster(ctx, s.client, q)
-		busy := slices.IndexFunc(machines, func(m inspect.Machine) bool { return m.Busy })
-		silent := len(machines) == 2 && slices.ContainsFunc(machines, func(m inspect.Machine) bool { return m.Error != "" })
-		if !silent {
-			heard = time.Now()
-		}
-		mayAnswer := silent && time.Since(heard) < answerWithin
-		switch {
-		case err != nil || busy < 0 && !mayAnswer:
-			return machines, err
-		case busy < 0:
-		case time.Since(began) > busyWithin:
-			return nil, exit.Errorf(exit.Timeout, "crm template is still running on %s; try again when it has finished", machines[busy].Node)
-		case !told:
-			s.info("waiting for crm template on %s", machines[busy].Node)
-			told = true
-		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// plan inspects the machines for what a site needs.
-func (s *setup) plan(ctx context.Context, site template.Site) (template.Plan, error) {
-	if err := s.look(ctx, site.Questions()); err != nil {
-		return template.Plan{}, err
-	}
-	return site.Plan(s.Cluster)
-}
+// This file sets up a site for two machines in a running cluster: it carries out the steps of the machine on which
+// it runs, and loads the configuration when the plan says so. crm/cli/template decides what the steps are.
 
 // tellValues prints the site's values, and where they came from.
 func (s *setup) tellValues() {
@@ -169,22 +40,26 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 	if args := site.FencingSetup(s.Cluster); args != nil {
 		fmt.Fprintf(s.io.Err, "To do first: crm cluster fencing setup %s\n", strings.Join(args, " "))
 	}
-	for _, node := range slices.Sorted(maps.Keys(plan.Steps)) {
-		fmt.Fprintf(s.io.Err, "To do on %s:\n", node)
-		for _, step := range plan.Steps[node] {
-			fmt.Fprintf(s.io.Err, "  - %s\n", step.What)
-		}
+	steps := maps.Clone(plan.Steps)
+	summary := "The configuration will be loaded once all machines are prepared."
+	if h := plan.Handover; h != nil {
+		steps[plan.Creator] = slices.Concat(steps[plan.Creator], h.Before, []template.Step{{What: "load the configuration, which starts the service"}})
+		summary = h.Data
 	}
+	for _, node := range slices.Sorted(maps.Keys(steps)) {
+		s.tellSteps("To do on "+node, steps[node])
+	}
+	s.tellSteps("To do with the configuration", plan.Properties)
 	if !plan.Loaded {
-		fmt.Fprintf(s.io.Err, "The configuration will be loaded once all machines are prepared.\n%s\n", site.Price(s.Cluster))
+		fmt.Fprintf(s.io.Err, "%s\n%s\n", summary, site.Price(s.Cluster))
 		for _, warning := range site.Warnings(s.Cluster) {
 			s.warn("%s", warning)
 		}
 	}
 }
 
-// apply prepares this machine, and loads the site if it was the last one.
-func (s *setup) apply(ctx context.Context, name string, site template.Site, plan template.Plan, secrets []string) (err error) {
+// apply prepares this machine, and loads the site if the plan then says so.
+func (s *setup) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
 	prepared := plan.Steps[here] == nil
 	script := site.Script()
@@ -194,13 +69,13 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		return nil
 	case !slices.Contains(site.Nodes, here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
-	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
+	case plan.Steps[here] != nil || plan.LoadsOn(here):
 		s.tell(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
 			return err
 		}
 		question := "Run these steps on " + here + " now (y/n)? "
-		if prepared {
+		if prepared && plan.Handover == nil {
 			question = "Both machines are prepared. Load the configuration now (y/n)? "
 		}
 		if err := s.agreed(ctx, question); err != nil {
@@ -218,13 +93,14 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 			return err
 		}
 	}
-	loads := !plan.Loaded && len(plan.Steps) == 0
+	loads := plan.LoadsOn(here)
 	if prepared && !loads {
 		s.io.Printf("%s is already set up; nothing changed.\n", here)
 	}
 	switch {
-	case len(plan.Steps) > 0:
-		s.io.Printf("Next, on %s: crm template %s --apply\n", strings.Join(slices.Sorted(maps.Keys(plan.Steps)), " and "), name)
+	case loads:
+	case len(plan.Pending()) > 0:
+		s.tellNext(plan.Pending()...)
 		return nil
 	case plan.Loaded:
 		if s.running(ctx, site) != nil { // the other machine may have loaded it a moment ago
@@ -233,14 +109,25 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 			}
 		}
 		if err = s.running(ctx, site); err == nil {
-			s.io.Println("The site is running; there is nothing left to do.")
+			s.io.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun())
 		}
 		return err
 	}
 	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
 		return err
 	}
-	return s.load(ctx, site, script)
+	if err := s.load(ctx, site, plan, script); err != nil {
+		return err
+	}
+	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
+	return nil
+}
+
+// tellNext names the nodes on which the same command is still to be run.
+func (s *setup) tellNext(nodes ...string) {
+	if where := strings.Join(nodes, " and "); where != "" {
+		s.io.Printf("Next, on %s: %s\n", where, s.template.Command("--"+string(s.task)))
+	}
 }
 
 // agreedScript returns the configuration to load. Only a person can accept separate databases: after --yes, crm health warns of them.
@@ -263,25 +150,10 @@ func (s *setup) prepare(ctx context.Context, site template.Site, steps []templat
 	if err != nil {
 		return plan, fmt.Errorf("%w\nnothing was changed", err)
 	}
-	if err := s.carryOutAll(ctx, steps); err != nil {
+	if err := s.work(ctx, template.Work{Before: steps}, nil); err != nil {
 		return plan, err
 	}
 	return s.plan(ctx, site)
-}
-
-func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
-	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
-	if err != nil {
-		return source.Coded(err)
-	}
-	defer busy.Close()
-	for _, step := range steps {
-		if err := carryOut(ctx, step); err != nil {
-			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
-		}
-		s.io.Printf("Done: %s.\n", step.What)
-	}
-	return nil
 }
 
 // subshell runs commands without this one's options.
@@ -345,28 +217,22 @@ func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, e
 	return typed, err
 }
 
-// carryOut does a step, and syncs: the machine may be the next one to lose its power.
-func carryOut(ctx context.Context, step template.Step) error {
-	defer syscall.Sync()
-	if f := step.File; f.Path != "" {
-		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
-			return err
-		}
-		return renameio.WriteFile(f.Path, []byte(f.Text), 0o644, renameio.IgnoreUmask())
-	}
-	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
-	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
-	sh.Cancel = func() error { return sh.Process.Signal(syscall.SIGTERM) } // so that it can clean up
-	if said, err := sh.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(said)))
-	}
-	return nil
-}
-
 // load commits the configuration and waits until the site runs.
-func (s *setup) load(ctx context.Context, site template.Site, script string) error {
-	s.io.Println("Loading the configuration, and waiting for the site to start.")
-	if err := s.subshell().batch(ctx, "site.crm", strings.NewReader(script)); err != nil {
+func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan, script string) error {
+	var work template.Work
+	if plan.Handover != nil {
+		work = plan.Handover.Work
+	}
+	work.Before = slices.Concat(plan.Properties, work.Before)
+	commit := func() error {
+		s.io.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun())
+		return s.subshell().batch(ctx, "site.crm", strings.NewReader(script))
+	}
+	switch err := s.work(ctx, work, commit); {
+	case err == nil:
+	case plan.Handover != nil:
+		return err
+	default:
 		plan, differs := s.plan(ctx, site)
 		if differs != nil || !plan.Loaded {
 			return err

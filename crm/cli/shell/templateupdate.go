@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,8 +25,9 @@ import (
 // replacedFiles keeps the files that updates have changed, where no server reads them.
 const replacedFiles = "/var/backups/systole"
 
-func (s *setup) update(ctx context.Context, t *template.Template, changes map[string]string) error {
-	u, err := t.Update(s.Cluster, s.status.Node, changes, s.now().Format(time.DateOnly))
+func (s *setup) update(ctx context.Context, changes map[string]string) error {
+	delete(changes, "name")
+	u, err := s.template.Update(s.Cluster, s.status.Node, changes, s.now().Format(time.DateOnly))
 	if err != nil {
 		return err
 	}
@@ -35,14 +37,21 @@ func (s *setup) update(ctx context.Context, t *template.Template, changes map[st
 		}
 	}
 	if u.Next != "" {
-		s.io.Printf("Next, on %s: crm template %s --update\n", u.Next, t.Name)
+		s.tellNext(u.Next)
 		return nil
 	}
-	s.io.Println("The site is up to date.")
+	s.io.Printf("The %s is up to date.\n", s.template.Noun())
 	return nil
 }
 
 func (s *setup) updateHere(ctx context.Context, u template.Update) error {
+	if err := s.look(ctx, u.To.Questions(s.Cluster)); err != nil {
+		return err
+	}
+	work, err := u.Plan(s.Cluster)
+	if err != nil {
+		return fmt.Errorf("%w\nnothing was changed", err)
+	}
 	revisions, err := u.Revisions(readIfExists)
 	if err != nil {
 		return err
@@ -56,11 +65,14 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 			return fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
-	for _, step := range u.Steps() {
+	for _, step := range slices.Concat(work.Before, work.After) {
 		s.io.Printf("Then: %s.\n", step.What)
 	}
 	if u.Active && u.To.Lamp().OwnApp {
 		s.io.Println("Then: close the files that hold the database password to this machine's other users.")
+	}
+	for _, warning := range u.Warnings(s.Cluster) {
+		s.warn("%s", warning)
 	}
 	if s.set.dryRun {
 		return nil
@@ -71,13 +83,8 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	if err := s.revise(ctx, revisions); err != nil {
 		return err
 	}
-	if err := s.carryOutAll(ctx, u.Steps()); err != nil {
+	if err := s.work(ctx, work, func() error { return s.updateShared(ctx, u) }); err != nil {
 		return err
-	}
-	if u.Active {
-		if err := s.updateShared(ctx, u); err != nil {
-			return fmt.Errorf("%w\nthe update is not finished; fix this error, and run the command again", err)
-		}
 	}
 	if err := errors.Join(carryOut(ctx, u.Finish()), idle(ctx, s.src)); err != nil {
 		return err
@@ -85,13 +92,22 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	return s.running(ctx, u.To)
 }
 
-// updateShared changes what both machines have in common.
-func (s *setup) updateShared(ctx context.Context, u template.Update) error {
-	files := site.Site{Lamp: u.To.Lamp(), Dir: site.Dir}
-	if err := files.HidePasswords(); err != nil {
-		return err
+// updateShared lets the active machine change what both have in common.
+func (s *setup) updateShared(ctx context.Context, u template.Update) (err error) {
+	if !u.Active {
+		return nil
 	}
-	return s.commitConfiguration(ctx, u)
+	if lamp := u.To.Lamp(); lamp.OwnApp {
+		files := site.Site{Lamp: lamp, Dir: site.Dir}
+		err = files.HidePasswords()
+	}
+	if err == nil {
+		err = s.commitConfiguration(ctx, u)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nthe update is not finished; fix this error, and run the command again", err)
+	}
+	return nil
 }
 
 func (s *setup) tellSkipped(where string, skipped []string) {
@@ -143,6 +159,9 @@ func (s *setup) previewConfiguration(ctx context.Context, u template.Update) err
 
 // revise writes the files, and puts all of them back if a server refuses one.
 func (s *setup) revise(ctx context.Context, revisions []template.Revision) error {
+	if revisions == nil {
+		return nil
+	}
 	kept := filepath.Join(replacedFiles, s.now().Format("20060102-150405"))
 	for _, r := range revisions {
 		if current, err := readIfExists(r.Path); err != nil || current != r.Before {

@@ -3,7 +3,7 @@ package template
 import "slices"
 
 // All are the templates.
-var All = slices.Concat(fromExamples, pairs)
+var All = slices.Concat(pairs, fromExamples)
 
 var fromExamples = []*Template{
 	{

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/control/risk"
 	"systole/crm/service/fencesetup"
 	"systole/resources"
 )
@@ -19,7 +20,7 @@ const afterCrash = "after-crash"
 var (
 	afterCrashVariable = Variable{
 		Name: afterCrash, Meaning: "what should happen when the active machine crashes", Default: "wait", kind: oneOf("wait", "fence", "takeover"),
-		found: "detected: the cluster's fence devices or witness", find: findAfterCrash,
+		found: "detected: the cluster's fence devices, witness or options", find: findAfterCrash,
 		Prices: []string{
 			"wait      the site stays down until you confirm that the machine is off; the data is safe",
 			"fence     the other machine resets it and takes over; needs a BMC, a hypervisor, a shared disk or a witness",
@@ -28,7 +29,7 @@ var (
 	}
 	deadlineVariable = Variable{
 		Name: "takeover-deadline", Meaning: "how long a machine may be silent before the other takes over", Default: "30s",
-		kind: kind{"a time", parseDeadline}, when: "after_crash=takeover",
+		kind: kind{"a time", parseDeadline}, find: findDeadline, when: "after_crash=takeover",
 	}
 )
 
@@ -72,11 +73,27 @@ var fenceOptions = kind{fenceSettings.what, func(s string) (value, error) {
 	return fenceSettings.parse(s)
 }}
 
+// findAfterCrash also keeps the choice of an earlier site, because it holds for the whole cluster.
 func findAfterCrash(c Cluster, _ values) string {
-	if c.Devices || c.Voters >= 3 {
+	_, waived := c.Options.Lookup(risk.Waiver)
+	switch {
+	case c.Devices || c.Voters >= 3:
 		return "fence"
+	case c.takesOverEverything():
+		return "takeover"
+	case waived && c.Runs:
+		return "wait"
 	}
 	return ""
+}
+
+func (c Cluster) takesOverEverything() bool {
+	return c.Options.Text("two-node-takeover") == "everything"
+}
+
+func findDeadline(c Cluster, _ values) string {
+	deadline, _ := c.Options.Lookup("takeover-deadline")
+	return deadline
 }
 
 func findFencing(c Cluster, v values) string {
@@ -98,7 +115,7 @@ func findFencing(c Cluster, v values) string {
 // implyAfterCrash adds the answer that follows from the others.
 func (t *Template) implyAfterCrash(answers map[string]string) {
 	switch _, given := answers[afterCrash]; {
-	case given || t.Name != lampPair:
+	case given || !t.stores():
 	case answers["takeover-deadline"] != "":
 		answers[afterCrash] = "takeover"
 	case answers["fencing"] == "none":

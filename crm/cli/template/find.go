@@ -25,11 +25,25 @@ type Cluster struct {
 	Groups     map[string][]string          // their members
 	Attributes map[string]map[string]string // of each node
 	URL        string                       // of a site that lamp-pair has made
+	Here       string                       // the node on which the template runs
+	Units      map[string]Managed           // the units that are resources, without ".service"
+	Mounts     map[string]string            // by directory: the resource that mounts it
+	NFSServer  string                       // the resource that runs the kernel's NFS server
+	VirtualIPs map[string]string            // by resource
+}
+
+// Managed is the resource of a unit.
+type Managed struct {
+	ID    string
+	Clone string // the clone around it, if any
 }
 
 // Questions are what must be known of the machines to find values.
 func (t *Template) Questions() inspect.Questions {
-	q := inspect.Questions{Template: t.Name, Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{databaseDir}, databases...)}
+	q := inspect.Questions{Template: t.key(), Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{t.activeSign()}, databases...)}
+	q.Files = append(q.Files, usualData()...)
+	q.Services = items(t.subject["units"])
+	q.Dirs = t.subject.directories()
 	q.Ports = []uint16{httpPort, httpsPort}
 	for _, web := range slices.Sorted(maps.Keys(webs)) {
 		for _, p := range webs[web] {
@@ -42,7 +56,7 @@ func (t *Template) Questions() inspect.Questions {
 // saved reads the answers with which a machine was prepared.
 func (t *Template) saved(text string) map[string]string {
 	answers := map[string]string{}
-	if t.Updates() && text != "" {
+	if t.Name == lampPair && text != "" {
 		answers["edition"] = firstEdition // which did not save its number
 	}
 	for line := range strings.Lines(text) {

@@ -100,7 +100,12 @@ var (
 		return value{text: a.text}, err
 	}}
 
-	// storage has the part kind. With "nfs" it has the part server, and with "disk" the parts 1 and 2.
+	resourceID = matching("a resource", `^[A-Za-z_][\w.-]*$`, "web")
+	directory  = kind{file.what, func(s string) (value, error) { return file.parse(strings.TrimSuffix(s, "/")) }}
+
+	// anyStorage also has the kind "shared", with the parts of "disk".
+	anyStorage = kind{"DISK, DISK,DISK, shared:DISK or SERVER:/EXPORT", parseAnyStorage}
+	// storage has the parts kind and on. With "nfs" it has the part server, and with "disk" the parts 1 and 2.
 	storage = kind{"DISK, DISK,DISK or SERVER:/EXPORT", parseStorage}
 )
 
@@ -109,7 +114,7 @@ func parseStorage(s string) (v value, err error) {
 		if _, err = webHost.parse(server); err == nil && export != "" {
 			_, err = file.parse("/" + export)
 		}
-		return value{text: s, parts: map[string]string{"kind": "nfs", "server": server}}, err
+		return value{text: s, parts: map[string]string{"kind": "nfs", "on": "nfs", "server": server}}, err
 	}
 	if !strings.HasPrefix(s, "/") {
 		return value{}, fmt.Errorf("%q is neither a disk such as /dev/sdb nor an export such as nas:/srv/site", s)
@@ -119,8 +124,33 @@ func parseStorage(s string) (v value, err error) {
 	}
 	if v, err = listOf(2, "disks", file).parse(s); err == nil {
 		v.parts["kind"] = "disk"
+		v.parts["on"] = "disks"
 	}
 	return v, err
+}
+
+func parseAnyStorage(s string) (value, error) {
+	disks, shared := strings.CutPrefix(s, "shared:/")
+	if !shared {
+		return parseStorage(s)
+	}
+	v, err := parseStorage("/" + disks)
+	if err == nil {
+		v.text = s
+		v.parts["kind"] = "shared"
+	}
+	return v, err
+}
+
+// orNone adds the part any, which is "yes" or "no".
+func orNone(k kind) kind {
+	return kind{k.what + ", or none", func(s string) (value, error) {
+		if s == "none" {
+			return value{text: s, parts: map[string]string{"any": "no"}}, nil
+		}
+		v, err := k.parse(s)
+		return value{text: v.text, parts: map[string]string{"any": "yes"}}, err
+	}}
 }
 
 func oneOf(words ...string) kind {

@@ -20,6 +20,7 @@ const (
 	ChallengeDir = "/var/www/systole-acme"
 	// databaseDir exists only on the active machine.
 	databaseDir = "/srv/site/mysql"
+	storageMark = "/etc/systole/site/storage"
 	ownDir      = "/srv/site/www"
 )
 
@@ -34,7 +35,7 @@ var (
 
 var (
 	databaseFile  = siteFile{name: "my.cnf", path: "/etc/systole/site/my.cnf", activate: "crm resource restart db"}
-	mirrorFile    = siteFile{name: "site.res", path: "/etc/drbd.d/systole-site.res", check: "drbdadm dump site"}
+	mirrorFile    = mirrorFileOf(unnamedGroup)
 	apacheTLSFile = siteFile{name: "apache-tls.conf", path: "/etc/apache2/sites-enabled/systole-site-tls.conf", check: "apache2ctl -t"}
 	webFiles      = map[string][]siteFile{
 		"apache": {
@@ -67,6 +68,7 @@ func lampNeeds(v values) needs {
 		files:   append([]siteFile{databaseFile}, webFiles[v["web"]]...),
 	}
 	n.apparmor = lampRules(v)
+	n.disk = smallestDisk
 	if v["app"] != "own" {
 		n.packages = append(n.packages,
 			debian{"wordpress", []string{v["wordpress"] + "/wp-includes/version.php"}},
@@ -88,22 +90,17 @@ func lampNeeds(v values) needs {
 	if isMySQL(v["database"]) {
 		n.secrets = append(n.secrets, "db test_passwd")
 	}
-	if v["storage_kind"] == "nfs" {
-		n.packages = append(n.packages, debian{"nfs-common", []string{"/sbin/mount.nfs"}})
-		n.hosts = []string{v["storage_server"] + ":2049"}
-		return n
-	}
-	n.packages = append(n.packages, debian{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, debian{"e2fsprogs", []string{"/sbin/mkfs.ext4"}})
-	n.modules = []string{"drbd"}
-	n.disabled = []string{"drbd"}
-	n.ports[7788] = nil
-	n.files = append(n.files, mirrorFile)
-	return n
+	return n.withStorage(v)
 }
 
 // lampValues adds what follows from the variables.
 func lampValues(v values) values {
 	v = v.with("scheme", "http").with("start", "parallel")
+	v["mount"] = "/srv/site"
+	v["mark"] = storageMark
+	v["minor"] = "0"
+	v["mount_options"] = "noatime,sync"
+	v = storageValues(v)
 	v["challenges"] = ChallengeDir
 	v["docroot"] = v["wordpress"]
 	v["content"] = "/srv/site/wp-content"
@@ -120,6 +117,31 @@ func lampValues(v values) values {
 		v["same_files"] += " " + mirrorFile.path
 	}
 	return v
+}
+
+// lampCreator is the same whichever machine asks, so that two runs at once do not both create data. If it is still open, it is the
+// one with the smaller disk, because DRBD refuses a second side that cannot hold what the first has.
+func (p *planner) lampCreator() string {
+	a, b := p.side(0), p.side(1)
+	if a.mark != hasData && (b.mark == hasData || b.disk.Size < a.disk.Size) {
+		return b.Node
+	}
+	return a.Node
+}
+
+func (p *planner) lampStorage(i int) {
+	s := p.side(i)
+	creates := s.Node == p.plan.Creator && s.mark != hasData
+	switch {
+	case !creates:
+		p.secondSide(i)
+	case p.values["storage_kind"] == "nfs":
+		p.add(s.Machine, s.step("create the database and the site's directories in "+s.name, "create.sh"))
+	case s.mark == secondHalf:
+		p.refuse("%s on %s was set up earlier as the empty half of the mirror. However, it is the smaller of the two disks, so the initial data must be created on it. Erase the disk with wipefs --all", s.name, s.Node)
+	case p.mayFormat(i):
+		p.add(s.Machine, s.step("format the blank disk "+s.name+" as a mirror, and create the database and the site's directories on it", "create.sh"))
+	}
 }
 
 // isMySQL tells MySQL's server from MariaDB's.

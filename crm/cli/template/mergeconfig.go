@@ -70,7 +70,28 @@ func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element
 			next++
 		}
 	}
+	if wanted.Name() == "group" && !slices.IsSortedFunc(known(original.Children(), wanted), inOrderOf(wanted)) {
+		reorder(children, wanted)
+	}
 	return children
+}
+
+// reorder sorts the children that wanted has too. The others keep their places.
+func reorder(children []*cib.Element, wanted *cib.Element) {
+	sorted := slices.SortedFunc(slices.Values(known(children, wanted)), inOrderOf(wanted))
+	for i, c := range children {
+		if wanted.IndexFunc(sameAs(c)) >= 0 {
+			children[i], sorted = sorted[0], sorted[1:]
+		}
+	}
+}
+
+func known(children []*cib.Element, to *cib.Element) []*cib.Element {
+	return slices.DeleteFunc(slices.Clone(children), func(c *cib.Element) bool { return to.IndexFunc(sameAs(c)) < 0 })
+}
+
+func inOrderOf(parent *cib.Element) func(a, b *cib.Element) int {
+	return func(a, b *cib.Element) int { return parent.IndexFunc(sameAs(a)) - parent.IndexFunc(sameAs(b)) }
 }
 
 // sameAs recognises a name-value pair by its name, because each tool makes up other IDs.

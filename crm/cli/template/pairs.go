@@ -2,26 +2,32 @@ package template
 
 import "slices"
 
-// This file is the catalog of the sites for two machines. Their texts are in sites/.
+// This file is the catalog of the sites for two machines. Their texts are in sites/ and service/.
 
 // pairSite is what a template for two machines has besides its variables.
 type pairSite struct {
-	// main are resources that only this site has. The site is loaded if the cluster has one of them.
+	// main are resources that only this site has, without the prefix of its name. The site is loaded if the cluster has one of them.
 	main  []string
 	needs func(values) needs
 	// derive adds values that follow from the variables. It may be nil.
 	derive func(values) values
+	// check refuses values that do not fit together. It may be nil.
+	check func(values) error
+	// storage plans one machine's side of the storage, and what depends on it. It is nil for a site without data.
+	storage func(*planner, int)
+	update  *updating // nil if a running site cannot be updated
 }
 
 // needs are what a site asks of both machines.
 type needs struct {
 	packages  []debian
 	modules   []string
+	disk      int64               // the smallest, in bytes
 	users     []string            // they own files of the site, so they need the same number on both machines
 	ports     map[uint16][]string // the programs that may listen there before the site is loaded
 	addresses []string            // that the cluster will have
 	hosts     []string            // that must answer, as in inspect.Questions
-	unit      string              // that the cluster runs
+	units     []string            // that the cluster runs
 	stopped   []string            // units whose servers the cluster runs in their place
 	disabled  []string            // units that must not start at boot
 	apparmor  map[string][]string // the rules that a program needs if it is confined
@@ -49,19 +55,18 @@ type debian struct {
 var pairs = []*Template{
 	{
 		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit; copies no data",
-		pair: &pairSite{main: []string{"service"}, derive: vipValues, needs: func(v values) needs {
-			return needs{unit: v["service"], disabled: []string{v["service"]}}
-		}},
+		pair: &pairSite{main: []string{"service"}, derive: vipValues, needs: vipNeeds},
 		Variables: pairVariables(
+			Variable{Name: "name", Meaning: "a name that tells this virtual IP from the cluster's other sites", Default: "none", kind: siteName, asked: never, leads: true, unsaved: true},
 			Variable{Name: "service", Meaning: "the systemd unit that serves clients on the virtual IP", Default: "nginx", kind: unit, asked: always,
 				found: "detected: the only such server that runs or is installed", find: findService},
 			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" runs it on both machines, so that only the virtual IP moves; \"once\" runs it only on the machine that has the virtual IP", Default: "both",
 				kind: oneOf("both", "once"), asked: never},
+			Variable{Name: "clone", Default: "new", kind: resourceID, asked: never, recorded: true, unsaved: true, find: findClone, follows: "service"},
 			Variable{Name: "port", Meaning: "the port on which the server is checked", Default: "80", kind: port, asked: never, find: findServerPort, follows: "service"},
-			Variable{Name: "check", Default: "auto", kind: serverCheck, asked: never, find: findServerCheck, follows: "port",
-				Meaning: "a page that must return status 200; \"tcp\" tests only the connection, and \"alive\" that the server is not hung; " +
-					"\"auto\" is alive for nginx, HAProxy and Apache, and none for other units"}),
+			checkVariable(findServerCheck)),
 	},
+	serviceTemplate(),
 	{
 		Name: "lvs-pair", Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
 		pair: &pairSite{main: []string{"directors"}, needs: func(v values) needs {
@@ -83,17 +88,12 @@ var pairs = []*Template{
 	},
 	{
 		Name: lampPair, Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server",
-		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues},
+		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues, storage: (*planner).lampStorage, update: lampUpdating()},
 		Variables: pairVariables(
 			Variable{Name: "storage", Meaning: "where the database and the uploads are stored: either an NFS export, or a blank disk in each machine (mirrored by DRBD)", Default: "/dev/sdb",
 				kind: storage, asked: always,
 				found: "detected: the only blank disk of each machine", find: findDisks},
-			Variable{Name: "mirror", Meaning: "the machines' addresses for DRBD's traffic", Default: "10.77.0.11,10.77.0.12", kind: addresses(2), asked: always,
-				found: "detected: the cluster's addresses", find: findMirror, when: "storage_kind=disk"},
-			Variable{Name: "hostnames", Meaning: "the host names of the machines, as printed by uname -n", Default: "{nodes}", kind: hostnames, asked: never, find: findHostnames, when: "storage_kind=disk"},
-			Variable{Name: "drbd", Meaning: "the version of DRBD in the kernel", Default: "8", kind: oneOf("8", "9"), asked: never, find: findDRBD, when: "storage_kind=disk"},
-			Variable{Name: "nfs-options", Meaning: "the NFS mount options; with NFS 4, a failover waits until the failed machine's locks have expired", Default: "vers=3,hard,nolock",
-				kind: mountOptions, asked: never, when: "storage_kind=nfs"},
+			mirrorVariable, hostnamesVariable, drbdVariable, nfsOptionsVariable,
 			Variable{Name: "host", Meaning: "the host name or address in the site's URL", Default: "{address.host}", kind: webHost},
 			Variable{Name: "aliases", Meaning: "the site's other host names", Default: "none", kind: hostAliases, asked: never},
 			Variable{Name: "app", Meaning: "what the site runs: a new WordPress from the distribution, or your own site, which crm site import brings in",
@@ -119,13 +119,14 @@ func pairVariables(own ...Variable) []Variable {
 	if slices.ContainsFunc(own, func(v Variable) bool { return v.Name == afterCrash }) {
 		fencingAsked = always // whoever has chosen to fence has no use for the default
 	}
-	return slices.Concat([]Variable{
+	rest := slices.IndexFunc(own, func(v Variable) bool { return !v.leads })
+	return slices.Concat(own[:rest], []Variable{
 		{Name: "address", Meaning: "the virtual IP that clients connect to; choose an unused address", Default: "10.77.0.100", kind: anyAddress, asked: always},
 		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always,
 			found: "detected: the cluster's members", find: findNodes},
 		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC on the same network as that address", Default: "eth0", kind: device, asked: always,
 			found: "detected: the machines' networks", find: findInterface, follows: "address"},
-	}, own, []Variable{
+	}, own[rest:], []Variable{
 		{Name: "fencing", Meaning: "how to fence an unresponsive machine: with a new fence device, with a witness and watchdogs, with the cluster's existing fence devices, or not at all",
 			Default: "none", kind: fencingKind(), find: findFencing, asked: fencingAsked, follows: afterCrash},
 		{Name: "fence-options", Meaning: "the settings for crm cluster fencing setup, which asks for those that are missing", Default: "none",

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"maps"
@@ -11,17 +12,18 @@ import (
 	text "text/template"
 
 	"systole/crm/clitext"
+	"systole/crm/exit"
 	"systole/crm/service/fencesetup"
 	"systole/crm/service/inspect"
 )
 
 // This file renders a site for two machines. It has too many variants to be an example with other literals, so its files are Go templates.
 
-//go:embed sites edition1 edition2
+//go:embed sites service edition1 edition2
 var siteFiles embed.FS
 
 var (
-	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*") })
+	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "service/*") })
 	// formerTexts have the files of lamp-pair's earlier editions in place of today's.
 	formerTexts = map[string]func() *text.Template{
 		firstEdition:  sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition2/*", "edition1/*") }),
@@ -32,13 +34,17 @@ var (
 func parseTexts(patterns ...string) *text.Template {
 	functions := text.FuncMap{"split": items, "host": host, "mysql": isMySQL, "script": fencesetup.ScriptText}
 	functions["private"] = privatePatterns
+	functions["members"] = membersIn
+	functions["id"] = idPart
+	functions["words"] = func(list string) string { return strings.Join(items(list), " ") }
+	functions["uuid"] = uuidOf
 	functions["installer"] = func() string { return installerPattern }
 	return text.Must(text.New("").Option("missingkey=error").Funcs(functions).ParseFS(siteFiles, patterns...))
 }
 
 // items are those of a variable that is a list, or none.
 func items(list string) []string {
-	if list == "none" {
+	if list == "none" || list == "" {
 		return nil
 	}
 	return strings.Split(list, ",")
@@ -76,10 +82,23 @@ func host(address string) string {
 }
 
 // pairSite makes the site of settled values.
-func (t *Template) pairSite(s *settings, today string) Site {
+func (t *Template) pairSite(s *settings, today string) (Site, error) {
 	v := s.flat().with("template", t.Name).with("today", today)
-	v["stateless"] = ""
-	if t.Name != lampPair && v["runs"] != "once" { // no data is tied to the address, so it need not wait for fencing
+	if t.pair.check != nil {
+		if err := t.pair.check(v); err != nil {
+			return Site{}, exit.With(exit.DataErr, err)
+		}
+	}
+	t = t.named(v["name"])
+	v["noun"] = t.Noun()
+	v["prefix"] = t.prefix()
+	v["group"] = cmp.Or(t.site, unnamedGroup)
+	v["attribute"] = t.key()
+	v["stores"], v["stateless"] = "", ""
+	switch {
+	case t.stores():
+		v["stores"] = "yes"
+	case v["runs"] != "once": // no data is tied to the address, so it need not wait for fencing
 		v["stateless"] = "yes"
 	}
 	if t.pair.derive != nil {
@@ -99,12 +118,14 @@ func (t *Template) pairSite(s *settings, today string) Site {
 	}
 	var answers strings.Builder
 	for _, variable := range t.Variables {
-		if value, used := s.values[variable.Name]; used && (value.text != s.expand(variable.Default) || !strings.Contains(variable.Default, "{")) { // else it follows another
+		value, used := s.values[variable.Name]
+		implied := value.text == s.expand(variable.Default) && variable.implicit()
+		if used && !implied {
 			fmt.Fprintf(&answers, "%s=%s\n", variable.Name, value.text)
 		}
 	}
-	site.answers = File{path.Join(inspect.AnswersDir, t.Name), answers.String()}
-	return site
+	site.answers = File{path.Join(inspect.AnswersDir, t.key()), answers.String()}
+	return site, nil
 }
 
 // Price says what happens when a machine fails, and what that may cost.

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/control/risk"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
 )
@@ -22,6 +22,29 @@ type Plan struct {
 	Loaded bool              // the cluster has the site's configuration
 	// Creator is the node that creates the passwords and the data. There is none once the site is loaded.
 	Creator string
+	// Properties are set just before the configuration is loaded.
+	Properties []Step
+	// Handover is nil unless a running service passes to the cluster.
+	Handover *Handover
+}
+
+// Pending are the nodes on which the template has yet to run, apart from one that [Plan.LoadsOn].
+func (p Plan) Pending() []string {
+	if p.Handover == nil {
+		return slices.Sorted(maps.Keys(p.Steps))
+	}
+	if p.Handover.Awaits != nil {
+		return p.Handover.Awaits
+	}
+	return []string{p.Creator}
+}
+
+// LoadsOn says whether a node is to load the configuration now.
+func (p Plan) LoadsOn(node string) bool {
+	if p.Handover == nil {
+		return !p.Loaded && len(p.Steps) == 0
+	}
+	return node == p.Creator && p.Steps[node] == nil && p.Handover.Awaits == nil
 }
 
 // Step is one change of a machine: it writes a file, or runs a script with sh -e.
@@ -31,13 +54,19 @@ type Step struct {
 	Script string
 }
 
-// Questions are what must be known of the machines for [Site.Plan].
-func (s Site) Questions() inspect.Questions {
+// Questions are what must be known of the machines for [Site.Plan]. c has the answers to the template's questions.
+func (s Site) Questions(c Cluster) inspect.Questions {
 	n, q := s.needs, s.template.Questions()
-	q.Units = slices.Concat(q.Units, n.stopped, n.disabled)
-	q.Users = append(q.Users, n.users...)
+	q.Units = slices.Concat(q.Units, n.stopped, n.disabled, s.values.takenUnits())
+	users, groups := s.accounts(c)
+	q.Users = append(q.Users, users...)
+	q.Groups = groups
+	if s.template.Name == serviceName {
+		q.Files = append(q.Files, s.values["mark"]+".fstab")
+		q.Volumes = []string{s.values["storage_1"], s.values["storage_2"]}
+	}
 	q.Modules, q.Ports, q.Hosts = append(slices.Clone(n.modules), "softdog"), slices.Sorted(maps.Keys(n.ports)), n.hosts
-	q.Files = append(q.Files, mirrorDevice, storageMark, n.foreign, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"])
+	q.Files = append(q.Files, s.values["device"], s.values["mark"], n.foreign, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"])
 	for _, p := range n.packages {
 		q.Files = append(q.Files, p.files...)
 	}
@@ -52,32 +81,44 @@ func (s Site) Questions() inspect.Questions {
 
 // Loaded says whether the cluster has a site that was made with this template.
 func (t *Template) Loaded(c Cluster) bool {
-	return len(t.latest(c)) > 0 && slices.ContainsFunc(t.pair.main, func(id string) bool { return slices.Contains(c.Resources, id) })
+	has := func(id string) bool { return slices.Contains(c.Resources, t.prefix()+id) }
+	onlyAddress := t.site != "" && has("vip")
+	return len(t.latest(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.pair.main, has))
 }
 
 // Plan returns the steps, or all reasons why the site cannot run on these machines.
 func (s Site) Plan(c Cluster) (Plan, error) {
-	p := &planner{Site: s, cluster: c, plan: Plan{Steps: map[string][]Step{}, Loaded: s.template.Loaded(c)}}
+	p := s.planner(c)
 	for _, node := range s.Nodes {
 		if _, member := c.machine(node); !member {
 			return Plan{}, exit.Errorf(exit.Unsatisfied, "nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
 		}
 	}
 	if !p.plan.Loaded {
-		p.plan.Creator = p.creator()
+		p.plan.Creator = cmp.Or(s.values["from"], p.lampCreator())
 		p.fencing()
 		p.options()
 		p.freeNames()
+		p.freeUnits(slices.Concat(p.needs.units, p.needs.stopped))
 	}
-	p.sameUsers()
+	p.sameAccounts()
 	for _, m := range c.Machines {
 		p.prepare(m)
 	}
-	if p.plan.Loaded {
+	switch {
+	case p.plan.Loaded:
 		p.unchanged()
+	case s.template.Name == serviceName:
+		p.handOver()
 	}
-	return p.plan, exit.With(exit.Unsatisfied, errors.Join(p.problems...))
+	return p.plan, p.err()
 }
+
+func (s Site) planner(c Cluster) *planner {
+	return &planner{Site: s, cluster: c, plan: Plan{Steps: map[string][]Step{}, Loaded: s.template.Loaded(c)}}
+}
+
+func (p *planner) err() error { return exit.With(exit.Unsatisfied, errors.Join(p.problems...)) }
 
 // planner collects the steps and the problems.
 type planner struct {
@@ -92,7 +133,9 @@ func (p *planner) refuse(format string, args ...any) {
 }
 
 func (p *planner) add(m inspect.Machine, s Step) {
-	p.plan.Steps[m.Node] = append(p.plan.Steps[m.Node], s)
+	if !slices.Contains(p.plan.Steps[m.Node], s) {
+		p.plan.Steps[m.Node] = append(p.plan.Steps[m.Node], s)
+	}
 }
 
 // unchanged refuses answers that would have no effect: the configuration of a loaded site stays, and so do the files that it has.
@@ -107,60 +150,6 @@ func (p *planner) unchanged() {
 	}
 }
 
-// options refuses a cluster that would keep other options than the site sets, because a failure would then not go as promised.
-func (p *planner) options() {
-	for _, pair := range slices.Concat(p.statements("property")...) {
-		name, want, _ := strings.Cut(pair, "=")
-		_, set := p.cluster.Options.Lookup(name)
-		differs := !strings.EqualFold(p.cluster.Options.Text(name), want)
-		switch name {
-		case "stonith-enabled":
-			differs = fmt.Sprint(p.cluster.Options.Fencing()) != want && p.FencingSetup(p.cluster) == nil
-		case risk.Waiver:
-			differs = !set
-		case "two-node-takeover":
-			differs = differs && p.values["fencing"] == "none" // with fencing it only saves time
-		case "two-node-tiebreaker":
-			continue
-		}
-		if want != "" && differs && (set || p.cluster.Runs) {
-			p.refuse("the site needs the cluster property %s, but a template does not change the properties of a cluster that is in use; set it yourself: crm configure property %[1]s", pair)
-		}
-	}
-}
-
-func (p *planner) freeNames() {
-	for _, id := range p.Named("primitive", "group", "clone", "rsc_template") {
-		if slices.Contains(p.cluster.Resources, id) {
-			p.refuse("the site needs the resource name %s, which is already in use (perhaps by another template); rename the existing resource with crm configure rename", id)
-		}
-	}
-}
-
-func (p *planner) fencing() {
-	switch way := p.values["fencing"]; {
-	case p.values["after_crash"] == "takeover" && p.cluster.Voters > 2:
-		p.refuse("after-crash=takeover works only with two voters; with a witness, specify after-crash=fence")
-	case p.values["fencing_by"] == "setup": // which makes its own checks
-	case way == "configured" && !p.cluster.Devices:
-		p.refuse("fencing=configured, but the cluster has no fence device; configure one first, or specify bmc=ADDRESS,ADDRESS")
-	case way != "configured" && p.cluster.Devices:
-		p.refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete the devices", way)
-	case way == "watchdog" && p.cluster.Voters < 3:
-		p.refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the voters is up; add one with crm cluster join --witness")
-	}
-}
-
-func (p *planner) sameUsers() {
-	a, _ := p.cluster.machine(p.Nodes[0])
-	b, _ := p.cluster.machine(p.Nodes[1])
-	for _, name := range p.needs.users {
-		if x, y := a.Users[name], b.Users[name]; x != y && x != "" && y != "" {
-			p.refuse("the user %s has UID %s on %s but %s on %s; shared files need the same UID on both machines, so change one of the UIDs with usermod -u", name, x, a.Node, y, b.Node)
-		}
-	}
-}
-
 // prepare plans for one machine. One that does not run the site needs only the watchdog.
 func (p *planner) prepare(m inspect.Machine) {
 	i := slices.Index(p.Nodes, m.Node)
@@ -169,7 +158,7 @@ func (p *planner) prepare(m inspect.Machine) {
 		return
 	}
 	if i >= 0 && p.halfUpdated(m) {
-		p.refuse("%s has yet to be updated; run crm template %s --update there", m.Node, p.template.Name)
+		p.refuse("%s has yet to be updated; run %s there", m.Node, p.template.Command("--update"))
 	}
 	if i >= 0 { // what may still fail comes before what stops a server
 		p.software(m)
@@ -178,10 +167,12 @@ func (p *planner) prepare(m inspect.Machine) {
 		p.apparmor(m)
 		p.files(m)
 		p.peerFiles(m)
-		p.storage(i)
+		if p.template.stores() {
+			p.template.pair.storage(p, i)
+		}
 		p.units(m)
 	}
-	if device := p.values["watchdog"]; device != "" && !m.Watchdog {
+	if device := p.values["watchdog"]; p.lacksWatchdog(m) {
 		if _, has := m.Files[device]; !has && !m.Modules["softdog"] {
 			p.refuse("%s has no %s, and its kernel has no softdog module; load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
 		}
@@ -191,8 +182,12 @@ func (p *planner) prepare(m inspect.Machine) {
 		p.add(m, p.saveAnswers())
 	}
 	if i >= 0 && p.leftAlone(m) {
-		p.add(m, Step{What: "let the cluster use " + m.Node + " for the site", Script: "crm node attribute " + m.Node + " set " + p.needs.attribute + " prepared"})
+		p.add(m, Step{What: "let the cluster use " + m.Node + " for the " + p.template.Noun(), Script: "crm node attribute " + m.Node + " set " + p.needs.attribute + " prepared"})
 	}
+}
+
+func (p *planner) lacksWatchdog(m inspect.Machine) bool {
+	return p.values["watchdog"] != "" && !m.Watchdog
 }
 
 // lacksAnswers says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
@@ -213,27 +208,40 @@ func (s Site) enable() Step {
 func (p *planner) halfUpdated(m inspect.Machine) bool {
 	own, latest := p.template.saved(m.Answers), p.template.latest(p.cluster)
 	differs := func(name string) bool { return own[name] != latest[name] }
-	if !p.plan.Loaded || m.Answers == "" || latest["edition"] == firstEdition {
+	if !p.plan.Loaded || m.Answers == "" || !p.template.Updates() || latest["edition"] == firstEdition {
 		return false
 	}
-	return differs("edition") || slices.ContainsFunc(changeable, differs)
+	return differs("edition") || slices.ContainsFunc(p.template.Changeable(), differs)
 }
 
-// leftAlone says that a machine has joined since the site was loaded.
+// leftAlone says that a machine lacks the site's attribute, and will not get it with the configuration.
 func (p *planner) leftAlone(m inspect.Machine) bool {
-	return p.plan.Loaded && p.needs.attribute != "" && p.cluster.Attributes[m.Node][p.needs.attribute] == ""
+	getsIt := !p.plan.Loaded && slices.Contains(p.Named("node"), m.Node)
+	return p.needs.attribute != "" && !p.admits(m.Node) && !getsIt
+}
+
+// admits says that the cluster may run the site on a node.
+func (p *planner) admits(node string) bool {
+	return p.cluster.Attributes[node][p.needs.attribute] != ""
 }
 
 // peerFiles gives a replacement the files as they are today. If it has another disk, it keeps its own DRBD resource file.
 func (p *planner) peerFiles(m inspect.Machine) {
-	if !p.leftAlone(m) {
+	if !p.leftAlone(m) || !p.plan.Loaded {
 		return
 	}
-	paths := strings.Fields(p.values["same_files"])
-	if before := p.template.latest(p.cluster); before["storage"] != p.values["storage"] {
-		paths = slices.DeleteFunc(paths, func(path string) bool { return path == mirrorFile.path })
-	}
 	peer := p.peerOf(m.Node)
+	theirs, _ := p.cluster.machine(peer)
+	mirror := mirrorFileOf(p.values["group"])
+	paths := without(strings.Fields(p.values["same_files"]), []string{mirror.path})
+	file, has := theirs.Files[mirror.path]
+	edited := has && file.Checksum != inspect.Checksum(p.text(mirror))
+	if edited && p.template.latest(p.cluster)["storage"] == p.values["storage"] {
+		paths = append(paths, mirror.path)
+	}
+	if len(paths) == 0 {
+		return
+	}
 	list := strings.Join(paths, " ")
 	p.add(m, Step{What: "copy from " + peer + ": " + list, Script: "set -f; crm cluster copy --yes --from " + peer + " --to " + m.Node + " " + list})
 }
@@ -266,55 +274,16 @@ func (p *planner) software(m inspect.Machine) {
 			p.refuse("the kernel on %s does not have the %s module; %s", m.Node, name, moduleRemedy(m))
 		}
 	}
-	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
-		p.refuse("%s has no systemd unit %s, or the unit is masked; install the unit on that machine, or specify another unit with service=UNIT", m.Node, p.needs.unit)
-	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("on %s, the specified unit is the cluster's own daemon (systoled), which cannot be a resource; specify another unit with service=UNIT", m.Node)
+	for _, unit := range p.needs.units {
+		switch u, has := m.Units[unit]; {
+		case !has:
+			p.refuse("%s has no systemd unit %s, or the unit is masked; install the unit on that machine, or specify another unit", m.Node, unit)
+		case u.Name == "systoled":
+			p.refuse("on %s, the specified unit is the cluster's own daemon (systoled), which cannot be a resource; specify another unit", m.Node)
+		}
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
 		p.refuse("%s already has the file %s, which the cluster must write itself; move or rename the existing file", m.Node, p.needs.foreign)
-	}
-}
-
-func (p *planner) network(m inspect.Machine, side int) {
-	has := func(address string) bool {
-		return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr().String() == address })
-	}
-	if own := p.values[fmt.Sprint("mirror_", side)]; own != "" && !has(own) {
-		p.refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS with one address for each machine, in this order: %s", m.Node, own, p.values["nodes"])
-	}
-	if p.plan.Loaded { // the addresses and ports are the site's own
-		return
-	}
-	if has(p.values["tiebreaker"]) {
-		p.refuse("the tie-breaker must not be one of the nodes (%s); specify a third host, such as the gateway", m.Node)
-	}
-	for _, a := range p.needs.addresses {
-		network, nic := netOf(m, a).Address, p.values["interface"]
-		switch address := netip.MustParseAddr(a); {
-		case has(a):
-			p.refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s", m.Node, a)
-		case slices.Contains(m.Taken, address):
-			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
-		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
-			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
-		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("on %[3]s, the NIC for %[1]s's network is %[2]s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
-		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
-			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
-		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
-			p.refuse("%s is the first or last address of %s's network %s, and cannot be assigned to a machine", a, m.Node, network.Masked())
-		}
-	}
-	for _, port := range slices.Sorted(maps.Keys(p.needs.ports)) {
-		for _, program := range m.Ports[port] {
-			if !slices.Contains(p.needs.ports[port], program) || !m.Units[program].Active { // else a step stops it
-				p.refuse("%s is using port %d on %s, but the site needs that port; stop and disable the program", program, port, m.Node)
-			}
-		}
-	}
-	for _, host := range m.Silent {
-		p.refuse("%s got no response from %s; check the address and the firewall", m.Node, host)
 	}
 }
 

@@ -46,7 +46,7 @@ func debianPair() *Cluster {
 			Modules:  map[string]bool{"drbd": true, "ip_vs": true, "softdog": true},
 			Ports:    map[uint16][]string{80: {"apache2"}},
 		}
-		for _, p := range lampNeeds(values{"web": "apache", "database": databases[0], "wordpress": debianWordPress}).packages {
+		for _, p := range lampNeeds(values{"storage_kind": "disk", "web": "apache", "database": databases[0], "wordpress": debianWordPress}).packages {
 			m.Files[p.files[0]] = inspect.File{Path: p.files[0]}
 		}
 		c.Machines, c.Addresses[node] = append(c.Machines, m), netip.MustParseAddr(address)
@@ -60,6 +60,9 @@ func planned(c *Cluster, command string) (Site, Plan, error) {
 	words := strings.Fields(command)
 	t, _ := Find(words[0])
 	answers, err := t.Answers(words[1:])
+	if err == nil {
+		t, err = t.For(answers, *c, nil)
+	}
 	if err == nil {
 		err = t.Complete(answers, *c, nil)
 	}
@@ -98,12 +101,18 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			clear(m.Ports)
 		case strings.Contains(s.Script, "create-md"):
 			m.Disks[2].Use = "has data (drbd)"
-			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(regexp.MustCompile(`(data|mirror) /dev/disk[^"]*`).FindString(s.Script) + "\n")}
+			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(markBy(s))}
 		case strings.Contains(s.Script, "softdog"):
 			m.Watchdog = true
 		}
 	}
 	return said
+}
+
+// markBy is the mark that a step leaves.
+func markBy(s Step) string {
+	disk := regexp.MustCompile(`echo "\$1 ([^"]*)`).FindStringSubmatch(s.Script)[1]
+	return regexp.MustCompile(`(?m)^mark (\w+)`).FindStringSubmatch(s.Script)[1] + " " + disk + "\n"
 }
 
 const (
@@ -278,7 +287,7 @@ func TestOnlyTheCheckedBlankDiskIsFormatted(t *testing.T) {
 	for _, c := range []struct{ disk, configured, want string }{
 		{"blank", "blank", "create-md"}, {"swap", "swap", "is not blank"}, {"blank", "swap", "does not name"}, {"shared", "shared", "is the sbd disk"},
 	} {
-		sh := exec.Command("sh", "-ec", values{"disk": dir + "/" + c.disk, "mark": dir + "/mark", "fencing": "sbd"}.render("mirror.sh"))
+		sh := exec.Command("sh", "-ec", values{"disk": dir + "/" + c.disk, "mark": dir + "/mark", "fencing": "sbd", "group": "site"}.render("mirror.sh"))
 		sh.Env = []string{"PATH=" + dir + ":/usr/sbin:/sbin:/usr/bin:/bin", "CONFIGURED=" + dir + "/" + c.configured}
 		said, err := sh.CombinedOutput()
 		if formats := c.want == "create-md"; !strings.Contains(string(said), c.want) || strings.Contains(string(said), "create-md") != formats || (err == nil) != formats {
@@ -339,7 +348,7 @@ func TestRefusals(t *testing.T) {
 		{lamp + " storage=/dev/vda14", nil, "/dev/vda14 on a has only 3 MiB"},
 		{lamp + " storage=/dev/sdx", nil, "a has no disk /dev/sdx"},
 		{lamp + disks, func(_ *Cluster, b *inspect.Machine) { b.Disks[2].Use = "has data (drbd)" }, "on b has data (drbd); the machine has no blank disk"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files[mirrorDevice] = inspect.File{} }, "b is already using the DRBD device /dev/drbd0"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/dev/drbd0"] = inspect.File{} }, "b is already using the DRBD device /dev/drbd0"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) {
 			delete(b.Files, "/usr/sbin/drbdadm")
 			delete(b.Files, "/usr/bin/php")
@@ -381,7 +390,8 @@ func TestRefusals(t *testing.T) {
 
 // variants are answers for all branches of the texts.
 var variants = map[string][][]string{
-	"vip":       {{"runs=both", "runs=once"}},
+	"vip":       {{"runs=both", "runs=once"}, {"name=none", "name=proxy"}},
+	"service":   {{"exports=/srv/share", "storage=shared:/dev/sdb", "storage=nas:/pg", "address-first=yes"}},
 	"lvs-pair":  {{"forward=dr", "forward=masq", "forward=tun"}, {"check=tcp", "check=/"}},
 	"lamp-pair": {{"drbd=8", "drbd=9", "storage=nas:/site"}, {"web=apache", "web=nginx"}, {"app=wordpress", "app=own"}, {"database=/usr/sbin/mariadbd", "database=/usr/sbin/mysqld"}},
 }
@@ -423,7 +433,7 @@ func TestAllVariantsRender(t *testing.T) {
 }
 
 func TestNotifySetsUpMailOfProblems(t *testing.T) {
-	const alert = "alert people mail attributes server=mx:587 select problems to ops@example.org\n"
+	const alert = "people mail attributes server=mx:587 select problems to ops@example.org\n"
 	for _, tmpl := range pairs {
 		for _, notify := range []string{"ops@example.org", "none"} {
 			site, err := tmpl.Render(map[string]string{"notify": notify, "mail-server": "mx:587"}, today)
@@ -439,6 +449,7 @@ func TestNotifySetsUpMailOfProblems(t *testing.T) {
 func FuzzPairAnswers(f *testing.F) {
 	for _, s := range []string{
 		"storage=nas:/a;reboot", "storage=[::1]:/", "storage=/dev/a,/dev/b", "storage=$(x):/a", "host=a b", "service=-H x", "nfs-options=a'b", "bmc-options=a=b\ncommit", "servers=,", "fence-options=ip=$(x)", "takeover-deadline=1m", "hostnames=a,b{", "title=a\"",
+		"dirs=/a b", "name=a;b", "members=a/$b", "exports=/srv/a\nclients=$(x)", "storage=shared:/a:/b",
 	} {
 		f.Add(s)
 	}
@@ -447,6 +458,9 @@ func FuzzPairAnswers(f *testing.F) {
 			for _, site := range []string{"fencing=ipmi\n", "fencing=vmware\n", "after-crash=takeover\n", "fencing=watchdog\nstorage=nas:/site\n"} {
 				if site, err := tmpl.Render(tmpl.saved(site+text), today); err == nil {
 					for name, value := range site.values {
+						if name == "clients" { // they are quoted wherever they are used
+							value = strings.ReplaceAll(value, "*", "any")
+						}
 						if name == "same_files" { // fixed patterns
 							continue
 						}

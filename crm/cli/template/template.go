@@ -36,6 +36,8 @@ type Template struct {
 	dir       string
 	files     []string
 	pair      *pairSite  // in their place, for a site of two machines
+	site      string     // the name of one of several such sites; see [Template.For]
+	subject   values     // its leading variables
 	Variables []Variable // later ones may build on earlier ones
 }
 
@@ -63,6 +65,10 @@ type Variable struct {
 	follows string
 	// recorded says that it is saved with the answers, but that nobody can set it.
 	recorded bool
+	// leads says that the machines can only be inspected once its value is known.
+	leads bool
+	// unsaved says that its default is not saved, because releases without the variable must find the same answers.
+	unsaved bool
 }
 
 // asking says what happens to a variable that is neither given nor found.
@@ -77,6 +83,11 @@ const (
 // Applies says whether the site can be set up in a running cluster.
 func (t *Template) Applies() bool { return t.pair != nil }
 
+// implicit says that an answer is not saved while it is the default. One that builds on another value then follows that value.
+func (v Variable) implicit() bool {
+	return v.unsaved || strings.Contains(v.Default, "{") && !v.Example() && !v.recorded
+}
+
 // Kind says what a value is, as a noun with its article.
 func (v Variable) Kind() string { return v.kind.what }
 
@@ -85,7 +96,7 @@ func (v Variable) Example() bool { return v.asked == always }
 
 // When says in which sites the variable has a use, or "" if in all.
 func (v Variable) When() string {
-	return strings.NewReplacer("storage_kind=disk", "storage on disks", "storage_kind=nfs", "storage on NFS",
+	return strings.NewReplacer("storage_kind=disk", "storage on mirrored disks", "storage_on=disks", "storage on disks", "exports_any=yes", "exports", "storage_kind=nfs", "storage on NFS",
 		"after_crash", afterCrash, "fencing_by=setup", "a new fence device other than ipmi").Replace(v.when)
 }
 
@@ -190,6 +201,8 @@ type Choice struct {
 	Name, Value, Origin string
 }
 
+const fromPerson = "your answer"
+
 // Choose is [Template.Complete], and also returns all values of the site that a person can set.
 func (t *Template) Choose(answers map[string]string, c Cluster, question Question) (choices []Choice, err error) {
 	s, real := newSettings(), c.Machines != nil
@@ -206,7 +219,7 @@ func (t *Template) Choose(answers map[string]string, c Cluster, question Questio
 		origin := "command line"
 		if !known && len(saved) > 0 && saved[v.follows] == s.values[v.follows].text {
 			text, known = saved[v.Name]
-			origin = "saved on " + c.lastPrepared().Node + " in " + path.Join(inspect.AnswersDir, t.Name)
+			origin = "saved on " + c.lastPrepared().Node + " in " + path.Join(inspect.AnswersDir, t.key())
 		}
 		if !known && real && v.find != nil {
 			text = v.find(c, s.flat().with("bmc", answers["bmc"])) // which is given before it is known to have a use
@@ -217,12 +230,12 @@ func (t *Template) Choose(answers map[string]string, c Cluster, question Questio
 		if real && v.asked == always {
 			def = ""
 		}
-		keptDefault := len(saved) > 0 && strings.Contains(v.Default, "{") // such an answer is not saved
+		keptDefault := len(saved) > 0 && v.implicit()
 		if !known && !keptDefault && question != nil && v.asked != never {
 			if answers[v.Name], err = s.ask(v, def, question); err != nil {
 				return nil, err
 			}
-			choices = append(choices, Choice{v.Name, answers[v.Name], "your answer"})
+			choices = append(choices, Choice{v.Name, answers[v.Name], fromPerson})
 			continue
 		}
 		if !known && def == "" {
@@ -260,7 +273,7 @@ func (t *Template) Render(answers map[string]string, today string) (Site, error)
 		return Site{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to replace it, run crm template %s --update app=own", t.Name)
 	}
 	if t.Applies() {
-		return t.pairSite(mine, today), nil
+		return t.pairSite(mine, today)
 	}
 	example, err := t.settle(nil)
 	if err != nil {

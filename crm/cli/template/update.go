@@ -2,6 +2,7 @@ package template
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,18 +15,28 @@ import (
 // This file plans crm template --update. What a machine was set up with is rendered again from its saved answers, so the owner's
 // edits can be told from the template's changes.
 
-// The editions of lamp-pair. Whoever changes a released text in sites/ adds an edition, and keeps the old text as in edition1/.
-const (
-	firstEdition  = "1" // release 1.0.0
-	secondEdition = "2" // release 1.1.0
-	latestEdition = "3"
-)
-
-// changeable are the variables that a running site can change.
-var changeable = []string{"host", "aliases", "app", "webroot"}
+// updating is what a template adds to an update.
+type updating struct {
+	changeable []string // the variables that a running site can change
+	// answers returns all answers of the updated site.
+	answers func(t *Template, c Cluster, changes map[string]string) (map[string]string, error)
+	// plan returns the work on this machine, or why the update is not possible.
+	plan func(Update, Cluster) (Work, error)
+}
 
 // Updates says whether a running site of this template can be updated.
-func (t *Template) Updates() bool { return t.Name == lampPair }
+func (t *Template) Updates() bool { return t.Applies() && t.pair.update != nil }
+
+// Changeable are the variables that an update can change.
+func (t *Template) Changeable() []string { return t.pair.update.changeable }
+
+// Work surrounds one change of the cluster's configuration. Each step can be repeated.
+type Work struct {
+	Before []Step
+	// Undo lets the site run as it did, after a failure that has left the configuration unchanged.
+	Undo  []Step
+	After []Step
+}
 
 // Update takes one machine from the site that it has to the one that it is to have.
 type Update struct {
@@ -39,43 +50,44 @@ type Update struct {
 // Update plans for a node. changes are the variables that the owner has given; the second machine learns them from the first.
 func (t *Template) Update(c Cluster, node string, changes map[string]string, today string) (Update, error) {
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		if !slices.Contains(changeable, name) {
-			return Update{}, exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest", name, strings.Join(changeable, ", "))
+		if !slices.Contains(t.Changeable(), name) {
+			return Update{}, exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest", name, strings.Join(t.Changeable(), ", "))
 		}
 	}
 	here, _ := c.machine(node)
 	if here.Answers == "" || !t.Loaded(c) {
-		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no site to update; to set one up, run crm template %s --apply", node, t.Name)
+		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s", node, t.Noun(), t.Command("--apply"))
 	}
 	from, err := t.Render(t.saved(here.Answers), today)
 	if err != nil {
 		return Update{}, err
 	}
-	answers := t.latest(c)
-	maps.Copy(answers, changes)
-	answers["edition"] = latestEdition
-	for _, v := range t.Variables {
-		if v.when == "app=wordpress" && answers["app"] == "own" {
-			delete(answers, v.Name)
-		}
-	}
-	if answers["app"] != "own" && changes["webroot"] == "" {
-		delete(answers, "webroot")
+	answers, err := t.pair.update.answers(t, c, changes)
+	if err != nil {
+		return Update{}, err
 	}
 	to, err := t.Render(answers, today)
 	if err != nil {
 		return Update{}, err
 	}
 	peer, _ := c.machine(from.peerOf(node))
-	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: isActive(here)}
-	if peer.Answers != to.answers.Text {
+	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: t.isActive(here)}
+	if peer.Answers != to.answers.Text && peer.Answers != "" {
 		u.Next = peer.Node
 	}
 	return u, exit.With(exit.Unsatisfied, u.obstacle(peer))
 }
 
-func isActive(m inspect.Machine) bool {
-	_, mounted := m.Files[databaseDir]
+// activeSign is a directory that exists only on the machine that has the site's storage mounted.
+func (t *Template) activeSign() string {
+	if t.Name == serviceName {
+		return serviceMounts + "/" + t.site + "/files"
+	}
+	return databaseDir
+}
+
+func (t *Template) isActive(m inspect.Machine) bool {
+	_, mounted := m.Files[t.activeSign()]
 	return mounted
 }
 
@@ -92,10 +104,8 @@ func (u Update) obstacle(peer inspect.Machine) error {
 		return nil
 	case peer.Release == "":
 		return errors.New(peer.Node + " is offline or runs an earlier release of Systole; start or upgrade it first")
-	case !u.Active && u.Next != "":
-		return errors.New("this machine does not run the site; run this command on the active machine first (crm resource locate site)")
-	case u.From.values["app"] == "own" && u.To.values["app"] != "own":
-		return errors.New("a site with app=own cannot go back to the distribution's WordPress")
+	case !u.Active && peer.Answers != u.To.answers.Text:
+		return fmt.Errorf("this machine does not run the %s; run this command on the active machine first (crm resource locate %s)", u.To.values["noun"], u.To.values["group"])
 	}
 	return nil
 }
@@ -138,7 +148,7 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 		r.After, r.Skipped = mergeText(u.From.text(f), current, u.To.text(f))
 		if current == "" && u.From.text(f) != "" { // the owner has moved it
 			r.After = ""
-			r.Skipped = []string{"the whole file, which does not exist; crm template " + lampPair + " --output DIR/ writes a copy"}
+			r.Skipped = []string{"the whole file, which does not exist; " + u.To.template.Command("--output DIR/") + " writes a copy"}
 		}
 		if r.After != r.Before || r.Skipped != nil {
 			all = append(all, r)
@@ -155,36 +165,11 @@ func (s Site) text(f siteFile) string {
 	return s.values.render(f.name)
 }
 
-// applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected on purpose.
-// "drbdadm net-options" does not read the options from the file.
-const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
-	commands=$(drbdadm --dry-run adjust site)
-	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
-fi`
+// Plan returns the work that follows the revisions. c has the answers to the questions of u.To.
+func (u Update) Plan(c Cluster) (Work, error) { return u.To.template.pair.update.plan(u, c) }
 
-// Steps follow the revisions. Each of them can be repeated.
-func (u Update) Steps() []Step {
-	var steps []Step
-	if u.From.text(mirrorFile) != u.To.text(mirrorFile) {
-		steps = append(steps, Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
-	}
-	if !u.Active {
-		return append(steps, u.To.enable())
-	}
-	steps = append(steps, Step{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable())
-	if u.From.values["app"] != u.To.values["app"] {
-		steps = append(steps, Step{
-			What:   "stop WordPress; the site is empty until you run crm site import",
-			Script: "if crm configure show wordpress; then crm -w resource stop wordpress; fi",
-		})
-	}
-	for _, f := range u.To.needs.files {
-		if f.activate != "" && u.From.text(f) != u.To.text(f) {
-			steps = append(steps, Step{What: "run " + f.activate, Script: f.activate})
-		}
-	}
-	return steps
-}
+// Warnings are what a person should know before agreeing.
+func (u Update) Warnings(c Cluster) []string { return u.To.serviceWarnings(c) }
 
 // Nodes are the statements that give the nodes the attribute which a first edition lacks.
 func (u Update) Nodes() (all []clitext.Statement) {

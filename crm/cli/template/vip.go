@@ -15,23 +15,50 @@ const (
 	httpsPort = 443
 )
 
-// vipValues adds the check that "auto" stands for.
+func checkVariable(find func(Cluster, values) string) Variable {
+	return Variable{Name: "check", Default: "auto", kind: serverCheck, asked: never, find: find, follows: "port",
+		Meaning: "a page that must return status 200; \"tcp\" tests only the connection, and \"alive\" that the server is not hung; " +
+			"\"auto\" is alive for nginx, HAProxy and Apache, and none for other units"}
+}
+
 func vipValues(v values) values {
 	v = v.with("acceptance", "") // see [Site.AcceptingScript]
+	return v.with("checked", checkOf(v["check"], v["service"]))
+}
+
+// checkOf returns the check that "auto" stands for.
+func checkOf(check, unit string) string {
 	switch {
-	case v["check"] != "auto":
-		return v.with("checked", v["check"])
-	case slices.Contains(usualServices, strings.TrimSuffix(v["service"], ".service")):
-		return v.with("checked", "alive")
+	case check != "auto":
+		return check
+	case slices.Contains(usualServices, strings.TrimSuffix(unit, ".service")):
+		return "alive"
 	}
-	return v.with("checked", "none")
+	return "none"
+}
+
+func vipNeeds(v values) needs {
+	if v["clone"] != "new" {
+		return needs{}
+	}
+	return needs{units: []string{v["service"]}, disabled: []string{v["service"]}}
+}
+
+// findClone lets a further address use the unit that another site already runs on both machines.
+func findClone(c Cluster, v values) string {
+	r := c.Units[strings.TrimSuffix(v["service"], ".service")]
+	if v["name"] == "none" || v["runs"] != "both" || r.ID == v["name"]+"-service" {
+		return ""
+	}
+	return r.Clone
 }
 
 // avoids says that the server of a new site is running, but not on a port.
 func (c Cluster) avoids(v values, port uint16) bool {
 	name := strings.TrimSuffix(v["service"], ".service")
 	elsewhere := func(m inspect.Machine) bool { return m.Units[name].Active && !slices.Contains(m.Ports[port], name) }
-	return !slices.Contains(c.Resources, "service") && slices.ContainsFunc(c.Machines, elsewhere)
+	loaded := v["name"] == "none" && slices.Contains(c.Resources, "service") // a site with a name has always saved its port
+	return !loaded && slices.ContainsFunc(c.Machines, elsewhere)
 }
 
 func findServerPort(c Cluster, v values) string {
@@ -51,6 +78,9 @@ func findServerCheck(c Cluster, v values) string {
 // Server returns where [Site.Afterwards] claims that a unit answers, and with which check. The address is not valid if it claims no such thing.
 func (s Site) Server() (at netip.AddrPort, check string) {
 	check = s.values["checked"]
+	if check == "none" && s.template.Name == serviceName && s.values["port"] != "none" {
+		check = "tcp"
+	}
 	if check != "" && check != "none" {
 		at, _ = netip.ParseAddrPort(host(s.values["address"]) + ":" + s.values["port"])
 	}

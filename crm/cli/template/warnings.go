@@ -29,21 +29,22 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 	}
 	if unit := s.SeparateDatabase(); unit != "" {
 		warn("%s is a database, and each machine has its own data, so after a failover clients do not see what they wrote before; "+
-			"crm health warns until you accept that, at the prompt or with: crm resource meta service set %s true", unit, risk.AcceptSeparate)
+			"crm health warns until you accept that, at the prompt or with: crm resource meta %sservice set %s true; "+
+			"to fail over with the data, use crm template service", unit, s.values["prefix"], risk.AcceptSeparate)
 	}
 	chosen := s.values["tiebreaker"]
 	if chosen != s.tiebreaker(c) {
 		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property two-node-tiebreaker yourself", chosen)
 	}
-	return warnings
+	return append(warnings, s.serviceWarnings(c)...)
 }
 
 // SeparateDatabase is the site's unit if that is a database, whose data the site does not copy; otherwise "".
 func (s Site) SeparateDatabase() string {
-	if !risk.IsDatabase(s.needs.unit) {
+	if s.values["clone"] != "new" || !risk.IsDatabase(s.values["service"]) {
 		return ""
 	}
-	return s.needs.unit
+	return s.values["service"]
 }
 
 // AcceptingScript is [Site.Script] for a person who has accepted the [Site.SeparateDatabase].

@@ -14,7 +14,7 @@ func TestChoicesNameTheirOrigins(t *testing.T) {
 		t.Helper()
 		choices, err := vip.Choose(given, *c, func(Variable, string, error) (string, error) { return "", nil })
 		for _, choice := range wanted {
-			if !slices.Contains(choices, choice) || len(choices) != len(given) {
+			if !slices.Contains(choices, choice) || len(choices) != len(given)-1 { // nobody can set clone
 				t.Errorf("want all of %v, with %v; got %v, %v", given, choice, choices, err)
 			}
 		}

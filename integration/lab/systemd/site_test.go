@@ -155,7 +155,9 @@ func newSite(t *testing.T, names ...string) *site {
 		must(t, m.write("/etc/resolv.conf", ""))
 		must(t, m.write("/var/www/html/index.html", name))
 		must(t, m.write("/etc/apt/apt.conf.d/offline", `APT::Install-Recommends "false";`))
-		must(t, exec.Command("systemctl", "--root", m.root, "disable", "apache2", "mariadb", "mariadb.socket").Run())
+		if _, err := os.Stat(m.root + "/usr/sbin/apache2"); err == nil {
+			must(t, exec.Command("systemctl", "--root", m.root, "disable", "apache2", "mariadb", "mariadb.socket").Run())
+		}
 		must(t, exec.Command("install", "-D", "-t", filepath.Join(m.root, "root/build"), deb).Run())
 		must(t, m.switchOn())
 	}

@@ -5,7 +5,9 @@ sql= created=
 trap 'exit 1' HUP INT TERM
 {{- if eq .storage_kind "disk"}}
 modprobe drbd
-{{template "format" .}}
+{{template "named by the mirror" .}}
+{{template "blank" .}}
+drbdadm create-md --force site
 # The cluster takes the mirror over as a secondary. If anything fails from here on, the disk is blank again.
 trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site; drbdadm secondary site; [ "$created" ] || { drbdadm down site; wipefs --quiet --all {{.disk}}; }' EXIT
 drbdadm up site
@@ -54,5 +56,6 @@ mariadb-install-db $options --auth-root-authentication-method=socket --skip-test
 {{template "layout.sh" .}}
 mv mysql.new mysql
 sync
-echo "data {{.disk}}" >{{.mark}}
+{{template "mark" .}}
+mark data
 created=yes

@@ -1,8 +1,8 @@
-# The mirrored disk of the site. The cluster brings it up.
+# The mirrored disk of the {{.noun}}. The cluster brings it up.
 {{- $fencing := "resource-and-stonith"}}{{if eq .fencing "none"}}{{$fencing = "resource-only"}}{{end}}
-resource site {
+resource {{.group}} {
     protocol C;
-    device /dev/drbd0;
+    device {{.device}};
     meta-disk internal;
     # When the peer is lost, the handler prevents the peer from being promoted until its data is in sync again.
 {{- if ne .fencing "none"}}
@@ -39,10 +39,10 @@ resource site {
     }
     on {{.hostnames_1}} {
         disk {{.storage_1}};
-        address {{if ne (host .mirror_1) .mirror_1}}ipv6 {{end}}{{host .mirror_1}}:7788;
+        address {{if ne (host .mirror_1) .mirror_1}}ipv6 {{end}}{{host .mirror_1}}:{{.mirror_port}};
     }
     on {{.hostnames_2}} {
         disk {{.storage_2}};
-        address {{if ne (host .mirror_2) .mirror_2}}ipv6 {{end}}{{host .mirror_2}}:7788;
+        address {{if ne (host .mirror_2) .mirror_2}}ipv6 {{end}}{{host .mirror_2}}:{{.mirror_port}};
     }
 }

@@ -1,0 +1,2 @@
+{{template "mark" .}}
+mark data

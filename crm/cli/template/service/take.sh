@@ -1,0 +1,31 @@
+umask 022
+{{- if .stopped}}
+systemctl stop {{.stopped}}
+{{- end}}
+for unit in {{.taken}}; do
+	if [ "$(systemctl is-enabled "$unit")" = enabled ]; then
+		# Disabling also removes the link to a unit file in another directory.
+		file=$(systemctl show --value --property=FragmentPath "$unit")
+		target=$(readlink "$file" || true)
+		systemctl --quiet --no-reload disable "$unit"
+		[ -e "$file" ] || ln -s "$target" "$file"
+	fi
+done
+rm -f {{template "drop-ins" .}}
+{{- range members .members}}{{if .Umbrella}}
+dir=/etc/systemd/system/$(systemctl show --value --property=Id {{.Unit}}).d
+mkdir -p "$dir"
+cat >"$dir/systole-{{$.attribute}}.conf" <<END
+# Reloads and package upgrades go through the umbrella unit, and do nothing unless it is active.
+[Unit]
+Wants=$(systemctl show --value --property=Id {{.Umbrella}})
+END
+{{- end}}{{end}}
+{{- if eq .exports_any "yes"}}
+# Whenever this unit starts or stops, it removes the cluster's exports. Debian's package restarts it under the second name.
+systemctl --quiet --no-reload mask nfs-server nfs-kernel-server
+systemctl stop nfsdcld || true
+# An upgrade of Debian's package would replace the table of exports with an empty file.
+! command -v dpkg-divert >/dev/null || dpkg-divert --quiet --local --no-rename --add /var/lib/nfs/etab
+{{- end}}
+systemctl daemon-reload

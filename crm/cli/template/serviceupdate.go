@@ -1,0 +1,122 @@
+package template
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// This file has a service's part of an update. What must be copied follows from the cluster's configuration and never from the saved
+// answers, so an update that is repeated cannot put old files over a directory that is in use.
+
+func serviceUpdating() *updating {
+	changeable := []string{"units", "dirs", "exports", "clients", "export-options", "address", "interface", "address-first", "port", "check", "mount-options"}
+	return &updating{changeable: changeable, answers: serviceAnswers, plan: serviceWork}
+}
+
+func serviceAnswers(t *Template, c Cluster, changes map[string]string) (map[string]string, error) {
+	answers := maps.Clone(changes)
+	answers["name"] = t.site
+	if members := findMembers(c, t.subject); changes["units"] != "" && members != "" { // an umbrella may have others behind it by now
+		answers["members"] = members
+	}
+	return answers, t.Complete(answers, c, nil)
+}
+
+// mountedIn are the directories that the cluster mounts for a service now, in the order of its group.
+func (s Site) mountedIn(c Cluster) (dirs []string) {
+	for _, id := range c.Groups[s.values["group"]] {
+		for dir, by := range c.Mounts {
+			if by == id && id == s.values.dirID(dir) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+func without(all, some []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
+}
+
+// pause stops all of a service except for its storage, and resume ends that.
+func (s side) pause(mounted []string) (pause, resume Step) {
+	s.values = s.values.with("first", s.values.dirID(mounted[0])).with("mounted", strings.Join(mounted, ","))
+	return s.step("stop "+s.values["name"]+", and keep its storage mounted here", "pause.sh"), s.step("let "+s.values["name"]+" start again", "resume.sh")
+}
+
+func (s side) copyOut(dirs []string) Step {
+	s.values = s.values.with("dropped", strings.Join(dirs, ","))
+	return s.step("copy "+strings.Join(dirs, ", ")+" back to "+s.Node+"; each old directory is kept as DIRECTORY.before-"+s.values["name"], "copyout.sh")
+}
+
+func (s side) checkRoom(dirs []string) Step {
+	s.values = s.values.with("dropped", strings.Join(dirs, ","))
+	return s.step("check that "+s.Node+" has room for "+strings.Join(dirs, ", "), "room.sh")
+}
+
+func serviceWork(u Update, c Cluster) (w Work, err error) {
+	p := u.To.planner(c)
+	here := p.side(slices.Index(p.Nodes, c.Here))
+	peer, _ := c.machine(p.peerOf(c.Here))
+	take := p.take(nil, "leave %s to the cluster")
+	if gone := without(u.From.values.takenUnits(), p.values.takenUnits()); len(gone) > 0 {
+		take.What += "; " + strings.Join(gone, ", ") + " will stay stopped and disabled"
+		take.Script += p.values.with("freed", strings.Join(gone, " ")).render("unmask")
+	}
+	if peer.Answers == p.answers.Text { // it has done the rest
+		return Work{After: []Step{take}}, nil
+	}
+	mounted := p.mountedIn(c)
+	added, dropped := without(p.values.directories(), mounted), without(mounted, p.values.directories())
+	units := p.newUnits()
+	p.checkUpdate(u.From, units)
+	p.movable(added, dropped)
+	if mounted == nil {
+		p.refuse("the group %s has none of the template's directories left; use crm configure edit", p.values["group"])
+		return w, p.err()
+	}
+	pause, resume := here.pause(mounted)
+	w.After = []Step{take, resume}
+	if slices.Equal(u.From.Named("primitive"), p.Named("primitive")) {
+		return w, p.err()
+	}
+	w.Before, w.Undo = []Step{pause}, []Step{resume}
+	if len(dropped) > 0 {
+		w.Before = []Step{here.checkRoom(dropped), pause, here.copyOut(dropped)}
+	}
+	if len(units) > 0 {
+		w.Before = append(w.Before, p.take(units, "stop and disable %s"))
+		w.Undo = append(w.Undo, p.restore(here.Machine, units, false))
+	}
+	if len(added) > 0 {
+		here.values["added"] = strings.Join(added, ",")
+		w.Before = append(w.Before, here.step("copy "+strings.Join(added, ", ")+" of "+here.Node+" to the storage; the originals stay", "copyin.sh"))
+	}
+	return w, p.err()
+}
+
+// newUnits are those that the cluster does not run for this service yet.
+func (p *planner) newUnits() []string {
+	units := slices.DeleteFunc(p.values.memberUnits(), func(unit string) bool {
+		return slices.Contains(p.cluster.Groups[p.values["group"]], p.cluster.Units[unit].ID)
+	})
+	if p.values["exports_any"] == "yes" && p.cluster.NFSServer == "" {
+		units = append(units, nfsUnit)
+	}
+	return units
+}
+
+func (p *planner) checkUpdate(from Site, newUnits []string) {
+	p.sameAccounts()
+	p.freeUnits(newUnits)
+	p.freeNFSServer()
+	moves := p.values["address"] != from.values["address"] && p.cluster.VirtualIPs[p.values["prefix"]+"vip"] != p.values["address"]
+	for _, node := range p.Nodes {
+		m, _ := p.cluster.machine(node)
+		p.software(m)
+		if moves {
+			p.freeAddresses(m)
+		}
+	}
+}
