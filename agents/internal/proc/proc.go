@@ -27,6 +27,7 @@ type Process struct {
 	Session int
 	Name    string // comm, 15 bytes at most
 	Command string // argv joined by spaces; some programs rewrite it
+	kernel  bool   // a thread of the kernel, which never has arguments or an environment
 }
 
 // Find reads one process; false if it does not live.
@@ -74,8 +75,8 @@ func Variable(pid int, name string) (value string, ok bool) {
 func environ(pid int) (env []byte, alive bool) {
 	for end := time.Now().Add(execTime); ; time.Sleep(time.Millisecond) {
 		p, alive := Find(pid)
-		if !alive {
-			return nil, false
+		if !alive || p.kernel {
+			return nil, alive
 		}
 		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if err != nil {
@@ -102,6 +103,11 @@ func parseStat(stat string) (p Process, alive bool) {
 	p.Parent, _ = strconv.Atoi(f[1])
 	p.Group, _ = strconv.Atoi(f[2])
 	p.Session, _ = strconv.Atoi(f[3])
+	const flagsField, kernelThread = 6, 0x200000
+	if len(f) > flagsField {
+		flags, _ := strconv.ParseUint(f[flagsField], 10, 32)
+		p.kernel = flags&kernelThread != 0
+	}
 	return p, true
 }
 

@@ -108,3 +108,11 @@ func TestBeganIsKnownFromTheFirstMoment(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+func TestKernelThreadsAreRecognised(t *testing.T) {
+	for stat, want := range map[string]bool{"2 (kthreadd) S 0 0 0 0 -1 2129984 0": true, "1 (systemd) S 0 1 1 0 -1 4194560 0": false} {
+		if p, _ := parseStat(stat); p.kernel != want {
+			t.Errorf("%s: got %v", stat, p.kernel)
+		}
+	}
+}
