@@ -29,8 +29,8 @@ type reader struct {
 	readiness.Workload
 	// fault is what its test has last found; "" if nothing.
 	fault string
-	// needsStart says that a reload does not bring it all changes.
-	needsStart bool
+	// needsReload says that it runs with the old files, and needsStart that a reload does not bring it all changes.
+	needsReload, needsStart bool
 }
 
 // Try implements samefiles.Services.
@@ -45,12 +45,12 @@ func (c *Checker) Try(ctx context.Context, paths []string) (samefiles.Trial, err
 		if err != nil {
 			return nil, err
 		}
-		// The list of a group does not say which member reads a file. A database has named its own.
-		readsList := readiness.IsServer(w.Agent) && w.Server.Kind != servers.Database
-		if reads := t.touches(files) || readsList && t.touches(w.Listed); !reads {
+		if !t.touches(files) && !t.touches(w.Listed) {
 			continue
 		}
-		r := reader{Workload: w, needsStart: t.touches(s.Settings())}
+		// The list of a group does not say which member reads a file. A database has named its own.
+		loads := t.touches(files) || readiness.IsServer(w.Agent) && w.Server.Kind != servers.Database
+		r := reader{Workload: w, needsReload: w.Runs && loads, needsStart: t.touches(s.Settings())}
 		if r.fault, err = t.test(ctx, w); err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func (t *trial) Adopt(ctx context.Context) (notes []string, _ error) {
 		t.readers[i].fault = fault
 	}
 	for _, r := range t.readers {
-		if !r.Runs && r.fault == "" {
+		if !r.needsReload && r.fault == "" {
 			continue
 		}
 		note, err := t.load(ctx, r)
