@@ -38,7 +38,8 @@ func (r *replica) demote(ctx context.Context) (err error) {
 	return nil
 }
 
-// farewell sees that somebody holds everything, and puts the end on record.
+// farewell sees that somebody holds everything, and puts the end on record. Semi-synchronous replication stays on until
+// the instance follows or is promoted, because MySQL takes a second to turn it off.
 func (r *replica) farewell(ctx context.Context, c *session) error {
 	notes, kept, err := r.notes(ctx)
 	if err != nil {
@@ -53,9 +54,6 @@ func (r *replica) farewell(ctx context.Context, c *session) error {
 		heir := r.awaitHeir(ctx, self.Applied, kept)
 		r.log.Info("demoted", "position", self.Applied.String(), "peer", heir)
 		if err := r.keep(ctx, Note{Role: RoleDemoted, Term: own.Term, Nonce: own.Nonce, At: self.Applied, State: own.State}); err != nil {
-			return err
-		}
-		if err := c.turn(ctx, waits, false); err != nil {
 			return err
 		}
 		return r.cluster.ScoreLater(ctx, r.op, scoreIn, soon) // it was the last primary

@@ -3,6 +3,8 @@ package mysql
 import (
 	"context"
 	"slices"
+
+	"systole/agents/nofollow"
 )
 
 // The next step of a move waits until every instance has answered a notification. So an instance does only what is urgent, and
@@ -38,11 +40,22 @@ func (r *replica) taskOfNotification() func(context.Context) error {
 	case primary && operation == "stop":
 		return r.releaseMembers
 	case after && operation == "promote":
-		return r.follow
+		return r.followSoon
 	case operation == "promote" && !named("demote"):
 		return r.prepareToBeAsked
 	}
 	return nil
+}
+
+// newsFile asks [Agent.Watch] for a monitor.
+func (s server) newsFile() string { return s.pidfile + ".news" }
+
+// followSoon leaves the turn to a new primary to a monitor, for which that primary's address does not wait.
+func (r *replica) followSoon(ctx context.Context) error {
+	if !r.supervised(ctx) {
+		return r.follow(ctx)
+	}
+	return nofollow.Replace(r.newsFile(), nil, 0o600)
 }
 
 // releaseMembers goes on alone if all members are about to be stopped, so that no commit waits for their shutdown.

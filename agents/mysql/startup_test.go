@@ -65,6 +65,20 @@ func TestSlowStartGoesOnInTheBackground(t *testing.T) {
 	c.settle("b holds everything", c.protected("b"), "a", "b")
 }
 
+func TestNewPrimaryDoesNotWaitForItsReplica(t *testing.T) {
+	long(t)
+	c, a, b := newShop(t)
+	a.do(resources.ActionDemote, resources.OK)
+	b.do(resources.ActionPromote, resources.OK)
+	a.op.Meta["notify_type"], a.op.Meta["notify_operation"] = "post", "promote"
+	a.do(resources.ActionNotify, resources.OK)
+	if n := c.note("a"); n.Role != RoleDemoted {
+		t.Errorf("the notification has done the monitor's work: %v", n)
+	}
+	a.notices(func() {})
+	c.level(b, a)
+}
+
 func TestRefusedPromotionIsNoFailure(t *testing.T) {
 	long(t)
 	c, a, b := newPair(t)

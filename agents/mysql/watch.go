@@ -6,6 +6,7 @@ import (
 
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -97,6 +98,9 @@ func (r *replica) awaitNews(ctx context.Context, p proc.Process) {
 	defer tick.Stop()
 	var before *pulse
 	for n := 0; err == nil; n++ {
+		if nofollow.Remove(r.newsFile()) == nil {
+			return
+		}
 		if now, err := r.pulse(ctx); err == nil {
 			if n < settling && r.semiSync {
 				now.notes, _, _ = r.notes(ctx) // without them there is no step
