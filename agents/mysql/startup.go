@@ -121,7 +121,11 @@ func (r *replica) resume(ctx context.Context, st startup) error {
 	if _, _, err := r.notes(ctx); err != nil {
 		return clusterFault(err)
 	}
-	r.detach = func(ctx context.Context) bool { return retry.Sleep(ctx, briefly) }
+	patience := briefly
+	if listens(r.socket) { // it has recovered, and a login may take its time on a busy machine
+		patience = askWithin
+	}
+	r.detach = func(ctx context.Context) bool { return retry.Sleep(ctx, patience) }
 	err := r.advance(ctx, st)
 	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded {
 		return err
