@@ -137,25 +137,3 @@ func TestNodeInMaintenanceIsNotJoining(t *testing.T) {
 		}
 	})
 }
-
-func TestWaitingDecisionIsToldOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := naming{"a", "b"}.patientCouple(t)
-		c.configure("constraints", dbAfterVIP)
-		c.configure("resources", `<primitive id="mail" class="ocf" provider="systole" type="Dummy">`+
-			`<operations><op id="mail-monitor" name="monitor" interval="1s"/></operations></primitive>`)
-		time.Sleep(time.Second)
-		before := len(a.story(t))
-		c.takes("start vip a", time.Minute)
-		c.crash("vip", "a")
-		time.Sleep(11 * time.Second)
-		for range 3 {
-			c.crash("mail", c.world.where("mail")[0])
-			time.Sleep(3 * time.Second)
-		}
-		told := strings.Join(a.story(t)[before:], "\n")
-		if strings.Count(told, "db starts") != 1 || strings.Count(told, "mail restarts") != 3 {
-			t.Errorf("want one decision to start db, and three to restart mail:\n%s", told)
-		}
-	})
-}

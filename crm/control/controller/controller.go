@@ -100,9 +100,8 @@ type Controller struct {
 	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
 	homes         map[string]string    // by quick resource; see homes.go
 	watchdogWaits []*watchdogWait
-	blocked       []string          // what tellBlocked has reported already
-	faults        []string          // and tellFaults
-	decided       map[string]string // by resource: the decision that was reported, until one of its actions ends
+	blocked       []string // what tellBlocked has reported already
+	faults        []string // and tellFaults
 	quick         quickSet
 
 	now     time.Time // of the Step under way

@@ -94,7 +94,6 @@ func (c *Controller) finish(r *run) {
 // complete notes that the newest plan was carried out, apart from what it has withheld.
 func (c *Controller) complete() {
 	c.completed = c.transition
-	c.decided = nil
 	c.forgetOwned()
 	c.origins.completed(c.cause != "" || len(c.waits) > 0)
 }
@@ -107,9 +106,7 @@ func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outc
 	if !r.Confirm(id, out) {
 		return false
 	}
-	a := r.Action(id)
-	c.forgetDecision(a)
-	switch {
+	switch a := r.Action(id); {
 	case out != transition.Succeeded:
 		c.want(inWords(a) + " did not succeed")
 	case r.superseded:

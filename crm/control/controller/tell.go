@@ -37,7 +37,6 @@ func (c *Controller) tellDecision(intents []transition.Intent, nodes []string) {
 	if c.trigger == fenceRetry {
 		return
 	}
-	intents = c.newDecisions(intents)
 	parts := slices.Collect(slices.Chunk(intents, mostIntents))
 	if len(parts) > mostParts {
 		parts = append(parts[:mostParts-1], intents[(mostParts-1)*mostIntents:])
@@ -59,25 +58,6 @@ func (c *Controller) tellDecision(intents []transition.Intent, nodes []string) {
 		t.Text = fmt.Sprintf("Decision: %s. Cause: %s", what, c.reason)
 		c.tell(t)
 	}
-}
-
-// newDecisions leaves out what an earlier plan has reported. Each plan repeats the decisions that wait for a running action.
-func (c *Controller) newDecisions(intents []transition.Intent) []transition.Intent {
-	before := c.decided
-	c.decided = map[string]string{}
-	for _, i := range intents {
-		c.decided[i.Resource] = i.Text
-	}
-	return slices.DeleteFunc(intents, func(i transition.Intent) bool { return i.Resource != "" && before[i.Resource] == i.Text })
-}
-
-// forgetDecision lets the next decision about a resource be reported, even if it is the same as the last.
-func (c *Controller) forgetDecision(a *transition.Action) {
-	if a.Kind != transition.KindResource || isProbe(a) {
-		return
-	}
-	delete(c.decided, a.Resource.ID)
-	delete(c.decided, a.Resource.LongID)
 }
 
 // mayBeJoining says whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.
