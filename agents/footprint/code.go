@@ -21,6 +21,8 @@ import (
 type Code struct {
 	// Programs are their executables. Modules are the plug-ins from /usr/lib that the main processes have loaded.
 	Programs, Modules []string
+	// Users are the UIDs of the main processes.
+	Users []uint32
 	// Newest is when the last of them was started.
 	Newest time.Time
 }
@@ -34,6 +36,10 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 		}
 		if !slices.ContainsFunc(all, func(parent proc.Process) bool { return parent.PID == p.Parent }) {
 			c.Modules = append(c.Modules, modulesOf(p.PID)...)
+			var st unix.Stat_t
+			if unix.Stat(fmt.Sprint("/proc/", p.PID), &st) == nil {
+				c.Users = append(c.Users, st.Uid)
+			}
 		}
 		if began := startOf(p.PID); began.After(c.Newest) {
 			c.Newest = began

@@ -51,7 +51,7 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 	if s.Runs && missedReload(Usage{Edited: edited, Loaded: later(s.unit.Changed, s.code().Newest)}, there) {
 		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
 	}
-	return append(lacks, s.fullDisk(wanted)...), ctx.Err()
+	return slices.Concat(lacks, s.closedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
 }
 
 func isOutdated(own, theirs time.Time) bool {

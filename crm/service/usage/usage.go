@@ -27,6 +27,9 @@ type Usage struct {
 	// Expiry has the certificates among them.
 	Expiry   map[string]time.Time
 	Programs []Program
+	// Access has the directories among the paths, and Groups those of the users of its main processes.
+	Access map[string]Access
+	Groups map[string][]string
 	// Accounts is a checksum of its own users and their passwords.
 	Accounts string
 	// Edited is the last change of its configuration, and Loaded the last time at which it may have read that.
@@ -141,6 +144,13 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 		}
 	}
 	u.Paths = sorted(u.Paths)
+	u.Groups = memberships(code.Users)
+	u.Access = map[string]Access{}
+	for _, path := range u.Paths {
+		if info := s.stat(path); info != nil && info.IsDir() {
+			u.Access[path] = accessTo(info)
+		}
+	}
 	u.Programs, err = s.programs(ctx, code)
 	return u, err
 }

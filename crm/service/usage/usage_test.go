@@ -54,3 +54,17 @@ func TestMissedReload(t *testing.T) {
 		}
 	}
 }
+
+func TestAccess(t *testing.T) {
+	for nodes, want := range map[[2]Access]bool{
+		{{"root", 0o700}, {"root", 0o755}}: true, {{"root", 0o750}, {"app", 0o750}}: true,
+		{{"root", 0o755}, {"app", 0o775}}: false, {{"app", 0o755}, {"app", 0o700}}: false,
+	} {
+		if nodes[0].shutsOut(nodes[1]) != want {
+			t.Errorf("%v: want %v", nodes, want)
+		}
+	}
+	if lacks := missingMemberships("a", Usage{Groups: map[string][]string{"root": {"root", "absent"}}}); len(lacks) != 1 {
+		t.Errorf("got %q", lacks)
+	}
+}

@@ -1,0 +1,86 @@
+package usage
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os/user"
+	"slices"
+	"strconv"
+	"syscall"
+)
+
+// This file compares what a server's users may do: their groups, and the permissions of its directories.
+
+// Access says who may use a directory.
+type Access struct {
+	Owner string // "" for a UID without a local name
+	Mode  fs.FileMode
+}
+
+func accessTo(info fs.FileInfo) Access {
+	a := Access{Mode: info.Mode().Perm()}
+	if u, err := user.LookupId(strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))); err == nil {
+		a.Owner = u.Username
+	}
+	return a
+}
+
+// shutsOut says whether a user may be unable to read what it can read with the other access.
+func (a Access) shutsOut(other Access) bool {
+	const groupAndOthers, others = 0o055, 0o005
+	onlyForOwner := a.Mode&others != others && a.Owner != other.Owner && other.Owner != "root" && other.Owner != ""
+	return other.Mode&^a.Mode&groupAndOthers != 0 || onlyForOwner
+}
+
+func (s Server) closedDirs(paths []string, active string, there Usage) (lacks []string) {
+	for _, path := range sorted(paths) {
+		theirs, isDir := there.Access[path]
+		info := s.stat(path)
+		if !isDir || info == nil {
+			continue
+		}
+		if own := accessTo(info); own.shutsOut(theirs) {
+			lacks = append(lacks, fmt.Sprintf("%s has the owner %s and mode %o, but %s and %o on %s", path, own.Owner, own.Mode, theirs.Owner, theirs.Mode, active))
+		}
+	}
+	return lacks
+}
+
+// memberships returns the groups of some users, by name. Root needs none.
+func memberships(uids []uint32) map[string][]string {
+	all := map[string][]string{}
+	for _, uid := range uids {
+		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil && uid != 0 {
+			all[u.Username] = groupsOf(u)
+		}
+	}
+	return all
+}
+
+func groupsOf(u *user.User) (names []string) {
+	ids, _ := u.GroupIds() // it has none that can be compared
+	for _, id := range ids {
+		if g, err := user.LookupGroupId(id); err == nil {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// missingMemberships leaves a missing user to the checks of the unit and of the file system.
+func missingMemberships(active string, there Usage) (lacks []string) {
+	for _, name := range slices.Sorted(maps.Keys(there.Groups)) {
+		u, err := user.Lookup(name)
+		if err != nil {
+			continue
+		}
+		own := groupsOf(u)
+		for _, group := range there.Groups[name] {
+			if !slices.Contains(own, group) {
+				lacks = append(lacks, fmt.Sprintf("the user %s is not in the group %s, as it is on %s", name, group, active))
+			}
+		}
+	}
+	return lacks
+}
