@@ -337,7 +337,7 @@ func (c *call) onPaper(ctx context.Context, site template.Site) (*cib.CIB, error
 	sh.here = sh.root
 	sh.set.force = true // what is wrong is told once, below
 	sh.use(source.Place{Kind: source.File, Path: paper})
-	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n"
+	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed()
 	if err := errors.Join(sh.batch(ctx, "nodes", strings.NewReader(nodes)), sh.batch(ctx, "script", strings.NewReader("up\n"+site.Script()))); err != nil {
 		return nil, err
 	}

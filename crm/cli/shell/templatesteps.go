@@ -75,7 +75,10 @@ func (s *setup) undo(ctx context.Context, steps []template.Step) error {
 
 func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
 	for _, step := range steps {
-		if err := carryOut(ctx, step); err != nil {
+		switch err := carryOut(ctx, step); {
+		case err != nil && ctx.Err() != nil:
+			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again with the same answers", step.What)
+		case err != nil:
 			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
 		}
 		s.io.Printf("Done: %s.\n", step.What)

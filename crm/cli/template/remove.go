@@ -69,7 +69,10 @@ func (s Site) Removal(c Cluster, by Return) (Removal, error) {
 		r.Work = p.giveBack(here, by)
 	}
 	runsOnPeer := slices.ContainsFunc(p.needs.units, func(unit string) bool { return peer.Units[unit].Active })
-	gotData := p.plan.Loaded || here.mark == returned && !runsOnPeer
+	if !p.plan.Loaded && here.mark == returned && runsOnPeer {
+		p.refuse("%s has got the data of %s, but its units are running on %s; stop them there, and run this command again", here.Node, s.values["name"], peer.Node)
+	}
+	gotData := p.plan.Loaded || here.mark == returned
 	neverLeft := here.Node == s.values["from"] && !p.wasLoaded() && !p.admits(here.Node)
 	v := here.values
 	v["whole"], v["freed"] = "true", v["taken"]

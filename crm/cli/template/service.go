@@ -35,7 +35,7 @@ func serviceTemplate() *Template {
 				asked: always, leads: true, found: "default", find: findNoUnits},
 			Variable{Name: "dirs", Meaning: "the directories that fail over with the units", Default: "/var/lib/app", kind: directories,
 				asked: always, leads: true, found: "detected: where such units keep their data", find: findDirs},
-			Variable{Name: "from", Meaning: "the machine whose data the service keeps", Default: "{nodes.1}", kind: matching("a node", `^\w[\w.-]*$`, "a"),
+			Variable{Name: "from", Meaning: "the machine whose data the service keeps; you must choose if the other machine has more than this one", Default: "{nodes.1}", kind: matching("a node", `^\w[\w.-]*$`, "a"),
 				asked: always, found: "detected: the other machine has no more data", find: findSource},
 			Variable{Name: "members", Default: "{units}", kind: orNone(listOf(0, "units", matching("a unit", `^\w[\w.@-]*(/\w[\w.@-]*)?$`, "app"))),
 				asked: never, recorded: true, find: findMembers, follows: "units"},

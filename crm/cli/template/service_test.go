@@ -244,7 +244,7 @@ func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 		starts bool
 	}{
 		{loadedPair(t), true}, {idle(formattedPair(t, returned), "a"), true}, {idle(formattedPair(t, formatted), "a"), true},
-		{idle(formattedPair(t, returned), "b"), false}, {idle(formattedPair(t, hasData), "a"), false}, {formattedPair(t, returned), false}, {replaced, false},
+		{idle(formattedPair(t, returned), "b"), false}, {idle(formattedPair(t, hasData), "a"), false}, {replaced, false},
 	} {
 		site, err := namedService(t, story.Cluster).Saved(*story.Cluster, story.Here)
 		if err != nil {
@@ -254,5 +254,13 @@ func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 		if err != nil || strings.Contains(said(r.After), "enable and start") != story.starts {
 			t.Errorf("%d: %v\n%s", i, err, said(r.After))
 		}
+	}
+}
+
+func TestReturnedServiceDoesNotStartTwice(t *testing.T) {
+	c := formattedPair(t, returned)
+	site, _ := namedService(t, c).Saved(*c, "a")
+	if _, err := site.Removal(*c, ByCopy); !strings.Contains(fmt.Sprint(err), "running on b") {
+		t.Errorf("got %v", err)
 	}
 }

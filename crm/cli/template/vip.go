@@ -86,3 +86,12 @@ func (s Site) Server() (at netip.AddrPort, check string) {
 	}
 	return at, check
 }
+
+// Assumed returns statements for the resources that the script refers to, and that the cluster has already.
+func (s Site) Assumed() string {
+	clone := s.values["clone"]
+	if clone == "" || clone == "new" {
+		return ""
+	}
+	return "primitive " + clone + "-unit systemd:" + s.values["service"] + " " + s.values.render("unit") + "\nclone " + clone + " " + clone + "-unit\n"
+}

@@ -57,3 +57,10 @@ func FuzzStorageFormats(f *testing.F) {
 		}
 	})
 }
+
+func TestStartOrder(t *testing.T) {
+	got := inStartOrder([]Service{{Name: "web", after: []string{"worker.service"}}, {Name: "worker", after: []string{"network.target"}}})
+	if len(got) != 2 || got[0].Name != "worker" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,9 +22,11 @@ type Service struct {
 	Groups   []string         `json:"groups"`
 	State    []string         `json:"state"`   // the directories of its StateDirectory=
 	Listens  []netip.AddrPort `json:"listens"` // where its main process does
+
+	after []string
 }
 
-// services returns the real units for each name, in the order in which they start. An active socket comes before its service.
+// services returns the real units for each name, in the order in which they start. A socket and its service come together.
 func services(ctx context.Context, names []string) (map[string][]Service, error) {
 	known, err := units(ctx, names)
 	if err != nil {
@@ -46,16 +49,36 @@ func services(ctx context.Context, names []string) (map[string][]Service, error)
 			}
 			all[name] = append(all[name], found...)
 		}
+		all[name] = inStartOrder(all[name])
 	}
 	return all, nil
 }
 
+func inStartOrder(left []Service) (ordered []Service) {
+	isNext := func(s Service) bool {
+		return !slices.ContainsFunc(left, func(other Service) bool {
+			return slices.Contains(s.after, other.Name) || slices.Contains(s.after, other.Name+".service")
+		})
+	}
+	for len(left) > 0 {
+		i := max(0, slices.IndexFunc(left, isNext)) // in a cycle, none is
+		ordered = append(ordered, left[i])
+		left = slices.Delete(left, i, i+1)
+	}
+	return ordered
+}
+
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
-	shown, err := output(ctx, "/bin/systemctl", "show", "--property=User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy", "--", s.Name)
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property=User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
 	if err != nil {
 		return nil, err
 	}
 	list := func(property string) []string { return strings.Fields(lastValue(shown, property)) }
+	if activated := list("Triggers"); path.Ext(s.Name) == ".socket" && len(activated) == 1 && !strings.Contains(activated[0], "@") {
+		rest, err := describe(ctx, Service{Name: strings.TrimSuffix(activated[0], ".service")})
+		return append([]Service{s}, rest...), err
+	}
+	s.after = list("After")
 	s.Users = list("User")
 	s.Groups = append(list("Group"), list("SupplementaryGroups")...)
 	states := "/var/lib"

@@ -67,6 +67,7 @@ func Find(f Facts) []problem.Problem {
 		c.failover()
 		c.failedDrill()
 		c.outdatedSite()
+		c.unpreparedStandby()
 	}
 	c.fencedOften()
 	c.hiccups()

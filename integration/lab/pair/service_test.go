@@ -134,7 +134,7 @@ func TestServices(t *testing.T) {
 	s.follow("Back to one machine", 0, "")
 	stop()
 	s.run(s.a, "crm template service --remove --keep-storage --yes name=files")
-	s.run(s.b, "crm template service --remove --yes name=files; if crm configure show | grep -E 'pg|files' || pgrep -x postgres; then exit 1; fi")
+	s.run(s.b, "crm template service --remove --yes name=files; if crm configure show | grep -v drill- | grep -E 'pg|files' || pgrep -x postgres; then exit 1; fi")
 	s.run(s.a, "systemctl disable systoled")
 	s.powerOff(s.a)
 	s.must(s.a.Boot(t.Context()))

@@ -27,6 +27,7 @@ while (my $client = $server->accept) {
 }
 END
 printf '[Service]\nUser=counter\nStateDirectory=counter\nExecStart=/usr/bin/perl /opt/counter/run\n[Install]\nWantedBy=multi-user.target\n' >/opt/counter/counter.service
+printf '[Socket]\nListenStream=/run/counter.sock\n' >/etc/systemd/system/counter.socket
 systemctl enable /opt/counter/counter.service`
 	addAccounts = "groupadd -g 900 counter; useradd -r -u 900 -g 900 counter; groupadd -g 901 clerk; useradd -r -u 901 -g 901 clerk"
 	oldOffice   = `install -d -o clerk /srv/office; sed -i '/^\[global\]/a netbios name = office' /etc/samba/smb.conf
@@ -71,7 +72,7 @@ func TestServices(t *testing.T) {
 	t.Log("an application, after two mistakes")
 	run(t, a, addAccounts+"; systemctl start counter")
 	count(direct(a))
-	apply := template + "--apply name=counter units=counter dirs=/var/lib/counter address=10.77.0.24 storage=shared:" + s.loopDisk(t)
+	apply := template + "--apply name=counter units=counter.socket dirs=/var/lib/counter address=10.77.0.24 storage=shared:" + s.loopDisk(t)
 	say(a, "! "+apply, "useradd -u 900 counter", "groupadd -g 900 counter", "nothing was changed")
 	run(t, b, addAccounts)
 	say(a, "exec 7>>/var/lib/counter/log; ! "+apply, "is writing to /var/lib/counter/log")
@@ -90,6 +91,7 @@ func TestServices(t *testing.T) {
 	must(t, err)
 	commands := stage.Commands(recipe[0])
 	say(a, commands[0].Command+" --yes storage=shared:"+s.loopDisk(t), "Next, on b")
+	say(a, "! crm health", "--apply name=smb")
 	say(b, office+"'put /etc/hostname new'")
 	say(b, commands[1].Command+" --yes")
 
@@ -114,12 +116,15 @@ func TestServices(t *testing.T) {
 	count(getCount)
 
 	t.Log("resources that were deleted by hand come back with their data")
-	say(a, "crm -w resource stop counter; crm -w configure delete counter counter-{data,dir-var-lib-counter,unit-counter,vip}")
+	say(a, "crm -w resource stop counter; crm -w configure delete counter counter-{data,dir-var-lib-counter,unit-counter.socket,unit-counter,vip}")
 	say(a, template+"--apply name=counter", "Nothing is copied")
 	count(getCount)
 
 	t.Log("back to one machine")
-	say(b, template+"--remove name=counter; systemctl is-enabled counter")
+	moveTo(b, "counter")
+	say(b, "echo ExecStartPre=/usr/bin/test ! -e /run/broken | sed -i '1r /dev/stdin' /opt/counter/counter.service; touch /run/broken")
+	say(b, "! "+template+"--remove name=counter", "Done: delete the resources")
+	say(b, "rm /run/broken; systemctl reset-failed; "+template+"--remove name=counter; systemctl is-enabled counter", "runs on b alone")
 	say(a, template+"--remove name=counter; ! systemctl is-active counter")
 	count(direct(b))
 	say(a, template+"--remove --keep-storage name=smb; smbclient //a/office -U clerk%secret -c 'get new /dev/null'")

@@ -10,7 +10,7 @@ modprobe drbd
 {{- end}}
 {{template "mount" .}}
 rm -rf {{.mount}}/files
-systemctl stop {{.stopped}}
+{{template "stop" .}}
 {{template "copy in" .}}
 umount {{.mount}}
 {{- if eq .storage_kind "disk"}}

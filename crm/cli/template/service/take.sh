@@ -1,6 +1,6 @@
 umask 022
 {{- if .stopped}}
-systemctl stop {{.stopped}}
+{{template "stop" .}}
 {{- end}}
 for unit in {{.taken}}; do
 	if [ "$(systemctl is-enabled "$unit")" = enabled ]; then
