@@ -138,7 +138,10 @@ func TestServices(t *testing.T) {
 	s.run(s.a, "systemctl disable systoled")
 	s.powerOff(s.a)
 	s.must(s.a.Boot(t.Context()))
-	s.until(s.a, "sleep 1; systemctl is-active postgresql@15-main; systemctl is-active nfs-server")
+	s.until(s.a, "sleep 1; systemctl is-active postgresql@15-main")
+	// These machines have no udev, so systemd never learns of the disk in /etc/fstab.
+	s.run(s.a, "systemctl is-enabled nfs-server; mount --all")
+	s.until(s.a, "sleep 1; systemctl start nfs-server")
 	s.kept(s.a, wholeShare+"; grep newer /srv/archive/letter; test -d /var/lib/postgresql.before-pg/15")
 	s.run(s.client, "mount -t nfs4 a:/srv/share /mnt; ls /mnt/journal; umount /mnt")
 	s.kept(s.a, "seq "+s.run(s.client, "cat /run/acknowledged")+" | cmp - /srv/share/journal")
