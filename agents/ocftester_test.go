@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -78,12 +79,18 @@ func TestOCFTester(t *testing.T) {
 			"OCF_RESKEY_CRM_meta_timeout=120000", // making a new database takes long on a busy machine
 			"GORACE=atexit_sleep_ms=0")           // an instrumented program waits a second at its exit
 		out, err := cmd.CombinedOutput()
-		if err != nil {
+		if err != nil && !lacksOnlyOCF11(string(out)) {
 			t.Errorf("ocf-tester %v %s: %v\n%s", c.params, c.agent, err, out)
 		} else {
 			t.Logf("%v\n%s", c.params, out)
 		}
 	}
+}
+
+// lacksOnlyOCF11 says that the one failure is due to the tester's DTD, which does not know the reloadable parameters of OCF 1.1.
+func lacksOnlyOCF11(said string) bool {
+	unknown := strings.Count(said, "No declaration for attribute reloadable ") + strings.Count(said, `Value "reload-agent" for attribute name `)
+	return unknown > 0 && unknown == strings.Count(said, " error : ") && strings.Contains(said, " failed 1 tests")
 }
 
 // routeTo makes a route whose source address IPsrcaddr can change.
