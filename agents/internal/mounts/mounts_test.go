@@ -198,3 +198,10 @@ func TestGone(t *testing.T) {
 		t.Error("the unmount was not noticed")
 	}
 }
+
+func TestBindMountFromNFS(t *testing.T) {
+	table, err := Parse("1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:40 / /srv/pg rw - nfs nas:/pg rw\n3 1 0:40 / /etc/pg rw - nfs nas:/pg/etc rw\n")
+	if err != nil || !table.Binds(table[2], "/srv/pg/etc") || table.Binds(table[2], "/srv/pg") {
+		t.Errorf("the bind mount is not told from its export: %v", err)
+	}
+}

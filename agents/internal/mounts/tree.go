@@ -91,5 +91,13 @@ func (t Table) Bound(m Mount, path string) bool {
 
 func (m Mount) binds(source Mount, path string) bool {
 	rest := strings.TrimPrefix(path, strings.TrimSuffix(source.Point, "/"))
-	return Under(path, source.Point) && m.Dev == source.Dev && m.Root == filepath.Join(source.Root, rest)
+	return Under(path, source.Point) && m.Dev == source.Dev && m.directory() == filepath.Join(source.directory(), rest)
+}
+
+// directory is the part of its file system that a mount shows. NFS names it in the source, and always has the root "/".
+func (m Mount) directory() string {
+	if m.Type == "nfs" || m.Type == "nfs4" {
+		return filepath.Join(m.Source, m.Root)
+	}
+	return m.Root
 }
