@@ -190,6 +190,9 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
+		if err := absoluteArchive(answers); err != nil {
+			return err
+		}
 		task, err := c.templateTask()
 		if err != nil {
 			return err

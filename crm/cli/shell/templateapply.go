@@ -81,6 +81,13 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		if err := s.agreed(ctx, question); err != nil {
 			return err
 		}
+		if archive := archiveOf(plan.Steps[here]); archive != "" {
+			defer os.RemoveAll(template.Staging)
+			if err := s.stageNewSite(ctx, site, archive); err != nil {
+				return fmt.Errorf("%w\nnothing was changed", err)
+			}
+			secrets = append(secrets, template.AdminSecret)
+		}
 		if args := site.FencingSetup(s.Cluster); args != nil {
 			if err := s.setUpFencing(ctx, args[0], args[1:]); err != nil {
 				return err

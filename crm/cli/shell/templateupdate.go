@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -65,6 +67,10 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 			return fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
+	conversion, converts := u.Conversion(s.Cluster)
+	if converts {
+		s.io.Printf("First: %s.\n", conversion)
+	}
 	for _, step := range slices.Concat(work.Before, work.After) {
 		s.io.Printf("Then: %s.\n", step.What)
 	}
@@ -80,7 +86,17 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	if err := s.agreed(ctx, "Make these changes on "+s.status.Node+" now (y/n)? "); err != nil {
 		return err
 	}
+	if converts {
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost ssh session must not leave the site stopped
+		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
+		if err := s.convert(ctx, u, conversion); err != nil {
+			return err
+		}
+	}
 	if err := s.revise(ctx, revisions); err != nil {
+		return err
+	}
+	if err := updateAddress(u); err != nil {
 		return err
 	}
 	if err := s.work(ctx, work, func() error { return s.updateShared(ctx, u) }); err != nil {

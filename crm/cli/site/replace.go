@@ -49,6 +49,7 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 		return fmt.Errorf("%w\nthe web server stays stopped; run the command again, or go back with crm site restore %s", err, previous)
 	}
 	s.Say("What was replaced is in " + previous + "; delete it when you no longer need it.")
+	s.upgradeRestored(ctx)
 	s.checkWordPress(ctx, db, account)
 	return s.Cluster.StartWeb(ctx)
 }
@@ -63,7 +64,7 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 	if err := fill(ctx, incoming); err != nil {
 		return Account{}, err
 	}
-	if err := s.checkKind(); err != nil {
+	if err := s.checkKind(ctx); err != nil {
 		return Account{}, err
 	}
 	account, err := s.accountIn(incoming)
@@ -77,8 +78,8 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 	return account, s.hidePasswordsIn(incoming)
 }
 
-// checkKind refuses a backup that this site's web server would not serve.
-func (s Site) checkKind() error {
+// checkKind refuses a backup that this site's web server would not serve, and adapts one that the template's WordPress has made.
+func (s Site) checkKind(ctx context.Context) error {
 	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
 	own := has(accountFile) && has(ownDir)
 	hasFiles := own || has(contentDir)
@@ -86,11 +87,17 @@ func (s Site) checkKind() error {
 	case !has(dumpFile) || !hasFiles:
 		return exit.Errorf(exit.DataErr, "this is not a backup that crm site backup has made; for a site from elsewhere, use crm site import")
 	case own && !s.OwnApp:
-		return exit.Errorf(exit.DataErr, "this is the backup of an imported site; first run crm template lamp-pair --update app=own")
-	case !own && s.OwnApp:
-		return exit.Errorf(exit.DataErr, "this is a backup of the distribution's WordPress; restore it on a pair that was set up without app=own")
+		return exit.Errorf(exit.DataErr, "this is the backup of an imported site, or of upstream's WordPress; first run crm template lamp-pair --update app=own")
+	case !s.OwnApp && exists(s.path(accountFile)):
+		return exit.Errorf(exit.Unsatisfied, "the site's conversion is not finished on this machine; first repeat crm template lamp-pair --update")
+	case !s.OwnApp:
+		return nil
+	case !own:
+		if err := s.convertBackup(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return s.setAddressIn(s.path(incomingDir), s.addressAfterRestore())
 }
 
 func (s Site) tryDump(ctx context.Context, db server, database string) (err error) {

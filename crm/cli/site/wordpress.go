@@ -53,6 +53,9 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 // relink points the articles' links and pictures at the site's HTTPS address, because browsers block pictures that come without TLS.
 // It leaves serialised values alone, which a change of length would corrupt.
 func (s Site) relink(ctx context.Context, to string) error {
+	if err := s.SetAddress(to); err != nil {
+		return err
+	}
 	a, err := s.accountIn(s.Dir)
 	posts, options := s.wordpressTable(a, "posts"), s.wordpressTable(a, "options")
 	if err != nil || posts == "" {

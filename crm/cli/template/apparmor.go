@@ -14,6 +14,9 @@ import (
 // lampRules are the rules by program. They name only what the site has in other places than a distribution.
 func lampRules(v values) map[string][]string {
 	database := []string{databaseFile.path + " r,", databaseDir + "{,.new}/{,**} rwk,", "/run/systole-site.* r,", "/var/log/mysql/error.log rw,"}
+	if v["app_source"] == upstreamApp {
+		database = append(database, "/run/systole-site.*/* rwk,")
+	}
 	code := v["docroot"] + "/{,**} r,"
 	web := []string{code, "/srv/site/{,.htaccess} r,", "/srv/site/{www,wp-content,tls}/{,**} r,", ChallengeDir + "/{,**} r,"}
 	php := []string{

@@ -42,6 +42,7 @@ type Managed struct {
 func (t *Template) Questions() inspect.Questions {
 	q := inspect.Questions{Template: t.key(), Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{t.activeSign()}, databases...)}
 	q.Files = append(q.Files, usualData()...)
+	q.Files = append(q.Files, debianWordPress+versionFile)
 	q.Services = items(t.subject["units"])
 	q.Dirs = t.subject.directories()
 	q.Ports = []uint16{httpPort, httpsPort}
@@ -58,6 +59,7 @@ func (t *Template) saved(text string) map[string]string {
 	answers := map[string]string{}
 	if t.Name == lampPair && text != "" {
 		answers["edition"] = firstEdition // which did not save its number
+		answers["app"] = packagedApp
 	}
 	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {

@@ -71,13 +71,16 @@ func lampNeeds(v values) needs {
 	n.disk = smallestDisk
 	if v["app"] != "own" {
 		n.packages = append(n.packages,
-			debian{"wordpress", []string{v["wordpress"] + "/wp-includes/version.php"}},
+			debian{"wordpress", []string{v["wordpress"] + versionFile}},
 			debian{"wordpress-theme-twentytwentythree", []string{v["wordpress"] + "/wp-content/themes/*/style.css"}})
-		n.secrets = []string{"wordpress db_password", "wordpress admin_password"}
+		n.secrets = []string{"wordpress db_password", AdminSecret}
 		n.foreign = v["wordpress"] + "/wp-config.php"
 		if v["wordpress"] == debianWordPress {
 			n.foreign = "/etc/wordpress/config-default.php"
 		}
+	}
+	if v["app_source"] == upstreamApp {
+		n.secrets = []string{AdminSecret}
 	}
 	if v["edition"] != firstEdition {
 		if v["web"] == "apache" {
@@ -96,6 +99,8 @@ func lampNeeds(v values) needs {
 // lampValues adds what follows from the variables.
 func lampValues(v values) values {
 	v = v.with("scheme", "http").with("start", "parallel")
+	v["app"] = v["app_layout"]
+	v["staging"] = Staging
 	v["mount"] = "/srv/site"
 	v["mark"] = storageMark
 	v["minor"] = "0"
@@ -120,10 +125,14 @@ func lampValues(v values) values {
 }
 
 // lampCreator is the same whichever machine asks, so that two runs at once do not both create data. If it is still open, it is the
-// one with the smaller disk, because DRBD refuses a second side that cannot hold what the first has.
+// one with the smaller disk, because DRBD refuses a second side that cannot hold what the first has. Of equal disks, it is the
+// one on the machine that has the archive.
 func (p *planner) lampCreator() string {
 	a, b := p.side(0), p.side(1)
-	if a.mark != hasData && (b.mark == hasData || b.disk.Size < a.disk.Size) {
+	file := p.values.archiveFile()
+	onlySecondCan := a.mark == secondHalf || hasFile(b.Machine, file) && !hasFile(a.Machine, file)
+	secondFits := b.disk.Size < a.disk.Size || b.disk.Size == a.disk.Size && onlySecondCan
+	if a.mark != hasData && (b.mark == hasData || secondFits) {
 		return b.Node
 	}
 	return a.Node
@@ -136,11 +145,11 @@ func (p *planner) lampStorage(i int) {
 	case !creates:
 		p.secondSide(i)
 	case p.values["storage_kind"] == "nfs":
-		p.add(s.Machine, s.step("create the database and the site's directories in "+s.name, "create.sh"))
+		p.createData(s, "create the database and the site's directories in "+s.name)
 	case s.mark == secondHalf:
 		p.refuse("%s on %s was set up earlier as the empty half of the mirror. However, it is the smaller of the two disks, so the initial data must be created on it. Erase the disk with wipefs --all", s.name, s.Node)
 	case p.mayFormat(i):
-		p.add(s.Machine, s.step("format the blank disk "+s.name+" as a mirror, and create the database and the site's directories on it", "create.sh"))
+		p.createData(s, "format the blank disk "+s.name+" as a mirror, and create the database and the site's directories on it")
 	}
 }
 

@@ -2,8 +2,8 @@ package template
 
 import (
 	"maps"
-
-	"systole/crm/exit"
+	"slices"
+	"strings"
 )
 
 // This file has lamp-pair's part of an update.
@@ -16,29 +16,37 @@ const (
 )
 
 func lampUpdating() *updating {
-	return &updating{changeable: []string{"host", "aliases", "app", "webroot"}, answers: lampAnswers, plan: lampWork}
+	return &updating{changeable: []string{"host", "aliases", "app", "archive", "webroot"}, answers: lampAnswers, plan: lampWork}
 }
 
 func lampAnswers(t *Template, c Cluster, changes map[string]string) (map[string]string, error) {
 	answers := t.latest(c)
+	before := answers["app"]
 	maps.Copy(answers, changes)
 	answers["edition"] = latestEdition
-	for _, v := range t.Variables {
-		if v.when == "app=wordpress" && answers["app"] == "own" {
-			delete(answers, v.Name)
+	unused := map[string][]string{
+		packagedApp: {"archive", "webroot"},
+		upstreamApp: {"wordpress"},
+		ownApp:      {"archive", "wordpress", "title", "admin", "admin-email"},
+	}
+	for _, name := range unused[answers["app"]] {
+		if changes[name] == "" {
+			delete(answers, name)
 		}
 	}
-	if answers["app"] != "own" && changes["webroot"] == "" {
-		delete(answers, "webroot")
-	}
-	return answers, nil
+	return answers, checkDirection(c, before, answers["app"])
 }
 
-func lampWork(u Update, _ Cluster) (Work, error) {
-	if u.From.values["app"] == "own" && u.To.values["app"] != "own" {
-		return Work{}, exit.Errorf(exit.Unsatisfied, "a site with app=own cannot go back to the distribution's WordPress")
+func lampWork(u Update, c Cluster) (Work, error) {
+	w := Work{Before: u.lampSteps(c)}
+	if u.stopsWordPress(c) {
+		w.Undo = []Step{{What: "keep the site running", Script: "crm -w resource start wordpress"}}
 	}
-	return Work{Before: u.lampSteps()}, nil
+	return w, nil
+}
+
+func (u Update) stopsWordPress(c Cluster) bool {
+	return u.Active && u.LeavesPackage() && !isConverted(c)
 }
 
 // applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected on purpose.
@@ -48,7 +56,7 @@ const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
 	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
 fi`
 
-func (u Update) lampSteps() []Step {
+func (u Update) lampSteps(c Cluster) []Step {
 	var steps []Step
 	if u.From.text(mirrorFile) != u.To.text(mirrorFile) {
 		steps = append(steps, Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
@@ -57,16 +65,25 @@ func (u Update) lampSteps() []Step {
 		return append(steps, u.To.enable())
 	}
 	steps = append(steps, Step{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable())
-	if u.From.values["app"] != u.To.values["app"] {
-		steps = append(steps, Step{
-			What:   "stop WordPress; the site is empty until you run crm site import",
-			Script: "if crm configure show wordpress; then crm -w resource stop wordpress; fi",
-		})
-	}
 	for _, f := range u.To.needs.files {
-		if f.activate != "" && u.From.text(f) != u.To.text(f) {
-			steps = append(steps, Step{What: "run " + f.activate, Script: f.activate})
+		outdated := u.From.text(f) != u.To.text(f) || u.getsArchive() || u.Renames()
+		if f.activate != "" && f != databaseFile && outdated {
+			steps = append(steps, f.activation())
 		}
 	}
+	steps = append(steps, u.handToPeer(c)...)
+	if u.stopsWordPress(c) {
+		steps = append(steps, Step{What: "stop the resource wordpress, which app replaces", Script: "crm -w resource stop wordpress"})
+	}
+	if !slices.Equal(u.From.urgentDatabaseSettings(), u.To.urgentDatabaseSettings()) {
+		steps = append(steps, databaseFile.activation())
+	}
 	return steps
+}
+
+func (f siteFile) activation() Step { return Step{What: "run " + f.activate, Script: f.activate} }
+
+// urgentDatabaseSettings are those that are worth a restart. skip-ssl only shortens the next start.
+func (s Site) urgentDatabaseSettings() []string {
+	return slices.DeleteFunc(lines(s.text(databaseFile)), func(line string) bool { return line == "skip-ssl" || strings.HasPrefix(line, "#") })
 }

@@ -52,6 +52,8 @@ type Step struct {
 	What   string // for people
 	File   File   // with an absolute path
 	Script string
+	// Archive is the WordPress of which the script needs a new site in [Staging].
+	Archive string
 }
 
 // Questions are what must be known of the machines for [Site.Plan]. c has the answers to the template's questions.
@@ -66,7 +68,7 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 		q.Volumes = []string{s.values["storage_1"], s.values["storage_2"]}
 	}
 	q.Modules, q.Ports, q.Hosts = append(slices.Clone(n.modules), "softdog"), slices.Sorted(maps.Keys(n.ports)), n.hosts
-	q.Files = append(q.Files, s.values["device"], s.values["mark"], n.foreign, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"])
+	q.Files = append(q.Files, s.values["device"], s.values["mark"], n.foreign, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"], s.values.archiveFile())
 	for _, p := range n.packages {
 		q.Files = append(q.Files, p.files...)
 	}

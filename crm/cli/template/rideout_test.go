@@ -83,8 +83,8 @@ func TestUpdateAppliesTheMirrorsTimeoutsOnBothMachines(t *testing.T) {
 	c := firstSite("apache")
 	for _, node := range []string{"a", "b"} {
 		u, err := update(c, node)
-		if err != nil || !slices.ContainsFunc(u.lampSteps(), func(s Step) bool { return s.Script == applyMirrorTimeouts }) {
-			t.Errorf("%s: %v, with the steps %v", node, err, u.lampSteps())
+		if err != nil || !slices.ContainsFunc(u.lampSteps(Cluster{}), func(s Step) bool { return s.Script == applyMirrorTimeouts }) {
+			t.Errorf("%s: %v, with the steps %v", node, err, u.lampSteps(Cluster{}))
 		}
 		c.Machines[0].Answers = u.Finish().File.Text
 	}

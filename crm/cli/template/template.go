@@ -97,6 +97,7 @@ func (v Variable) Example() bool { return v.asked == always }
 // When says in which sites the variable has a use, or "" if in all.
 func (v Variable) When() string {
 	return strings.NewReplacer("storage_kind=disk", "storage on mirrored disks", "storage_on=disks", "storage on disks", "exports_any=yes", "exports", "storage_kind=nfs", "storage on NFS",
+		"app_layout=own", "app=own or app=upstream", "app_installed=yes", "app=wordpress or app=upstream",
 		"after_crash", afterCrash, "fencing_by=setup", "a new fence device other than ipmi").Replace(v.when)
 }
 
@@ -208,6 +209,9 @@ func (t *Template) Choose(answers map[string]string, c Cluster, question Questio
 	s, real := newSettings(), c.Machines != nil
 	saved := t.latest(c)
 	t.implyAfterCrash(answers)
+	if t.Name == lampPair {
+		implyApp(answers)
+	}
 	if !t.Loaded(c) {
 		delete(saved, "edition")
 	}
@@ -269,8 +273,8 @@ func (t *Template) Render(answers map[string]string, today string) (Site, error)
 	if err != nil {
 		return Site{}, exit.With(exit.DataErr, err)
 	}
-	if v := mine.flat(); v["edition"] == firstEdition && v["app"] == "own" {
-		return Site{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to replace it, run crm template %s --update app=own", t.Name)
+	if v := mine.flat(); v["edition"] == firstEdition && v["app_layout"] == ownApp {
+		return Site{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to convert it, run crm template %s --update app=%s", t.Name, v["app"])
 	}
 	if t.Applies() {
 		return t.pairSite(mine, today)

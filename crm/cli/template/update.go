@@ -45,6 +45,8 @@ type Update struct {
 	Active bool
 	// Next is the other machine, if it has yet to be updated.
 	Next string
+	// follows says that the other machine has been updated.
+	follows bool
 }
 
 // Update plans for a node. changes are the variables that the owner has given; the second machine learns them from the first.
@@ -72,7 +74,8 @@ func (t *Template) Update(c Cluster, node string, changes map[string]string, tod
 	}
 	peer, _ := c.machine(from.peerOf(node))
 	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: t.isActive(here)}
-	if peer.Answers != to.answers.Text && peer.Answers != "" {
+	u.follows = peer.Answers == to.answers.Text
+	if !u.follows && peer.Answers != "" {
 		u.Next = peer.Node
 	}
 	return u, exit.With(exit.Unsatisfied, u.obstacle(peer))
@@ -104,7 +107,7 @@ func (u Update) obstacle(peer inspect.Machine) error {
 		return nil
 	case peer.Release == "":
 		return errors.New(peer.Node + " is offline or runs an earlier release of Systole; start or upgrade it first")
-	case !u.Active && peer.Answers != u.To.answers.Text:
+	case !u.Active && !u.follows:
 		return fmt.Errorf("this machine does not run the %s; run this command on the active machine first (crm resource locate %s)", u.To.values["noun"], u.To.values["group"])
 	}
 	return nil
@@ -169,7 +172,9 @@ func (s Site) text(f siteFile) string {
 func (u Update) Plan(c Cluster) (Work, error) { return u.To.template.pair.update.plan(u, c) }
 
 // Warnings are what a person should know before agreeing.
-func (u Update) Warnings(c Cluster) []string { return u.To.serviceWarnings(c) }
+func (u Update) Warnings(c Cluster) []string {
+	return append(u.To.serviceWarnings(c), u.conversionWarnings(c)...)
+}
 
 // Nodes are the statements that give the nodes the attribute which a first edition lacks.
 func (u Update) Nodes() (all []clitext.Statement) {

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"systole/integration/lab/editor"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
@@ -31,25 +30,22 @@ func TestMain(m *testing.M) {
 	if !wanted {
 		os.Exit(m.Run())
 	}
+	if _, err := fetchArchive(); err != nil {
+		os.Exit(1)
+	}
 	stage.Main(m)
 }
 
 func TestSite(t *testing.T) {
-	if !wanted {
-		t.Skip("a long test: make verify-all runs it")
-	}
-	for _, web := range []string{"apache", "nginx"} {
-		t.Run(web, func(t *testing.T) {
-			s := begin(t)
-			s.apply(web)
-			s.update(web)
-			s.checkPages()
-			s.measureFailovers()
-			s.checkModules()
-			s.bringApplication()
-			s.bringFramework()
-		})
-	}
+	eachServer(t, func(s *site, web string) {
+		s.apply(web)
+		s.update(web)
+		s.checkPages()
+		s.measureFailovers()
+		s.checkModules()
+		s.bringApplication()
+		s.bringFramework()
+	})
 }
 
 type site struct {
@@ -108,7 +104,7 @@ func (s *site) until(try func() error) {
 }
 
 // apply runs the template for an NFS server that only answers at its port. Nothing starts until a bind mount has taken its place.
-func (s *site) apply(web string) {
+func (s *site) apply(web string, answers ...string) {
 	server := netlab.ClientPrefix.Addr().String()
 	port, err := net.Listen("tcp", server+":2049")
 	s.must(err)
@@ -117,7 +113,7 @@ func (s *site) apply(web string) {
 		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
 	}
 	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
-		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
+		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site %s`, web, stage.VIP.Addr(), server, strings.Join(answers, " ")))
 	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
 		crm -F resource param data set fstype none
 		crm -F resource param data set options bind
@@ -183,8 +179,7 @@ func (s *site) checkPages() {
 // measureFailovers cuts the active machine's power. The clock starts with the confirmation that it is off.
 func (s *site) measureFailovers() {
 	ctx := s.Context()
-	writer := editor.New(url, editor.Account{User: "admin", Password: s.sh(s.Nodes[0], "crm resource secret get wordpress admin_password")}, patience)
-	s.must(writer.Login(ctx))
+	writer := s.login()
 	for trial := range trials {
 		active := s.active()
 		standby := stage.Other(s.Nodes, active)
@@ -216,6 +211,7 @@ func (s *site) bringApplication() {
 	active := s.active()
 	s.sh(active, "crm template lamp-pair --update --yes app=own")
 	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	s.sh(active, "curl -sL "+url+"/?p=1 | grep 'Hello world'")
 	got := s.sh(active, `cd /tmp; mkdir shop; touch shop/.env
 		echo 'CREATE TABLE goods SELECT "tea" AS name;' > shop.sql
 		echo '<?php echo (new mysqli("127.0.0.1", "seller", "right", "shop"))->query("SELECT * FROM goods")->fetch_row()[0];' > shop/index.php

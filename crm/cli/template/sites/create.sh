@@ -21,12 +21,20 @@ if [ -e /srv/site/mysql ] || [ -e /srv/site/wp-content ]; then
 	echo "{{.storage}} already has a directory named mysql or wp-content; specify an export that has neither" >&2
 	exit 1
 fi
+{{- if eq .app_source "upstream"}}
+if [ -e /srv/site/www ]; then
+	echo "{{.storage}} already has a directory named www; rename it, or specify another export" >&2
+	exit 1
+fi
+{{- end}}
 {{- end}}
 
 rm -rf /srv/site/mysql.new
 quoted() { value=$(crm resource secret get "$@") && printf '%s\n' "$value" | sed 's/[\\'\'']/&&/g'; }
 {{- if eq .app "wordpress"}}
 password=$(quoted wordpress db_password)
+{{- else if eq .app_source "upstream"}}
+password=$(php -r 'echo json_decode(fgets(STDIN))->password;' <{{.staging}}/account.json)
 {{- end}}
 {{- if mysql .database}}
 root=$(quoted db test_passwd)
@@ -38,7 +46,7 @@ ALTER USER root@localhost IDENTIFIED BY '$root';
 {{- else}}
 FLUSH PRIVILEGES;
 {{- end}}
-{{- if eq .app "wordpress"}}
+{{- if eq .app_installed "yes"}}
 CREATE DATABASE wordpress;
 CREATE USER wordpress@localhost IDENTIFIED BY '$password';
 GRANT ALL ON wordpress.* TO wordpress@localhost;
@@ -52,6 +60,9 @@ chown mysql "$sql"
 {{- else}}
 mariadb-install-db $options --auth-root-authentication-method=socket --skip-test-db
 {{.database}} $options --bootstrap <"$sql"
+{{- end}}
+{{- if eq .app_source "upstream"}}
+{{template "install.sh" .}}
 {{- end}}
 {{template "layout.sh" .}}
 mv mysql.new mysql

@@ -1,0 +1,83 @@
+package template
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"systole/crm/service/inspect"
+)
+
+func TestSourceOfWordPress(t *testing.T) {
+	const file = "/root/wordpress.zip"
+	nothing := func(*Cluster) {}
+	noPackage := func(c *Cluster) {
+		for _, m := range c.Machines {
+			delete(m.Files, debianWordPress+versionFile)
+		}
+	}
+	onlyOnB := func(c *Cluster) { c.Machines[1].Files[file] = inspect.File{} }
+	for _, c := range []struct {
+		answers string
+		change  func(*Cluster)
+		want    string
+	}{
+		{"", nothing, "ocf:systole:wordpress"},
+		{"title=Ours", noPackage, "downloaded from " + upstreamArchive},
+		{"app=upstream", nothing, "ocf:systole:website"},
+		{"wordpress=/opt/wordpress", noPackage, "apt install wordpress"},
+		{"", func(c *Cluster) { noPackage(c); c.Machines[0].Answers = "web=apache\n" }, "apt install wordpress"},
+		{"archive=" + file, onlyOnB, "creator b"},
+		{"archive=" + file, func(c *Cluster) { onlyOnB(c); c.Machines[0].Disks[2].Size-- }, "does not exist on a"},
+		{"app=own archive=" + file, nothing, "only used with app=upstream"},
+		{"archive=https://user:password@example.org/a.zip", nothing, "is not a file or a URL"},
+	} {
+		cluster := debianPair()
+		c.change(cluster)
+		site, plan, err := planned(cluster, "lamp-pair address=192.0.2.10 "+c.answers)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint("creator ", plan.Creator, plan.Steps, site.Script())
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q: want %q in %s", c.answers, c.want, got)
+		}
+	}
+}
+
+func TestSkipSSLRestartsNothing(t *testing.T) {
+	c := firstSite("apache")
+	for i := range c.Machines {
+		c.Machines[i].Answers = "edition=2\n"
+	}
+	u, err := update(c, "a")
+	if err != nil || strings.Contains(u.From.text(databaseFile), "skip-ssl") || !strings.Contains(u.To.text(databaseFile), "\nskip-ssl\n") {
+		t.Fatalf("the update does not add skip-ssl: %v", err)
+	}
+	if steps := fmt.Sprint(u.lampSteps(*c)); strings.Contains(steps, "restart") {
+		t.Error(steps)
+	}
+}
+
+func TestConversionKeepsThePeersEdits(t *testing.T) {
+	c := firstSite("apache")
+	edited := webFiles["apache"][0].path
+	c.Machines[1].Files[edited] = inspect.File{Checksum: "another"}
+	u, _ := update(c, "a", "app=upstream")
+	copies, warnings := fmt.Sprint(u.handToPeer(*c)), fmt.Sprint(u.Warnings(*c))
+	if strings.Contains(copies, edited) || !strings.Contains(copies, databaseFile.path) || !strings.Contains(warnings, edited) {
+		t.Errorf("%s\n%s", copies, warnings)
+	}
+}
+
+func TestConversionThatDiedAfterItsCommit(t *testing.T) {
+	c := firstSite("apache")
+	c.Resources = []string{"app"}
+	if _, err := update(c, "a"); !strings.Contains(fmt.Sprint(err), "not finished") {
+		t.Errorf("without app: %v", err)
+	}
+	u, err := update(c, "a", "app=upstream")
+	if _, again := u.Conversion(*c); err != nil || again || u.stopsWordPress(*c) {
+		t.Errorf("it starts over: %v", err)
+	}
+}
