@@ -67,6 +67,9 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 			return fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
+	if err := u.CheckRoot(revisions); err != nil {
+		return err
+	}
 	conversion, converts := u.Conversion(s.Cluster)
 	if converts {
 		s.io.Printf("First: %s.\n", conversion)

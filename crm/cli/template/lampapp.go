@@ -148,6 +148,20 @@ func checkDirection(c Cluster, from, to string) error {
 	return nil
 }
 
+// CheckRoot refuses a conversion after which the owner's edits would keep the web server on the distribution's WordPress.
+func (u Update) CheckRoot(revisions []Revision) error {
+	if !u.LeavesPackage() {
+		return nil
+	}
+	for _, r := range revisions {
+		needsRoot := r.Path == webFiles[u.To.values["web"]][0].path || r.Path == apacheTLSFile.path && u.To.values["scheme"] == "https"
+		if needsRoot && rootIn(r.After, "") == "" {
+			return exit.Errorf(exit.Unsatisfied, "nothing was changed: %s would not serve the converted site; put the file or its document root back as the template wrote it", r.Path)
+		}
+	}
+	return nil
+}
+
 // webFilesOfPeer sorts the files without which the other machine cannot serve a converted site: those that this machine's may
 // replace, and those in which it has edits of its own.
 func (u Update) webFilesOfPeer(c Cluster) (replaceable, edited []string) {

@@ -45,14 +45,14 @@ func TestSourceOfWordPress(t *testing.T) {
 	}
 }
 
-func TestSkipSSLRestartsNothing(t *testing.T) {
+func TestDatabaseKeyRestartsNothing(t *testing.T) {
 	c := firstSite("apache")
 	for i := range c.Machines {
 		c.Machines[i].Answers = "edition=2\n"
 	}
 	u, err := update(c, "a")
-	if err != nil || strings.Contains(u.From.text(databaseFile), "skip-ssl") || !strings.Contains(u.To.text(databaseFile), "\nskip-ssl\n") {
-		t.Fatalf("the update does not add skip-ssl: %v", err)
+	if err != nil || strings.Contains(u.From.text(databaseFile), "systole-tls") || !strings.Contains(u.To.text(databaseFile), "systole-tls") {
+		t.Fatalf("the update does not add the key: %v", err)
 	}
 	if steps := fmt.Sprint(u.lampSteps(*c)); strings.Contains(steps, "restart") {
 		t.Error(steps)
@@ -67,6 +67,17 @@ func TestConversionKeepsThePeersEdits(t *testing.T) {
 	copies, warnings := fmt.Sprint(u.handToPeer(*c)), fmt.Sprint(u.Warnings(*c))
 	if strings.Contains(copies, edited) || !strings.Contains(copies, databaseFile.path) || !strings.Contains(warnings, edited) {
 		t.Errorf("%s\n%s", copies, warnings)
+	}
+}
+
+func TestConversionNeedsTheDocumentRoot(t *testing.T) {
+	u, _ := update(firstSite("apache"), "a", "app=upstream")
+	was := u.From.text(webFiles["apache"][0])
+	for current, refused := range map[string]bool{was: false, "": true, strings.ReplaceAll(was, debianWordPress, "/opt/blog"): true} {
+		revisions, _ := u.Revisions(func(string) (string, error) { return current, nil })
+		if err := u.CheckRoot(revisions); (err != nil) != refused {
+			t.Errorf("got %v for\n%s", err, current)
+		}
 	}
 }
 

@@ -83,7 +83,9 @@ func (u Update) lampSteps(c Cluster) []Step {
 
 func (f siteFile) activation() Step { return Step{What: "run " + f.activate, Script: f.activate} }
 
-// urgentDatabaseSettings are those that are worth a restart. skip-ssl only shortens the next start.
+// urgentDatabaseSettings are those that are worth a restart. The TLS key only shortens the next start.
 func (s Site) urgentDatabaseSettings() []string {
-	return slices.DeleteFunc(lines(s.text(databaseFile)), func(line string) bool { return line == "skip-ssl" || strings.HasPrefix(line, "#") })
+	return slices.DeleteFunc(lines(s.text(databaseFile)), func(line string) bool {
+		return strings.HasSuffix(line, "/systole-tls.cnf") || strings.HasPrefix(line, "#")
+	})
 }

@@ -82,6 +82,8 @@ func TestNewUpstreamSite(t *testing.T) {
 		s.apply(web, "archive="+s.serveArchive(), "title='Our blog'")
 		s.sh(s.active(), writeSettings+`sed -i "/Your own settings/a require '/srv/site/settings.php';" /srv/site/www/wp-config.php; sleep 3`)
 		s.checkUpstream()
+		s.says(s.active(), "mariadb -Ne 'SELECT @@have_ssl, @@ssl_cert'", "YES\t/srv/site/mysql/systole-tls.pem")
+		s.sh(s.active(), "crm health --check; rm /srv/site/mysql/systole-tls.*; crm -w resource restart db; crm health --check")
 		owner := s.login()
 		s.must(owner.Customise(s.Context()), owner.VerifyCustomised(s.Context()))
 		s.sh(s.active(), "crm site backup /tmp/site.tar.gz")

@@ -6,6 +6,9 @@ for link in $(find sessions opcache .htaccess settings.php -maxdepth 0 -type l !
 	exit 1
 done
 install -d -m 700 -o {{.web_user}} -g {{.web_user}} sessions opcache
+{{- if not (mysql .database)}}
+{{template "dbkey.sh"}}
+{{- end}}
 {{- if eq .app "own"}}
 [ -e www ] || install -d -o {{.web_user}} -g {{.web_user}} www
 if [ -z "$(ls -A {{.docroot}} 2>/dev/null)" ]; then
