@@ -122,6 +122,7 @@ func (m *machines) network(n *lab.Node) string {
 }
 
 // form types the README's commands for WordPress up to the template, and returns the rest. Its packages must be installed.
+// The machines also have the distribution's WordPress, which the template takes unless it is given an archive.
 func (m *machines) form() []stage.Typed {
 	readme, err := os.ReadFile("../../../README.md")
 	m.must(err)
