@@ -180,6 +180,8 @@ type Result struct {
 	Wrong []string
 	// NeedsPerson says that a degraded state will not clear by itself. Only native agents set it.
 	NeedsPerson bool `json:",omitempty"`
+	// Advisory says that a degraded state has no bearing on a failover. Only native agents set it.
+	Advisory bool `json:",omitempty"`
 	// Busy says that a server is degraded because it does not answer in time. Only native agents set it.
 	Busy Busy `json:",omitempty"`
 }

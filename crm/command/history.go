@@ -28,6 +28,9 @@ const AttrLeaseStop = "stopped-by-lease"
 // AttrNeedsPerson is the key in [Result.Extra] for [resources.Result.NeedsPerson]. The value is "true".
 const AttrNeedsPerson = "needs-person"
 
+// AttrAdvisory is the key in [Result.Extra] for [resources.Result.Advisory]. The value is "true".
+const AttrAdvisory = "advisory"
+
 // AttrBusy is the key in [Result.Extra] for [resources.Result.Busy].
 const AttrBusy = "busy"
 
@@ -136,14 +139,14 @@ func (h History) Operations() iter.Seq[Operation] {
 }
 
 // Monitors yields the recurring operations that still run. A promotion or demotion ends those before it, but their records
-// remain if the DC did not know of them in time to cancel them.
+// remain if the DC did not know of them in time to cancel them. The record of the last failure is history too.
 func (h History) Monitors() iter.Seq[Operation] {
-	last := h.Last()
+	last, failure := h.Last(), h.LastFailure()
 	changedRole := last.Action() == resources.ActionPromote || last.Action() == resources.ActionDemote
 	return func(yield func(Operation) bool) {
 		for op := range h.Operations() {
 			ended := changedRole && !op.Pending() && op.Call() < last.Call()
-			if op.Interval() > 0 && !ended && !yield(op) {
+			if op.Interval() > 0 && !ended && op != failure && !yield(op) {
 				return
 			}
 		}
@@ -288,6 +291,9 @@ func (o Operation) Busy() resources.Busy { return resources.Busy(o.get(AttrBusy)
 
 // NeedsPerson says whether the record has [AttrNeedsPerson].
 func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }
+
+// Advisory says whether the record has [AttrAdvisory].
+func (o Operation) Advisory() bool { return cib.True(o.get(AttrAdvisory)) }
 
 // StoppedByLease says whether the record has [AttrLeaseStop].
 func (o Operation) StoppedByLease() bool { return cib.True(o.get(AttrLeaseStop)) }

@@ -60,3 +60,16 @@ func TestAChangeOfRoleEndsEarlierMonitors(t *testing.T) {
 		}
 	}
 }
+
+func TestThePastFailureIsNoMonitor(t *testing.T) {
+	history, err := cib.Parse([]byte(`<lrm_resource id="db">
+		<lrm_rsc_op id="db_last_failure_0" operation="monitor" interval="6000" call-id="1" rc-code="191"/>
+		<lrm_rsc_op id="db_last_0" operation="start" interval="0" call-id="2" rc-code="0"/>
+		<lrm_rsc_op id="db_monitor_6000" operation="monitor" interval="6000" call-id="3" rc-code="0"/></lrm_resource>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := slices.Collect(History{history}.Monitors()); len(got) != 1 || got[0].Degraded() {
+		t.Errorf("the monitors are %v", got)
+	}
+}

@@ -142,6 +142,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Result.Busy != "" {
 		out.Extra[command.AttrBusy] = string(r.Result.Busy)
 	}
+	if r.Result.Advisory {
+		out.Extra[command.AttrAdvisory] = "true"
+	}
 	if r.Result.NeedsPerson {
 		out.Extra[command.AttrNeedsPerson] = "true"
 	}

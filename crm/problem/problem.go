@@ -44,11 +44,12 @@ const (
 	Unreachable  Kind = "unreachable"   // since a virtual IP has moved, it does not answer as it did before
 	Unwatched    Kind = "unwatched"     // the cluster would not notice that a unit's server has died
 	Versions     Kind = "versions"      // two nodes have different releases of a resource's software
+	Advisory     Kind = "advisory"      // an agent reports something that has no bearing on a failover
 	NotEnabled   Kind = "not-enabled"   // a node would not start the daemon at boot
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Advisory, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

@@ -32,5 +32,3 @@ func (c *cluster) busy() {
 func busyAs(degrees ...resources.Busy) func(command.Operation) bool {
 	return func(op command.Operation) bool { return slices.Contains(degrees, op.Busy()) }
 }
-
-func notBusy(op command.Operation) bool { return op.Busy() == "" }

@@ -15,7 +15,7 @@ import (
 // degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
 func (c *cluster) degraded() {
 	for _, v := range c.services {
-		nodes, reasons, needsPerson := c.complaints(v, notBusy)
+		nodes, reasons, needsPerson := c.complaints(v, endangersFailover)
 		starting, awaited := c.absent(v)
 		if nodes == nil && starting == nil {
 			continue
@@ -39,6 +39,7 @@ func (c *cluster) degraded() {
 			p.Handling = failed.Handling
 			p.Fix = cleanup(v.name)
 			p.Remedy = "Fix the cause on " + some(failed.Nodes) + ", then run %s."
+			c.adviseRebuild(&p, c.bans(c.failuresOf(v.name)))
 		case alone && isOffline:
 			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
@@ -55,6 +56,8 @@ func (c *cluster) degraded() {
 		c.add(p)
 	}
 }
+
+func endangersFailover(op command.Operation) bool { return op.Busy() == "" && !op.Advisory() }
 
 // onStandby returns the nodes in standby on which a service was stopped.
 func (c *cluster) onStandby(v *service) (nodes []string) {

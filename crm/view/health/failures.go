@@ -134,9 +134,12 @@ func (c *cluster) failures() {
 			p.Summary = v.title() + " has failed on " + some(p.Nodes) + " and cannot run there"
 			p.Cause = sentences(p.Cause, c.describeBans(bans))
 			c.allowForExpiry(&p, bans)
+			if c.adviseRebuild(&p, bans) {
+				p.Cause = c.describeAll(bans)
+			}
 		case c.recentFailures(failed) >= recurringCount:
 			p.Summary = v.title() + " keeps failing on " + some(p.Nodes)
-			p.Cause = sentences(p.Cause, fmt.Sprintf("It has failed %d times", c.recentFailures(failed)))
+			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", v.name, c.recentFailures(failed)))
 		case unproven != nil:
 			p.Nodes = c.nodesOf(unproven)
 			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", v.title(), action, some(p.Nodes))

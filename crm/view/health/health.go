@@ -60,6 +60,7 @@ func Find(f Facts) []problem.Problem {
 	}
 	c.failures()
 	c.busy()
+	c.advisories()
 	c.degraded()
 	c.holds()
 	c.separateData()

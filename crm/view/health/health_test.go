@@ -152,6 +152,7 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	t.Helper()
 	text, reason, _ := strings.Cut(text, " ")
 	reason, needsPerson := strings.CutPrefix(reason, "[needs-person] ")
+	reason, advisory := strings.CutPrefix(reason, "[advisory] ")
 	spec, err := simulate.ParseOpSpec(text)
 	if err != nil {
 		t.Fatal(err)
@@ -167,7 +168,7 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 		r.Provider = ""
 		r.Type = e.Get("type")
 	}
-	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson)}
+	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson), command.AttrAdvisory: strconv.FormatBool(advisory)}
 	if rest, busy := strings.CutPrefix(reason, "[busy "); busy {
 		r.Extra[command.AttrBusy], r.Reason, _ = strings.Cut(rest, "] ")
 	}
