@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -82,11 +83,23 @@ func (r *replica) refreshAccounts(ctx context.Context) {
 	}
 }
 
+// everyClass ends a generated password, for plugins that demand each kind of character.
+const everyClass = "-az-AZ-09"
+
+// peerLogin is the replication account. A password that is too long for a replica's settings is replaced by its digest.
+func (r *replica) peerLogin() account {
+	if len(r.peer.password) <= traits[r.dialect].maxPassword {
+		return r.peer
+	}
+	digest := sha256.Sum256([]byte(r.peer.password))
+	return account{r.peer.user, base64.RawURLEncoding.EncodeToString(digest[:16]) + everyClass}
+}
+
 func (r *replica) replicationAccount() string { return quote(r.peer.user) + "@'%'" }
 
 func (r *replica) accountsDigest(ctx context.Context, c *session) string {
 	digest := sha256.New()
-	fmt.Fprintln(digest, r.peer, r.agentAccount())
+	fmt.Fprintln(digest, r.peerLogin(), r.agentAccount())
 	for _, who := range []string{r.replicationAccount(), agentUser + "@localhost"} {
 		definition, _ := c.rows(ctx, "SHOW CREATE USER "+who) // it may not exist
 		grants, _ := c.rows(ctx, "SHOW GRANTS FOR "+who)
@@ -102,7 +115,7 @@ func (r *replica) makeAccounts(ctx context.Context, c *session) error {
 	if err := r.makeAgentAccount(ctx, c); err != nil {
 		r.log.Warn("cannot create the agent's own account; it goes on logging in as test_user", "err", err)
 	}
-	return c.makeAccount(ctx, r.replicationAccount(), r.peer.password, privileges[c.dialect]+" ON *.*", "SELECT ON systole.*")
+	return c.makeAccount(ctx, r.replicationAccount(), r.peerLogin().password, privileges[c.dialect]+" ON *.*", "SELECT ON systole.*")
 }
 
 func (r *replica) makeAgentAccount(ctx context.Context, c *session) error {
@@ -110,7 +123,7 @@ func (r *replica) makeAgentAccount(ctx context.Context, c *session) error {
 	if now, err := c.word(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {
 		return err
 	}
-	password := rand.Text() + "-az-AZ-09" // for plugins that demand each kind of character
+	password := rand.Text() + everyClass
 	if err := c.makeAccount(ctx, who, password); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -95,7 +96,7 @@ func TestHarmlessStatementsOnAReplica(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newShop(t)
 		member := c.note("b").String()
-		b.asRoot("FLUSH PRIVILEGES", "USE shop", "analyze table t")
+		b.asRoot("FLUSH PRIVILEGES", "USE shop", "/* nightly */ analyze table t", "/*!40000 flush tables */")
 		a.exec("INSERT INTO shop.t VALUES (3)")
 		c.level(a, b)
 		if now := c.note("b").String(); now != member {
@@ -127,6 +128,7 @@ func TestWriteOnAReplicaCostsARebuild(t *testing.T) {
 			t.Fatal("the primary is being rebuilt")
 		}
 		c.fetchCopy(b)
+		b.switchSays("receiving a copy")
 		c.level(a, b)
 		b.awaitWord(shopRows, "1,2")
 		if done, _ := b.instance().seedingNow(t.Context()); done.Stage != StageDone || !exists(filepath.Join(done.Old, "shop/t.ibd")) {
@@ -217,9 +219,10 @@ func TestCompareUnderWrites(t *testing.T) {
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		defer cancel()
+		a.exec("/*M! CREATE SEQUENCE shop.s NOCACHE */")
 		writer := a.session()
 		writing.Go(func() {
-			for n := 10; writer.exec(ctx, "BEGIN", fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n), "DO SLEEP(0.005)", "COMMIT") == nil; n++ {
+			for n := 10; writer.exec(ctx, "BEGIN", fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n), "DO /*M! NEXTVAL(shop.s), */ SLEEP(0.005)", "COMMIT") == nil; n++ {
 			}
 		})
 		expect := func(want ...TableFinding) {
@@ -305,4 +308,107 @@ func TestDataOfAnotherClusterIsNotPromoted(t *testing.T) {
 	if v, err := Judge(Facts{Self: "a", Instances: []Instance{foreign}, Notes: notes}); err == nil {
 		t.Errorf("%+v", v)
 	}
+}
+
+func TestWritableReplicaIsClosedAgain(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		a.exec("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO DO 1")
+		a.do(resources.ActionMonitor, resources.RunningPromoted)
+		c.level(a, b)
+		for _, action := range []resources.Action{resources.ActionMonitor, resources.ActionDemote} {
+			b.exec("SET GLOBAL read_only=0")
+			b.probe(resources.OK)
+			b.do(action, resources.OK)
+			if !isOn(b.word("SELECT @@global.read_only")) {
+				t.Errorf("the replica is writable after a %s", action)
+			}
+			b.do(resources.ActionMonitor, resources.OK)
+		}
+		a.exec("CREATE EVENT shop.restored ON SCHEDULE EVERY 1 DAY " + parkEvent[a.dialect] + " DO DO 1")
+		if res := a.says(resources.ActionMonitor, resources.DegradedPromoted, "`restored` does not run"); !res.Advisory {
+			t.Error("a parked event counts against a failover")
+		}
+		b.asRoot("SET GLOBAL read_only=0", "DELETE FROM shop.t")
+		b.switchSays("statements were run")
+		b.says(resources.ActionMonitor, resources.Degraded, "rebuild")
+	})
+}
+
+func TestLongReplicationPassword(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		for excess := range 2 {
+			password := strings.Repeat("x", traits[a.dialect].maxPassword+excess)
+			a.params["replication_passwd"], b.params["replication_passwd"] = password, password
+			if asGiven := b.instance().peerLogin().password == password; asGiven != (excess == 0) {
+				t.Errorf("a password of %d bytes is used as given: %v", len(password), asGiven)
+			}
+			a.try(resources.ActionMonitor)
+			b.do(resources.ActionStop, resources.OK)
+			b.do(resources.ActionStart, resources.OK)
+			c.level(a, b)
+			b.switchSays("")
+		}
+	})
+}
+
+func TestCompareSeesMoreThanRows(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newShop(t)
+		const keys, history = "the keys or constraints differ", "the rows or their history differ"
+		type object struct{ name, create, spoil, want string }
+		objects := []object{
+			{"fl", "CREATE TABLE fl (f FLOAT); INSERT INTO fl VALUES (1.0000001)", "UPDATE fl SET f = 1.0000002", "the rows have other values"},
+			{"pk", "CREATE TABLE pk (n INT PRIMARY KEY)", "ALTER TABLE pk DROP PRIMARY KEY", keys},
+			{"fk", "CREATE TABLE fk (n INT, CONSTRAINT f FOREIGN KEY (n) REFERENCES t (n))", "ALTER TABLE fk DROP FOREIGN KEY f", keys},
+			{"ck", "CREATE TABLE ck (n INT)", "ALTER TABLE ck ADD CHECK (n < 5)", keys},
+			{"len", "CREATE TABLE len (s VARCHAR(9))", "ALTER TABLE len MODIFY s VARCHAR(5)", "the columns differ"},
+			{"tr", "CREATE TABLE tr (n INT); CREATE TRIGGER g BEFORE INSERT ON tr FOR EACH ROW SET NEW.n = 1", "DROP TRIGGER g", "the triggers differ"},
+			{"vw", "CREATE VIEW vw (m) AS SELECT * FROM t WHERE n <> 'ü' /* a */", "ALTER VIEW vw AS SELECT 1 AS m", "the view has another definition"},
+			{"broken", "CREATE TABLE x (n INT); CREATE VIEW broken AS SELECT * FROM x; DROP TABLE x", "DROP VIEW broken", "the replica lacks the view"},
+		}
+		if a.dialect == mariaDB {
+			versioned := func(name, period string) string {
+				return fmt.Sprintf("CREATE TABLE %s (n INT PRIMARY KEY, v INT%s) WITH SYSTEM VERSIONING; INSERT INTO %[1]s (n) VALUES (1), (2), (3); "+
+					"UPDATE %[1]s SET v = 2; UPDATE %[1]s SET v = 2; DELETE FROM %[1]s WHERE n = 2; REPLACE INTO %[1]s (n) VALUES (3); "+
+					"INSERT INTO %[1]s (n) VALUES (1) ON DUPLICATE KEY UPDATE v = 7", name, period)
+			}
+			const period = ", s %s AS ROW START, e %[1]s AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)"
+			objects = append(objects,
+				object{"sq", "CREATE SEQUENCE sq; DO NEXTVAL(sq); DO NEXTVAL(sq)", "DO SETVAL(sq, 90000)", "the sequence has another value or other options"},
+				object{"past", versioned("past", ""), "DELETE HISTORY FROM past", history},
+				object{"gone", versioned("gone", ""), "DELETE FROM gone", history},
+				object{"timed", versioned("timed", fmt.Sprintf(period, "TIMESTAMP(6)")), "DELETE HISTORY FROM timed", history},
+				object{"trx", versioned("trx", fmt.Sprintf(period, "BIGINT UNSIGNED")), "UPDATE trx SET v = 9", history})
+		}
+		want := map[string]string{}
+		expect := func() {
+			t.Helper()
+			all, err := a.instance().compareAll(t.Context())
+			if err != nil || all[0].Error != "" || all[0].Skipped != nil {
+				t.Fatalf("%+v, %v", all, err)
+			}
+			got := map[string]string{}
+			for _, found := range all[0].Different {
+				got[found.Table] = found.Reason
+			}
+			if !maps.Equal(got, want) {
+				t.Fatalf("the differences are %q, want %q", got, want)
+			}
+		}
+		for _, o := range objects {
+			a.asRoot(strings.Split("USE shop; "+o.create, "; ")...)
+		}
+		expect()
+		for _, o := range objects {
+			b.asRoot("SET sql_log_bin=0", "USE shop", o.spoil)
+			want["shop."+o.name] = o.want
+		}
+		expect()
+		c.fetchCopy(b)
+		c.level(a, b)
+		clear(want)
+		expect()
+	})
 }

@@ -70,6 +70,9 @@ func (r *replica) drain(ctx context.Context, c *session, within time.Duration) (
 	if err := r.applyBacklog(ctx, c, within); err != nil {
 		return Instance{}, err
 	}
+	if err := r.checkCustody(ctx, c); err != nil {
+		return Instance{}, err
+	}
 	r.forgetFollowing()
 	if err := c.stopFetching(ctx); err != nil {
 		return Instance{}, err
@@ -83,7 +86,10 @@ func (r *replica) drain(ctx context.Context, c *session, within time.Duration) (
 	}
 	self, err := c.instance(ctx, r.op.Node)
 	self.Received = end.received
-	return self, err
+	if err != nil || !self.Applied.Covers(self.Received) {
+		return self, err
+	}
+	return self, r.endCustody()
 }
 
 func (c *session) stopFetching(ctx context.Context) error {

@@ -6,47 +6,84 @@ import (
 	"strings"
 )
 
-// This file reduces a table to a value that depends on its rows only. That of CHECKSUM TABLE also depends on how they are stored.
+// This file reduces a table to a value that depends on its definition and its rows only. That of CHECKSUM TABLE also depends on how they are stored.
 
 // checksum is the zero value for a table that does not exist.
-type checksum struct{ Columns, Rows, Sum string }
+type checksum struct {
+	Definition definition
+	Rows, Sum  string
+}
 
-// userTables are those whose rows a replica must have too.
+// userTables are the tables, views and sequences that a replica must have too.
 func (c *session) userTables(ctx context.Context) ([]table, error) {
-	return c.tables(ctx, "table_schema NOT IN "+quoteAll(builtInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
+	return c.tables(ctx, "table_schema NOT IN "+quoteAll(builtInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE', 'VIEW') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
 }
 
 func (t table) quoted() string { return identifier(t.schema) + "." + identifier(t.name) }
 
-// pin makes the session see a table as it is now, if its engine can.
-func (c *session) pin(ctx context.Context, t table) error {
-	err := c.exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT 1 FROM "+t.quoted()+" LIMIT 1")
-	if missing(err) {
-		return nil
+// pinned returns the checksum that a table had at an earlier moment.
+type pinned func(context.Context) (checksum, error)
+
+// pin makes the session see a table as it is now, if its engine can. Views and sequences have no snapshots, and are read at once.
+func (c *session) pin(ctx context.Context, t table) (pinned, error) {
+	kind, err := c.kindOf(ctx, t)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	if kind == "" || kind == kindView || kind == kindSequence {
+		sum, err := c.checksum(ctx, t)
+		return func(context.Context) (checksum, error) { return sum, nil }, err
+	}
+	err = c.exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT 1 FROM "+t.quoted()+" LIMIT 1")
+	return func(ctx context.Context) (checksum, error) { return c.checksum(ctx, t) }, err
 }
 
 func (c *session) checksum(ctx context.Context, t table) (sum checksum, err error) {
 	if err := c.exec(ctx, "SET SESSION time_zone='+00:00', sql_big_selects=1, "+statementLimit[c.dialect]+"=0"); err != nil {
 		return sum, err
 	}
-	columns, err := c.rows(ctx, "SELECT column_name AS name, data_type AS type FROM information_schema.columns WHERE table_schema = "+quote(t.schema)+
-		" AND table_name = "+quote(t.name)+" AND extra NOT LIKE '%VIRTUAL%' ORDER BY ordinal_position")
-	if len(columns) == 0 {
+	sum.Definition, err = c.definition(ctx, t)
+	kind := sum.Definition.Kind
+	if err != nil || kind == "" || kind == kindView {
 		return sum, err
 	}
-	var fields []string
-	for _, column := range columns {
-		sum.Columns += identifier(column["name"]) + column["type"]
-		fields = append(fields, "IFNULL(CRC32(CAST("+identifier(column["name"])+" AS BINARY)), -1)")
+	columns, err := c.rows(ctx, "SELECT column_name AS name, data_type AS type, generation_expression AS made FROM information_schema.columns"+t.where()+
+		" AND extra NOT LIKE '%VIRTUAL%' ORDER BY ordinal_position")
+	if err != nil {
+		return sum, err
 	}
-	rows, err := c.rows(ctx, "SELECT COUNT(*) AS n, SUM(CRC32(CONCAT_WS(',', "+strings.Join(fields, ", ")+"))) AS s FROM "+t.quoted())
+	rows, err := c.rows(ctx, sumQuery(t, kind, columns))
 	if err != nil {
 		return sum, err
 	}
 	sum.Rows, sum.Sum = rows[0]["n"], rows[0]["s"]
 	return sum, nil
+}
+
+func sumQuery(t table, kind tableKind, columns []map[string]string) string {
+	var fields []string
+	var history string
+	if kind == kindVersioned {
+		history = " FOR SYSTEM_TIME ALL"
+	}
+	for _, column := range columns {
+		value := identifier(column["name"])
+		isPeriod := column["made"] == "ROW START" || column["made"] == "ROW END"
+		switch {
+		case isPeriod && column["type"] == "bigint": // each server keeps its own history, by its own transaction ids
+			history = ""
+			continue
+		case column["type"] == "float": // its own text has only six digits
+			value += " + 0e0"
+		}
+		fields = append(fields, "IFNULL(CRC32(CAST("+value+" AS BINARY)), -1)")
+	}
+	sum := "SELECT COUNT(*) AS n, SUM(CRC32(CONCAT_WS(',', " + strings.Join(fields, ", ") + "))) AS s FROM " + t.quoted()
+	if history == "" {
+		return sum
+	}
+	// The history alone would not show which of its rows are current.
+	return "SELECT ever.n AS n, CONCAT_WS(',', ever.s, present.s) AS s FROM (" + sum + history + ") AS ever, (" + sum + ") AS present"
 }
 
 // checksums are those of one table at one position.
@@ -57,12 +94,12 @@ func (s checksums) difference() string {
 	switch {
 	case s.primary == s.replica:
 		return ""
-	case s.replica == checksum{}:
-		return "the replica lacks the table"
-	case s.primary == checksum{}:
-		return "only the replica has the table"
-	case s.primary.Columns != s.replica.Columns:
-		return "the columns differ"
+	case s.primary.Definition != s.replica.Definition:
+		return s.primary.Definition.difference(s.replica.Definition)
+	case s.primary.Definition.Kind == kindSequence:
+		return "the sequence has another value or other options"
+	case s.primary.Definition.Kind == kindVersioned:
+		return "the rows or their history differ"
 	case s.primary.Rows != s.replica.Rows:
 		return fmt.Sprintf("the replica has %s rows, the primary %s", s.replica.Rows, s.primary.Rows)
 	}

@@ -168,35 +168,52 @@ func (c comparison) snapshotSums(ctx context.Context, t table) (sums checksums, 
 	reader := c.local()
 	defer reader.Close()
 	limit := time.AfterFunc(holdFor, func() { cancel(errors.New("it is in use by a long transaction, or the replica is too slow")) })
-	answer, err := c.pinBoth(ctx, t, reader)
+	own, answer, err := c.pinBoth(ctx, t, reader)
 	limit.Stop()
 	if err != nil {
 		return sums, cmp.Or(context.Cause(ctx), err)
 	}
 	defer answer.Close()
-	if sums.primary, err = reader.checksum(ctx, t); err != nil {
+	if sums.primary, err = own(ctx); err != nil {
 		return sums, err
 	}
 	err = json.NewDecoder(answer).Decode(&sums.replica)
+	if err != nil || sums.primary.Definition.Kind != kindSequence {
+		return sums, err
+	}
+	// A read lock does not stop a sequence. But if it has just advanced, that replaces its only row on the replica too.
+	later, err := reader.checksum(ctx, t)
+	if later != sums.primary {
+		sums.primary.Sum, sums.replica.Sum = "", ""
+	}
 	return sums, err
 }
 
-// pinBoth returns the stream on which the replica is going to send its checksum.
-func (c comparison) pinBoth(ctx context.Context, t table, reader *session) (io.ReadCloser, error) {
+// pinBoth returns the primary's snapshot, and the stream on which the replica is going to send its checksum.
+func (c comparison) pinBoth(ctx context.Context, t table, reader *session) (pinned, io.ReadCloser, error) {
 	lock := c.local()
 	defer lock.Close()
-	// Only without autocommit does MariaDB wait for the transactions that have written to the table.
-	err := lock.exec(ctx, "SET SESSION autocommit=0, innodb_table_locks=1, lock_wait_timeout=1, innodb_lock_wait_timeout=1", "LOCK TABLES "+t.quoted()+" READ")
-	if err != nil && !missing(err) {
-		return nil, err
+	if err := lock.holdWrites(ctx, t); err != nil {
+		return nil, nil, err
 	}
-	if err := reader.pin(ctx, t); err != nil {
-		return nil, err
+	own, err := reader.pin(ctx, t)
+	if err != nil {
+		return nil, nil, err
 	}
 	if err := c.level(ctx, holdFor); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return c.request(ctx, c.node, Request{Task: taskChecksum, Table: TableName{t.schema, t.name}})
+	answer, err := c.request(ctx, c.node, Request{Task: taskChecksum, Table: TableName{t.schema, t.name}})
+	return own, answer, err
+}
+
+// holdWrites lasts until the session ends. It leaves a view alone, whose lock would extend to all its tables.
+func (c *session) holdWrites(ctx context.Context, t table) error {
+	if kind, err := c.kindOf(ctx, t); kind == "" || kind == kindView {
+		return err
+	}
+	// Only without autocommit does MariaDB wait for the transactions that have written to the table.
+	return c.exec(ctx, "SET SESSION autocommit=0, innodb_table_locks=1, lock_wait_timeout=1, innodb_lock_wait_timeout=1", "LOCK TABLES "+t.quoted()+" READ")
 }
 
 // sendChecksum begins its answer as soon as it has the snapshot.
@@ -204,13 +221,14 @@ func (r *replica) sendChecksum(ctx context.Context, name TableName, w io.Writer)
 	c := r.local()
 	defer c.Close()
 	t := table{schema: name.Schema, name: name.Name}
-	if err := c.pin(ctx, t); err != nil {
+	sum, err := c.pin(ctx, t)
+	if err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(w); err != nil {
 		return err
 	}
-	return reply(ctx, w, func(ctx context.Context) (checksum, error) { return c.checksum(ctx, t) })
+	return reply(ctx, w, sum)
 }
 
 func (r *replica) tableNames(ctx context.Context) (names []TableName, err error) {

@@ -15,6 +15,7 @@ import (
 // Daemon is what the agent needs of a daemon to seed and compare instances. All functions are required. It must not be copied.
 type Daemon struct {
 	// Open has a node's [Agent.Answer] answer a request. It returns once the first byte is written, and never before.
+	// For a node whose release takes no requests, the error is [errors.ErrUnsupported].
 	Open func(ctx context.Context, node string, q Request) (io.ReadCloser, error)
 	// Manages says whether the cluster may change an instance on this node.
 	Manages func(instance string) bool
@@ -29,6 +30,7 @@ type Task string
 
 // The tasks for commands. Their answers are JSON.
 const (
+	TaskPlan     Task = "plan"     // fails if a rebuild would be refused, and answers a [Seeding]
 	TaskRebuild  Task = "rebuild"  // begins to replace this instance, and answers a [Seeding]
 	TaskProgress Task = "progress" // answers a [Seeding]
 	TaskCompare  Task = "compare"  // on the primary; answers a [Comparison] for each replica
@@ -39,6 +41,7 @@ const (
 	taskCopy     Task = "copy"
 	taskTables   Task = "tables"
 	taskChecksum Task = "checksum"
+	taskVouch    Task = "vouch"
 	taskVerdict  Task = "verdict"
 )
 
@@ -59,6 +62,8 @@ func (a Agent) Answer(ctx context.Context, op resources.Op, q Request, w io.Writ
 	}
 	r := a.replica(s, op)
 	switch q.Task {
+	case TaskPlan:
+		return reply(ctx, w, r.planRebuild)
 	case TaskRebuild:
 		return reply(ctx, w, r.rebuild)
 	case TaskProgress:
@@ -78,6 +83,8 @@ func (a Agent) Answer(ctx context.Context, op resources.Op, q Request, w io.Writ
 		return reply(ctx, w, r.tableNames)
 	case taskChecksum:
 		return r.sendChecksum(ctx, q.Table, w)
+	case taskVouch:
+		return reply(ctx, w, r.vouch)
 	case taskVerdict:
 		return reply(ctx, w, func(context.Context) (struct{}, error) { return struct{}{}, r.takeVerdict(q.Different) })
 	}

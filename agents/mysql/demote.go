@@ -25,10 +25,11 @@ func (r *replica) demote(ctx context.Context) (err error) {
 	}
 	c := r.local()
 	defer c.Close()
-	if closed, err := c.isOn(ctx, readOnly); err == nil && !closed {
+	self, err := c.instance(ctx, r.op.Node)
+	if err == nil && !self.ReadOnly && !self.isCopy() {
 		r.recordEvents(ctx)
 	}
-	if err := r.closeWrites(ctx, c); err != nil {
+	if err := r.closeWrites(ctx, c, self); err != nil {
 		return err
 	}
 	r.refreshAccounts(ctx)
@@ -65,12 +66,16 @@ func (r *replica) farewell(ctx context.Context, c *session) error {
 // connections are ended.
 const lockWait = 2
 
+func (c *session) limitLockWait(ctx context.Context) error {
+	return c.exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", lockWait))
+}
+
 // closeWrites makes the server read-only and disconnects its clients: who holds locks would keep it from
 // that, and who has READ ONLY ADMIN (GRANT ALL includes it, and before 10.11 SUPER too) is not bound by it
 // in most versions. A commit that waits for a replica keeps it from that too, and goes through when its
 // client is disconnected: if no replica confirms, the server is killed instead, as by a stop.
-func (r *replica) closeWrites(ctx context.Context, c *session) error {
-	if err := c.exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", lockWait)); err != nil {
+func (r *replica) closeWrites(ctx context.Context, c *session, self Instance) error {
+	if err := c.limitLockWait(ctx); err != nil {
 		return err
 	}
 	for {
@@ -84,8 +89,10 @@ func (r *replica) closeWrites(ctx context.Context, c *session) error {
 		if !timedOut(refused) || ctx.Err() != nil {
 			return refused
 		}
-		if err := r.probe(ctx, c); err != nil && !timedOut(err) {
-			return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server could not be demoted and was killed, because its commits were waiting for an acknowledgement that no replica sent: %w", err))
+		if !self.isCopy() { // a write would spoil a replica
+			if err := r.probe(ctx, c); err != nil && !timedOut(err) {
+				return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server could not be demoted and was killed, because its commits were waiting for an acknowledgement that no replica sent: %w", err))
+			}
 		}
 		if err := c.endClients(ctx); err != nil {
 			return err

@@ -46,6 +46,9 @@ var (
 	requiredTLS = phrase{"/*M!110400 MASTER_SSL_VERIFY_SERVER_CERT=1, */ MASTER_SSL=1", "SOURCE_SSL=1"}
 	sourceDelay = phrase{"MASTER_DELAY", "SOURCE_DELAY"}
 
+	// replicaThreads selects the threads that fetch and apply from the process list.
+	replicaThreads = phrase{"command IN ('Slave_IO', 'Slave_SQL')", "user = 'system user' AND command IN ('Connect', 'Query')"}
+
 	// Columns of showReplica.
 	columnHost     = phrase{"Master_Host", "Source_Host"}
 	columnPort     = phrase{"Master_Port", "Source_Port"}

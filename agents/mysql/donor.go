@@ -58,7 +58,8 @@ func (s server) checkEngines(ctx context.Context) error {
 	defer c.Close()
 	tables, err := c.userTables(ctx)
 	for _, t := range tables {
-		if !slices.Contains([]string{"InnoDB", "BLACKHOLE", "FEDERATED"}, t.engine) {
+		isView := t.engine == ""
+		if !isView && !slices.Contains([]string{"InnoDB", "BLACKHOLE", "FEDERATED"}, t.engine) {
 			return fmt.Errorf(`MySQL cannot copy the rows of %s (%s): run "ALTER TABLE %[1]s ENGINE=InnoDB" on the primary`, t, t.engine)
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"systole/agents/internal/upkeep"
+	"systole/agents/internal/ocferr"
+	"systole/resources"
 )
 
 // Events of the server's scheduler run as their definers, whom read_only may not bind. A replica gets
@@ -138,28 +139,37 @@ func (r *replica) serverIDs(ctx context.Context, c *session, term uint64) ([]str
 	return ids, err
 }
 
+// withEvents adds the warning of checkEvents to a primary's monitor. By itself, it is no obstacle to a failover.
+func (r *replica) withEvents(ctx context.Context, res resources.Result) resources.Result {
+	if !ocferr.MayWarn(r.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
+		return res
+	}
+	warning := r.checkEvents(ctx)
+	res.Advisory = warning != nil && res.Code == resources.RunningPromoted
+	return ocferr.Warn(r.op, res, warning)
+}
+
 // checkEvents warns of events that are still parked on a primary.
-func (s server) checkEvents(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+func (r *replica) checkEvents(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, min(glanceWithin, remaining(ctx)/2))
 	defer cancel()
-	c := s.local()
+	if r.dialect, err = r.monitor(ctx); err != nil {
+		return nil // the next monitor looks again
+	}
+	c := r.local()
 	defer c.Close()
-	replica, err := c.isOn(ctx, readOnly)
-	if replica {
+	parked, _ := c.eventsThatAre(ctx, eventParked)
+	if len(parked) == 0 {
 		return nil
 	}
-	parked, unread := c.eventsThatAre(ctx, eventParked)
-	switch {
-	case err != nil, unread != nil:
-		return upkeep.ErrUnknown
-	case len(parked) == 0:
+	if self, err := c.instance(ctx, r.op.Node); err != nil || self.isCopy() {
 		return nil
 	}
 	which := parked[0].name
 	if len(parked) > 1 {
 		which += fmt.Sprintf(" (and %d more)", len(parked)-1)
 	}
-	return fmt.Errorf("the scheduled event %s does not run, because it is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
+	return ocferr.Lastingf("the scheduled event %s does not run, because it was restored from a replica's dump or is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
 		which, parked[0].alter("ENABLE"))
 }
 

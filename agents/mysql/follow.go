@@ -132,7 +132,7 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 
 // changeMaster is the statement that says where to fetch from, and how.
 func (r *replica) changeMaster(host, port string) string {
-	change := fmt.Sprintf(changeSource[r.dialect], quote(host), port, quote(r.peer.user), quote(r.peer.password))
+	change := fmt.Sprintf(changeSource[r.dialect], quote(host), port, quote(r.peer.user), quote(r.peerLogin().password))
 	if !r.tls.require {
 		return change + ", " + optionalTLS[r.dialect]
 	}

@@ -51,9 +51,9 @@ func (now replication) halt(d dialect, rebuilding string) error {
 	return ocferr.Lastingf("an administrator or a backup has stopped replication; run %q to continue", startReplica[d])
 }
 
-// standStill gives up the membership of a halted replica that will discard its backlog. It returns why.
+// standStill gives up the membership of a halted replica that may discard its backlog. It returns why.
 func (r *replica) standStill(ctx context.Context, c *session, now replication, notes map[string]Note, why error) error {
-	if now.keeps {
+	if now.fetching || now.applying {
 		return why
 	}
 	return ocferr.Warnings(why, r.withdraw(ctx, c, notes, false))

@@ -34,6 +34,11 @@ type Promotion struct {
 
 func (i Instance) reach() Position { return i.Applied.Union(i.Received) }
 
+// isCopy tells whether another server wrote the instance's newest term. It is no primary then, even if it is writable.
+func (i Instance) isCopy() bool {
+	return len(i.History) > 0 && i.History[len(i.History)-1].Node != i.Node
+}
+
 // descendsFrom tells whether the instance holds the row of a promotion. The data of another cluster does not, whatever its term.
 func (i Instance) descendsFrom(n Note) bool {
 	return n.Is(i.Term, i.Nonce) || slices.ContainsFunc(i.History, func(p Promotion) bool { return n.Is(p.Term, p.Nonce) })
@@ -209,7 +214,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn && present(m.Node):
-			return "", fmt.Errorf("the replica on %s was restarted or had not caught up, so it may lack the latest transactions of the last primary, %s", m.Node, node)
+			return "", fmt.Errorf("the replica on %s was restarted or had not caught up, or its replication was stopped, so it may lack the latest transactions of the last primary, %s", m.Node, node)
 		case !present(m.Node):
 			return "", fmt.Errorf("the replica on %s cannot provide its data at the moment, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:

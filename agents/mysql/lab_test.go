@@ -651,7 +651,8 @@ func testPromotionCatchesUpFirst(t *testing.T) {
 	a.do(resources.ActionPromote, resources.OK)
 	a.shop()
 	c.settle("both hold everything", func() bool { return c.protected("b")() && c.protected("d")() }, "a", "b", "d")
-	b.stopReplica("")
+	c.withDaemons()
+	b.stopReplica("IO_THREAD")
 	a.exec("INSERT INTO shop.t VALUES (1)") // confirmed by d
 	a.kill()
 	c.running("b", "d")

@@ -39,7 +39,7 @@ var Metadata = resources.Metadata{
 				"Separate them with spaces, as in \"shop.cache_* sync_binlog\". A single * accepts all of them."},
 		{Name: "replication_user", Type: resources.ParamString, Default: "repl", Short: "Replication user",
 			Long: "The user that replicas connect as. The agent creates this user on every instance and keeps its password up to date."},
-		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Reloadable: true, Short: "Password of the replication user", Long: "On MySQL, the password can be at most 32 bytes long."},
+		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Reloadable: true, Short: "Password of the replication user", Long: "If it is longer than the server allows (MariaDB 96 bytes, MySQL 32), the account gets a digest of it."},
 		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Replication port", Long: "The TCP port on which the instances connect to each other."},
 		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Whether to replicate over TLS", Long: "Whether to replicate over TLS"},
 		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA certificate for replication", Long: "The certificate of the CA that replicas trust. The primary's certificate must be signed by this CA."},

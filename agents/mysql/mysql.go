@@ -85,7 +85,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if !a.replica(s, op).starting() {
 		res = care.Review(ctx, res)
 	}
-	return s.withRoom(op, res)
+	return a.replica(s, op).withEvents(ctx, s.withRoom(op, res))
 }
 
 func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources.Result {

@@ -121,9 +121,6 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, but a promotable clone needs %v or later: upgrade the server, or run it as an ordinary resource",
 			r.program, productName[d], v, oldest)
 	}
-	if most := traits[d].maxPassword; len(r.peer.password) > most {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter \"replication_passwd\" of mysql: %s allows at most %d bytes; set a shorter password with \"crm resource secret set\"", productName[d], most)
-	}
 	r.dialect, r.clone = d, []string{"--report-host=" + r.op.Node}
 	for _, o := range cloneOptions[d] {
 		r.clone = append(r.clone, "--"+o.name+"="+o.value)

@@ -106,7 +106,7 @@ func (r *replica) promote(ctx context.Context) error {
 		return err
 	}
 	instances := r.gather(ctx, self, peers, notes, kept)
-	v, err := Judge(Facts{Self: r.op.Node, Instances: instances, Notes: notes, Accept: r.accept})
+	v, err := Judge(Facts{Self: r.op.Node, Instances: instances, Notes: r.vouched(ctx, instances, notes), Accept: r.accept})
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnproven, err)
 	}

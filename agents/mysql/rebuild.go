@@ -77,17 +77,23 @@ func (r *replica) abandonSeeding() {
 	}
 }
 
-// rebuild is [TaskRebuild].
-func (r *replica) rebuild(ctx context.Context) (Seeding, error) {
+// planRebuild is [TaskPlan].
+func (r *replica) planRebuild(ctx context.Context) (Seeding, error) {
 	if !r.managed() {
 		return Seeding{}, fmt.Errorf("%s is unmanaged or in maintenance mode; end that first", r)
 	}
 	primary, err := r.livePrimary(ctx)
+	return Seeding{From: primary}, err
+}
+
+// rebuild is [TaskRebuild].
+func (r *replica) rebuild(ctx context.Context) (Seeding, error) {
+	plan, err := r.planRebuild(ctx)
 	if err != nil {
 		return Seeding{}, err
 	}
 	if now, _ := r.seeding(); now.Stage != StageReady || !r.hasCopy() {
-		r.beginSeeding(primary)
+		r.beginSeeding(plan.From)
 	}
 	return r.seedingNow(ctx)
 }

@@ -251,6 +251,7 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 			b.stopReplica("")
 			b.exec(phrase{"CHANGE MASTER TO MASTER_DELAY=30", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=30"}[b.dialect])
 			b.exec(startReplica[b.dialect])
+			b.says(resources.ActionMonitor, resources.Degraded, "delay") // it finds that nothing was discarded
 		})
 		b.op.Timeout = 16 * time.Second
 		b.params["max_slave_lag"], b.params["evict_outdated_slaves"] = "-1", "true"

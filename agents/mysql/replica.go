@@ -162,6 +162,9 @@ func (r *replica) launch(ctx context.Context, after phase) (phase, error) {
 	if err := r.installCopy(ctx, notes); err != nil {
 		return phaseWaiting, fmt.Errorf("cannot install the copy of the primary's data: %w", err)
 	}
+	if err := r.endCustody(); err != nil {
+		return phaseWaiting, err
+	}
 	r.forgetFollowing()
 	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
 	next := phaseRecovering
@@ -370,16 +373,34 @@ func (r *replica) examine(ctx context.Context) (primary bool, err error) {
 	c := r.local()
 	defer c.Close()
 	self, err := r.own(ctx, c)
+	opened := !self.ReadOnly && self.isCopy() && !r.expectedPromoted()
 	switch {
 	case err != nil:
 		return false, err
 	case r.op.IsProbe():
-		return !self.ReadOnly, nil
+		return !self.ReadOnly && !opened, nil
+	case opened:
+		if err := r.closeAgain(ctx, c); err != nil {
+			return false, err
+		}
+		fallthrough
 	case self.ReadOnly:
 		outdated := r.keepAccounts(ctx, askWithin)
 		return false, cmp.Or(r.serve(ctx, c), ocferr.Warnings(outdated))
 	}
 	return true, cmp.Or(r.tend(ctx, c), r.keepAccounts(ctx, askWithin))
+}
+
+// closeAgain is for a replica on which somebody has turned read_only off. It only warns, because a restart would discard the backlog.
+func (r *replica) closeAgain(ctx context.Context, c *session) error {
+	if r.daemon != nil && !r.managed() {
+		return ocferr.Lastingf(`this replica is accepting writes; run "SET GLOBAL read_only=ON"`)
+	}
+	r.log.Warn("making this replica read-only again")
+	if err := cmp.Or(c.limitLockWait(ctx), c.refuseWrites(ctx)); err != nil {
+		return ocferr.Errorf(resources.Degraded, "this replica is accepting writes, and cannot be made read-only yet: %w", err)
+	}
+	return nil
 }
 
 // score sets the promotion score that fits the instance now.

@@ -38,6 +38,9 @@ const backlogWithin = 2 * time.Second
 // serve is the monitor of a replica: it follows, says how far it is behind, and
 // does its duty as a member. One that runs and is no copy of the primary is degraded.
 func (r *replica) serve(ctx context.Context, c *session) error {
+	if err := r.checkCustody(ctx, c); err != nil {
+		return clusterFault(err)
+	}
 	notFollowing := r.follow(ctx) // the primary may be dead: that is not a fault of this one
 	if d, diverged := errors.AsType[DivergedError](notFollowing); diverged {
 		return r.cannotRejoin(ctx, d, d.Primary)
@@ -280,6 +283,13 @@ func (r *replica) reconnect(ctx context.Context, c *session) error {
 // catchUp puts on record that this replica lacks nothing, if the primary waits
 // for confirmations and everything it had then is here.
 func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note) error {
+	threads, err := r.custodians(ctx, c)
+	if err != nil || len(threads) == 0 {
+		return err
+	}
+	if err := r.recordCustody(threads); err != nil {
+		return err
+	}
 	p := r.remote(addr)
 	defer p.Close()
 	ask, cancel := context.WithTimeout(ctx, askWithin)

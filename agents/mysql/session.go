@@ -42,7 +42,7 @@ func (s server) local() *session {
 
 // remote is a session at another instance.
 func (r *replica) remote(addr string) *session {
-	return open(r.dialect, "tcp", addr, r.tls, r.peer)
+	return open(r.dialect, "tcp", addr, r.tls, r.peerLogin())
 }
 
 // tlsOptions are how instances trust each other.

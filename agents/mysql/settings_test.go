@@ -31,13 +31,12 @@ func TestUnfitSettingsAreRefused(t *testing.T) { both(t, testUnfitSettingsAreRef
 func testUnfitSettingsAreRefused(t *testing.T) {
 	a := newClone(t, "a").machines["a"]
 	a.params["config"] = filepath.Join(a.dir, "my.cnf")
-	type unfit struct{ config, options, persisted, password, says string }
+	type unfit struct{ config, options, persisted, says string }
 	for _, c := range append([]unfit{
 		{config: "binlog_do_db = wordpress", says: "binlog-do-db=wordpress"},
 		{config: "loose-replicate-wild-ignore-table = my db.%", says: "replicate-wild-ignore-table=my db.%"},
 		{options: "--skip-log-bin", says: "binary log"},
 		{options: "--read_only=0", says: "read-only is 0"},
-		{password: strings.Repeat("x", 100), says: "replication_passwd"},
 	}, [...][]unfit{
 		mariaDB: {{options: "--rpl_semi_sync_master_timeout=1000", says: "rpl-semi-sync-master-timeout is 1000"}},
 		mySQL: {
@@ -52,7 +51,7 @@ func testUnfitSettingsAreRefused(t *testing.T) {
 		if c.persisted != "" {
 			os.WriteFile(filepath.Join(a.params["datadir"], "mysqld-auto.cnf"), []byte(c.persisted), 0o600)
 		}
-		a.but("additional_parameters", c.options, "replication_passwd", "x"+c.password).says(resources.ActionStart, resources.ErrInstalled, c.says)
+		a.but("additional_parameters", c.options).says(resources.ActionStart, resources.ErrInstalled, c.says)
 		if exists(a.params["log"]) {
 			t.Fatalf("%+v: a server was started", c)
 		}

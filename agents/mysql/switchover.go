@@ -30,6 +30,12 @@ func (r *replica) obstacleToSwitch(ctx context.Context) (err error) {
 	if last.Role != RolePrimary || node == r.op.Node { // there is nothing to interrupt
 		return err
 	}
+	if copying, _ := r.seeding(); copying.running() || copying.Stage == StageReady {
+		return retry.Final(fmt.Errorf("it is receiving a copy of the primary's data (%v)", copying))
+	}
+	if r.starting() {
+		return errDetached
+	}
 	if r.dialect, err = r.monitor(ctx); err != nil {
 		return fmt.Errorf("its server does not answer: %w", err)
 	}

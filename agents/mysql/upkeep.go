@@ -32,9 +32,6 @@ func (a Agent) upkeep(s server, op resources.Op) upkeep.Server {
 		"settings":    {Run: s.checkSettings},
 		"tables":      {Run: s.checkTables, Files: s.schemaDirectories},
 	}
-	if promotable(op) {
-		checks["events"] = upkeep.Check{Run: s.checkEvents}
-	}
 	return upkeep.Server{
 		Dir: a.Dir, Op: op, Reopen: s.reopenLogs, IsData: s.inSchema,
 		PID: func() int {

@@ -101,7 +101,7 @@ func TestDemotionEndsExemptWriters(t *testing.T) {
 		{"12.3", []string{"OFF", "ON", "NO_LOCK", "NO_LOCK_NO_ADMIN"}, "NO_LOCK_NO_ADMIN"},
 	} {
 		s := &recorded{readOnly: c.knows, clients: []string{"7", "8"}}
-		if err := (&replica{}).closeWrites(t.Context(), s.session()); err != nil {
+		if err := (&replica{}).closeWrites(t.Context(), s.session(), Instance{}); err != nil {
 			t.Errorf("%s: %v", c.version, err)
 		}
 		if s.readOnly[0] != c.want || len(s.clients) > 0 {

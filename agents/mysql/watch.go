@@ -62,10 +62,10 @@ type pulse struct {
 
 // links are the part of a pulse that stays the same while all is well.
 type links struct {
-	source, mark, events, seeding   string
-	strays                          uint64
-	replicas, delay                 int
-	connected, applying, confirming bool
+	source, mark, events, seeding, threads    string
+	strays                                    uint64
+	replicas, delay                           int
+	connected, applying, confirming, readOnly bool
 }
 
 // news tells whether something has changed since an earlier pulse, or somebody waits for a monitor: clients of a primary for their
@@ -137,14 +137,17 @@ func (r *replica) pulse(ctx context.Context) (p pulse, err error) {
 	}
 	var events string
 	var stray strays
-	if replica, _ := c.isOn(ctx, readOnly); replica {
+	var threads custodians
+	replica, _ := c.isOn(ctx, readOnly)
+	if replica {
 		_ = r.mark(now.filter) // it may be gone when the monitor comes, which reports what fails here
 		stray, _ = r.findStrays(ctx, c)
+		threads, _ = r.custodians(ctx, c)
 	} else {
 		events = c.eventsDigest(ctx)
 	}
 	confirming, err := c.isOn(ctx, confirms)
 	seeding, _ := r.seeding()
-	p.links = links{now.source, r.marked(), events, seeding.String(), stray.count, len(hosts), now.delay, now.connected, now.applying, confirming}
+	p.links = links{now.source, r.marked(), events, seeding.String(), threads.String(), stray.count, len(hosts), now.delay, now.connected, now.applying, confirming, replica}
 	return p, err
 }

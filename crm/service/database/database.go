@@ -43,7 +43,11 @@ func Ask[T mysql.Seeding | []mysql.Comparison](ctx context.Context, c *api.Clien
 // Opener returns [mysql.Daemon.Open]. The client takes node names as hosts, and must not be shared: a copy occupies a connection.
 func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io.ReadCloser, error) {
 	return func(ctx context.Context, node string, q mysql.Request) (io.ReadCloser, error) {
-		return api.OpenNode(ctx, peers, node, PeerPath, q)
+		answer, err := api.OpenNode(ctx, peers, node, PeerPath, q)
+		if api.ExitCode(err) == api.CodeProtocol {
+			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+		}
+		return answer, err
 	}
 }
 
@@ -86,7 +90,7 @@ func (u unbuffered) Write(p []byte) (int, error) {
 }
 
 func (s Server) route(ctx context.Context, c Command, w io.Writer) error {
-	if !slices.Contains([]mysql.Task{mysql.TaskRebuild, mysql.TaskProgress, mysql.TaskCompare}, c.Task) {
+	if !slices.Contains([]mysql.Task{mysql.TaskPlan, mysql.TaskRebuild, mysql.TaskProgress, mysql.TaskCompare}, c.Task) {
 		return fmt.Errorf("%q is not a task for a database", c.Task)
 	}
 	d, err := s.find(s.cluster(), c.Resource)
