@@ -86,6 +86,9 @@ func databaseRebuild(ctx context.Context, c *call) error {
 	if err := c.known(ctx, r.resource, r.node); err != nil {
 		return err
 	}
+	if _, err := r.request(ctx, mysql.TaskPlan); err != nil {
+		return err
+	}
 	if err := c.agreed(ctx, fmt.Sprintf("Replace the data of %v with a copy of the primary's (y/n)? ", r)); err != nil {
 		return err
 	}
@@ -101,6 +104,14 @@ type rebuilding struct {
 
 func (r rebuilding) String() string { return r.resource + " on " + r.node }
 
+func (r rebuilding) request(ctx context.Context, task mysql.Task) (mysql.Seeding, error) {
+	now, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
+	if err != nil {
+		return now, fmt.Errorf("cannot rebuild %v: %w", r, source.Coded(err))
+	}
+	return now, nil
+}
+
 // stagePatience is how long the command waits in the stages that depend on the cluster.
 var stagePatience = map[mysql.Stage]time.Duration{mysql.StageReady: 2 * time.Minute, mysql.StageInstalled: time.Hour}
 
@@ -108,9 +119,9 @@ func (r rebuilding) follow(ctx context.Context) error {
 	var last mysql.Seeding
 	var since time.Time
 	for task := mysql.TaskRebuild; ; task = mysql.TaskProgress {
-		now, err := database.Ask[mysql.Seeding](ctx, r.client, database.Command{Task: task, Resource: r.resource, Node: r.node})
+		now, err := r.request(ctx, task)
 		if err != nil {
-			return fmt.Errorf("cannot rebuild %v: %w", r, source.Coded(err))
+			return err
 		}
 		if now.Stage == "" || now.String() != last.String() {
 			if err := r.enter(ctx, now); err != nil || now.Stage == mysql.StageDone {

@@ -31,7 +31,7 @@ func (c *call) forced() bool {
 }
 
 // lookFirst returns an error if an edit that moves resources is not to be made. It leaves the edit's own errors to the real attempt.
-func (c *call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Element, error)) error {
+func (c *call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Element, error), destinations ...readiness.Destination) error {
 	if !c.src.Live() || c.forced() || c.src.PairWaits(ctx) { // while a pair waits, standby is the way to stop everything
 		return nil
 	}
@@ -48,6 +48,9 @@ func (c *call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Elem
 	move, obstacles := readiness.Foresee(before.Root(), after, c.now())
 	if all, _ := c.flags.GetBool("all"); all { // the outage is meant
 		obstacles = nil
+	}
+	for _, to := range destinations {
+		obstacles = append(obstacles, readiness.Read(before.Root(), c.now()).AddSwitch(&move, to)...)
 	}
 	return c.weigh(ctx, append(obstacles, c.obstaclesTo(ctx, move)...))
 }

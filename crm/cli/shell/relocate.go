@@ -8,6 +8,7 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/exit"
 	"systole/crm/status"
+	"systole/crm/view/readiness"
 )
 
 // resourceMove and resourceBan make the constraints of crm_resource.
@@ -51,8 +52,12 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		}
 		return next, err
 	}
+	var destinations []readiness.Destination
+	if !ban {
+		destinations = []readiness.Destination{{Resource: r.Resource, Node: r.Node}}
+	}
 	if !r.Force {
-		if err := c.lookFirst(ctx, edit); err != nil {
+		if err := c.lookFirst(ctx, edit, destinations...); err != nil {
 			return err
 		}
 	}

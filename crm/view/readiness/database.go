@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"fmt"
 	"slices"
 
 	"systole/crm/model"
@@ -48,4 +49,22 @@ func (d Database) LosesPrimary(m Move) bool {
 	stays := func(node string) bool { return !slices.Contains(m.Stops[node], d.Op.Resource) }
 	promoted := func(node string) bool { return slices.Contains(m.Starts[node], d.Op.Resource) }
 	return !stays(d.Primary) && slices.ContainsFunc(d.Replicas, stays) && !slices.ContainsFunc(d.Replicas, promoted)
+}
+
+// Destination is the node to which a command sends a resource.
+type Destination struct{ Resource, Node string }
+
+// AddSwitch adds the promotion of a database on its destination to a move, so that it is checked. [Foresee] misses one that the
+// scheduler would put off until the instance is repaired.
+func (c *Cluster) AddSwitch(m *Move, to Destination) []Obstacle {
+	d, _ := c.Database(to.Resource, to.Node)
+	id := d.Op.Resource
+	switch {
+	case d.Primary == "", d.Primary == to.Node, slices.Contains(m.Starts[to.Node], id):
+	case slices.Contains(d.Replicas, to.Node):
+		m.Starts[to.Node] = append(m.Starts[to.Node], id)
+	default:
+		return []Obstacle{{Fatal, fmt.Sprintf(`%s is not ready to be promoted on %s: it is not running there (see "crm health")`, id, to.Node)}}
+	}
+	return nil
 }

@@ -74,6 +74,9 @@ func seed(t *testing.T, binary, install string) {
 		}
 		s.must(s.StartDaemon(s.b))
 		s.await("health shows the progress", func() bool { return s.says("health", "MiB from a") })
+		if !s.says("resource move dbs b", "nothing was changed") {
+			t.Fatal("the primary may be moved to an instance that is being seeded")
+		}
 		if !s.says("node standby a", "nothing was changed") {
 			t.Fatal("the primary may be stopped while its replica is seeded")
 		}
@@ -198,6 +201,12 @@ func TestGivingUpThePrimary(t *testing.T) {
 	s.crm("-w resource param db delete accept_data_loss")
 	s.crm("node online a")
 	s.await("health names the command", func() bool { return s.says("health", "crm database rebuild db a") })
+	if !s.says("resource move dbs a", "nothing was changed") {
+		t.Error("the primary may be moved to an instance that cannot rejoin")
+	}
+	if !s.says("database rebuild db b", "only a replica can be rebuilt") {
+		t.Error("a rebuild of the primary is not refused before the question")
+	}
 	s.crm("database rebuild db a --yes")
 	s.protected(s.a)
 	s.sh(s.a, "test -d /srv/mysql.old-*/lost -a ! -d /srv/mysql/lost")
