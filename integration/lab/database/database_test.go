@@ -202,7 +202,13 @@ func replicaLags(s story) {
 	primary.PowerCut()
 	since := time.Now()
 	s.reports("has not yet applied", patience)
-	s.writes(since, lag+patience)
+	last := slices.Max(s.clients.acknowledged())
+	s.await("the replica has applied its backlog", lag+patience, func() bool {
+		time.Sleep(time.Second) // reading must not slow it down
+		have, _ := s.clients.rows(s.Context(), replica.Addr.String())
+		return have[last]
+	})
+	s.writesAgain("takeover after a backlog", takeover) // only this part is up to the cluster
 	if time.Since(since) < lag*9/10 {
 		s.Error("the replica did not lag")
 	}
