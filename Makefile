@@ -47,6 +47,7 @@ SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/s
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
+SOURCES     = agents cmd conf crm integration resources
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 DEADCODE    = go run golang.org/x/tools/cmd/deadcode@v0.51.0
 
@@ -56,12 +57,12 @@ help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Programs for another architecture (GOARCH=arm64) are built below build/, never into bin/.
-TARGET_ARCH = $(or $(GOARCH),$(shell go env GOARCH))
-CROSS       = $(filter-out $(shell go env GOHOSTARCH),$(TARGET_ARCH))
+TARGET_ARCH = $(or $(GOARCH),$(shell go env GOARCH 2>/dev/null))
+CROSS       = $(filter-out $(shell go env GOHOSTARCH 2>/dev/null),$(TARGET_ARCH))
 PROGRAMS    = $(if $(CROSS),build/$(CROSS)/bin,bin)
 STAGING     = $(if $(CROSS),build/$(CROSS)/root,build/root)
 PACKAGE_DIR = build
-MANUALS     = $(filter-out %/ipvsadm.8,$(wildcard conf/generated/*.8))
+MANUALS     = $(wildcard conf/generated/*.8)
 
 version: ## print the version
 	@echo $(VERSION)
@@ -72,27 +73,47 @@ build: ## build everything into bin/
 	@for t in $(TOOLS) $(DAEMONS); do ln -sfn systole-tools $(PROGRAMS)/$$t; done
 	@for t in $(SHELL_TOOLS); do ln -sfn crm $(PROGRAMS)/$$t; done
 
-install: build ## install into DESTDIR with PREFIX (default /usr), with the systemd unit
+# Under sudo, install takes what "make build" has left: root may have no Go, and should own nothing in this tree.
+MAY_BUILD = $(if $(SUDO_USER),,$(shell command -v go))
+# systemd reads only /usr and /usr/local, wherever the programs are.
+SYSTEM_LIB = $(if $(filter /usr /usr/,$(PREFIX)),/usr/lib,/usr/local/lib)
+UNITS      = $(patsubst /usr/lib,/lib,$(SYSTEM_LIB))/systemd/system
+INSTALLER  = DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' conf/packaging/install.sh
+
+.PHONY: uninstall tree
+install: $(if $(MAY_BUILD),build) ## install below PREFIX (default /usr) in DESTDIR, with the systemd units
+	@$(INSTALLER) check $(PROGRAMS)
+	@tree=$$(mktemp -d); trap 'rm -rf "$$tree"' EXIT; \
+	MAKEFLAGS= make -s tree DESTDIR="$$tree" PREFIX='$(PREFIX)' VERSION='$(VERSION)' PROGRAMS='$(PROGRAMS)'; \
+	$(INSTALLER) install "$$tree"
+
+uninstall: ## remove what install has put below the same PREFIX; the configuration and the cluster's state stay
+	@$(INSTALLER) uninstall
+
+# All files of an installation or a package, in an empty DESTDIR.
+tree:
+	@test -n '$(DESTDIR)'
 	install -D -m 755 $(PROGRAMS)/systoled $(DESTDIR)$(PREFIX)/sbin/systoled
 	install -D -m 755 $(PROGRAMS)/crm $(DESTDIR)$(PREFIX)/sbin/crm
 	install -D -m 755 $(PROGRAMS)/systole-tools $(DESTDIR)$(PREFIX)/sbin/systole-tools
 	@for t in $(TOOLS); do ln -sfn systole-tools $(DESTDIR)$(PREFIX)/sbin/$$t; done
-	@ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/crm_report
-	@test -e $(DESTDIR)$(PREFIX)/sbin/ipvsadm || ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/ipvsadm # the original stays, where it is
+	@for t in $(SHELL_TOOLS); do ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/$$t; done
+	@# DRBD's configuration is the same on both machines, and names its handlers in /usr/sbin.
+	@mkdir -p $(DESTDIR)/usr/sbin; for t in $(filter drbd-%,$(TOOLS)); do test -L $(DESTDIR)/usr/sbin/$$t || ln -s $(PREFIX)/sbin/systole-tools $(DESTDIR)/usr/sbin/$$t; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/lib/pacemaker
 	@for d in $(DAEMONS); do ln -sfn ../../sbin/systole-tools $(DESTDIR)$(PREFIX)/lib/pacemaker/$$d; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/lib/ocf/resource.d/systole
 	@for a in $(AGENTS); do ln -sfn ../../../../sbin/crm $(DESTDIR)$(PREFIX)/lib/ocf/resource.d/systole/$$a; done
-	install -D -m 644 conf/systemd/systoled.service $(DESTDIR)/lib/systemd/system/systoled.service
-	install -D -m 644 conf/systemd/systole-sbd.service $(DESTDIR)/lib/systemd/system/systole-sbd.service
-	install -D -m 644 conf/systemd/systole.sysusers $(DESTDIR)/usr/lib/sysusers.d/systole.conf
-	install -D -m 644 conf/systemd/systole.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/systole.conf
+	install -D -m 644 conf/systemd/systoled.service $(DESTDIR)$(UNITS)/systoled.service
+	sed -i 's,=/usr/sbin/systoled,=$(PREFIX:/=)/sbin/systoled,' $(DESTDIR)$(UNITS)/systoled.service
+	install -D -m 644 conf/systemd/systole-sbd.service $(DESTDIR)$(UNITS)/systole-sbd.service
+	install -D -m 644 conf/systemd/systole.sysusers $(DESTDIR)$(SYSTEM_LIB)/sysusers.d/systole.conf
+	install -D -m 644 conf/systemd/systole.tmpfiles $(DESTDIR)$(SYSTEM_LIB)/tmpfiles.d/systole.conf
 	install -D -m 644 conf/systemd/needrestart.conf $(DESTDIR)/etc/needrestart/conf.d/systole.conf
 	install -D -m 644 conf/schema/systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/systole.rng
 	@for v in 1 2 3 4 5 6 7 8 9 10; do ln -sfn systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/pacemaker-3.$$v.rng; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/man/man8
 	install -m 644 $(MANUALS) $(DESTDIR)$(PREFIX)/share/man/man8/
-	@test -n "$(wildcard $(DESTDIR)$(PREFIX)/share/man/man8/ipvsadm.8*)" || install -m 644 conf/generated/ipvsadm.8 $(DESTDIR)$(PREFIX)/share/man/man8/
 	install -D -m 644 conf/systole.conf.5 $(DESTDIR)$(PREFIX)/share/man/man5/systole.conf.5
 	@cd $(DESTDIR)$(PREFIX)/share/man && sed -i '1s/"Systole [^"]*"/"Systole $(VERSION)"/' man5/systole.conf.5 $(addprefix man8/,$(notdir $(MANUALS)))
 	install -D -m 644 conf/generated/crm.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/crm
@@ -120,9 +141,9 @@ release: ## Debian and RPM packages for amd64 and arm64, with SHA256SUMS, in bui
 	$(MAKE) --no-print-directory package rpm GOARCH=arm64 PACKAGE_DIR=build/release
 	cd build/release && sha256sum *.deb *.rpm | tee SHA256SUMS
 
-packed:
+packed: build
 	rm -rf $(STAGING)
-	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/$(STAGING)
+	$(MAKE) --no-print-directory tree PREFIX=/usr DESTDIR=$(CURDIR)/$(STAGING)
 
 demo: build demo-tool ## a virtual IP and a web server through failures, on three nodes and on a pair, in namespaces (KEEP=1 leaves three nodes up)
 	@bin/systole-demo run $(if $(KEEP),--keep)
@@ -137,7 +158,7 @@ demo-tool:
 ##@ Proving it
 
 check: ## formatting, vet, staticcheck, dead code, tidy modules
-	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'remedy: gofmt -w'; exit 1; }
+	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); echo 'remedy: gofmt -w'; exit 1; }
 	go vet ./...
 	$(STATICCHECK) ./...
 	@dead=$$($(DEADCODE) ./...); ! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
@@ -248,7 +269,7 @@ lab-full: ## every suite of the lab with every variant of the site, and all tabl
 	grep -E '^(\||.*, detect-within )' build/lab-full.log || true; exit $$status
 
 prop: ## property tests with CHECKS random inputs each, others in each run (SEED=1 draws the same)
-	go test -count=1 -run Prop -timeout 60m $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,') -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
+	go test -count=1 -run Prop -timeout 60m $$(grep -rl --include='*_test.go' pgregory.net/rapid $(SOURCES) | xargs -n1 dirname | sort -u | sed 's,^,./,') -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
 	go test -count=1 -run Prop -timeout 2h $(TESTFLAGS) ./crm/scheduler/... ./crm/control/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
