@@ -14,9 +14,11 @@ func TestCause(t *testing.T) {
 		return change(cib.OpModify, "nodes", "", fmt.Sprintf(`<node id="1"><instance_attributes id="n"><nvpair id="v" name=%q value=%q/></instance_attributes></node>`, name, value))
 	}
 	for want, e := range map[string]command.Entry{
-		`otto set standby of node a to "on"`: attribute("standby", "on"),
-		`otto changed site of node a`:        attribute("site", "north"),
-		`otto changed test_passwd of db`:     change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="true"/>`),
+		`otto put node a in standby`:          attribute("standby", "on"),
+		`otto took node a out of maintenance`: attribute("maintenance", "off"),
+		`otto banned db from a`:               change(cib.OpCreate, "constraints", "", `<rsc_location id="cli-ban-db-on-a" rsc="db" node="a" score="-INFINITY"/>`),
+		`otto changed site of node a`:         attribute("site", "north"),
+		`otto changed test_passwd of db`:      change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="true"/>`),
 	} {
 		e.Time, e.User, e.Client, e.Origin = at, "otto", "crm", "a"
 		c := start(t)

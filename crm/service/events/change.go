@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/model"
 	"systole/crm/redact"
 )
 
@@ -23,7 +25,8 @@ func differences(before, after *cib.Element, open func(value string) bool, note 
 		switch {
 		case was == nil:
 			o := newObject(is)
-			note(o, "created "+o.title())
+			made, _ := o.relocation()
+			note(o, cmp.Or(made, "created "+o.title()))
 		case is != was:
 			o := newObject(is)
 			for name, s := range o.settings {
@@ -38,7 +41,8 @@ func differences(before, after *cib.Element, open func(value string) bool, note 
 	for _, id := range old.order {
 		if now.by[id] == nil {
 			o := newObject(old.by[id])
-			note(o, "deleted "+o.title())
+			_, cleared := o.relocation()
+			note(o, cmp.Or(cleared, "deleted "+o.title()))
 		}
 	}
 }
@@ -136,6 +140,9 @@ func newObject(e *cib.Element) *object {
 		}
 		o.settings[a.Name] = setting{value: a.Value}
 	}
+	if model.ByHand(e) && o.nodes == nil && model.NodeOf(e) != "" { // with a lifetime, the node is in a rule
+		o.nodes = []string{model.NodeOf(e)}
+	}
 	o.read(e, e.Name() == "cluster_property_set" || e.Name() == "node")
 	return o
 }
@@ -164,6 +171,10 @@ func (o *object) read(e *cib.Element, open bool) {
 
 // since is what has changed, in words, without the values of parameters.
 func (o *object) since(was *object) (out []string) {
+	before, _ := was.relocation()
+	if made, _ := o.relocation(); made != "" && made != before {
+		return []string{made}
+	}
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(o.settings)) {
 		s, old := o.settings[name], was.settings[name]
@@ -171,7 +182,7 @@ func (o *object) since(was *object) (out []string) {
 		case s.value == old.value && s.id == old.id:
 		case s.open && !redact.Named(name):
 			o.ids = append(o.ids, s.id)
-			out = append(out, fmt.Sprintf("set %s%s to %q", name, o.of(), s.value))
+			out = append(out, cmp.Or(o.deed(name, s.value), fmt.Sprintf("set %s%s to %q", name, o.of(), s.value)))
 		default:
 			others = append(others, name)
 		}

@@ -150,7 +150,7 @@ func TestConsole(t *testing.T) {
 	do(p.Await(ctx, rows+` === "r1"`))
 
 	for page, want := range map[string]string{
-		"events?resource=r1": "r1", "history": "created location", "configuration?q=r42": "primitive r42", "failures": "c is lost",
+		"events?resource=r1": "r1", "history": "moved r1 to b", "configuration?q=r42": "primitive r42", "failures": "c is lost",
 	} {
 		do(p.Eval(fmt.Sprintf(`location.hash = %q`, page), nil))
 		do(p.Await(ctx, fmt.Sprintf(`document.querySelector("#view .sheet").textContent.includes(%q)`, want)))

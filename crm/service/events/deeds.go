@@ -1,0 +1,56 @@
+package events
+
+import (
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
+)
+
+// This file describes everyday changes by what the user asked for, instead of how the CIB stores them.
+
+// relocation describes how the constraint of a move or a ban is made and cleared. Both are empty for any other object.
+func (o *object) relocation() (made, cleared string) {
+	if !model.ByHand(o.Element) {
+		return "", ""
+	}
+	what, node := o.Get("rsc"), model.NodeOf(o.Element)
+	if what == "" || node == "" {
+		return "", ""
+	}
+	if effective.ParseRole(o.Get("role")) == effective.RolePromoted {
+		what = "the promoted role of " + what
+	}
+	until := ""
+	for end := range o.Child("rule").Each("date_expression") {
+		until = " until " + end.Get("end")
+	}
+	if strings.HasPrefix(o.ID(), model.BanPrefix) {
+		return "banned " + what + " from " + node + until, "cleared the ban of " + what + " from " + node
+	}
+	return "moved " + what + " to " + node + until, "cleared the move of " + what + " to " + node
+}
+
+// deed describes a setting that has a command of its own; "" for any other.
+func (o *object) deed(name, value string) string {
+	isNode, isResource := o.Name() == "node", cib.IsResource(o.Name())
+	switch {
+	case name == "standby" && isNode, name == "maintenance" && (isNode || isResource):
+		return switched(o.called(), name, value)
+	case name == "maintenance-mode" && o.Name() == "cluster_property_set":
+		return switched("the cluster", "maintenance", value)
+	case name == "target-role" && isResource && strings.EqualFold(value, "Stopped"):
+		return "stopped " + o.called()
+	case name == "target-role" && isResource && strings.EqualFold(value, "Started"):
+		return "started " + o.called()
+	}
+	return ""
+}
+
+func switched(what, mode, value string) string {
+	if cib.True(value) {
+		return "put " + what + " in " + mode
+	}
+	return "took " + what + " out of " + mode
+}
