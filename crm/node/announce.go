@@ -131,7 +131,7 @@ func (l *lookout) look(w watch, last verdict) verdict {
 		holds = forecastEvery
 	}
 	if slices.ContainsFunc(last.found, func(p problem.Problem) bool {
-		return p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
+		return p.ComingUp() || p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
 	}) {
 		holds = judgeWorkEvery
 	}

@@ -14,6 +14,17 @@ func Of(all []Problem, resources ...string) (Problem, bool) {
 	})
 }
 
+// SpeaksAgainst says whether a problem is a reason not to move a primitive to a node.
+func (p Problem) SpeaksAgainst(resource, node string) bool {
+	unready := slices.Contains([]Kind{NotReady, Versions, Files, Stray, Unreachable}, p.Kind)
+	return unready && p.SeenBy == node && p.Subject == resource
+}
+
+// ComingUp says whether the problem is only that the cluster has yet to start or promote something.
+func (p Problem) ComingUp() bool {
+	return (p.Kind == Down || p.Kind == NoPrimary) && p.Handling == Recovering
+}
+
 // Obscuring returns the problem because of which the node self has only old knowledge of another node. Its Since is the age of that knowledge.
 func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	return first(all, func(p Problem) bool {
@@ -38,6 +49,7 @@ func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 // Label is a few words to put beside an affected resource: "down".
 func (k Kind) Label() string {
 	return map[Kind]string{
+		Held: "cannot unmount", Versions: "versions differ", Unreachable: "unreachable", SeparateData: "data not shared",
 		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "down",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
 		NoFailover: "no failover", Busy: "busy",

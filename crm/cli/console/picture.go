@@ -94,6 +94,8 @@ type Node struct {
 	Online      bool   `json:"online,omitempty"`
 	Standby     bool   `json:"standby,omitempty"`
 	Maintenance bool   `json:"maintenance,omitempty"`
+	// Unready are the keys of the problems that speak against a move to this node. One about another resource counts, because that may have to follow.
+	Unready []string `json:"unready,omitempty"`
 
 	unknown bool // nobody knows what it runs
 }
@@ -143,7 +145,9 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 	}
 	for _, n := range b.Nodes {
 		if n.Kind != "ping" {
-			p.Nodes = append(p.Nodes, nodeOf(n, st, problems))
+			node := nodeOf(n, st, problems)
+			node.Unready = unready(n.Name, b, problems)
+			p.Nodes = append(p.Nodes, node)
 		}
 	}
 	p.Rows = rowsOf(b, p.Nodes, problems)
@@ -156,6 +160,18 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 		p.Level, p.Headline = Fine, calm
 	}
 	return p
+}
+
+func unready(node string, b display.Board, problems []problem.Problem) (keys []string) {
+	for _, p := range problems {
+		hindered := func(r display.ResourceState) bool {
+			return p.SpeaksAgainst(r.ID, node) && !strings.HasPrefix(r.Agent, "stonith:")
+		}
+		if slices.ContainsFunc(b.Resources, hindered) {
+			keys = append(keys, p.ID())
+		}
+	}
+	return keys
 }
 
 func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node {

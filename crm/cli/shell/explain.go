@@ -17,6 +17,7 @@ import (
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/crm/view/explain"
+	"systole/crm/view/readiness"
 )
 
 // explainFlags are the options of crm explain.
@@ -65,8 +66,9 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 	}
 	if c.aboutNow() {
 		all, _ := c.src.Problems(ctx) // the answer stands without them
+		against := dropUnready(&answer, q, all)
 		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
-			return p.Kind != problem.NoQuorum && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
+			return p.Kind != problem.NoQuorum && !against[p.ID()] && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
 				return slices.Contains(p.Resources, status.BaseName(a.Resource))
 			})
 		})
@@ -75,6 +77,34 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 		}
 	}
 	return answer, nil
+}
+
+// dropUnready removes the suggestions that would move anything to a node that is not ready for it, and returns the IDs of the problems that say so.
+func dropUnready(answer *explain.Answer, q explain.Question, problems []problem.Problem) map[string]bool {
+	against := map[string]bool{}
+	answer.Suggestions = slices.DeleteFunc(answer.Suggestions, func(s explain.Suggestion) bool {
+		doubts := slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return !p.SpeaksAgainst(p.Subject, s.Node) })
+		if len(doubts) == 0 {
+			return false
+		}
+		move, _ := readiness.Foresee(q.Root, s.Apply(q.Root), q.Now)
+		unready := false
+		for _, p := range doubts {
+			cloned := isCloned(q.Root, p.Subject) // clients would reach its instance
+			if slices.Contains(move.Starts[s.Node], p.Subject) || cloned {
+				against[p.ID()] = true
+				unready = true
+			}
+		}
+		return unready && len(move.Stops) > 0 // the way to start what is down is worth knowing anyway
+	})
+	return against
+}
+
+func isCloned(root *cib.Element, primitive string) bool {
+	return slices.ContainsFunc(root.Path("configuration", "resources").Children(), func(top *cib.Element) bool {
+		return top.Name() != "primitive" && top.Name() != "group" && cib.FindID(top, primitive) != nil
+	})
 }
 
 // waitsOf names the running actions that an answer's resource is waiting for.

@@ -159,7 +159,7 @@ func (r *run) obstacle(ctx context.Context, services drill.Services) error {
 	}
 	r.CatchUp(ctx)
 	grave := func(p problem.Problem) bool {
-		return p.Kind == problem.Degraded || p.Kind == problem.Busy || p.Severity == problem.Critical
+		return p.Kind == problem.Degraded || p.Kind == problem.Busy || p.Severity == problem.Critical || p.ComingUp()
 	}
 	if err := r.firstProblem(ctx, grave); err != nil {
 		return err

@@ -73,6 +73,7 @@ func Find(f Facts) []problem.Problem {
 	c.fencedOften()
 	c.hiccups()
 	c.reassure()
+	c.excuseMoves()
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found
 }

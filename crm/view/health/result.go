@@ -49,14 +49,29 @@ func (c *cluster) allRun() string {
 			active = append(active, nodes...)
 		}
 	}
-	if active == nil {
-		active = cloned
-	}
-	if active == nil {
+	if active == nil && cloned == nil {
 		return ""
 	}
-	slices.SortFunc(active, status.CompareNames)
-	return "; " + what + " run on " + some(slices.Compact(active))
+	return "; " + what + " run" + whereabouts(distinct(active), distinct(cloned))
+}
+
+// whereabouts never says "on a and b" of services that run once, because that reads like a split brain.
+func whereabouts(active, cloned []string) string {
+	switch {
+	case len(active) == 1:
+		return " on " + active[0]
+	case len(active) == 2:
+		return ", some on " + active[0] + " and some on " + active[1]
+	case len(active) > 2:
+		return ", spread over " + some(active)
+	case len(cloned) == 1:
+		return " on " + cloned[0]
+	}
+	return ", with instances on " + some(cloned)
+}
+
+func distinct(nodes []string) []string {
+	return slices.Compact(slices.SortedFunc(slices.Values(nodes), status.CompareNames))
 }
 
 // mostLabels keeps [Services] on one line.

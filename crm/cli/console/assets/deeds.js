@@ -13,7 +13,7 @@ const label = (w) => ({
 let permitted = new Map(), permittedFor = "";
 
 // deed is the button for a wish; nothing until it is known that the user's roles allow it.
-export function deed(wish, { main } = {}) {
+export function deed(wish, { main, caution } = {}) {
   const key = JSON.stringify(wish), scope = state.token + state.picture.version;
   const cutOff = state.picture.nodes.some((n) => n.level === "old"); // such a node accepts no changes
   const survivor = state.picture.dc === state.picture.node; // of a pair: it can still clean up its own failures
@@ -24,7 +24,7 @@ export function deed(wish, { main } = {}) {
     const answers = permitted.set(key, false);
     ask("POST", "/permitted", wish).then((yes) => { answers.set(key, yes); redraw(); }, () => setTimeout(() => answers.delete(key), 2000));
   }
-  return permitted.get(key) && button(label(wish), { class: wish.do === "confirm" ? "grave" : main && "main", "data-wish": key, "data-key": key });
+  return permitted.get(key) && button(label(wish) + (caution ? ` (${caution})` : ""), { class: wish.do === "confirm" ? "grave" : main && "main", "data-wish": key, "data-key": key });
 }
 
 const sentences = (lines) => box("", lines.map((x) => el("p", {}, x.replace("( ", "(").replace(" )", ")").replaceAll("->", "→"))));

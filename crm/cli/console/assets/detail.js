@@ -32,15 +32,18 @@ function resourceNow(p, resource, node) {
   const r = p.rows.find((x) => x.id === resource);
   if (!r) return el("p", {}, "This resource is no longer configured.");
   const targets = p.nodes.filter((n, i) => (node ? n.name === node : r.kind !== "clone" && !r.in) && !r.cells[i].state && n.online);
+  const problems = p.problems.filter((x) => [x.subject, ...x.resources ?? []].some((id) => r.parts.includes(id)) || targets.some((n) => n.unready?.includes(x.id)));
   return [
     el("p", { class: "do" }, el("span", { class: "soft" }, r.agent || r.kind), r.state && el("small", { class: "tag is-" + r.level }, r.state),
       r.cells.map((c, i) => c.state && el("span", {}, sign(c.level), ` ${c.state} on ${p.nodes[i].name}`))),
+    problems.map((x) => box(x.level, el("b", {}, x.summary), x.cause && el("p", {}, x.cause), x.remedy && el("p", {}, x.remedy))),
     el("div", { class: "do" },
       r.failed && deed({ do: "cleanup", resource }, { main: true }),
-      targets.map((n) => deed({ do: "move", resource, node: n.name })),
+      targets.filter((n) => !n.unready).map((n) => deed({ do: "move", resource, node: n.name })),
       r.moved && deed({ do: "clear", resource }),
       !node && deed({ do: r.stopped ? "start" : "stop", resource }, { main: r.stopped }),
-      !node && deed({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }))];
+      !node && deed({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }),
+      targets.filter((n) => n.unready).map((n) => deed({ do: "move", resource, node: n.name }, { caution: "not ready" })))];
 }
 
 const infinity = 1000000;
@@ -89,7 +92,7 @@ function nodeNow(p, node) {
   return [
     el("p", { class: "do" }, el("span", {}, sign(n.level), " ", n.state, n.as_of && ` at ${when(n.as_of)}`), p.dc === node && el("small", { class: "tag" }, "DC"),
       runs > 0 && el("a", { href: "#?" + new URLSearchParams({ q: node }) }, "Show its resources")),
-    el("div", {}, p.problems.filter((x) => x.subject === node).map((x) => folded(x, p, true))),
+    el("div", {}, p.problems.filter((x) => x.subject === node || x.seen_by === node).map((x) => folded(x, p, true))),
     el("div", { class: "do" }, deed({ do: n.standby ? "online" : "standby", node }, { main: n.standby }), deed({ do: n.maintenance ? "ready" : "maintenance", node }, { main: n.maintenance }))];
 }
 

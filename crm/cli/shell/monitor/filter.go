@@ -51,7 +51,7 @@ func (f filter) shown(facts *Facts) []display.ResourceState {
 	if facts == nil {
 		return nil
 	}
-	all := facts.Board.Resources
+	all := devicesLast(facts.Board.Resources)
 	if f.String() == "" {
 		return all
 	}
@@ -71,4 +71,17 @@ func (f filter) shown(facts *Facts) []display.ResourceState {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(r display.ResourceState) bool { return !keep[r.ID] })
+}
+
+// devicesLast leaves the first rows of a small screen to the services. A device in a group or clone stays with it.
+func devicesLast(all []display.ResourceState) []display.ResourceState {
+	var services, devices []display.ResourceState
+	for _, r := range all {
+		if r.In == "" && strings.HasPrefix(r.Agent, "stonith:") {
+			devices = append(devices, r)
+		} else {
+			services = append(services, r)
+		}
+	}
+	return append(services, devices...)
 }

@@ -41,7 +41,7 @@ func (m Model) View(width, height int) []Line {
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)
 	want := 0
-	for _, s := range sections {
+	for _, s := range sections[:len(sections)-1] { // past events get only the room that the table leaves
 		if len(s.lines) > 0 {
 			want += len(s.lines) + 1
 		}
@@ -318,13 +318,16 @@ func (m Model) bottom(width, height int) []Line {
 	return []Line{said, line(Quiet, displaywidth.TruncateString(keys, width, ""))}
 }
 
-// choice says in full what the keys are about.
+// choice says in full what the keys are about, and why that row is marked.
 func (m Model) choice() string {
 	for _, r := range m.facts.Board.Resources {
 		if r.ID == m.resource {
 			text := r.ID
 			if r.Agent != "" {
 				text += " (" + r.Agent + ")"
+			}
+			if p, troubled := problem.Of(m.facts.Problems, r.ID); troubled {
+				return r.ID + " and node " + m.node + "  ! " + p.Summary
 			}
 			return text + " and node " + m.node
 		}

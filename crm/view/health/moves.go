@@ -1,0 +1,92 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file tells the gap in a planned move from an outage.
+
+// moveWithin is how long a move may interrupt a service before that is critical after all.
+const moveWithin = time.Minute
+
+// excuseMoves makes warnings of the outages if all are moves. It runs last, because a critical problem keeps its effects from being listed.
+func (c *cluster) excuseMoves() {
+	moves := map[int]string{}
+	for i, p := range c.found {
+		if p.Severity != problem.Critical {
+			continue
+		}
+		if c.cutOff || !p.ComingUp() {
+			return
+		}
+		for _, name := range slices.Backward(p.Resources) { // the first one gives the headline
+			moves[i] = c.move(name, p.Kind)
+			if moves[i] == "" {
+				return
+			}
+		}
+	}
+	if len(moves) == 0 || c.justFailed() {
+		return
+	}
+	for i, summary := range moves {
+		p := &c.found[i]
+		recovering(p)
+		p.Severity = problem.Warning
+		p.Summary = summary
+		p.Cause = sentence(subject(p.Resources, "is", "are") + " unavailable until the move has finished")
+	}
+}
+
+// move is "www is moving from a to b" for a service that one node has just released, and that another is to take; otherwise "".
+func (c *cluster) move(name string, kind problem.Kind) string {
+	i := slices.IndexFunc(c.services, func(v *service) bool { return v.name == name })
+	if i < 0 {
+		return ""
+	}
+	o := c.scheduled()
+	for _, r := range c.services[i].instances {
+		from, to := c.releasedBy(r), o.goes[r.Index]
+		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
+		if takesOver && from != status.NoNode && to != status.NoNode && from != to {
+			return title(r) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
+		}
+	}
+	return ""
+}
+
+// releasedBy returns the node that has just stopped or demoted a resource on the DC's order.
+func (c *cluster) releasedBy(r *status.Resource) status.NodeID {
+	node, latest := status.NoNode, c.Now.Add(-moveWithin)
+	for i := range c.s.Nodes {
+		n := &c.s.Nodes[i]
+		last := command.ReadRecord(n.State).History(r.HistoryName()).Last()
+		releases := last.Action() == resources.ActionStop || last.Action() == resources.ActionDemote
+		if releases && !last.StoppedByLease() && last.Changed().After(latest) {
+			node, latest = n.Index, last.Changed()
+		}
+	}
+	return node
+}
+
+// justFailed says whether a failure or a lost node may be the reason for a move. Its stops may have taken a while.
+func (c *cluster) justFailed() bool {
+	since := c.Now.Add(-2 * moveWithin)
+	for r := range command.RecordsIn(c.s.Source) {
+		if r.Fenced.At.After(since) || !r.Online && !r.Dismissed() {
+			return true
+		}
+		for h := range r.Histories() {
+			if h.LastFailure().Changed().After(since) {
+				return true
+			}
+		}
+	}
+	return false
+}
