@@ -19,6 +19,8 @@ type command struct {
 	short   string // one line, no full stop
 	long    string
 	example string
+	// internal says that only programs call it, so help, completion and the manual do not list it.
+	internal bool
 
 	min, max int // how many arguments; max -1 is any number
 	// raw arguments may begin with a dash (-inf:): only --help, --dry-run and a last -o json are options.
@@ -85,11 +87,7 @@ func (c *command) child(word string) (*command, error) {
 	case len(candidates) > 1:
 		return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
 	}
-	hint := "crm help lists the commands"
-	if near := clitext.Nearest(word, c.names()); near != "" {
-		hint = "did you mean " + near + "?"
-	}
-	return nil, exit.Errorf(exit.Usage, "%s: no such command; %s", strings.TrimSpace(strings.Join(append(c.path(), word), " ")), hint)
+	return nil, exit.Errorf(exit.Usage, "%s: no such command; %s", strings.TrimSpace(strings.Join(append(c.path(), word), " ")), c.suggestion(word))
 }
 
 // pair finds a command whose name are the first two words: one that stands behind another command.
@@ -112,7 +110,7 @@ func names(cs []*command) string {
 
 func (c *command) names() []string {
 	var out []string
-	for _, s := range c.sub {
+	for _, s := range c.public() {
 		out = append(append(out, s.name), s.aliases...)
 	}
 	return out

@@ -476,7 +476,8 @@ func configureTimeouts(ctx context.Context, c *call) error {
 			return err
 		}
 		ops := slices.Collect(prim.Child("operations").Each("op"))
-		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration())...)
+		short := verify.ShortOfTime(e.draft.Configuration(), id, m, c.now())
+		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration(), short)...)
 		for i, op := range ops {
 			if t := verify.Advised(m, op.Get("name"), op.Get("role"), v.Values(op, "instance_attributes")["OCF_CHECK_LEVEL"]); t != "" {
 				ops[i] = op.With("timeout", t)
@@ -495,13 +496,14 @@ func configureTimeouts(ctx context.Context, c *call) error {
 	return nil
 }
 
-// missingOperations makes an operation for each action that changes the role of a primitive, if the agent advises a timeout for it
-// and neither the primitive nor its template has one.
-func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element) (ops []*cib.Element) {
+// missingOperations makes an operation for each action that changes the role of a primitive or is short of time, if the agent
+// advises a timeout for it and neither the primitive nor its template has one.
+func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element, short []string) (ops []*cib.Element) {
 	actions := []string{"start", "stop"}
 	if clone, _ := v.Cloned(r); clone.Promotable {
 		actions = append(actions, "promote", "demote")
 	}
+	actions = append(actions, missing(short, actions)...)
 	for op := range r.Source.Child("operations").Each("op") {
 		actions = missing(actions, []string{op.Get("name")})
 	}

@@ -143,20 +143,12 @@ const warningsShown = 40
 
 // warnings prints the warnings among findings.
 func (sh *Shell) warnings(found []verify.Finding) {
-	n := 0
-	for _, f := range found {
-		if f.Severity != cib.Warning {
-			continue
-		}
-		if f.Rank == verify.Ordinary {
-			n++
-		}
-		if n <= warningsShown || f.Rank > verify.Ordinary {
-			sh.warn("%s", strings.TrimPrefix(f.String(), "warning: "))
-		}
+	lines, omitted := verify.Fold(found, warningsShown)
+	for _, line := range lines {
+		sh.warn("%s", line)
 	}
-	if n > warningsShown {
-		sh.warn(`and %d more; "crm verify -o json" lists them all`, n-warningsShown)
+	if omitted > 0 {
+		sh.warn(`and %d more; "crm verify -o json" lists them all`, omitted)
 	}
 }
 

@@ -1,18 +1,22 @@
 package shell
 
 import (
-	"cmp"
-	"slices"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
 )
 
+const firstSteps = `Something is wrong?  Run "crm health".
+New here?            Run "crm cluster init --start", join the other machine as
+                     it says, and choose a service from "crm template list".
+`
+
 // help prints what a command does and how to call it.
 func (sh *Shell) help(c *command) error {
 	out := sh.io
 	if c.parent == nil {
-		out.Printf("%s\n\nUsage: crm [options] [level] [command …]\n", c.long)
+		out.Printf("%s\n\nUsage: crm [options] [level] [command …]\n\n%s", c.long, firstSteps)
 	} else {
 		text := c.short + "."
 		if c.long != "" {
@@ -23,12 +27,10 @@ func (sh *Shell) help(c *command) error {
 	if len(c.aliases) > 0 {
 		out.Printf("Aliases: %s\n", strings.Join(c.aliases, ", "))
 	}
-	if c.isLevel() {
-		out.Printf("\nCommands:\n")
-		list := slices.Clone(c.sub)
-		slices.SortFunc(list, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
-		for _, s := range list {
-			out.Printf("  %-18s %s\n", s.name, s.short)
+	for _, ch := range c.chapters() {
+		out.Printf("\n%s:\n", ch.title)
+		for _, s := range ch.commands {
+			out.Printf("%s\n", s.entry())
 		}
 	}
 	if usages := c.optionUsages(); usages != "" {
@@ -38,9 +40,24 @@ func (sh *Shell) help(c *command) error {
 		out.Printf("\nExample:\n%s\n", indent(c.example))
 	}
 	if c.parent == nil {
-		out.Printf("\nFor details, use crm help LEVEL or crm help LEVEL COMMAND. Commands can be abbreviated (crm conf sh). Without arguments, crm starts an interactive session.\n")
+		out.Printf("\nFor details, use crm help LEVEL or crm help LEVEL COMMAND.\nCommands can be abbreviated (crm conf sh).\nWithout arguments, crm starts an interactive session.\n")
 	}
 	return nil
+}
+
+// entry is a command in the list of its level, wrapped for a terminal.
+func (c *command) entry() string {
+	const nameWidth, width = 20, 80
+	var lines []string
+	line := fmt.Sprintf("%-*s", nameWidth, "  "+c.name)
+	for word := range strings.FieldsSeq(c.short) {
+		if len(line)+1+len(word) > width {
+			lines = append(lines, line)
+			line = strings.Repeat(" ", nameWidth)
+		}
+		line += " " + word
+	}
+	return strings.Join(append(lines, line), "\n")
 }
 
 // optionUsages lists a command's own options.

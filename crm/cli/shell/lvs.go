@@ -37,9 +37,9 @@ func lvsCommands() []*command {
 			long: "The command checks the addresses, settings, routes and kernel modules of every node. It also checks which hosts on each node's networks answer for the virtual IPs, and connects to the virtual services from nodes that can act as clients. " +
 				"The expected setup is read from the IPVS tables of the active directors. Nothing is changed. The exit status is 0 if no problem is found, and 113 otherwise.",
 			example: "crm lvs doctor\ncrm lvs doctor -o json"},
-		{name: "feed", short: "Print the node weights, and print them again after every change (used by directors)", harmless: true, run: lvsFeed,
+		{name: "feed", internal: true, short: "Print the node weights, and print them again after every change (used by directors)", harmless: true, run: lvsFeed,
 			long: "Each update is a list of lines of the form NODE WEIGHT, followed by an empty line. WEIGHT is a number, the word \"drain\", or \"-\" for the configured weight."},
-		{name: "tell", args: "RESOURCE", min: 1, max: 1, short: "Pass changes in real server state to the cluster's alerts (used by directors)", run: lvsTell,
+		{name: "tell", internal: true, args: "RESOURCE", min: 1, max: 1, short: "Pass changes in real server state to the cluster's alerts (used by directors)", run: lvsTell,
 			long:    "Reads one JSON object per line from standard input, with the keys time, service, server (omitted for a quorum change), up and reason.",
 			example: `echo '{"time": "2026-01-31T12:00:00Z", "service": "tcp 192.0.2.10:80", "server": "10.0.0.11:80", "up": false}' | crm lvs tell director`},
 	}

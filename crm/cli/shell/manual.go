@@ -47,7 +47,7 @@ func manual(root *command) string {
 
 // section describes the commands of a level, and then those of levels below.
 func section(b *strings.Builder, level *command) {
-	list := slices.Clone(level.sub)
+	list := level.public()
 	slices.SortFunc(list, func(x, y *command) int { return cmp.Compare(x.name, y.name) })
 	for _, c := range list {
 		if c.isLevel() {

@@ -20,7 +20,7 @@ func reference(root *command) string {
 // levelReference describes the commands of a level in a table, and then the levels below.
 func levelReference(b *strings.Builder, level *command) {
 	var commands, levels []*command
-	for _, c := range level.sub {
+	for _, c := range level.public() {
 		if c.isLevel() {
 			levels = append(levels, c)
 		} else {

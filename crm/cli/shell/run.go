@@ -228,7 +228,7 @@ func (sh *Shell) levelOf(words []string) (*command, bool) {
 // visible are the names of the commands in a level.
 func (c *command) visible() []string {
 	var out []string
-	for _, s := range c.sub {
+	for _, s := range c.public() {
 		if !strings.Contains(s.name, " ") {
 			out = append(out, s.name)
 		}

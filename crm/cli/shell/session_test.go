@@ -131,6 +131,13 @@ func TestTree(t *testing.T) {
 		if c.isLevel() == (c.run != nil) {
 			t.Errorf("%s: is it a level or a command?", c.usage())
 		}
+		listed := 0
+		for _, ch := range c.chapters() {
+			listed += len(ch.commands)
+		}
+		if listed != len(c.public()) {
+			t.Errorf("%s: the help lists %d of %d commands", c.usage(), listed, len(c.public()))
+		}
 		seen := map[string]bool{}
 		for _, n := range c.names() {
 			if seen[n] {

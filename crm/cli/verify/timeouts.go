@@ -44,7 +44,7 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 		}
 		var gets, write []string
 		for _, l := range limits {
-			if want, _ := effective.Millis(l.advised); l.gets < time.Duration(want)*time.Millisecond {
+			if l.tooShort() {
 				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.gets.Seconds())), append(write, l.setting+l.advised)
 			}
 		}
@@ -62,6 +62,30 @@ type limit struct {
 	gets    time.Duration
 	advised string // as the agent writes it; "" if it gives no advice
 	setting string // the crm text that sets the time, up to its value
+}
+
+func (l limit) tooShort() bool {
+	want, _ := effective.Millis(l.advised)
+	return l.gets < time.Duration(want)*time.Millisecond
+}
+
+// ShortOfTime names the operations of a primitive about which [Timeouts] warns, whether or not they are configured.
+func ShortOfTime(conf *cib.Element, id string, m *resources.Metadata, now time.Time) (actions []string) {
+	s := status.Unpack(cib.New("cib").Append(conf), now)
+	i := slices.IndexFunc(s.Resources, func(r status.Resource) bool { return r.BaseID == id })
+	if i < 0 {
+		return nil
+	}
+	for _, l := range operationLimits(s.Evaluator(), &s.Resources[i], m) {
+		switch {
+		case !l.tooShort():
+		case l.action == "probe":
+			actions = append(actions, "monitor")
+		default:
+			actions = append(actions, l.action)
+		}
+	}
+	return actions
 }
 
 // operationLimits are those of the operations that the cluster runs for a primitive, and of all others that are configured.

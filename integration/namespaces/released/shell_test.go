@@ -67,8 +67,14 @@ func (w *walk) visit(help string) string {
 			w.lost(help, old[2], "")
 		}
 	}
-	_, list, _ := strings.Cut(then, "\nCommands:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
+	var list string
+	_, body, _ := strings.Cut(then, "\nUsage: ")
+	for paragraph := range strings.SplitSeq(body, "\n\n") {
+		title, entries, _ := strings.Cut(paragraph, "\n")
+		if strings.HasSuffix(title, ":") && title != "Options:" && title != "Example:" {
+			list += entries + "\n"
+		}
+	}
 	var names []string
 	for _, m := range commandLine.FindAllStringSubmatch(list, -1) {
 		names = append(names, m[1])

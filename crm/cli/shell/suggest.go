@@ -1,0 +1,59 @@
+package shell
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/clitext"
+)
+
+// This file guesses what somebody meant by a word that is no command. A guess is only printed, never run.
+
+// synonyms are words that people try, and that no level has.
+var synonyms = map[string][]string{
+	"failover":   {"crm cluster drill", "crm resource move"},
+	"switchover": {"crm resource move", "crm node standby"},
+	"log":        {"crm history events"},
+	"logs":       {"crm history events"},
+	"why":        {"crm explain"},
+	"wordpress":  {"crm template lamp-pair"},
+}
+
+// suggestion prefers the same word in another level to a similar word in this one, and that to a similar word elsewhere.
+func (c *command) suggestion(word string) string {
+	root := c
+	for root.parent != nil {
+		root = root.parent
+	}
+	known := map[string][]string{}
+	root.index(known)
+	maps.Copy(known, synonyms)
+	meant := known[word]
+	if near := clitext.Nearest(word, c.names()); meant == nil && near != "" {
+		meant = []string{near}
+	}
+	if meant == nil {
+		meant = known[clitext.Nearest(word, slices.Collect(maps.Keys(known)))]
+	}
+	if meant == nil {
+		return strings.Join(append([]string{"crm help"}, c.path()...), " ") + " lists the commands"
+	}
+	const shown = 3
+	slices.SortStableFunc(meant, func(a, b string) int { return strings.Count(a, " ") - strings.Count(b, " ") })
+	return "did you mean " + strings.Join(meant[:min(len(meant), shown)], " or ") + "?"
+}
+
+// index lists the public commands below a level under their last word and their aliases.
+func (c *command) index(known map[string][]string) {
+	for _, s := range c.public() {
+		if s.isLevel() && c.name == "configure" { // cib and ra are at the top too
+			continue
+		}
+		last := s.name[strings.LastIndex(s.name, " ")+1:]
+		for _, word := range append([]string{last}, s.aliases...) {
+			known[word] = append(known[word], "crm "+strings.Join(s.path(), " "))
+		}
+		s.index(known)
+	}
+}

@@ -1,0 +1,75 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file arranges the commands of a level by what a user wants to do.
+
+// task is a heading in the help, with the names of its commands in the order in which one needs them.
+type task struct{ title, names string }
+
+// tasks has the levels that are too long to read as one list, by their path.
+var tasks = map[string][]task{
+	"": {
+		{"Set up", "cluster, template, configure, alert, console"},
+		{"Look", "health, status, monitor, explain, history events, history, verify, analyze, simulate, ra, report"},
+		{"Operate", "resource, node, maintenance, site, database, lvs"},
+		{"Migrate", "import"},
+	},
+	"cluster": {
+		{"Set up", "init, token, join, form, fencing, link"},
+		{"Look", "status, diff, timing"},
+		{"Operate", "drill, copy, start, stop, restart, enable, disable, backup, rotate-keys"},
+		{"Repair or take apart", "restore, recover, address, remove, leave"},
+	},
+	"resource": {
+		{"Look", "status, locate, operations, failcount, constraints, scores"},
+		{"Operate", "start, stop, restart, reload, move, ban, clear, promote, demote"},
+		{"Repair", "cleanup, refresh, maintenance, unmanage, manage, trace, untrace"},
+		{"Change settings", "param, meta, secret, utilization"},
+	},
+	"configure": {
+		{"Look", "show, get-property, verify, simulate, diff, history"},
+		{"Edit", "edit, set, modgroup, default-timeouts, rename, delete, load, save, commit, refresh, rollback"},
+		{"Define resources", "primitive, monitor, group, clone, ms, bundle, rsc_template, tag"},
+		{"Define constraints", "location, colocation, order, rsc_ticket"},
+		{"Define settings", "property, rsc_defaults, op_defaults, node, fencing_topology, alert, role, acl_target, acl_group"},
+	},
+	"template": {
+		{"Set up two machines", "vip, service, lamp-pair, lvs-pair"},
+		{"Look", "list, show"},
+	},
+}
+
+// chapter is a task with its commands.
+type chapter struct {
+	title    string
+	commands []*command
+}
+
+// chapters has each public command of a level once. Those that no task names come last.
+func (c *command) chapters() []chapter {
+	var all []chapter
+	rest, restTitle := c.public(), "Commands"
+	for _, t := range tasks[strings.Join(c.path(), " ")] {
+		ch := chapter{title: t.title}
+		for name := range strings.SplitSeq(t.names, ", ") {
+			i := slices.IndexFunc(rest, func(s *command) bool { return s.name == name })
+			ch.commands = append(ch.commands, rest[i])
+			rest = slices.Delete(rest, i, i+1)
+		}
+		all = append(all, ch)
+		restTitle = "Other commands"
+	}
+	if len(rest) > 0 {
+		all = append(all, chapter{restTitle, rest})
+	}
+	return all
+}
+
+// public returns the commands of a level that are meant for people.
+func (c *command) public() []*command {
+	return slices.DeleteFunc(slices.Clone(c.sub), func(s *command) bool { return s.internal })
+}

@@ -1,0 +1,49 @@
+package verify
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/resources/plaintext"
+)
+
+// namesInFold is how many objects with the same warning are named.
+const namesInFold = 3
+
+// Fold returns the warnings among findings as lines for people, the worst first. A warning that many objects share is one line.
+// Lesser warnings beyond the limit are only counted; one that says that something will not work is always returned.
+func Fold(found []Finding, limit int) (lines []string, omitted int) {
+	var grave, ordinary, advice []Finding
+	objects := map[string][]string{}
+	for _, f := range found {
+		switch {
+		case f.Severity != cib.Warning:
+			continue
+		case f.grave():
+			grave = append(grave, f)
+		case f.Agent:
+			advice = append(advice, f)
+		default:
+			ordinary = append(ordinary, f)
+		}
+		objects[f.Msg] = append(objects[f.Msg], f.Object)
+	}
+	folded := map[string]bool{}
+	for _, f := range slices.Concat(grave, ordinary, advice) {
+		switch sharing := objects[f.Msg]; {
+		case folded[f.Msg]:
+		case len(lines) >= limit && !f.grave():
+			omitted++
+		case f.Object == "":
+			lines = append(lines, f.Msg)
+		case len(sharing) > namesInFold:
+			folded[f.Msg] = true
+			lines = append(lines, plaintext.Some(sharing, namesInFold)+": "+f.Msg)
+		default:
+			lines = append(lines, f.Object+": "+f.Msg)
+		}
+	}
+	return lines, omitted
+}
+
+func (f Finding) grave() bool { return f.Rank > Ordinary || f.Foreign || f.Fails || f.Refused }
