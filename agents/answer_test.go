@@ -48,6 +48,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"nginx":      {"configfile": file("nginx.conf", "pid "+dir+"/nginx.pid;\n")},
 		"php-fpm":    {"config": file("fpm.conf", "[global]\npid = "+dir+"/fpm.pid\n")},
 		"realserver": {"vip": "192.0.2.77"},
+		"relay":      {"listen": filepath.Join(dir, "a.sock"), "to": filepath.Join(dir, "b.sock")},
 		"track":      {"attribute": "x"},
 		"vrrp":       {"addresses": "192.0.2.77", "nic": "none0", "router_id": "1"},
 		"website":    {"url": "http://blog.example.org"},

@@ -23,8 +23,10 @@ import (
 	"systole/agents/ocf"
 	"systole/agents/phpfpm"
 	"systole/agents/realserver"
+	"systole/agents/relay"
 	"systole/agents/route"
 	"systole/agents/script"
+	"systole/agents/substitute"
 	"systole/agents/vip"
 	"systole/agents/vrrp"
 	"systole/agents/website"
@@ -42,26 +44,30 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	addresses.LinkPatience = cfg.LinkPatience
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
+	takingTurns := func(a substitute.Watcher) resources.Agent {
+		return substitute.Agent{Watcher: a, Dir: filepath.Join(tmp, "substitutes")}
+	}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
 		"Dummy":      dummy.New("Dummy", dummies),
-		"Filesystem": filesystem.New(filesystem.Config{Lease: cmp.Or(cfg.DataLease, cfg.Lease), Log: cfg.Log}),
+		"Filesystem": takingTurns(filesystem.New(filesystem.Config{Lease: cmp.Or(cfg.DataLease, cfg.Lease), Log: cfg.Log})),
 		"IPaddr2":    vip.New(addresses),
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
-		"apache":     apache.Agent{Lease: cfg.Lease, Dir: tmp},
+		"apache":     takingTurns(apache.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
 		"drbd":       drbd.New(mirrors),
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),
 		"mysql":      cfg.database(),
-		"nginx":      nginx.Agent{Lease: cfg.Lease, Dir: tmp},
+		"nginx":      takingTurns(nginx.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
 		"notify":     script.NewNotifier(scripts),
-		"php-fpm":    phpfpm.Agent{Lease: cfg.Lease, Dir: tmp},
+		"php-fpm":    takingTurns(phpfpm.Agent{Lease: cfg.Lease, Dir: tmp}),
 		"realserver": realserver.New(realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Log: cfg.Log}),
+		"relay":      relay.Agent{Dir: tmp},
 		"script":     script.New(scripts),
 		"track":      script.NewTracker(scripts),
 		"vrrp":       vrrp.New(vrrp.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}),
@@ -158,6 +164,8 @@ func RunChild() (ran bool, code int) {
 		return true, ipvs.Child()
 	case nfs.ChildName:
 		return true, nfs.Child()
+	case relay.ChildName:
+		return true, relay.Child()
 	case vrrp.ChildName:
 		return true, vrrp.Child()
 	}

@@ -103,6 +103,9 @@ type Op struct {
 	Node string
 }
 
+// InPlaceOf is the parameter by which a resource names another that runs the same server, but never on the same node.
+const InPlaceOf = "in_place_of"
+
 // DefaultTimeout is Pacemaker's default-action-timeout (20 s).
 const DefaultTimeout = 20 * time.Second
 

@@ -7,9 +7,11 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // This file is crm resource reload.
@@ -64,6 +66,7 @@ func (c *call) reloadTargets(ctx context.Context, name, node string) ([]api.Reso
 	if err != nil {
 		return nil, err
 	}
+	ids = append(ids, substitutesOf(effective.Read(base.Root(), c.now()), ids...)...)
 	targets := activePrimitives(status.Unpack(base.Root(), c.now()), ids)
 	where := ""
 	if node != "" {
@@ -74,6 +77,16 @@ func (c *call) reloadTargets(ctx context.Context, name, node string) ([]api.Reso
 		return nil, exit.Errorf(exit.NotRunning, "cannot reload %s: it is not running%s", name, where)
 	}
 	return targets, nil
+}
+
+// substitutesOf returns the resources that run the same servers on other nodes.
+func substitutesOf(view *effective.View, originals ...string) (ids []string) {
+	for _, r := range view.Resources() {
+		if slices.Contains(originals, view.Params(r, nil)[resources.InPlaceOf]) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
 }
 
 // activePrimitives lists where the primitives are active that have one of the ids or belong to such a resource, under the names that their nodes use.

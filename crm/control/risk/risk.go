@@ -47,6 +47,7 @@ var bearable = []string{
 	"ipvs",             // reached through an address
 	"realserver",       // keeps quiet about its address
 	"script", "notify", // their programs are told that they must bear it
+	"relay", // only passes connections on
 	"track", // only looks
 	"vrrp",  // advertises only while the addresses answer
 }

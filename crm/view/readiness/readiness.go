@@ -102,10 +102,20 @@ func (c *Cluster) FileLists() (lists []FileList) {
 			units = []string{r.BaseID}
 		}
 		if len(patterns)+len(units) > 0 {
-			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesFor(r), index: r.Index})
+			lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Units: units, Nodes: c.nodesAlike(r), index: r.Index})
 		}
 	}
 	return lists
+}
+
+// nodesAlike adds to the nodes of a substitute those of its original.
+func (c *Cluster) nodesAlike(r *status.Resource) []string {
+	nodes := c.nodesFor(r)
+	original := c.ev.Params(r.Index, status.NoNode)[resources.InPlaceOf]
+	if i := slices.IndexFunc(c.s.Resources, func(o status.Resource) bool { return o.ID == original }); i >= 0 {
+		nodes = slices.Compact(slices.Sorted(slices.Values(append(nodes, c.nodesFor(&c.s.Resources[i])...))))
+	}
+	return nodes
 }
 
 func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {

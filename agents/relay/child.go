@@ -1,0 +1,117 @@
+package relay
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// This file is the relay's process. The agent starts this program again, and agents.RunChild then calls Child.
+
+// ChildName is the value of the environment variable SYSTOLE_CHILD for the relay, and the name of its process.
+const ChildName = "systole-relay"
+
+const (
+	envConfig = "SYSTOLE_RELAY"
+	// The process writes ready, or an error, to this pipe, and closes it.
+	reportFD = 3
+	ready    = "ready"
+	nobody   = 65534
+)
+
+// Child relays until a signal ends the process. It returns the exit status if it cannot begin.
+func Child() int {
+	_ = os.WriteFile("/proc/self/comm", []byte(ChildName), 0) // without its name, the first monitor fails
+	report := os.NewFile(reportFD, "report")
+	c, listeners, err := open(os.Getenv(envConfig))
+	if err != nil {
+		fmt.Fprint(report, err)
+		return 1
+	}
+	fmt.Fprint(report, ready)
+	report.Close()
+	var all sync.WaitGroup
+	for i, l := range listeners {
+		all.Go(func() { c.serve(l, c.To[i]) })
+	}
+	all.Wait()
+	return 1
+}
+
+func open(settings string) (c config, listeners []net.Listener, err error) {
+	if err := json.Unmarshal([]byte(settings), &c); err != nil {
+		return c, nil, err
+	}
+	syscall.Umask(0)
+	for _, e := range c.Listen {
+		l, err := e.listen()
+		if err != nil {
+			return c, nil, err
+		}
+		listeners = append(listeners, l)
+	}
+	return c, listeners, dropRoot()
+}
+
+// dropRoot matters because a database admits whoever connects to its Unix socket as root.
+func dropRoot() error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(nobody), syscall.Setuid(nobody)); err != nil {
+		return fmt.Errorf("cannot switch to the user nobody: %w", err)
+	}
+	return nil
+}
+
+func (c config) serve(l net.Listener, to endpoint) {
+	for {
+		switch client, err := l.Accept(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // out of descriptors
+			time.Sleep(attemptPause)
+		case c.admits(client.RemoteAddr()):
+			go c.relay(client, to)
+		default:
+			client.Close()
+		}
+	}
+}
+
+func (c config) admits(from net.Addr) bool {
+	tcp, remote := from.(*net.TCPAddr)
+	return !remote || tcp.IP.IsLoopback() || slices.Contains(c.Allow, tcp.AddrPort().Addr().Unmap())
+}
+
+func (c config) relay(client net.Conn, to endpoint) {
+	defer client.Close()
+	server, err := to.dial(c.Wait)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	var other sync.WaitGroup
+	other.Go(func() { pass(server, client) })
+	pass(client, server)
+	other.Wait()
+}
+
+// pass copies one direction. After its orderly end, the other direction goes on.
+func pass(to, from net.Conn) {
+	_, err := io.Copy(to, from)
+	if err == nil {
+		err = to.(interface{ CloseWrite() error }).CloseWrite()
+	}
+	if err != nil {
+		to.Close()
+		from.Close()
+	}
+}

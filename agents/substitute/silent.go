@@ -1,0 +1,163 @@
+package substitute
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/mounts"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// This file keeps a dead NFS server from holding up its successor. The standby must stop its substitutes before it can take the storage
+// over, and every operation that touches the mount would wait for exactly that.
+
+const (
+	answerWithin = 500 * time.Millisecond
+	askEvery     = 200 * time.Millisecond
+	abortEvery   = 20 * time.Millisecond
+	// attributeCache is for how long a mount with actimeo=1 may still show a replaced file.
+	attributeCache = time.Second
+	// startPatience lets a start outlast a short absence of the server.
+	startPatience = 5 * time.Second
+)
+
+// share is a substitute's NFS mount.
+type share struct{ dir, server string }
+
+func (a Agent) shares() (all []share) {
+	table, _ := mounts.Read() // without it, the agent is left to itself
+	files, _ := filepath.Glob(filepath.Join(a.Dir, "*.json"))
+	for _, file := range files {
+		c, _ := readClaim(file)
+		if m, mounted := table.At(c.Directory); c.Directory != "" && mounted && strings.HasPrefix(m.Type, "nfs") {
+			all = append(all, share{c.Directory, net.JoinHostPort(option(m, "addr"), cmp.Or(option(m, "port"), "2049"))})
+		}
+	}
+	return all
+}
+
+func option(m mounts.Mount, name string) string {
+	for _, o := range m.Super {
+		if value, found := strings.CutPrefix(o, name+"="); found && value != "0" {
+			return value
+		}
+	}
+	return ""
+}
+
+// silentShare returns a share whose server accepts no connection.
+func (a Agent) silentShare(ctx context.Context) (share, bool) {
+	dialer := net.Dialer{Timeout: answerWithin}
+	for _, s := range a.shares() {
+		conn, err := dialer.DialContext(ctx, "tcp", s.server)
+		if err != nil {
+			return s, ctx.Err() == nil
+		}
+		conn.Close()
+	}
+	return share{}, false
+}
+
+// pause returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// unlessSilent runs any operation but a stop. The agent is left behind if the server falls silent; its context has ended then, so it starts nothing.
+func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Result {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if op.Action == resources.ActionReload && a.shares() != nil {
+		pause(ctx, attributeCache)
+	}
+	done := make(chan resources.Result, 1)
+	begin := sync.OnceFunc(func() { go func() { done <- a.Watcher.Execute(ctx, op) }() })
+	for heard := time.Now(); ; {
+		switch s, silent := a.silentShare(context.WithoutCancel(ctx)); {
+		case !silent:
+			heard = time.Now()
+			begin()
+		case op.Action != resources.ActionStart || time.Since(heard) > startPatience:
+			return s.holdsUp(op)
+		}
+		select {
+		case res := <-done:
+			return res
+		case <-time.After(askEvery):
+		}
+	}
+}
+
+func (s share) holdsUp(op resources.Op) resources.Result {
+	why := "it is waiting for the NFS server " + s.server + ", which does not answer"
+	switch {
+	case op.IsProbe():
+		return resources.Result{}
+	case op.Action == resources.ActionMonitor:
+		return resources.Result{Code: resources.Degraded, Reason: why, Busy: resources.BusyStalled}
+	}
+	return resources.Result{Code: resources.ErrGeneric, Reason: why}
+}
+
+// stop clears the way for the agent, which alone says whether the resource has stopped.
+func (a Agent) stop(ctx context.Context, op resources.Op) resources.Result {
+	if s, silent := a.ownSilentShare(ctx, op); silent {
+		s.unmount(unix.MNT_FORCE | unix.MNT_DETACH)
+	}
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if claimOf(op).Directory == "" {
+		helpers.Go(func() { a.killIfSilent(ctx, &helpers) })
+	}
+	return a.Watcher.Execute(ctx, op)
+}
+
+func (a Agent) ownSilentShare(ctx context.Context, op resources.Op) (share, bool) {
+	dir := claimOf(op).Directory
+	if dir == "" {
+		return share{}, false
+	}
+	s, silent := a.silentShare(ctx)
+	return s, silent && s.dir == dir
+}
+
+// killIfSilent also keeps aborting the mount's calls: even a killed process waits for the server when it closes its files.
+func (a Agent) killIfSilent(ctx context.Context, helpers *sync.WaitGroup) {
+	s, silent := a.silentShare(ctx)
+	for !silent && pause(ctx, askEvery) {
+		s, silent = a.silentShare(ctx)
+	}
+	if !silent {
+		return
+	}
+	helpers.Go(func() { _ = process.Kill(ctx) }) // the agent finds what is left
+	for pause(ctx, abortEvery) {
+		s.unmount(unix.MNT_FORCE)
+	}
+}
+
+// unmount never waits, because it keeps the mount busy: the kernel takes leave of the server only when the last user lets go.
+// So MNT_FORCE alone merely makes the pending calls fail.
+func (s share) unmount(flags int) {
+	user, err := unix.Open(s.dir, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return
+	}
+	_ = unix.Unmount(s.dir, flags) // the agent checks the result
+	go unix.Close(user)
+}

@@ -1,0 +1,156 @@
+// Package substitute lets two resources take turns at one server or mount point of a node. The registry wraps agents with it.
+//
+// The original runs where the storage is. Its substitute, which has the parameter in_place_of, runs on other nodes, on an NFS mount of that
+// storage. An agent cannot tell the two apart, so a claim below /run says when the server is the substitute's. A claim is only made
+// while the agent finds nothing running, so it never hides a running original.
+package substitute
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+var parameter = resources.Parameter{
+	Name: resources.InPlaceOf, Type: resources.ParamString, Short: "Resource that this one substitutes for",
+	Long: "Set this if another resource runs the same server, or uses the same mount point, and a constraint keeps the two on different nodes. Neither " +
+		"then mistakes the other for itself. While the NFS server of such a mount is silent, a substitute is not restarted, and a stop kills it at once.",
+}
+
+// Watcher is an agent that also notices failures by itself.
+type Watcher interface {
+	resources.Agent
+	resources.Watcher
+}
+
+// Agent adds the parameter to another agent. It is safe for concurrent use.
+type Agent struct {
+	Watcher
+	// Dir has the claims, and must be emptied by a boot.
+	Dir string
+}
+
+// claim is the content of a file that is named after the original.
+type claim struct {
+	Resource  string `json:"resource"`
+	Type      string `json:"type"`
+	Device    string `json:"device,omitempty"`
+	Directory string `json:"directory,omitempty"`
+}
+
+func claimOf(op resources.Op) claim {
+	return claim{cmp.Or(op.Instance, op.Resource), op.Agent.Type, op.Params["device"], op.Params["directory"]}
+}
+
+// resembles says that an agent would take one for the other.
+func (c claim) resembles(other claim) bool {
+	c.Resource = other.Resource
+	return c == other
+}
+
+func (a Agent) file(original string) string {
+	return filepath.Join(a.Dir, url.PathEscape(original)+".json")
+}
+
+// readClaim returns the zero value if there is none.
+func readClaim(file string) (c claim, err error) {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return c, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &c)
+	}
+	return c, err
+}
+
+// MetaData is the agent's, with the parameter.
+func (a Agent) MetaData(ctx context.Context) ([]byte, error) {
+	doc, err := a.Watcher.MetaData(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := resources.ParseMetadata(doc)
+	if err != nil {
+		return nil, err
+	}
+	m.Parameters = append(m.Parameters, parameter)
+	return m.XML(), nil
+}
+
+// Execute runs one operation of an original or of a substitute.
+func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	own, original := claimOf(op), op.Params[resources.InPlaceOf]
+	file := a.file(cmp.Or(original, own.Resource))
+	held, err := readClaim(file)
+	claimed := held != claim{}
+	displaced := claimed && held.resembles(own)
+	switch {
+	case op.Action == resources.ActionValidateAll, original == "" && !displaced:
+		return a.Watcher.Execute(ctx, op)
+	case err != nil:
+		return ocferr.Result(ctx, err)
+	case claimed && held.Resource == own.Resource:
+		return a.whileClaimed(ctx, op, file)
+	case claimed:
+		return absent(op, held.Resource+" runs in its place on this node")
+	case op.Action == resources.ActionStart:
+		return a.claimAndStart(ctx, op, file)
+	}
+	return absent(op, "it has not been started on this node")
+}
+
+// absent answers for a resource whose turn it is not.
+func absent(op resources.Op, why string) resources.Result {
+	switch op.Action {
+	case resources.ActionStop:
+		return resources.Result{}
+	case resources.ActionStart:
+		return resources.Result{Code: resources.ErrGeneric, Reason: why}
+	}
+	return resources.Result{Code: resources.NotRunning, Reason: why}
+}
+
+func (a Agent) claimAndStart(ctx context.Context, op resources.Op, file string) resources.Result {
+	probe := op
+	probe.Action = resources.ActionMonitor
+	switch found := a.Watcher.Execute(ctx, probe); found.Code.Plain() {
+	case resources.NotRunning:
+	case resources.OK:
+		return absent(op, fmt.Sprintf("%s is already active on this node, as %s or outside the cluster; stop it first", op.Agent.Type, op.Params[resources.InPlaceOf]))
+	default:
+		return found
+	}
+	text, err := json.Marshal(claimOf(op))
+	if err == nil {
+		err = os.MkdirAll(a.Dir, 0o755)
+	}
+	if err == nil {
+		err = renameio.WriteFile(file, text, 0o644, renameio.WithTempDir(a.Dir))
+	}
+	if err != nil {
+		return ocferr.Result(ctx, err)
+	}
+	return a.whileClaimed(ctx, op, file)
+}
+
+func (a Agent) whileClaimed(ctx context.Context, op resources.Op, file string) resources.Result {
+	if op.Action != resources.ActionStop {
+		return a.unlessSilent(ctx, op)
+	}
+	if res := a.stop(ctx, op); res.Failed(op) {
+		return res
+	}
+	return ocferr.Result(ctx, os.Remove(file))
+}
