@@ -70,7 +70,7 @@ func readServer(params map[string]string) (server, error) {
 	if s.lease < shortestLease || s.lease > longestLease {
 		problem("nfsv4_leasetime", "%v is not between %v and %v", s.lease, shortestLease, longestLease)
 	}
-	if s.grace < s.lease || s.grace > longestLease {
+	if s.grace != 0 && s.grace < s.lease || s.grace > longestLease {
 		problem("nfsv4_gracetime", "%v must be at least the lease time (%v) and at most %v", s.grace, s.lease, longestLease)
 	}
 	if s.threads < 1 || s.threads > maxThreads {

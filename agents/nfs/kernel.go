@@ -66,6 +66,14 @@ func (p paths) unlock(dir string) error {
 	return nil
 }
 
+// endGrace lets clients open files at once. Nobody can reclaim a lock afterwards.
+func (p paths) endGrace() error {
+	if err := os.WriteFile(filepath.Join(p.nfsd, "v4_end_grace"), []byte("Y\n"), 0); err != nil {
+		return fmt.Errorf("cannot end the grace period: %w", err)
+	}
+	return nil
+}
+
 // leaseSlack is for the kernel, which looks for ended leases now and then.
 const leaseSlack = 2 * time.Second
 

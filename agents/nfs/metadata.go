@@ -19,7 +19,7 @@ var ServerMetadata = resources.Metadata{
 		{Name: "nfs_server_scope", Type: resources.ParamString, Short: "NFS 4 server scope",
 			Long: "The name that identifies the server to its clients, whichever node the server runs on. If the name changes in a failover, clients do not reclaim their state (RFC 8881, 8.4.2.1). The default is the first address in nfs_ip, or the node's name if nfs_ip is not set."},
 		{Name: "nfsv4_gracetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 grace period",
-			Long: "The grace period is the time allowed for existing clients to reclaim their state after the server starts. No new files can be opened during this period. The period ends early once all clients have reclaimed their state. The grace period must be at least as long as the lease time."},
+			Long: "The grace period is the time allowed for existing clients to reclaim their state after the server starts. No new files can be opened during this period. The period ends early once all clients have reclaimed their state. The grace period must be at least as long as the lease time, or 0. With 0, nobody waits, but a client that held a lock gets an I/O error on that file."},
 		{Name: "nfsv4_leasetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 lease time",
 			Long: "A client that is silent for this long may lose its locks. Shorter leases mean faster failover but more traffic. The allowed range is 10 to 3600 seconds."},
 		{Name: "threads", Type: resources.ParamInteger, Default: "8", Short: "Number of server threads",

@@ -179,6 +179,11 @@ func (a *Server) up(ctx context.Context, s server) error {
 	if running, err := a.running(s); !running {
 		return errors.Join(errors.New("tried to start the NFS server, but it is not running"), err)
 	}
+	if s.grace == 0 {
+		if err := a.paths.endGrace(); err != nil {
+			return err
+		}
+	}
 	if s.v3 && s.notify {
 		return a.notifyV3(ctx, s)
 	}
@@ -187,7 +192,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 
 // arguments are what rpc.mountd and rpc.nfsd are started with.
 func (s server) arguments() (mountd, nfsd []string) {
-	mountd, nfsd = []string{"-F"}, []string{"-G", seconds(s.grace), "-L", seconds(s.lease), "-V", "4"}
+	mountd, nfsd = []string{"-F"}, []string{"-G", seconds(cmp.Or(s.grace, s.lease)), "-L", seconds(s.lease), "-V", "4"}
 	if s.v3 {
 		nfsd = append(nfsd, "-V", "3")
 	} else {

@@ -2,10 +2,12 @@ package probe
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -22,6 +24,9 @@ func (q *question) http(ctx context.Context) (answer, error) {
 		DisableKeepAlives:      true,
 		DisableCompression:     true, // a digest is of what is sent
 		MaxResponseHeaderBytes: maxAnswer,
+	}
+	if q.tls == nil {
+		transport.DialTLSContext = q.dialRedirected
 	}
 	client := http.Client{Transport: transport, CheckRedirect: func(_ *http.Request, via []*http.Request) error {
 		if len(via) > q.Follow {
@@ -42,6 +47,19 @@ func (q *question) http(ctx context.Context) (answer, error) {
 		return answer{}, err
 	}
 	return says("HTTP status %d", resp.StatusCode)
+}
+
+// dialRedirected follows a redirect from HTTP to HTTPS, at the same server.
+func (q *question) dialRedirected(ctx context.Context, _, target string) (net.Conn, error) {
+	name, digits, _ := net.SplitHostPort(target) // the transport has joined them
+	port, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil {
+		return nil, err
+	}
+	secure := *q
+	secure.server = netip.AddrPortFrom(q.server.Addr(), uint16(port))
+	secure.tls = &tls.Config{ServerName: name, InsecureSkipVerify: true} // as for the kind https
+	return secure.stream(ctx)
 }
 
 func (q *question) request(ctx context.Context) (*http.Request, error) {

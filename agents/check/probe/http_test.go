@@ -87,6 +87,14 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
+func TestRedirectToHTTPS(t *testing.T) {
+	secure := httptest.NewTLSServer(site())
+	t.Cleanup(secure.Close)
+	plain := httptest.NewServer(http.RedirectHandler(fmt.Sprint("https://blog.invalid:", addressOf(secure).Port(), "/echo"), http.StatusFound))
+	t.Cleanup(plain.Close)
+	wantUp(t, "redirect", ask(t, "http follow=1 regex=sni=blog.invalid timeout=10s", addressOf(plain)), "200")
+}
+
 func TestHTTPS(t *testing.T) {
 	s := httptest.NewUnstartedServer(site())
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
