@@ -83,6 +83,8 @@ var (
 		long(span("takeover-deadline", "0", "With two-node-takeover=everything, how long after its peer fell silent a node takes over resources with shared data"),
 			"By then, a node that is isolated or whose daemon has died has stopped or killed its resources. The time includes ride-out, which is shortened to fit. "+
 				"The shortest deadline is 2s plus three times detect-within. 0 waits for the sum of the stop timeouts instead."),
+		long(choice("unfenced-takeover", "timeout", "When shared data fails over in a cluster of three or more voters without fencing", "timeout", "confirm"),
+			"With \"timeout\", it fails over once the lost node has had the time to stop it. With \"confirm\", it waits for stonith_admin --confirm, as it does in a pair."),
 		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) to ping when the other node in a two-node cluster stops responding"),
 			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,

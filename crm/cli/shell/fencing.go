@@ -17,6 +17,8 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/control/controller"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/fencesetup"
@@ -72,6 +74,11 @@ func (c *call) setUpFencing(ctx context.Context, kindName string, settings []str
 	if r.Nodes, r.Voters, err = c.nodesToFence(ctx); err != nil {
 		return err
 	}
+	if kind.Name != "witness" { // every node must then feed a watchdog
+		if r.Nodes, err = c.wantingFencing(ctx, r.Nodes); err != nil {
+			return err
+		}
+	}
 	release, err := machines.Lock(ctx, r.Nodes, func() { c.info("waiting for another fencing setup to finish") })
 	if err != nil {
 		return source.Coded(err)
@@ -103,6 +110,19 @@ func (c *call) nodesToFence(ctx context.Context) (nodes []string, voters int, _ 
 	}
 	slices.Sort(nodes)
 	return nodes, voters, nil
+}
+
+func (c *call) wantingFencing(ctx context.Context, nodes []string) ([]string, error) {
+	doc, err := c.src.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	view := effective.Read(doc.Root(), c.now())
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return !controller.WantsFencing(view.Node(node)) })
+	if len(nodes) == 0 {
+		return nil, exit.Errorf(exit.Unsatisfied, "nothing was changed: every node has the attribute needs-fencing=false; delete it where the data is")
+	}
+	return nodes, nil
 }
 
 // fencingSetup is a run of the command that has its plan.

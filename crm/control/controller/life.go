@@ -9,7 +9,7 @@ const (
 	unheard   life = iota // nothing is known in this term: what the CIB says holds
 	ready                 // it has acknowledged the term and takes orders
 	leaving               // it was told to leave, after everything had stopped there
-	dismissed             // it was told to leave and is gone, with or without a last word; or it is a lost witness that ran nothing
+	dismissed             // it was told to leave and is gone, with or without a last word
 	left                  // it has stopped everything by itself and said so
 	claimed               // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
 	suspected             // it does not answer, and the DC waits for its ride-out
@@ -18,6 +18,7 @@ const (
 	silenced              // it is lost, and the addresses that its kernel guard silences are silent
 	proven                // it is lost, and its lease and its give-up bound are over
 	fenced                // a fence device, its watchdog or an administrator has confirmed that it is off
+	excused               // it is lost, and nothing has to wait for its end
 	lives                 // the number of states
 )
 
@@ -37,7 +38,7 @@ const (
 	silenceRefused             // the log did not take the record of what is silenced: that waits for the proof too
 	isProven                   // [NodeProven]
 	isFenced                   // a successful [FenceDone] for its present boot
-	isExcused                  // see witness.go
+	isExcused                  // see proof.go
 	turns                      // the number of turns
 )
 
@@ -51,10 +52,11 @@ var transitions = [lives]map[turn]life{
 	claimed:   {joins: ready, isFenced: fenced},
 	suspected: {joins: ready, isFenced: fenced, leaves: left, isLost: lost, lapses: lapsed},
 	lapsed:    {joins: ready, isFenced: fenced, leaves: left, isLost: lost, silenceRefused: suspected},
-	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven, isExcused: dismissed},
-	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven, isExcused: dismissed},
-	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isExcused: dismissed},
+	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven, isExcused: excused},
+	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven, isExcused: excused},
+	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isExcused: excused},
 	fenced:    {joins: ready},
+	excused:   {joins: ready, isFenced: fenced},
 }
 
 // after is the state that follows a turn.
@@ -75,8 +77,8 @@ func (l life) ridesOut() bool { return l == suspected || l == lapsed }
 func (l life) unproven() bool { return l == lost || l == silenced }
 
 // takenDown says whether the DC itself takes the member down, so that its going is no news.
-func (l life) takenDown() bool { return l == leaving || l == dismissed || l == fenced }
+func (l life) takenDown() bool { return l == leaving || l == dismissed || l == fenced || l == excused }
 
 func (l life) String() string {
-	return [lives]string{"unheard", "ready", "leaving", "dismissed", "left", "claimed", "suspected", "lapsed", "lost", "silenced", "proven", "fenced"}[l]
+	return [lives]string{"unheard", "ready", "leaving", "dismissed", "left", "claimed", "suspected", "lapsed", "lost", "silenced", "proven", "fenced", "excused"}[l]
 }

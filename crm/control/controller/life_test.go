@@ -16,10 +16,11 @@ func TestLife(t *testing.T) {
 		claimed:   "ready .       .     .         .       .         .      .         .        .         .      fenced .",
 		suspected: "ready .       .     left      .       .         lapsed lost      .        .         .      fenced .",
 		lapsed:    "ready .       .     left      .       .         .      lost      .        suspected .      fenced .",
-		lost:      "ready .       .     left      claimed .         .      .         silenced .         proven fenced dismissed",
-		silenced:  "ready .       .     left      claimed .         .      lost      .        lost      proven fenced dismissed",
-		proven:    "ready .       .     left      claimed .         .      .         .        .         .      fenced dismissed",
+		lost:      "ready .       .     left      claimed .         .      .         silenced .         proven fenced excused",
+		silenced:  "ready .       .     left      claimed .         .      lost      .        lost      proven fenced excused",
+		proven:    "ready .       .     left      claimed .         .      .         .        .         .      fenced excused",
 		fenced:    "ready .       .     .         .       .         .      .         .        .         .      .      .",
+		excused:   "ready .       .     .         .       .         .      .         .        .         .      fenced .",
 	} {
 		for n := range turns {
 			if got, want := life(l).after(n).String(), strings.Replace(strings.Fields(row)[n], ".", life(l).String(), 1); got != want {

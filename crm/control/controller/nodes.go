@@ -29,6 +29,7 @@ type member struct {
 	suspect   bool      // that was with [NodeSuspect], which nothing has followed yet
 	lossCause string    // what was seen of the last loss
 	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
+	proof     knownProof
 	// ran is what a lost node may have been running; see owner.go.
 	ran map[string]bool
 
@@ -63,7 +64,7 @@ func (c *Controller) member(node string) *member {
 
 func (c *Controller) nodeReady(e NodeReady) {
 	m := c.member(e.Node)
-	if m.life.unproven() || m.life == proven || m.life == fenced {
+	if m.life.unproven() || m.life == proven || m.life == fenced || m.life == excused {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
 	c.noteReboot(e)
@@ -158,20 +159,20 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Clear = cur.Incarnation != 0 && Boot(cur.Incarnation) != Boot(m.incarnation)
 		s.Restarted = cur.Incarnation != 0 && cur.Incarnation != m.incarnation
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
-	case m.life == fenced:
+	case m.life == fenced, m.life == excused:
 		s.Clear = true
 	case (orderly || cur.Behind) && cur.RunsAnything():
 		s.Behind = true
 		if m.life == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencing()
 		}
-	case !orderly && c.idleWitness(name): // see excuseWitness
+	case !orderly && c.proofFor(name) == NoProof: // see excuse
 		s.Expected = true
-	case orderly, m.life == proven && !c.fencing():
+	case orderly, m.life == proven && c.proofFor(name) == ByTimeout:
 		s.Clear = true
 	default:
 		s.Expected, s.Unproven = true, !c.fencing()
-		if s.Unproven {
+		if c.proofFor(name) == ByTimeout {
 			s.ProofBy = m.proofBy
 		}
 	}
@@ -215,7 +216,7 @@ const RestartBits = 16
 // writeNodes proposes the node states that the CIB does not show yet, each once.
 func (c *Controller) writeNodes() {
 	for _, name := range command.NodeNames(c.cib) {
-		c.excuseWitness(name)
+		c.excuse(name)
 		s, ok := c.desired(name)
 		if !ok || c.record(name).Shows(s.NodeUpdate) || c.proposing(s) {
 			continue
@@ -271,7 +272,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {
-		if m.life.unproven() && !m.proofBy.IsZero() && !c.fencing() {
+		if m.life.unproven() && !m.proofBy.IsZero() && c.proofFor(name) == ByTimeout {
 			out = append(out, name+": lost, and may still be running resources")
 		}
 		if m.life.ridesOut() {

@@ -6,6 +6,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/controller"
 	"systole/crm/control/division"
 	"systole/crm/effective"
 	"systole/crm/model"
@@ -29,7 +30,8 @@ func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
 	for _, name := range c.online {
 		node, _ := c.s.Node(name)
 		cause := c.Obstacle(name)
-		if cause.Reason != "" && !isWitness(node) && !slices.Contains(causes, cause) {
+		exempt := isWitness(node) || !controller.WantsFencing(node.Attributes)
+		if cause.Reason != "" && !exempt && !slices.Contains(causes, cause) {
 			causes = append(causes, cause)
 		}
 	}

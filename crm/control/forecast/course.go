@@ -64,14 +64,23 @@ func (c *Cluster) course(lost string, survivors []string) course {
 func (c *Cluster) majorityCourse(lost string, survivors []string) (k course) {
 	node, _ := c.s.Node(lost)
 	promise := command.RecordOf(c.doc, lost).Promise
+	proof := controller.ProofFor(c.doc, lost, c.s.Now)
 	var lostAfter time.Duration
 	for _, e := range lease.Foresee(c.facts.Timing, promise, c.s.Options.Fencing, node.IsDC) {
 		switch e.Kind {
 		case lease.NodeLost:
 			lostAfter = e.Silent
+			if proof == controller.NoProof {
+				k.stages = append(k.stages, c.verdictStage(lost, lease.NodeProven, e.Silent))
+				return k
+			}
 		case lease.NodeLapsed, lease.NodeSilenced:
 			k.stages = append(k.stages, c.verdictStage(lost, e.Kind, e.Silent))
 		case lease.NodeProven:
+			if proof == controller.ByConfirmation {
+				k.obstacle = Cause{Reason: Unconfirmed}
+				return k
+			}
 			k.stages = append(k.stages, c.verdictStage(lost, e.Kind, e.Silent))
 			return k
 		}

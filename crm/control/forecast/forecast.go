@@ -91,7 +91,7 @@ const (
 	Confined   Reason = "confined"    // constraints allow Subject on no other node
 	Unmanaged  Reason = "unmanaged"   // Subject is unmanaged, or in maintenance
 
-	Unconfirmed Reason = "needs-confirmation" // a pair without fencing; Subject is what two-node-takeover=addresses leaves behind
+	Unconfirmed Reason = "needs-confirmation" // a pair without fencing, or unfenced-takeover=confirm; Subject is what two-node-takeover=addresses leaves behind
 
 	NoQuorum       Reason = "no-quorum"           // the other voters are too few; Node is one that is absent
 	Policy         Reason = "no-quorum-policy"    // with the policy Subject, waiting proves nothing

@@ -1,0 +1,138 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/risk"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/scheduler/placement"
+	"systole/crm/status"
+)
+
+// This file says what it takes until a lost node counts as stopped. That depends on what the node may be running.
+
+// Proof is what the DC of three or more voters waits for. An administrator's confirmation is always enough.
+type Proof uint8
+
+// The proofs.
+const (
+	ByFencing      Proof = iota
+	ByTimeout            // the node has had the time to stop everything
+	ByConfirmation       // there is no fencing, and the cluster is told not to move data on a timeout
+	NoProof              // nothing that the node may be running has to wait for its end
+)
+
+// NeedsFencing is the node attribute which, if false, allows [NoProof] for a node that is no witness.
+const NeedsFencing = "needs-fencing"
+
+// WantsFencing reads [NeedsFencing] from a node's attributes.
+func WantsFencing(node effective.Attributes) bool { return effective.TruthOr(node[NeedsFencing], true) }
+
+// ProofFor says what the loss of a node would take now.
+func ProofFor(doc *cib.CIB, node string, now time.Time) Proof {
+	c := &Controller{}
+	c.cib = doc
+	c.now = now
+	return c.findProof(node)
+}
+
+// idleWitness is false on the branch of a pair, which may not have the peer's newest history.
+func (c *Controller) idleWitness(node string) bool {
+	return !c.apart && command.IsIdleWitness(c.cib.Root(), node)
+}
+
+// knownProof is the answer for one version of the CIB.
+type knownProof struct {
+	of *cib.CIB
+	Proof
+}
+
+func (c *Controller) proofFor(node string) Proof {
+	m := c.member(node)
+	if m.proof.of != c.cib {
+		m.proof = knownProof{c.cib, c.findProof(node)}
+	}
+	return m.proof.Proof
+}
+
+func (c *Controller) findProof(node string) Proof {
+	r := c.record(node)
+	waits := strings.EqualFold(c.options().Text("unfenced-takeover"), "confirm") && !r.Silent()
+	switch {
+	case c.idleWitness(node), c.isDispensable(r):
+		return NoProof
+	case c.fencing():
+		return ByFencing
+	case waits && slices.ContainsFunc(c.holdings(r), holding.writesData):
+		return ByConfirmation
+	}
+	return ByTimeout
+}
+
+func (c *Controller) isDispensable(r command.NodeRecord) bool {
+	attributes := effective.Read(c.cib.Root(), c.now).Node(r.Name)
+	if c.apart || WantsFencing(attributes) || r.FenceRequest() != "" {
+		return false
+	}
+	return !slices.ContainsFunc(c.holdings(r), func(h holding) bool {
+		movesAnyway := c.fencing() && c.promisedQuick(r).Has(h.id)
+		return !movesAnyway && !h.mayRunTwice()
+	})
+}
+
+// holding is a primitive that a node may be running. One that is no longer configured is assumed to share data.
+type holding struct {
+	id         string
+	sharesData bool
+	replica    bool // it is an anonymous instance of a clone, and is not promoted
+	unpromoted bool
+}
+
+func (h holding) mayRunTwice() bool { return h.replica && !h.sharesData }
+func (h holding) writesData() bool  { return h.sharesData && !h.unpromoted }
+
+// holdings has all that is not recorded as stopped on a node, unless it has no history there and the cluster never looks for it there.
+func (c *Controller) holdings(r command.NodeRecord) (all []holding) {
+	s := status.Unpack(c.cib.Root(), c.now)
+	node, known := s.Node(r.Name)
+	if !known {
+		return nil
+	}
+	eligible, view := placement.Eligible(s), effective.Read(c.cib.Root(), c.now)
+	for i := range s.Resources {
+		res := &s.Resources[i]
+		last := r.History(res.HistoryName()).Last()
+		active := slices.Contains(res.Active, node.Index) || last.Exists() && !last.Stopped()
+		unprobed := !last.Exists() && !res.Orphan && eligible.Discovers(res.Index, node.Index)
+		if res.Kind == model.Primitive && !res.FenceDevice && (active || unprobed) {
+			all = append(all, holdingOf(view, res.BaseID, last))
+		}
+	}
+	return all
+}
+
+func holdingOf(view *effective.View, id string, last command.Operation) holding {
+	r, configured := view.Resource(id)
+	if !configured {
+		return holding{id: id, sharesData: true}
+	}
+	clone, cloned := view.Cloned(r)
+	h := holding{id: id, sharesData: risk.MayShareData(view, r)}
+	h.unpromoted = clone.Promotable && last.Running() && !last.Pending() && !last.Promoted()
+	h.replica = cloned && clone.Max > 1 && !clone.Unique && (h.unpromoted || !clone.Promotable)
+	return h
+}
+
+// excuse treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
+func (c *Controller) excuse(node string) {
+	l := c.lifeOf(node)
+	missing := l.unproven() || l == proven
+	if missing && !c.record(node).Online && c.proofFor(node) == NoProof {
+		c.member(node).turn(isExcused)
+	}
+}
