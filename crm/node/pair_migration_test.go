@@ -15,13 +15,28 @@ func TestPairPartsDuringALiveMigration(t *testing.T) {
 	for _, takes := range []time.Duration{1200 * time.Millisecond, 3 * time.Second, 9 * time.Second} {
 		for _, reported := range []resources.Code{resources.OK, resources.ErrGeneric} {
 			t.Run(fmt.Sprint(takes, "/", reported), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { partDuringMigration(t, takes, reported) })
+				synctest.Test(t, func(t *testing.T) { partDuringMigration(t, takes, reported, func(*testNode) {}) })
 			})
 		}
 	}
 }
 
-func partDuringMigration(t *testing.T, takes time.Duration, reported resources.Code) {
+// The new daemon's branch has no record of the migration, and its probe finds the guest stopped.
+func TestSourceRestartsAfterThePairHasParted(t *testing.T) {
+	for _, reported := range []resources.Code{resources.OK, resources.ErrGeneric} {
+		synctest.Test(t, func(t *testing.T) {
+			partDuringMigration(t, 3*time.Second, reported, func(source *testNode) {
+				if _, own := source.regime().Scope.Own["db"]; own {
+					t.Error("the source may start the guest without its peer")
+				}
+				source.kill()
+				source.daemon(nil)
+			})
+		})
+	}
+}
+
+func partDuringMigration(t *testing.T, takes time.Duration, reported resources.Code, meanwhile func(source *testNode)) {
 	c, a, _ := naming{"a", "b"}.patientCouple(t)
 	a.change(t, meta(`primitive id="db"`, "allow-migrate", "true"))
 	c.world.change(func() {
@@ -34,7 +49,9 @@ func partDuringMigration(t *testing.T, takes time.Duration, reported resources.C
 	time.Sleep(500 * time.Millisecond)
 	c.sever()
 	c.world.change(func() { delete(c.world.active["vip"], "a") }) // after this repair the log forgets the source's history
-	time.Sleep(5 * time.Second)
+	time.Sleep(2500 * time.Millisecond)
+	meanwhile(a)
+	time.Sleep(2500 * time.Millisecond)
 	c.net.HealAll()
 	c.together()
 	time.Sleep(20 * time.Second)

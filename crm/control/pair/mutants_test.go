@@ -29,6 +29,7 @@ const (
 	hanging  = "crm/control/pair.TestEveryStoryWithDevicesThatHang"
 	migrates = "crm/node.TestPairPartsDuringALiveMigration"
 	holds    = "crm/control/pair.TestWhichHoldsABranchTakes"
+	begins   = "crm/control/pair.TestAttemptBeginsOnlyWithTimeToFinish"
 )
 
 const (
@@ -49,13 +50,13 @@ var mutants = []mutant{
 	{"a carrier does not count", "race.go", "wait += t.round()", "", survives},
 	{"there is no truce", "race.go", "case !may, !r.truce.over():", "case !may:", whoFirst},
 	{"there are no turns", "turns.go", "if o.Opens {\n\t\t\tbegins = 0", "if true {\n\t\t\tbegins = 0", hanging},
-	{"an attempt begins late in its turn", "race.go", "t.open(phase, o.Order)", "true", whoFirst},
+	{"an attempt begins late in its turn", "race.go", "t.open(phase, o.Order)", "true", begins},
 	{"an attempt outlasts its turn", "race.go", "case r.unopposed:", "case true:", hanging},
 	{"an agent outlasts its turn", "../fencing/race.go", "s.agent(turn, c)", "s.agent(ctx, c)", "crm/node.TestPairAttemptsDoNotPileUp"},
 	{"a slow device never has time", "turns.go", "timeout: s.DeviceTimeout", "timeout: 0", hanging},
 	{"an unplugged machine has long turns", "race.go", "case o.Survey.NoCarrier:", "case false:", "crm/control/pair.TestUnpluggedMachineLosesWithASlowDevice"},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
-	{"devices have no delay", "turns.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
+	{"devices have no delay", "turns.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", begins},
 	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/control/pair.TestTwoThatAreSureAgreeOnTheOrder"},
 	{"a glimpse leaves it sure", "race.go", "o.Order.Unsure = true", "", "crm/control/pair.TestGlimpseOfThePeer"},
 	{"two fencings run at once", "race.go", " && !o.DeviceBusy", "", "crm/control/pair.TestOneFencingAtATime"},
@@ -83,7 +84,7 @@ var mutants = []mutant{
 	{"each has its own ride-out", "race.go", "max(own.RideOut, its.RideOut)", "own.RideOut", riding},
 	{"a pause leaves it sure", "race.go", "r.overslept || ", "", riding},
 	{"any status is believed", "race.go", " && (o.Order.Opens || o.Power.SelfOn)", "", riding},
-	{"an early attempt may be late", "race.go", "left > t.own-t.opening", "left > 0", riding},
+	{"an early attempt may be late", "race.go", "left > t.own-t.opening", "left > 0", begins},
 	{"a new boot is waited for", "machine.go", "o.PeerBoot > m.peerBoot", "false", fencesAt},
 	{"an order is forgotten", "race.go", "credible || ordered", "credible", fencesAt},
 	{"all is given up at once", "takeover.go", "o.keepsFor(t) == 0", "true", hiccups},
@@ -98,7 +99,7 @@ var mutants = []mutant{
 	{"a repair waits for the peer's disk", "machine.go", ":= o.UnrecordedFailure", ":= false", "crm/node.TestRestartBesideAStalledStandby"},
 	{"a disk may stall for ever", "rideout.go", " && s.lasted < lease.StallPatience", "", "crm/control/pair.TestStalledDisk"},
 
-	{"a guest that is leaving is its own", loop + "own.go", "!mayHaveLeft", "(true || mayHaveLeft)", migrates},
+	{"a guest that is leaving is its own", loop + "own.go", "!mayHaveLeft", "(true || mayHaveLeft)", "crm/node.TestSourceRestartsAfterThePairHasParted"},
 	{"a migration's target is not probed", loop + "branch.go", "target.Online", "false", migrates},
 	{"it resumes beside its successor", "facts.go", "\t\treturn f.nobodyServes()", "\t\treturn true", "crm/node.TestWaitingMachineResumesAfterARestart"},
 	{"a restart grant hides isolation", "machine.go", "o.Contact = Silent", "", "crm/node.TestIsolatedMachineStopsWhileItsPeerReloads"},

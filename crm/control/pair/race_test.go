@@ -46,3 +46,34 @@ func TestActiveMachineFencesFirstWithSBD(t *testing.T) {
 		}
 	}
 }
+
+// An attempt that begins late would be killed before its device has answered, and a peer with release 1.1.0 does not expect it.
+func TestAttemptBeginsOnlyWithTimeToFinish(t *testing.T) {
+	const s = time.Second
+	first := Order{Heavier: true, Opens: true}
+	for name, c := range map[string]struct {
+		order                      Order
+		deviceDelay, readyAt, want time.Duration
+	}{
+		"in the opening":          {order: first, readyAt: s, want: s},
+		"after the opening":       {order: first, readyAt: 2 * s, want: 10 * s},
+		"with a delayed device":   {order: first, deviceDelay: 7 * s, readyAt: 2 * s, want: 17 * s},
+		"early in the ride-out":   {order: Order{RideOut: 6 * s}, readyAt: 2 * s, want: 2 * s},
+		"late in the ride-out":    {order: Order{RideOut: 6 * s}, readyAt: 3 * s, want: 11 * s},
+		"delayed in the ride-out": {order: Order{RideOut: 6 * s}, deviceDelay: 7 * s, readyAt: s, want: 11 * s},
+	} {
+		r, o := newRace(), atRest(eitherName[0])
+		o.Contact, o.Order, o.Survey.Addresses = Silent, c.order, Unanswered
+		o.Power = Power{PeerOff: true, SelfOn: true}
+		o.Settings.DeviceDelay = c.deviceDelay
+		o.DeviceBusy = true
+		took := time.Duration(0)
+		for !r.step(s/10, true, o, lease.Default()) && took < never {
+			took += s / 10
+			o.DeviceBusy = took < c.readyAt
+		}
+		if took != c.want {
+			t.Errorf("%s: it fences after %v, want %v", name, took, c.want)
+		}
+	}
+}
