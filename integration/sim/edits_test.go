@@ -24,7 +24,7 @@ const (
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
-// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses, of retries, and of plans beside running operations.
+// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses and proofs, of retries, and of plans beside running operations.
 var edits = []edit{
 	{"R1 the policy is due with the lease", "node/leaseholder/right.go", "over := end + reprieve.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
@@ -43,6 +43,9 @@ var edits = []edit{
 	{"W2 no patience after a boot", "node/rideout.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
 	{"a witness needs fencing", "command/witness.go", "if !onlyVotes(root, name) {", "if true {", "integration/sim.TestDeadWitness"},
 	{"a witness is taken for idle", "command/witness.go", " || !r.allStopped()", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
+	{"proof: a node with data is excused", "control/controller/holdings.go", "h.replica && !h.sharesData", "h.replica", control + "TestWhoIsExcused"},
+	{"proof: data needs no confirmation", "control/controller/proof.go", "return ByConfirmation", "return ByTimeout", control + "TestWhoWaitsForConfirmation"},
+	{"proof: a migration brings nothing", "control/controller/holdings.go", "c.sentTo(r.Name), ", "", control + "TestWhoIsExcused"},
 	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},

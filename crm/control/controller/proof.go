@@ -7,11 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/control/risk"
 	"systole/crm/effective"
-	"systole/crm/model"
-	"systole/crm/scheduler/placement"
-	"systole/crm/status"
 )
 
 // This file says what it takes until a lost node counts as stopped. That depends on what the node may be running.
@@ -80,52 +76,9 @@ func (c *Controller) isDispensable(r command.NodeRecord) bool {
 		return false
 	}
 	return !slices.ContainsFunc(c.holdings(r), func(h holding) bool {
-		movesAnyway := c.fencing() && c.promisedQuick(r).Has(h.id)
+		movesAnyway := c.fencing() && !h.sharesData && c.promisedQuick(r).Has(h.id)
 		return !movesAnyway && !h.mayRunTwice()
 	})
-}
-
-// holding is a primitive that a node may be running. One that is no longer configured is assumed to share data.
-type holding struct {
-	id         string
-	sharesData bool
-	replica    bool // it is an anonymous instance of a clone, and is not promoted
-	unpromoted bool
-}
-
-func (h holding) mayRunTwice() bool { return h.replica && !h.sharesData }
-func (h holding) writesData() bool  { return h.sharesData && !h.unpromoted }
-
-// holdings has all that is not recorded as stopped on a node, unless it has no history there and the cluster never looks for it there.
-func (c *Controller) holdings(r command.NodeRecord) (all []holding) {
-	s := status.Unpack(c.cib.Root(), c.now)
-	node, known := s.Node(r.Name)
-	if !known {
-		return nil
-	}
-	eligible, view := placement.Eligible(s), effective.Read(c.cib.Root(), c.now)
-	for i := range s.Resources {
-		res := &s.Resources[i]
-		last := r.History(res.HistoryName()).Last()
-		active := slices.Contains(res.Active, node.Index) || last.Exists() && !last.Stopped()
-		unprobed := !last.Exists() && !res.Orphan && eligible.Discovers(res.Index, node.Index)
-		if res.Kind == model.Primitive && !res.FenceDevice && (active || unprobed) {
-			all = append(all, holdingOf(view, res.BaseID, last))
-		}
-	}
-	return all
-}
-
-func holdingOf(view *effective.View, id string, last command.Operation) holding {
-	r, configured := view.Resource(id)
-	if !configured {
-		return holding{id: id, sharesData: true}
-	}
-	clone, cloned := view.Cloned(r)
-	h := holding{id: id, sharesData: risk.MayShareData(view, r)}
-	h.unpromoted = clone.Promotable && last.Running() && !last.Pending() && !last.Promoted()
-	h.replica = cloned && clone.Max > 1 && !clone.Unique && (h.unpromoted || !clone.Promotable)
-	return h
 }
 
 // excuse treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
