@@ -14,6 +14,8 @@ import (
 const (
 	writers = 4
 	pause   = 250 * time.Millisecond
+	// longestPause is for a slow computer.
+	longestPause = time.Second
 )
 
 // clients insert rows through the virtual IP, and remember which were acknowledged.

@@ -101,7 +101,8 @@ func newStory(t *testing.T, c *clients) story {
 }
 
 func play(t *testing.T, p product) {
-	s := newStory(t, &clients{database: "shop", put: insertRow, pause: pause})
+	s := newStory(t, &clients{database: "shop", put: insertRow})
+	s.clients.pause = min(s.Lab.Long(pause), longestPause)
 	s.product = p
 	s.Prepare = "mkdir /srv/mysql; echo '[mysqld]\nskip-name-resolve\ninnodb_buffer_pool_size=32M\ninnodb_use_native_aio=0\n" + p.settings + "' >/srv/my.cnf"
 	s.must(s.Form(t.Context()))
@@ -162,7 +163,7 @@ func (s story) recovers() {
 func powerCut(s story) {
 	primary, replica := s.protected()
 	s.Lab.LAN.DropTCP(primary, replica, 3306) // for a moment, so that it dies with commits in its log that the replica lacks
-	time.Sleep(3 * pause)
+	time.Sleep(s.clients.pause + 2*pause)
 	primary.PowerCut()
 	primary.Mend()
 	s.writesAgain("power cut of the primary", takeover)
