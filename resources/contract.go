@@ -183,11 +183,20 @@ type Result struct {
 	Wrong []string
 	// NeedsPerson says that a degraded state will not clear by itself. Only native agents set it.
 	NeedsPerson bool `json:",omitempty"`
-	// Advisory says that a degraded state has no bearing on a failover. Only native agents set it.
-	Advisory bool `json:",omitempty"`
 	// Busy says that a server is degraded because it does not answer in time. Only native agents set it.
 	Busy Busy `json:",omitempty"`
+	// Impact says how much a degraded state weighs. Only native agents set it.
+	Impact Impact `json:",omitempty"`
 }
+
+// Impact is what a degraded state means for clients. With "", they are served, but a failover may not work.
+type Impact string
+
+// The impacts.
+const (
+	ImpactAdvisory Impact = "advisory" // somebody should act, but a failover would make nothing worse
+	ImpactOutage   Impact = "outage"   // the instance serves nobody, and a restart would not help
+)
 
 // Busy is the state of a server that is left running although it does not answer its check; "" for any other.
 type Busy string

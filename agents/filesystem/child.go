@@ -87,6 +87,8 @@ func work(verb string, args []string) error {
 			fmt.Println(path)
 		}
 		return err
+	case "space":
+		return printShortage(args[0])
 	case "read":
 		return readSome(args[0])
 	case "write":

@@ -35,8 +35,11 @@ type Config struct {
 	Self  string          // program that calls Child; "" is this one
 }
 
-// Agent has no state and is safe for concurrent use.
-type Agent struct{ cfg Config }
+// Agent is safe for concurrent use.
+type Agent struct {
+	cfg    Config
+	gauges gauges
+}
 
 // New makes the agent.
 func New(cfg Config) *Agent {
@@ -44,7 +47,7 @@ func New(cfg Config) *Agent {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	cfg.Self = cmp.Or(cfg.Self, "/proc/self/exe")
-	return &Agent{cfg}
+	return &Agent{cfg: cfg}
 }
 
 // MetaData is the OCF document.
@@ -288,7 +291,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
-	return a.drift(ctx, c, op, p.Mount)
+	return ocferr.Warnings(a.drift(ctx, c, op, p.Mount), a.checkSpace(ctx, p.Mount))
 }
 
 // readTest reads from the device, or from the directory where there is none.

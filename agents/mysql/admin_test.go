@@ -326,7 +326,7 @@ func TestWritableReplicaIsClosedAgain(t *testing.T) {
 			b.do(resources.ActionMonitor, resources.OK)
 		}
 		a.exec("CREATE EVENT shop.restored ON SCHEDULE EVERY 1 DAY " + parkEvent[a.dialect] + " DO DO 1")
-		if res := a.says(resources.ActionMonitor, resources.DegradedPromoted, "`restored` does not run"); !res.Advisory {
+		if res := a.says(resources.ActionMonitor, resources.DegradedPromoted, "`restored` does not run"); res.Impact != resources.ImpactAdvisory {
 			t.Error("a parked event counts against a failover")
 		}
 		b.asRoot("SET GLOBAL read_only=0", "DELETE FROM shop.t")

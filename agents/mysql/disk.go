@@ -5,10 +5,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/space"
 	"systole/resources"
 )
 
-// This file notices a full disk. The server then waits for space in every write but still answers queries, and its errors
+// This file notices a disk that fills. On a full one, the server waits for space in every write but still answers queries, and its errors
 // name only the consequences. A full disk is reported, and is never by itself a reason to restart the server.
 
 // leastRoom is the free space, in bytes, below which a file system counts as full.
@@ -26,11 +28,15 @@ func room(dir string) (free int64, known bool) {
 	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
 }
 
-// withRoom adds to the result of an operation that the file system of the data directory is full, if it is.
+// withRoom adds to the result of an operation that the file system of the data directory is full, or nearly so.
 func (s server) withRoom(op resources.Op, res resources.Result) resources.Result {
-	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK || !s.full() {
+	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
 		return res
 	}
+	if !s.full() {
+		return ocferr.Warn(op, res, space.Check(s.datadir))
+	}
+	res.NeedsPerson = true
 	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", s.datadir)
 	if res.Reason != "" {
 		full += " (" + res.Reason + ")"

@@ -47,6 +47,18 @@ func TestFullDiskIsReported(t *testing.T) {
 	m.op.Timeout *= 60
 	m.signal(unix.SIGCONT)
 
+	free := func(bytes int64) error {
+		info, err := os.Stat(ballast)
+		if err != nil {
+			return err
+		}
+		return os.Truncate(ballast, info.Size()-bytes)
+	}
+	if err := free(20 << 20); err != nil {
+		t.Fatal(err)
+	}
+	m.says(resources.ActionMonitor, resources.Degraded, disk+" is more than 90% full")
+
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}

@@ -144,9 +144,10 @@ func (r *replica) withEvents(ctx context.Context, res resources.Result) resource
 	if !ocferr.MayWarn(r.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
 		return res
 	}
-	warning := r.checkEvents(ctx)
-	res.Advisory = warning != nil && res.Code == resources.RunningPromoted
-	return ocferr.Warn(r.op, res, warning)
+	if warning := r.checkEvents(ctx); warning != nil {
+		return ocferr.Warn(r.op, res, ocferr.WithImpact(resources.ImpactAdvisory, warning))
+	}
+	return res
 }
 
 // checkEvents warns of events that are still parked on a primary.

@@ -29,6 +29,7 @@ func (a Agent) upkeep(s server, op resources.Op) upkeep.Server {
 	checks := map[string]upkeep.Check{
 		"datadir":     {Run: func(ctx context.Context) error { return s.overruled(ctx, op) }, Files: files},
 		"connections": {Run: s.checkConnections},
+		"release":     {Run: s.checkDataRelease, Files: s.releaseFiles},
 		"settings":    {Run: s.checkSettings},
 		"tables":      {Run: s.checkTables, Files: s.schemaDirectories},
 	}

@@ -16,6 +16,7 @@ import (
 	"systole/agents/internal/durable"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/phpmodules"
+	"systole/agents/internal/silence"
 	"systole/agents/internal/visitor"
 	"systole/resources"
 )
@@ -25,7 +26,8 @@ var Metadata = resources.Metadata{
 	Name: "website", Version: "1.0", API: "1.0",
 	Short: "Watches a web application",
 	Long: "Watches a web application that has its own configuration, such as an imported WordPress site. The resource is degraded if the front page " +
-		"does not render, if the site's installer is open, or if the certificate is about to expire. The agent never causes a restart. " +
+		"does not render, if the site's installer is open, or if the certificate is not trusted or is about to expire. " +
+		"If two monitors in a row find the site down, crm health is critical. The agent never causes a restart. " +
 		"While the resource runs, the file /run/systole-website/RESOURCE exists, which a cron job can test for.",
 	Parameters: []resources.Parameter{
 		{Name: "url", Type: resources.ParamString, Required: true, Short: "Address of the site",
@@ -67,6 +69,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
+		visitor.Forget(s.pages.Server(a.Dir, op))
 		err = errors.Join(os.MkdirAll(filepath.Dir(marker), 0o755), os.WriteFile(marker, nil, 0o644))
 	case resources.ActionMonitor:
 		_, err = os.Stat(marker)
@@ -74,7 +77,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			return resources.Result{Code: resources.NotRunning, Reason: "the site is not started on this node: there is no file " + marker}
 		}
 		if err == nil && !op.IsProbe() {
-			err = ocferr.Warnings(s.checkDirectory(ctx), visitor.Check(ctx, s.pages.Server(a.Dir, op), s.checkFront))
+			err = ocferr.Warnings(s.checkDirectory(ctx), s.checkServing(ctx, s.pages.Server(a.Dir, op)))
 		}
 	case resources.ActionValidateAll:
 		err = phpmodules.Check(phpmodules.Dir)
@@ -110,6 +113,11 @@ func (s site) checkDirectory(ctx context.Context) error {
 		return nil
 	}
 	return durable.Ensure(ctx, s.directory)
+}
+
+func (s site) checkServing(ctx context.Context, server silence.Server) error {
+	s.pages.Docroot = filepath.Join(s.directory, PublicDir(s.directory))
+	return s.pages.Weigh(server, visitor.Check(ctx, server, s.checkFront))
 }
 
 func (s site) checkFront(ctx context.Context) error {

@@ -71,3 +71,45 @@ func TestAnExposedSiteIsDegraded(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOutageCountsOnceItLasts(t *testing.T) {
+	type answer struct {
+		status int
+		body   string
+	}
+	var next atomic.Pointer[answer]
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(next.Load().status)
+		fmt.Fprint(w, next.Load().body)
+	}))
+	defer web.Close()
+	agent, dir := Agent{RunDir: t.TempDir(), Dir: t.TempDir()}, t.TempDir()
+	op := resources.Op{Resource: "app", Action: resources.ActionStart,
+		Params: map[string]string{"url": "http://example.com", "address": web.Listener.Addr().String(), "directory": dir}}
+	agent.Execute(t.Context(), op)
+	op.Action, op.Interval = resources.ActionMonitor, time.Second
+	for _, step := range []struct {
+		answer
+		updateBegan time.Duration // ago
+		code        resources.Code
+		impact      resources.Impact
+	}{
+		{answer{500, ""}, time.Hour, resources.Degraded, ""},
+		{answer{500, ""}, time.Hour, resources.Degraded, resources.ImpactOutage},
+		{answer{200, "\n"}, time.Hour, resources.Degraded, resources.ImpactOutage},
+		{answer{200, `<h1>Blog</h1><div class="wp-die-message"><p>There has been a critical error`}, time.Hour, resources.Degraded, resources.ImpactOutage},
+		{answer{503, ""}, time.Minute, resources.OK, ""},
+		{answer{503, ""}, 6 * time.Minute, resources.Degraded, resources.ImpactOutage},
+		{answer{200, "How to fix: There has been a critical error"}, time.Hour, resources.OK, ""},
+		{answer{500, ""}, time.Hour, resources.Degraded, ""},
+	} {
+		next.Store(&step.answer)
+		closed := fmt.Appendf(nil, "<?php $upgrading = %d; ?>", time.Now().Add(-step.updateBegan).Unix())
+		if err := errors.Join(os.WriteFile(dir+"/wp-load.php", nil, 0o644), os.WriteFile(dir+"/.maintenance", closed, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		if got := agent.Execute(t.Context(), op); got.Code != step.code || got.Impact != step.impact {
+			t.Errorf("%+v: got %+v", step, got)
+		}
+	}
+}

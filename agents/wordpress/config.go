@@ -70,7 +70,7 @@ func (s site) checkConfig() error {
 		return err
 	case string(secret) != s.secretText():
 		return fmt.Errorf("%s does not match the resource's parameters", s.secretFile)
-	case string(config) == s.configText(), string(config) == s.configWith(fixedSettings):
+	case s.isUnedited(string(config)):
 		return nil
 	}
 	fault := "has been edited, and the next start will overwrite it"
@@ -96,16 +96,22 @@ func (s site) configText() string {
 	if s.settings != "" {
 		fmt.Fprintf(&b, "if (is_file(%[1]s)) { require %[1]s; }\n", phpString(s.settings))
 	}
-	byDefault := func(name, value string) {
-		fmt.Fprintf(&b, "if (!defined('%[1]s')) { define('%[1]s', %s); }\n", name, value)
-	}
-	byDefault("FS_METHOD", "'direct'")
-	byDefault("WP_AUTO_UPDATE_CORE", "false") // all nodes have one version
-	byDefault("AUTOMATIC_UPDATER_DISABLED", "true")
+	b.WriteString(byDefault("FS_METHOD", "'direct'"))
+	b.WriteString(byDefault("WP_AUTO_UPDATE_CORE", "false")) // all nodes have one version
 	if !s.visitorCron {
-		byDefault("DISABLE_WP_CRON", "true")
+		b.WriteString(byDefault("DISABLE_WP_CRON", "true"))
 	}
 	return s.configWith(b.String())
+}
+
+func byDefault(name, value string) string {
+	return fmt.Sprintf("if (!defined('%[1]s')) { define('%[1]s', %s); }\n", name, value)
+}
+
+// isUnedited also accepts what earlier releases write. Release 1.1.0 turns off the updates of plugins and themes too.
+func (s site) isUnedited(config string) bool {
+	withUpdates := strings.Replace(config, byDefault("AUTOMATIC_UPDATER_DISABLED", "true"), "", 1)
+	return withUpdates == s.configText() || config == s.configWith(fixedSettings)
 }
 
 // configWith is the configuration that follows from the parameters, around some lines of PHP.

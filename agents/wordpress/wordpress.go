@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -38,6 +39,12 @@ type Cluster interface {
 	Set(ctx context.Context, op resources.Op, name, value string) error
 	// Transient are the transient attributes of all nodes, by node and name.
 	Transient(ctx context.Context, op resources.Op) (map[string]map[string]string, error)
+}
+
+// Roster is an optional part of a [Cluster]. Without it, the version of a node still counts after its instance has stopped.
+type Roster interface {
+	// Active are the nodes on which the instance is not on record as stopped.
+	Active(ctx context.Context, op resources.Op) ([]string, error)
 }
 
 // Config is what the agent needs of the node.
@@ -141,6 +148,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
+		visitor.Forget(s.pages.Server(a.cfg.Dir, op))
 		err = s.start(ctx)
 	case resources.ActionStop:
 		err = s.stop()
@@ -232,7 +240,8 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 		return resources.Result{}
 	}
 	uploads := s.checkUploads(ctx)
-	serving := s.checkServing(ctx, s.pages.Server(a.cfg.Dir, op))
+	server := s.pages.Server(a.cfg.Dir, op)
+	serving := s.pages.Weigh(server, s.checkServing(ctx, server))
 	if isFailure(serving) && op.CheckLevel >= strictLevel {
 		return ocferr.Result(ctx, serving)
 	}
@@ -273,9 +282,9 @@ func (s site) checkDatabase(ctx context.Context) error {
 	case silence.Unanswered(err):
 		return silence.TurnedAway(errors.New("it cannot query the database, which does not answer"))
 	case err != nil:
-		return ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err)
+		return ocferr.Outage(ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err))
 	case !hasSite:
-		return ocferr.Errorf(resources.Degraded, "database %q has no site; restore it, or restart this resource with install=true", s.db.name)
+		return ocferr.Outage(ocferr.Lastingf("database %q has no site; restore it, or restart this resource with install=true", s.db.name))
 	}
 	return nil
 }
@@ -283,8 +292,8 @@ func (s site) checkDatabase(ctx context.Context) error {
 // versionAttr is the node attribute with the version of the site's files.
 func (s site) versionAttr() string { return s.name + "-version" }
 
-// announce tells the others the version here, and notices other ones there: a
-// site of two versions is degraded, and fixed by finishing the upgrade.
+// announce tells the others the version here, and notices another release among the running instances. The standby check
+// compares the nodes that run none.
 func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	if a.cfg.Cluster == nil || op.Node == "" {
 		return nil
@@ -302,17 +311,31 @@ func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 			return err
 		}
 	}
-	var others []string
-	for node, attrs := range all {
-		if v := attrs[s.versionAttr()]; node != op.Node && v != "" && v != here {
-			others = append(others, node+" has "+v)
+	others := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(node string) bool {
+		there := all[node][s.versionAttr()]
+		return node == op.Node || there == "" || release(there) == release(here)
+	})
+	if roster, ok := a.cfg.Cluster.(Roster); ok && len(others) > 0 {
+		running, err := roster.Active(ctx, op)
+		if err != nil {
+			return err
 		}
+		others = slices.DeleteFunc(others, func(node string) bool { return !slices.Contains(running, node) })
+	}
+	for i, node := range others {
+		others[i] += " has " + all[node][s.versionAttr()]
 	}
 	if len(others) > 0 {
 		slices.Sort(others)
 		return ocferr.Errorf(resources.Degraded, "this node has WordPress %s, but %s; install the same version on all nodes", here, strings.Join(others, ", "))
 	}
 	return nil
+}
+
+// release is 6.1 for 6.1.17. A security update reaches the nodes hours apart, and must not raise an alarm.
+func release(version string) string {
+	numbers := strings.Split(version, ".")
+	return strings.Join(numbers[:min(2, len(numbers))], ".")
 }
 
 // versionLine is in wp-includes/version.php.

@@ -260,6 +260,12 @@ func TestSite(t *testing.T) {
 	if res := w.do(a, resources.ActionMonitor, 0, resources.Degraded); !strings.Contains(res.Reason, "web-2 has 1.0") {
 		t.Errorf("reason %q", res.Reason)
 	}
+	stoppedThere := a
+	stoppedThere.cfg.Cluster = nobodyElse{a.cfg.Cluster}
+	w.do(stoppedThere, resources.ActionMonitor, 0, resources.OK)
+	installed, _ := site{docroot: w.params["docroot"]}.version()
+	c.attr["web-2"]["site-version"] = release(installed) + ".999"
+	w.do(a, resources.ActionMonitor, 0, resources.OK)
 	delete(c.attr, "web-2")
 
 	// Uploads that PHP cannot write, though root can.
@@ -283,10 +289,15 @@ func TestSite(t *testing.T) {
 	must(t, err, os.WriteFile(config, []byte(s.configWith(fixedSettings)), 0o644))
 	w.do(a, resources.ActionMonitor, 0, resources.OK)
 
+	// And one that 1.1.0 has started.
+	core := byDefault("WP_AUTO_UPDATE_CORE", "false")
+	must(t, os.WriteFile(config, []byte(strings.Replace(s.configText(), core, core+byDefault("AUTOMATIC_UPDATER_DISABLED", "true"), 1)), 0o644))
+	w.do(a, resources.ActionMonitor, 0, resources.OK)
+
 	// The owner's settings, and a new address while PHP still has the old one.
 	w.params["settings"], w.params["url"] = filepath.Join(w.dir, "settings.php"), "http://new.example"
 	must(t, os.WriteFile(w.params["settings"], []byte("<?php define('WP_AUTO_UPDATE_CORE', 'minor');"), 0o644),
-		os.WriteFile(filepath.Join(s.docroot, "show.php"), []byte("<?php require 'wp-load.php'; echo WP_AUTO_UPDATE_CORE, ' ', FS_METHOD;"), 0o644))
+		os.WriteFile(filepath.Join(s.docroot, "show.php"), []byte("<?php require 'wp-load.php'; echo WP_AUTO_UPDATE_CORE, ' ', FS_METHOD, defined('AUTOMATIC_UPDATER_DISABLED');"), 0o644))
 	w.warns(a, "has been edited")
 	w.do(a, resources.ActionMonitor, 10, resources.OK)
 	if got := w.get("/show.php"); got != "minor direct" {
@@ -395,4 +406,11 @@ func FuzzPHPString(f *testing.F) {
 			t.Errorf("%q became %s", s, q)
 		}
 	})
+}
+
+// nobodyElse is a cluster in which no other instance runs.
+type nobodyElse struct{ Cluster }
+
+func (nobodyElse) Active(_ context.Context, op resources.Op) ([]string, error) {
+	return []string{op.Node}, nil
 }

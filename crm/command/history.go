@@ -28,11 +28,11 @@ const AttrLeaseStop = "stopped-by-lease"
 // AttrNeedsPerson is the key in [Result.Extra] for [resources.Result.NeedsPerson]. The value is "true".
 const AttrNeedsPerson = "needs-person"
 
-// AttrAdvisory is the key in [Result.Extra] for [resources.Result.Advisory]. The value is "true".
-const AttrAdvisory = "advisory"
-
 // AttrBusy is the key in [Result.Extra] for [resources.Result.Busy].
 const AttrBusy = "busy"
+
+// AttrImpact is the key in [Result.Extra] for [resources.Result.Impact].
+const AttrImpact = "impact"
 
 // History is the recorded operations of one resource on one node. The zero value has none.
 type History struct{ element *cib.Element }
@@ -289,11 +289,11 @@ func (o Operation) Same(other Operation) bool {
 // Busy is the record's [AttrBusy].
 func (o Operation) Busy() resources.Busy { return resources.Busy(o.get(AttrBusy)) }
 
+// Impact is the record's [AttrImpact].
+func (o Operation) Impact() resources.Impact { return resources.Impact(o.get(AttrImpact)) }
+
 // NeedsPerson says whether the record has [AttrNeedsPerson].
 func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }
-
-// Advisory says whether the record has [AttrAdvisory].
-func (o Operation) Advisory() bool { return cib.True(o.get(AttrAdvisory)) }
 
 // StoppedByLease says whether the record has [AttrLeaseStop].
 func (o Operation) StoppedByLease() bool { return cib.True(o.get(AttrLeaseStop)) }

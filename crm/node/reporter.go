@@ -142,8 +142,8 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Result.Busy != "" {
 		out.Extra[command.AttrBusy] = string(r.Result.Busy)
 	}
-	if r.Result.Advisory {
-		out.Extra[command.AttrAdvisory] = "true"
+	if r.Result.Impact != "" {
+		out.Extra[command.AttrImpact] = string(r.Result.Impact)
 	}
 	if r.Result.NeedsPerson {
 		out.Extra[command.AttrNeedsPerson] = "true"

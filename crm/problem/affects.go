@@ -52,6 +52,6 @@ func (k Kind) Label() string {
 		Held: "cannot unmount", Versions: "versions differ", Unreachable: "unreachable", SeparateData: "data not shared",
 		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "down",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
-		NoFailover: "no failover", Busy: "busy",
+		NoFailover: "no failover", Busy: "busy", Advisory: "needs attention",
 	}[k]
 }

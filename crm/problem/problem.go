@@ -21,7 +21,7 @@ const (
 	PairWaits   Kind = "pair-waits"  // this machine of a pair has lost the other, and has no proof that it is off
 	Unfenced    Kind = "unfenced"    // nobody knows what a node runs, so that cannot start elsewhere
 	Blocked     Kind = "blocked"     // the cluster does not touch a resource, after a failure or for lack of fencing
-	Down        Kind = "down"        // a resource should run, and runs nowhere
+	Down        Kind = "down"        // a resource should run, and runs nowhere or serves nobody
 	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
 	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
 	Busy        Kind = "busy"        // a server does not answer its check, but makes progress or waits for something else
@@ -46,10 +46,11 @@ const (
 	Versions     Kind = "versions"      // two nodes have different releases of a resource's software
 	Advisory     Kind = "advisory"      // an agent reports something that has no bearing on a failover
 	NotEnabled   Kind = "not-enabled"   // a node would not start the daemon at boot
+	Backup       Kind = "backup"        // the site's scheduled backup has failed, or is overdue
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Advisory, Outdated, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Advisory, Backup, Outdated, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

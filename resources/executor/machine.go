@@ -470,7 +470,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 // alike says whether a monitor has found the same again. The reason is all that the status shows of a degraded resource.
 func alike(a, b resources.Result) bool {
 	degraded := a.Code == resources.Degraded || a.Code == resources.DegradedPromoted
-	return a.Code == b.Code && a.Status == b.Status && (!degraded || a.Reason == b.Reason)
+	return a.Code == b.Code && a.Status == b.Status && a.Impact == b.Impact && (!degraded || a.Reason == b.Reason)
 }
 
 func (m *machine) report(r Report) {

@@ -44,7 +44,7 @@ func Result(ctx context.Context, err error) resources.Result {
 	if err == nil {
 		return resources.Result{}
 	}
-	res := resources.Result{Code: resources.ErrGeneric, Reason: err.Error(), Wrong: resources.WrongParams(err), NeedsPerson: needsPerson(err), Busy: Busy(err)}
+	res := resources.Result{Code: resources.ErrGeneric, Reason: err.Error(), Wrong: resources.WrongParams(err), NeedsPerson: needsPerson(err), Busy: Busy(err), Impact: Impact(err)}
 	if e, ok := errors.AsType[Error](err); ok {
 		res.Code = e.Code
 	}

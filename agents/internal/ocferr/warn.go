@@ -20,6 +20,11 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	if warning == nil || !MayWarn(op, res) {
 		return res
 	}
+	impacts := []resources.Impact{Impact(warning)}
+	if res.Code != res.Code.Plain() {
+		impacts = append(impacts, res.Impact)
+	}
+	res.Impact = gravest(impacts)
 	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
 	res.NeedsPerson = res.NeedsPerson || needsPerson(warning)
 	res.Busy = cmp.Or(res.Busy, Busy(warning))
@@ -35,15 +40,18 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 // Warnings makes a service degraded for all of some errors, so that none hides another. It returns nil if all are nil.
 func Warnings(errs ...error) error {
 	var reasons []string
+	var impacts []resources.Impact
 	for _, err := range errs {
 		if err != nil {
 			reasons = append(reasons, err.Error())
+			impacts = append(impacts, Impact(err))
 		}
 	}
 	if reasons == nil {
 		return nil
 	}
 	all := Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
+	all = WithImpact(gravest(impacts), all)
 	if degree := Busy(errors.Join(errs...)); degree != "" {
 		all = busy{all, degree}
 	}

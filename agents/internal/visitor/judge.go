@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/silence"
 	"systole/resources"
 )
@@ -35,6 +39,9 @@ func (s Site) Server(dir string, op resources.Op) silence.Server {
 // Check runs a check of pages, and repeats it for a moment if it fails. It never gives up on a slow page in order to ask again: PHP
 // goes on rendering the abandoned page, so each attempt would be slower than the one before.
 func Check(ctx context.Context, server silence.Server, check silence.Question) error {
+	if wasDown(server) {
+		return server.Page(ctx, min(checkWithin, silence.Most(ctx)), check)
+	}
 	return server.Page(ctx, min(checkWithin, silence.Most(ctx)), func(ctx context.Context) error { return settled(ctx, check) })
 }
 
@@ -43,7 +50,7 @@ func settled(ctx context.Context, check silence.Question) error {
 	defer cancel()
 	for {
 		err := check(ctx)
-		if err == nil || settling.Err() != nil {
+		if err == nil || ocferr.Impact(err) == resources.ImpactAdvisory || settling.Err() != nil {
 			return err
 		}
 		<-settling.Done()
@@ -56,20 +63,47 @@ func settled(ctx context.Context, check silence.Question) error {
 // Front requests the front page. It returns an error unless visitors get that page, a redirect, or a request for a password.
 func (s Site) Front(ctx context.Context) (Page, error) {
 	page, err := s.Get(ctx, "/")
-	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
-	switch {
-	case err != nil:
-		return page, err
-	case page.OpenInstaller() != nil:
-		return page, page.OpenInstaller()
-	case installerPath().MatchString(page.Path), installerPath().MatchString(page.Location):
-		return page, errors.New("the front page leads to the site's installer; " + findTables)
-	case page.Status >= http.StatusBadRequest && !private:
-		return page, page.Failure("the front page")
-	case bytes.HasPrefix(page.Body, []byte("<?php")):
-		return page, errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
+	if err == nil {
+		err = s.judgeFront(page)
 	}
-	return page, nil
+	mayHaveOtherPages := page.Status/100 == 4 && !s.isWordPress()
+	if err == nil || mayHaveOtherPages {
+		return page, err
+	}
+	return page, ocferr.Outage(err)
+}
+
+func (s Site) judgeFront(page Page) error {
+	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
+	blank := page.Status == http.StatusOK && len(bytes.TrimSpace(page.Body)) == 0
+	switch {
+	case page.OpenInstaller() != nil:
+		return page.OpenInstaller()
+	case installerPath().MatchString(page.Path), installerPath().MatchString(page.Location):
+		return errors.New("the front page leads to the site's installer; " + findTables)
+	case page.Status >= http.StatusBadRequest && !private, page.endsInFatalError():
+		return page.Failure("the front page")
+	case bytes.HasPrefix(page.Body, []byte("<?php")):
+		return errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
+	case blank && s.isWordPress():
+		return errors.New("the front page is blank; check that the site's theme is installed, and see " + errorLog())
+	}
+	return nil
+}
+
+// endsInFatalError finds an error that came after PHP had sent the status.
+func (p Page) endsInFatalError() bool {
+	return bytes.Contains(p.Body, []byte(`class="wp-die-message"><p>There has been a critical error`)) ||
+		bytes.HasPrefix(p.Body, []byte("<br />\n<b>Fatal error</b>")) || bytes.HasPrefix(p.Body, []byte("<br />\n<b>Parse error</b>"))
+}
+
+// errorLog says where PHP's errors usually are on this machine.
+func errorLog() string {
+	logs := slices.DeleteFunc([]string{"/var/log/apache2/error.log", "/var/log/httpd/error_log", "/var/log/nginx/error.log"}, func(path string) bool {
+		info, err := os.Stat(path)
+		return err != nil || info.Size() == 0
+	})
+	return strings.TrimSuffix("the web server's error log, "+strings.Join(logs, " or "), ", ")
 }
 
 var installerPath = sync.OnceValue(func() *regexp.Regexp {
@@ -91,17 +125,17 @@ func (p Page) OpenInstaller() error {
 func (p Page) Failure(name string) error {
 	for _, words := range []string{"Error establishing a database connection", "There has been a critical error", "This node does not serve the site"} {
 		if bytes.Contains(p.Body, []byte(words)) {
-			return fmt.Errorf("%s does not render: status %d: %s", name, p.Status, words)
+			return fmt.Errorf("%s does not render: status %d: %s; see %s", name, p.Status, words, errorLog())
 		}
 	}
-	return fmt.Errorf("%s does not render: status %d; see the web server's error log", name, p.Status)
+	return fmt.Errorf("%s does not render: status %d; see %s", name, p.Status, errorLog())
 }
 
 // Flaw returns what would trouble a visitor of a front page that does render.
 func (s Site) Flaw(front Page, now time.Time) error {
 	host := s.URL.Hostname()
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
-		return fmt.Errorf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
+		return ocferr.Lastingf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
 	}
 	c := front.Certificate
 	if c == nil {
@@ -111,11 +145,14 @@ func (s Site) Flaw(front Page, now time.Time) error {
 	notice := min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/6)
 	switch {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("the certificate of %s expired on %s; renew it, and reload the web server", host, end)
+		return ocferr.Outage(ocferr.Lastingf("the certificate of %s expired on %s; renew it, and reload the web server", host, end))
 	case now.Add(notice).After(c.NotAfter):
-		return fmt.Errorf("the certificate of %s expires on %s; renew it, and reload the web server", host, end)
+		return ocferr.Advisef("the certificate of %s expires on %s; renew it, and reload the web server", host, end)
 	case c.VerifyHostname(host) != nil:
-		return fmt.Errorf("the web server's certificate is not valid for %s; get one for that name", host)
+		return ocferr.Lastingf("the web server's certificate is not valid for %s; get one for that name", host)
+	}
+	if err := Distrust(c, front.Issuers, now); err != nil {
+		return ocferr.Advisef("clients may reject the certificate of %s: %w", host, err)
 	}
 	return nil
 }

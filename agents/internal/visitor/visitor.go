@@ -24,7 +24,7 @@ type Site struct {
 	URL     *url.URL // as browsers see it
 	Address string   // HOST:PORT of a web server
 	FPM     string   // the address of a php-fpm pool
-	Docroot string   // where that pool finds the scripts
+	Docroot string   // where the scripts are; only a pool needs it
 }
 
 // ParseURL reads the address of a site.
@@ -45,6 +45,7 @@ type Page struct {
 	Location    string
 	Body        []byte
 	Certificate *x509.Certificate // nil without TLS
+	Issuers     []*x509.Certificate
 }
 
 func (p Page) redirects() bool { return p.Status/100 == 3 && p.Location != "" }
@@ -104,7 +105,7 @@ func (s Site) requestHTTP(ctx context.Context, target *url.URL) (Page, error) {
 	if err != nil {
 		return Page{}, fmt.Errorf("cannot get %s from %s: %w", target, address, err)
 	}
-	return Page{Status: r.Status, Location: r.Location, Body: r.Body, Certificate: r.Certificate}, nil
+	return Page{Status: r.Status, Location: r.Location, Body: r.Body, Certificate: r.Certificate, Issuers: r.Issuers}, nil
 }
 
 // addressFor returns where the server takes a request. After a switch to HTTPS that is not the configured port.

@@ -24,10 +24,11 @@ func site(t *testing.T, url, address string) Site {
 }
 
 func TestRedirects(t *testing.T) {
+	trust(t, issue(t, "root", nil))
 	secure := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "secure") }))
 	defer secure.Close()
 	for to, want := range map[string]string{
-		strings.Replace(secure.URL, "127.0.0.1", "example.com", 1): "secure <nil> <nil>",
+		strings.Replace(secure.URL, "127.0.0.1", "example.com", 1): "secure <nil> clients may reject",
 		"http://other.invalid/": "redirects to other.invalid",
 		"/":                     "too many times",
 	} {
@@ -59,6 +60,7 @@ func TestHTTPSIsNotSentToPort80(t *testing.T) {
 }
 
 func TestCertificate(t *testing.T) {
+	t.Setenv("SSL_CERT_FILE", "/dev/null")
 	issued := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
 		name      string

@@ -29,7 +29,8 @@ type Response struct {
 	Status      int
 	Location    string
 	Body        []byte
-	Certificate *x509.Certificate // nil without TLS
+	Certificate *x509.Certificate   // nil without TLS
+	Issuers     []*x509.Certificate // the rest of the chain that the server has sent
 }
 
 // Do asks with and without the PROXY protocol, until the server has understood.
@@ -76,6 +77,7 @@ func (r Request) send(ctx context.Context, proxied bool) (Response, error) {
 	response := Response{Status: raw.StatusCode, Location: raw.Header.Get("Location")}
 	if raw.TLS != nil {
 		response.Certificate = raw.TLS.PeerCertificates[0]
+		response.Issuers = raw.TLS.PeerCertificates[1:]
 	}
 	response.Body, err = io.ReadAll(io.LimitReader(raw.Body, r.MaxBody))
 	return response, err

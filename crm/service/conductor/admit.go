@@ -67,7 +67,7 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	tolerated := []problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated, problem.Unwatched, problem.Advisory}
+	tolerated := []problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated, problem.Unwatched, problem.Advisory, problem.Backup}
 	if !r.Fence {
 		tolerated = append(tolerated, problem.NotEnabled)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"systole/agents/footprint"
+	"systole/crm/view/readiness"
 	"systole/resources/servers"
 )
 
@@ -81,6 +82,9 @@ func (s Server) programs(ctx context.Context, code footprint.Code) ([]Program, e
 }
 
 func (s Server) identify(ctx context.Context, paths []string) (all []Program, _ error) {
+	if readiness.IsSite(s.Agent) {
+		return s.sitePrograms(), nil
+	}
 	paths = slices.DeleteFunc(paths, func(path string) bool {
 		info := s.stat(path)
 		return info == nil || !info.Mode().IsRegular()
@@ -110,7 +114,11 @@ func (s Server) Skew(ctx context.Context, active string, there Usage) (Skew, err
 	}
 	here, err := s.identify(ctx, slices.Clone(paths))
 	for _, own := range here {
-		theirs := there.Programs[slices.Index(paths, own.Path)]
+		i := slices.Index(paths, own.Path)
+		if i < 0 {
+			continue
+		}
+		theirs := there.Programs[i]
 		clause := fmt.Sprintf("%s has %s %s, but %s has %s", s.Node, own.Package, upstream(own.Version), active, upstream(theirs.Version))
 		switch {
 		case own.Package != "" && theirs.Package != "":

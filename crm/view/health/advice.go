@@ -10,16 +10,6 @@ import (
 
 // This file passes on what agents advise.
 
-// advisories are the warnings that have no bearing on a failover.
-func (c *cluster) advisories() {
-	for _, v := range c.services {
-		if nodes, reasons, _ := c.complaints(v, command.Operation.Advisory); nodes != nil {
-			c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-				Summary: v.title() + " needs attention on " + some(nodes), Nodes: nodes, Cause: sentences(reasons...), Remedy: "Follow the resource agent's advice."})
-		}
-	}
-}
-
 // adviseRebuild replaces the advice to clean up if the agent of a banned database asks for a rebuild, which includes the cleanup.
 func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 	for _, f := range bans {

@@ -15,7 +15,10 @@ import (
 // degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
 func (c *cluster) degraded() {
 	for _, v := range c.services {
-		nodes, reasons, needsPerson := c.complaints(v, endangersFailover)
+		if c.servesNobody(v) {
+			continue
+		}
+		nodes, reasons, needsPerson := c.complaints(v, withImpact("", resources.ImpactOutage))
 		starting, awaited := c.absent(v)
 		if nodes == nil && starting == nil {
 			continue
@@ -57,8 +60,6 @@ func (c *cluster) degraded() {
 	}
 }
 
-func endangersFailover(op command.Operation) bool { return op.Busy() == "" && !op.Advisory() }
-
 // onStandby returns the nodes in standby on which a service was stopped.
 func (c *cluster) onStandby(v *service) (nodes []string) {
 	for i := range c.s.Nodes {
@@ -90,7 +91,7 @@ func (c *cluster) complaints(v *service, chosen func(command.Operation) bool) (n
 				if saidBy[reason] == nil {
 					reasons = append(reasons, reason)
 				}
-				needsPerson = needsPerson || op.NeedsPerson()
+				needsPerson = needsPerson || op.NeedsPerson() || op.Impact() == resources.ImpactOutage
 				saidBy[reason] = append(saidBy[reason], node.Name)
 				nodes = append(nodes, node.Name)
 			}

@@ -60,14 +60,16 @@ func Find(f Facts) []problem.Problem {
 	}
 	c.failures()
 	c.busy()
-	c.advisories()
+	c.unserved()
 	c.degraded()
+	c.advisories()
 	c.holds()
 	c.separateData()
 	if !c.cutOff {
 		c.failover()
 		c.failedDrill()
 		c.outdatedSite()
+		c.siteBackup()
 		c.unpreparedStandby()
 	}
 	c.fencedOften()

@@ -152,7 +152,6 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	t.Helper()
 	text, reason, _ := strings.Cut(text, " ")
 	reason, needsPerson := strings.CutPrefix(reason, "[needs-person] ")
-	reason, advisory := strings.CutPrefix(reason, "[advisory] ")
 	spec, err := simulate.ParseOpSpec(text)
 	if err != nil {
 		t.Fatal(err)
@@ -168,9 +167,12 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 		r.Provider = ""
 		r.Type = e.Get("type")
 	}
-	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson), command.AttrAdvisory: strconv.FormatBool(advisory)}
+	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson)}
 	if rest, busy := strings.CutPrefix(reason, "[busy "); busy {
 		r.Extra[command.AttrBusy], r.Reason, _ = strings.Cut(rest, "] ")
+	}
+	if rest, weighed := strings.CutPrefix(reason, "[impact "); weighed {
+		r.Extra[command.AttrImpact], r.Reason, _ = strings.Cut(rest, "] ")
 	}
 	switch {
 	case how == resources.StatusPending:

@@ -44,10 +44,11 @@ func (d Duty) ComparesUsage() bool {
 	return d.Check == Validation && d.Peer != "" && IsServer(d.Op.Agent)
 }
 
-// WithVersions adds a check of the kind [Versions] for each such validation.
+// WithVersions adds a check of the kind [Versions] for each such validation, and for that of a web site.
 func WithVersions(duties []Duty) []Duty {
 	for _, d := range duties {
-		if d.ComparesUsage() {
+		siteElsewhere := d.Check == Validation && d.Peer != "" && IsSite(d.Op.Agent)
+		if d.ComparesUsage() || siteElsewhere {
 			d.Check = Versions
 			duties = append(duties, d)
 		}

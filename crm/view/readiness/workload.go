@@ -33,6 +33,11 @@ func IsServer(agent resources.AgentID) bool {
 	return isUnit || risk.Server(agent).Title != ""
 }
 
+// IsSite says whether an agent watches a web application, whose code another resource runs.
+func IsSite(agent resources.AgentID) bool {
+	return agent.Provider == "systole" && (agent.Type == "wordpress" || agent.Type == "website")
+}
+
 // Workloads returns the primitives that a node runs or may run.
 func (c *Cluster) Workloads(node string) (all []Workload) {
 	n, known := c.s.Node(node)

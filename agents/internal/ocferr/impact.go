@@ -1,0 +1,44 @@
+package ocferr
+
+import (
+	"errors"
+	"slices"
+
+	"systole/resources"
+)
+
+// This file says how much a warning weighs.
+
+type weighed struct {
+	error
+	impact resources.Impact
+}
+
+func (w weighed) Unwrap() error { return w.error }
+
+// WithImpact gives an error an impact, in place of any that it has. Its code stays.
+func WithImpact(impact resources.Impact, err error) error { return weighed{err, impact} }
+
+// Impact is that of [WithImpact]; "" for any other error.
+func Impact(err error) resources.Impact {
+	w, _ := errors.AsType[weighed](err)
+	return w.impact
+}
+
+// Outage marks an error that every client gets.
+func Outage(err error) error { return WithImpact(resources.ImpactOutage, err) }
+
+// Advisef is a warning that needs an administrator, but does not endanger a failover.
+func Advisef(format string, args ...any) error {
+	return WithImpact(resources.ImpactAdvisory, Lastingf(format, args...))
+}
+
+func gravest(impacts []resources.Impact) resources.Impact {
+	switch {
+	case slices.Contains(impacts, resources.ImpactOutage):
+		return resources.ImpactOutage
+	case slices.Contains(impacts, ""):
+		return ""
+	}
+	return resources.ImpactAdvisory
+}

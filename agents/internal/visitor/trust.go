@@ -1,0 +1,47 @@
+package visitor
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+)
+
+// This file verifies a certificate chain as a client on this machine would.
+
+// Distrust says why this machine does not trust a certificate. A machine without a list of authorities has no opinion.
+func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) error {
+	options := x509.VerifyOptions{CurrentTime: now, Intermediates: x509.NewCertPool()}
+	last := leaf
+	for _, last = range issuers {
+		options.Intermediates.AddCert(last)
+	}
+	if _, err := leaf.Verify(options); err == nil {
+		return nil
+	}
+	options.Roots = authorities() // Go reads them only once, and the administrator may have added one since
+	if options.Roots == nil {
+		return nil
+	}
+	_, err := leaf.Verify(options)
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return fmt.Errorf("%q in its chain has expired or is not valid yet; get a current chain", invalid.Cert.Subject) // without the present time
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return fmt.Errorf("its chain ends at the unknown issuer %q; supply the intermediate certificates, use a public authority, "+
+			"or add your own authority to each machine with update-ca-certificates", last.Issuer)
+	}
+	return err
+}
+
+func authorities() *x509.CertPool {
+	for _, path := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"} {
+		pool := x509.NewCertPool()
+		if text, err := os.ReadFile(cmp.Or(os.Getenv("SSL_CERT_FILE"), path)); err == nil && pool.AppendCertsFromPEM(text) {
+			return pool
+		}
+	}
+	return nil
+}

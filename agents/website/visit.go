@@ -1,0 +1,33 @@
+package website
+
+import (
+	"context"
+	"crypto/x509"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/visitor"
+	"systole/resources"
+)
+
+// This file lets a command try its work as the monitor will.
+
+// Visit requests a site's front page from this machine's web server, and returns an error if the site is down. answered is false
+// if no page came at all. docroot may be "".
+func Visit(ctx context.Context, url, docroot string) (answered bool, _ error) {
+	s, err := read(map[string]string{"url": url})
+	if err != nil {
+		return false, err
+	}
+	s.pages.Docroot = docroot
+	front, err := s.pages.Front(ctx)
+	if ocferr.Impact(err) != resources.ImpactOutage {
+		return true, nil
+	}
+	return front.Status != 0, err
+}
+
+// Distrust says why a client on this machine would reject a chain, which begins with the site's certificate.
+func Distrust(chain []*x509.Certificate) error {
+	return visitor.Distrust(chain[0], chain[1:], time.Now())
+}

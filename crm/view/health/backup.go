@@ -1,0 +1,26 @@
+package health
+
+import (
+	"systole/crm/problem"
+	"systole/crm/view/sitebackup"
+)
+
+// siteBackup finds a scheduled backup that has failed, or that no machine has finished.
+func (c *cluster) siteBackup() {
+	s := sitebackup.Read(c.s.Source)
+	p := problem.Problem{Kind: problem.Backup, Subject: "site", Severity: problem.Warning, Handling: problem.NeedsPerson, Command: "crm site schedule --now"}
+	last := "The last good backup is from " + s.Saved.String()
+	switch {
+	case s.HasFailed():
+		p.Summary = "The site's backup has failed"
+		p.Cause = sentences("It failed at "+s.Failed.String(), last)
+		p.Remedy = "Fix the cause. The backup is tried again every hour; to try it at once, run %s on the active machine."
+	case s.Overdue(c.Now):
+		p.Summary = "The site's backup is overdue"
+		p.Cause = last
+		p.Remedy = "On the active machine, check that systole-site-backup.timer is running, and run %s."
+	default:
+		return
+	}
+	c.add(p)
+}

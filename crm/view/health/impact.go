@@ -1,0 +1,50 @@
+package health
+
+import (
+	"slices"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+	"systole/resources"
+)
+
+// This file has the warnings of agents that weigh more than "degraded", and those that weigh less.
+
+func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
+	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
+}
+
+// servesNobody says whether all running instances of a service report an outage. While one of them serves, it is only degraded.
+func (c *cluster) servesNobody(v *service) bool {
+	nodes, _, _ := c.complaints(v, withImpact(resources.ImpactOutage))
+	return nodes != nil && len(nodes) == len(c.places(v))
+}
+
+// unserved finds the services that run, and give every client an error.
+func (c *cluster) unserved() {
+	for _, v := range c.services {
+		if !c.servesNobody(v) || c.critical(v.name) {
+			continue
+		}
+		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactOutage))
+		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
+			Summary: v.title() + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
+			Command: "crm history events --resource " + v.name,
+			Remedy:  "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."})
+	}
+}
+
+// advisories reports a cause once, although a file system and the database on it both notice that it fills.
+func (c *cluster) advisories() {
+	var reported []string
+	for _, v := range c.services {
+		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactAdvisory))
+		cause := sentences(reasons...)
+		if nodes == nil || slices.Contains(reported, cause) {
+			continue
+		}
+		reported = append(reported, cause)
+		c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
+			Summary: v.title() + " needs attention on " + some(nodes), Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
+	}
+}

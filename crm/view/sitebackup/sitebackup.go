@@ -1,0 +1,134 @@
+// Package sitebackup reads and writes the schedule of a site's backups, and the outcome of the last one. They are a property set in the
+// CIB, so every machine knows them, also one that has been replaced. It is pure.
+package sitebackup
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"systole/crm/cib"
+)
+
+// ID is that of the property set.
+const ID = "systole-site-backup"
+
+// Clock is the layout of a time of day.
+const Clock = "15:04"
+
+const (
+	retryAfter = time.Hour
+	// overdueAfter is a day, and the time that a large backup may take.
+	overdueAfter = 28 * time.Hour
+)
+
+// Schedule asks for one backup a day. It is zero if there is none.
+type Schedule struct {
+	Directory string
+	// Remote says that the directory was on a network file system, and so must not be used while that is not mounted.
+	Remote bool
+	Keep   int
+	// At has only a time of day, which is meant in the active machine's time zone.
+	At time.Time
+	// Saved is the last success, and Failed the last failure since then.
+	Saved, Failed Attempt
+}
+
+// Attempt is one backup. Its Detail is the name of the archive, or the error.
+type Attempt struct {
+	Time         time.Time
+	Node, Detail string
+}
+
+// Exists says whether backups are scheduled.
+func (s Schedule) Exists() bool { return s.Directory != "" }
+
+// HasFailed says whether the last attempt has failed.
+func (s Schedule) HasFailed() bool { return !s.Failed.Time.IsZero() }
+
+// Due says whether a backup should be made now. One that was missed is made up for.
+func (s Schedule) Due(now time.Time) bool {
+	if s.HasFailed() {
+		return now.Sub(s.Failed.Time).Abs() >= retryAfter
+	}
+	last := time.Date(now.Year(), now.Month(), now.Day(), s.At.Hour(), s.At.Minute(), 0, 0, now.Location())
+	if last.After(now) {
+		last = last.AddDate(0, 0, -1)
+	}
+	return s.Overdue(now) || s.Exists() && s.Saved.Time.Before(last)
+}
+
+// Overdue says whether a day has passed without a backup. One that a wrong clock has dated far ahead does not count.
+func (s Schedule) Overdue(now time.Time) bool {
+	return s.Exists() && now.Sub(s.Saved.Time).Abs() > overdueAfter
+}
+
+func isSet(e *cib.Element) bool { return e.ID() == ID }
+
+const prefix = "site-backup-"
+
+// Read returns the schedule of a CIB. A value that an edit has spoiled is read as zero: midnight, never, or no limit.
+func Read(root *cib.Element) Schedule {
+	values := map[string]string{}
+	for set := range root.Path("configuration", "crm_config").Each("cluster_property_set") {
+		if !isSet(set) {
+			continue
+		}
+		for pair := range set.Each("nvpair") {
+			values[pair.Get("name")] = pair.Get("value")
+		}
+	}
+	get := func(name string) string { return values[prefix+name] }
+	attempt := func(name string) Attempt {
+		at, _ := time.Parse(time.RFC3339, get(name))
+		return Attempt{Time: at, Node: get(name + "-node"), Detail: get(name + "-detail")}
+	}
+	if get("directory") == "" {
+		return Schedule{}
+	}
+	s := Schedule{Directory: get("directory"), Remote: cib.True(get("remote")), Saved: attempt("saved"), Failed: attempt("failed")}
+	s.Keep, _ = strconv.Atoi(get("keep"))
+	s.At, _ = time.Parse(Clock, get("at"))
+	return s
+}
+
+// Into returns a CIB that has this schedule in place of any other.
+func (s Schedule) Into(root *cib.Element) *cib.Element {
+	configuration := root.Child("configuration")
+	options := configuration.Child("crm_config")
+	sets := slices.DeleteFunc(slices.Clone(options.Children()), isSet)
+	if s.Exists() {
+		sets = append(sets, s.set())
+	}
+	return replace(root, configuration, replace(configuration, options, options.WithChildren(sets...)))
+}
+
+func replace(parent, old, next *cib.Element) *cib.Element {
+	return parent.ReplaceChild(parent.IndexFunc(func(e *cib.Element) bool { return e == old }), next)
+}
+
+func (s Schedule) set() *cib.Element {
+	set := cib.New("cluster_property_set", "id", ID)
+	add := func(name, value string) {
+		set = set.Append(cib.New("nvpair", "id", ID+"-"+prefix+name, "name", prefix+name, "value", value))
+	}
+	attempt := func(name string, a Attempt) {
+		if !a.Time.IsZero() {
+			add(name, a.Time.UTC().Format(time.RFC3339))
+			add(name+"-node", a.Node)
+			add(name+"-detail", a.Detail)
+		}
+	}
+	add("directory", s.Directory)
+	add("remote", strconv.FormatBool(s.Remote))
+	add("keep", strconv.Itoa(s.Keep))
+	add("at", s.At.Format(Clock))
+	attempt("saved", s.Saved)
+	attempt("failed", s.Failed)
+	return set
+}
+
+// String is "2026-03-01 03:30 UTC on a: DETAIL".
+func (a Attempt) String() string {
+	return a.Time.UTC().Format("2006-01-02 15:04 MST") + " on " + a.Node + ": " + a.Detail
+}
