@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/agents/website"
 	"systole/crm/cli"
 	"systole/crm/cli/site"
 	"systole/crm/cli/source"
@@ -36,7 +37,7 @@ func websiteCommands() []*command {
 		{
 			name: "import", args: "DIRECTORY DUMP", short: "Bring in an existing WordPress or other PHP site", min: 2, max: 2, run: onSite(siteImport),
 			long: "Run this on the active machine of a lamp-pair site with app=own. DIRECTORY has all of the site's files, and DUMP is an SQL dump, which may be " +
-				"compressed with gzip. The database and its user are created as wp-config.php names them. Tables are converted to InnoDB.",
+				"compressed with gzip, zip, bzip2, xz or zstd. The database and its user are created as wp-config.php names them. Tables are converted to InnoDB.",
 			flags: func(fs *pflag.FlagSet) {
 				yes(fs)
 				fs.String("db-name", "", "the `NAME` of the database, if there is no wp-config.php to read it from")
@@ -45,22 +46,29 @@ func websiteCommands() []*command {
 			example: "crm site import /root/blog /root/blog.sql",
 		},
 		{
-			name: "backup", args: "FILE", short: "Back up the web site's files and database", min: 1, max: 1, run: onSite(siteBackup),
+			name: "backup", args: "FILE", short: "Back up the web site's files and all databases", min: 1, max: 1, run: onSite(siteBackup),
 			long:    "Run this on the active machine of a lamp-pair site. The site keeps running. FILE is a compressed tar archive; crm -F overwrites it.",
 			example: "crm site backup /var/backups/site.tar.gz",
 		},
 		{
-			name: "restore", args: "FILE", short: "Replace the web site with a backup", min: 1, max: 1, flags: yes, run: onSite(siteRestore),
+			name: "restore", args: "FILE", short: "Replace the web site with a backup", min: 1, max: 1, run: onSite(siteRestore),
+			flags: func(fs *pflag.FlagSet) {
+				yes(fs)
+				fs.Bool("only-site", false, "leave the other databases, and your own directories in /srv/site, as they are")
+				fs.Bool("dry-run", false, "try the backup, and change nothing")
+			},
 			long:    "Run this on the active machine of a lamp-pair site. The backup is tried before the site is stopped, and what it replaces is kept.",
 			example: "crm site restore /var/backups/site.tar.gz",
 		},
+		scheduleCommand(),
 		{
-			name: "https", args: "[-- CERTBOT-OPTION…]", short: "Turn on HTTPS for the web site", max: -1, run: onSite(siteHTTPS),
+			name: "https", args: "[-- CERTBOT-OPTION…]", short: "Turn HTTPS on or off for the web site", max: -1, run: onSite(siteHTTPS),
 			long: "Run this on the active machine of a lamp-pair site. certbot gets a certificate for the site's host name and aliases. " +
 				"The certificate is stored with the site, and whichever machine is active renews it.",
 			flags: func(fs *pflag.FlagSet) {
 				fs.String("certificate", "", "use the certificate chain in this PEM `FILE` instead of certbot")
 				fs.String("key", "", "the PEM `FILE` with its private key")
+				fs.Bool("off", false, "serve the site without HTTPS again")
 			},
 			example: "crm site https -- --email admin@example.org --agree-tos",
 		},
@@ -118,7 +126,20 @@ func siteBackup(ctx context.Context, c *call, s site.Site) error {
 }
 
 func siteRestore(ctx context.Context, c *call, s site.Site) error {
-	if err := c.agreed(ctx, "Replace the site's files and database with "+c.args[0]+" (y/n)? "); err != nil {
+	s.OnlySite, _ = c.flags.GetBool("only-site")
+	s.DryRun, _ = c.flags.GetBool("dry-run")
+	if s.DryRun {
+		if err := s.Restore(ctx, c.args[0]); err != nil {
+			return err
+		}
+		c.io.Printf("The backup can be restored; nothing was changed.\n")
+		return nil
+	}
+	what := "all files and databases"
+	if s.OnlySite {
+		what = "the site's files and database"
+	}
+	if err := c.agreed(ctx, "Replace "+what+" with "+c.args[0]+" (y/n)? "); err != nil {
 		return err
 	}
 	if err := s.Restore(ctx, c.args[0]); err != nil {
@@ -147,9 +168,14 @@ func (c *call) reportSite(ctx context.Context, done string) error {
 func siteHTTPS(ctx context.Context, c *call, s site.Site) error {
 	certificate, _ := c.flags.GetString("certificate")
 	key, _ := c.flags.GetString("key")
+	off, _ := c.flags.GetBool("off")
 	switch {
 	case s.Outdated:
 		return exit.Errorf(exit.Unsatisfied, "the site's files are too old for this command; first run crm template lamp-pair --update")
+	case off && (certificate+key != "" || len(c.args) > 0):
+		return exit.Errorf(exit.Usage, "--off takes no certificate and no options for certbot")
+	case off:
+		return s.TurnOffHTTPS(ctx)
 	case (certificate == "") != (key == ""):
 		return exit.Errorf(exit.Usage, "specify both --certificate and --key")
 	case len(c.args) > 0 && (certificate != "" || !strings.HasPrefix(c.args[0], "-")):
@@ -171,14 +197,19 @@ func siteHTTPS(ctx context.Context, c *call, s site.Site) error {
 
 // needCertbot asks both machines, because either may be the one that has to renew.
 func (c *call) needCertbot(ctx context.Context) error {
+	return c.needOnBoth(ctx, "certbot", "apt install certbot", "/usr/bin/certbot", "/usr/local/bin/certbot")
+}
+
+// needOnBoth demands one of some files on each of the site's machines.
+func (c *call) needOnBoth(ctx context.Context, what, remedy string, files ...string) error {
 	client, err := c.src.Client()
 	if err != nil {
 		return err
 	}
-	machines, err := inspect.Cluster(ctx, client, inspect.Questions{Template: "lamp-pair", Files: []string{"/usr/bin/certbot", "/usr/local/bin/certbot"}})
+	machines, err := inspect.Cluster(ctx, client, inspect.Questions{Template: "lamp-pair", Files: files})
 	for _, m := range machines {
 		if m.Answers != "" && len(m.Files) == 0 {
-			return exit.Errorf(exit.Unsatisfied, "%s has no certbot; on both machines, run: apt install certbot", m.Node)
+			return exit.Errorf(exit.Unsatisfied, "%s has no %s; on both machines, run: %s", m.Node, what, remedy)
 		}
 	}
 	return source.Coded(err)
@@ -248,6 +279,7 @@ func (c *call) openSite(ctx context.Context) (site.Site, error) {
 		},
 		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
 		Cluster:     siteResources{c, app.ID, lamp.Nginx},
+		Visit:       website.Visit,
 		Say:         func(text string) { c.io.Println(text) },
 	}
 	return s, err

@@ -20,7 +20,7 @@ import (
 
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
 func contentOf(dir string) (names []string, err error) {
-	others := []string{databaseDir, dumpFile, incomingDir, "sessions", compiledDir, "lost+found"}
+	others := []string{databaseDir, dumpFile, othersFile, grantsFile, incomingDir, "sessions", compiledDir, "lost+found"}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {
@@ -36,27 +36,39 @@ func (s Site) Backup(ctx context.Context, archive string) error {
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
 	}
+	if err := s.checkOutside(dir); err != nil {
+		return err
+	}
+	full := exit.Errorf(exit.CantCreate, "%s has no room for the backup; free some space, or keep fewer backups", dir)
+	return whileRoomIn(ctx, dir, full, func(ctx context.Context) error { return s.writeBackup(ctx, dir, archive) })
+}
+
+func (s Site) checkOutside(dir string) error {
 	if within(s.Dir, dir) {
 		return exit.Errorf(exit.Usage, "a backup in %s would be lost along with the site; choose another directory", s.Dir)
 	}
-	database, err := s.databaseToSave(ctx)
-	if err != nil {
-		return err
-	}
-	work, err := os.MkdirTemp(dir, ".site-backup-")
+	return nil
+}
+
+// workPrefix begins the name of the directory, beside the archive, in which a backup is made.
+const workPrefix = ".site-backup-"
+
+func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
+	work, err := os.MkdirTemp(dir, workPrefix)
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(work)
-	if err := s.dump(ctx, database, filepath.Join(work, dumpFile)); err != nil {
+	if err := s.saveDatabases(ctx, work); err != nil {
 		return err
 	}
+	dumps := slices.DeleteFunc([]string{dumpFile, othersFile, grantsFile}, func(name string) bool { return !exists(filepath.Join(work, name)) })
 	names, err := contentOf(s.Dir)
 	if err != nil {
 		return err
 	}
 	return writeLarge(archive, func(w io.Writer) error {
-		tar := exec.CommandContext(ctx, "tar", append([]string{"-czf", "-", "-C", work, dumpFile, "-C", s.Dir, "--"}, names...)...)
+		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"-czf", "-", "-C", work}, dumps, []string{"-C", s.Dir, "--"}, names)...)
 		tar.Stdout = w
 		err := run(tar)
 		if status, ok := errors.AsType[*exec.ExitError](err); ok && status.ExitCode() == tarSawChanges {
@@ -69,26 +81,23 @@ func (s Site) Backup(ctx context.Context, archive string) error {
 // tarSawChanges is tar's exit status if files were written while it read them.
 const tarSawChanges = 1
 
-func (s Site) databaseToSave(ctx context.Context) (string, error) {
+func (s Site) saveDatabases(ctx context.Context, dir string) error {
 	a, err := s.accountIn(s.Dir)
 	if err != nil {
-		return "", err
+		return err
 	}
 	if a.Database == "" {
-		return "", exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
+		return exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
 	}
 	db, err := s.connect(ctx)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer db.Close()
-	all, err := db.column(ctx, "SHOW DATABASES")
-	for _, name := range all {
-		if name != a.Database && !slices.Contains(reservedDatabases, name) {
-			s.Say("The database " + name + " is not the site's, and is not in the backup.")
-		}
+	if err := s.dump(ctx, a.Database, filepath.Join(dir, dumpFile)); err != nil {
+		return err
 	}
-	return a.Database, err
+	return s.saveOthers(ctx, db, a, dir)
 }
 
 // Restore replaces the site with a backup: an archive, an unpacked one, or what an earlier replacement has kept.
@@ -104,11 +113,31 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 		if err := secureUnpacked(incoming); err != nil {
 			return err
 		}
+		if s.OnlySite {
+			if err := dropAllButSite(incoming); err != nil {
+				return err
+			}
+		}
+		if err := checkOthers(incoming); err != nil {
+			return err
+		}
 		if tree := filepath.Join(incoming, ownDir); s.OwnApp && exists(tree) {
 			return s.checkExposure(tree)
 		}
 		return nil
 	})
+}
+
+// dropAllButSite takes the other databases and the owner's directories out of an unpacked backup.
+func dropAllButSite(incoming string) error {
+	own := []string{dumpFile, accountFile, ownDir, contentDir, ".htaccess", "settings.php", tlsDir, certificatesDir, certbotDir}
+	entries, err := os.ReadDir(incoming)
+	for _, e := range entries {
+		if !slices.Contains(own, e.Name()) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(incoming, e.Name())))
+		}
+	}
+	return err
 }
 
 func unpack(ctx context.Context, backup, incoming string) error {
@@ -126,7 +155,7 @@ func secureUnpacked(incoming string) error {
 	if err := errors.Join(os.Chown(incoming, os.Geteuid(), -1), os.Chmod(incoming, 0o700)); err != nil {
 		return err
 	}
-	for _, name := range []string{dumpFile, accountFile} {
+	for _, name := range []string{dumpFile, othersFile, grantsFile, accountFile} {
 		path := filepath.Join(incoming, name)
 		info, err := os.Lstat(path)
 		if err != nil { // checkKind says what is missing

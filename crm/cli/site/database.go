@@ -19,7 +19,7 @@ import (
 	"systole/crm/exit"
 )
 
-// This file talks to the site's database server. A dump is never loaded as root, so it cannot touch another database.
+// This file talks to the site's database server. The site's dump is never loaded as root, so it cannot touch another database.
 
 // Account is a database, and the user who owns it.
 type Account struct {
@@ -75,6 +75,11 @@ func (s Site) connect(ctx context.Context) (server, error) {
 	cfg.Passwd = s.Root.Password
 	cfg.InterpolateParams = true                                           // CREATE USER takes no placeholders
 	cfg.Params = map[string]string{"sql_mode": "'NO_ENGINE_SUBSTITUTION'"} // WordPress has zero dates
+	if s.MySQL {
+		cfg.Params["print_identified_with_as_hex"] = "ON" // for SHOW CREATE USER
+	} else {
+		cfg.Params["sql_mode"] = "'NO_ENGINE_SUBSTITUTION,NO_AUTO_CREATE_USER'" // a grant must not make an account without a password
+	}
 	cfg.Logger = &driver.NopLogger{}
 	connector, err := driver.NewConnector(cfg)
 	if err != nil {
@@ -159,8 +164,12 @@ func (s Site) client(ctx context.Context, mysql, mariadb string, as Account, arg
 
 // dump writes a consistent copy of a database to a file.
 func (s Site) dump(ctx context.Context, database, path string) error {
+	return s.dumpWith(ctx, path, "--", database)
+}
+
+func (s Site) dumpWith(ctx context.Context, path string, args ...string) error {
 	return writeLarge(path, func(w io.Writer) error {
-		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, "--single-transaction", "--routines", "--events", "--hex-blob", "--", database)
+		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, append([]string{"--single-transaction", "--routines", "--events", "--hex-blob"}, args...)...)
 		cmd.Stdout = w
 		return run(cmd)
 	})
@@ -176,13 +185,39 @@ func (s Site) load(ctx context.Context, db server, a Account, path, qualifier st
 	if err := db.create(ctx, a); err != nil {
 		return 0, err
 	}
+	collations := db.collations(ctx)
 	statements, feed := io.Pipe()
 	defer statements.Close()
-	go func() { feed.CloseWithError(adaptDump(feed, file, qualifier)) }()
-	cmd := s.client(ctx, "mysql", "mariadb", a, "--binary-mode", "--local-infile=0", "--database="+a.Database)
-	cmd.Stdin = statements
-	if err := run(cmd); err != nil {
+	go func() { feed.CloseWithError(adaptDump(feed, file, qualifier, collations...)) }()
+	if err := s.execute(ctx, db, a, statements, "--database="+a.Database); err != nil {
 		return 0, err
 	}
 	return db.makeDurable(ctx, a.Database)
+}
+
+// execute runs the statements of a dump. A row can be far longer there than in any statement that has made it, so the server
+// accepts the longest packets meanwhile.
+func (s Site) execute(ctx context.Context, db server, as Account, statements io.Reader, args ...string) (err error) {
+	const setLimit, longest = "SET GLOBAL max_allowed_packet = ", "1073741824"
+	before, err := db.column(ctx, "SELECT @@global.max_allowed_packet")
+	if err != nil {
+		return err
+	}
+	if err := db.exec(ctx, setLimit+longest); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, db.exec(context.WithoutCancel(ctx), setLimit+before[0])) }()
+	cmd := s.client(ctx, "mysql", "mariadb", as, append([]string{"--binary-mode", "--local-infile=0"}, args...)...)
+	cmd.Stdin = statements
+	return run(cmd)
+}
+
+// collations lists those of the server. Only newer releases of MariaDB have the first column, and an unlisted collation is merely replaced.
+func (db server) collations(ctx context.Context) []string {
+	const from = " FROM information_schema.collation_character_set_applicability"
+	names, err := db.column(ctx, "SELECT full_collation_name"+from)
+	if err != nil {
+		names, _ = db.column(ctx, "SELECT collation_name"+from)
+	}
+	return names
 }

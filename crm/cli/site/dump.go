@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -17,19 +18,22 @@ import (
 
 // dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
 type dumpPatterns struct {
-	header, footer, charset, sandbox, use, serverWide, definer, collation *regexp.Regexp
+	header, footer, charset, sandbox, use, serverWide, definer, collation, chatter, insert *regexp.Regexp
 }
 
 var patterns = sync.OnceValue(func() dumpPatterns {
 	return dumpPatterns{
-		header:     regexp.MustCompile(`^-- (MySQL|MariaDB) dump `),
-		footer:     regexp.MustCompile(`^-- Dump completed`),
+		header:     regexp.MustCompile(`^-- ((MySQL|MariaDB) dump |Adminer )`),
+		footer:     regexp.MustCompile(`^-- (Dump completed|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d( \w+)?\s*$)`),
 		charset:    regexp.MustCompile(`(?i)^(/\*!\d+ )?SET NAMES `),
 		sandbox:    regexp.MustCompile(`^/\*M?!999999\\-`), // a command that only MariaDB's newer clients know
 		use:        regexp.MustCompile("(?i)^USE +`?([^`;]+)"),
 		serverWide: regexp.MustCompile(`(?i)^(/\*!\d+ )?(USE |(CREATE|DROP|ALTER) (DATABASE|SCHEMA) |SET (@@)?(GLOBAL|SESSION\.SQL_LOG_BIN)|CHANGE (MASTER|REPLICATION) )`),
 		definer:    regexp.MustCompile("DEFINER=`[^`]*`@`[^`]*`"),
-		collation:  regexp.MustCompile(`\b(utf8mb[34])_(0900|uca1400)_ai_ci\b`), // the defaults of MySQL 8 and MariaDB 11, which other servers lack
+		collation:  regexp.MustCompile(`\b(utf8mb[34])_([a-z]+_)*(0900|uca1400)_\w+`), // only MySQL 8 has the former, and MariaDB the latter
+		// What a dump program says on its terminal, without having failed.
+		chatter: regexp.MustCompile(`^(Enter password: ?)?((Warning: |WARNING: |\S*(mysqldump|mariadb-dump): (\[Warning\]|Deprecated program name|Error: .* dump tablespaces)).*)?`),
+		insert:  regexp.MustCompile(`^(INSERT|REPLACE) `),
 	}
 })
 
@@ -37,12 +41,13 @@ var patterns = sync.OnceValue(func() dumpPatterns {
 // and triggers, and the state of replication. It refuses a dump that is cut short or has several databases.
 //
 // For a load under another name, qualifier is the real name of the database, which is then removed from before the names of tables.
-func adaptDump(to io.Writer, from io.Reader, qualifier string) error {
+// collations are those that this server has.
+func adaptDump(to io.Writer, from io.Reader, qualifier string, collations ...string) error {
 	in, err := plainText(from)
 	if err != nil {
 		return err
 	}
-	var a adapter
+	a := adapter{collations: collations, awaited: map[ending]bool{}}
 	if qualifier != "" {
 		name := regexp.QuoteMeta(strings.ToValidUTF8(qualifier, ""))
 		a.qualifier = regexp.MustCompile("(`" + name + "`|\\b" + name + `)\.`)
@@ -63,7 +68,7 @@ func adaptDump(to io.Writer, from io.Reader, qualifier string) error {
 			break
 		}
 	}
-	if a.awaitsFooter || a.awaitsCommit {
+	if len(a.awaited) > 0 {
 		return errors.New("the dump is incomplete: its last lines are missing; make it again")
 	}
 	return nil
@@ -95,20 +100,34 @@ func plainText(from io.Reader) (*bufio.Reader, error) {
 	return in, nil
 }
 
+// ending is what must follow in a whole dump, once its counterpart has been seen.
+type ending int
+
+const (
+	footer ending = iota
+	commit
+	oldCharset
+	unlock
+	endOfRows
+)
+
 // adapter is what the earlier lines of a dump mean for the next.
 type adapter struct {
-	database     string
-	qualifier    *regexp.Regexp
-	hasCharset   bool
-	hasTables    bool
-	awaitsFooter bool
-	awaitsCommit bool
-	skipping     bool // within a statement that is left out
-	quote        byte // that began a string which is still open
+	database   string
+	qualifier  *regexp.Regexp
+	hasCharset bool
+	hasTables  bool
+	collations []string
+	awaited    map[ending]bool
+	skipping   bool // within a statement that is left out
+	quote      byte // that began a string which is still open
 }
 
 func (a *adapter) line(line []byte) ([]byte, error) {
 	p := patterns()
+	if a.quote == 0 {
+		line = line[len(p.chatter.Find(line)):]
+	}
 	switch {
 	case a.quote != 0:
 	case a.skipping, p.serverWide.Match(line):
@@ -122,8 +141,11 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 	if !a.hasCharset && !bytes.HasPrefix(line, []byte("--")) && !utf8.Valid(line) {
 		return nil, errors.New(`the dump is not in UTF-8, and does not name its character set; add a first line such as "SET NAMES latin1;"`)
 	}
-	if p.footer.Match(line) { // a comment in a routine may have an apostrophe
-		a.awaitsFooter = false
+	if p.footer.Match(line) { // even within a string, because a comment in a routine may have an apostrophe
+		clear(a.awaited)
+	}
+	if bytes.HasPrefix(line, []byte("/*!40101 SET CHARACTER_SET_CLIENT=@OLD_")) {
+		delete(a.awaited, oldCharset)
 	}
 	var adapted []byte
 	for len(line) > 0 {
@@ -133,6 +155,7 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 			adapted = append(adapted, part...)
 		} else {
 			part = a.upToString(line)
+			a.noteEndings(part)
 			adapted = append(adapted, a.code(part)...)
 		}
 		line = line[len(part):]
@@ -144,15 +167,30 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 func (a *adapter) noteFrame(line []byte) {
 	switch {
 	case patterns().header.Match(line):
-		a.awaitsFooter = true
+		a.awaited[footer] = true
 	case patterns().charset.Match(line):
 		a.hasCharset = true
 	case bytes.HasPrefix(line, []byte("CREATE ")):
 		a.hasTables = true
 	case bytes.HasPrefix(line, []byte("START TRANSACTION;")) && !a.hasTables: // as phpMyAdmin begins
-		a.awaitsCommit = true
+		a.awaited[commit] = true
 	case bytes.HasSuffix(bytes.TrimSpace(line), []byte("COMMIT;")):
-		a.awaitsCommit = false
+		delete(a.awaited, commit)
+	case patterns().insert.Match(line):
+		a.awaited[endOfRows] = true
+	case bytes.HasPrefix(line, []byte("LOCK TABLES ")):
+		a.awaited[unlock] = true
+	case bytes.HasPrefix(line, []byte("/*!40101 SET @OLD_CHARACTER_SET_CLIENT=")): // as most tools begin
+		a.awaited[oldCharset] = true
+	}
+}
+
+func (a *adapter) noteEndings(code []byte) {
+	if bytes.ContainsRune(code, ';') {
+		delete(a.awaited, endOfRows)
+	}
+	if bytes.Contains(code, []byte("UNLOCK TABLES")) {
+		delete(a.awaited, unlock)
 	}
 }
 
@@ -188,12 +226,26 @@ func (a *adapter) upToString(text []byte) []byte {
 }
 
 func (a *adapter) code(code []byte) []byte {
-	if a.qualifier != nil {
+	if a.qualifier != nil && bytes.ContainsRune(code, '.') {
 		code = a.qualifier.ReplaceAll(code, nil)
 	}
-	code = bytes.ReplaceAll(code, []byte("utf8mb4_0900_bin"), []byte("utf8mb4_bin"))
 	code = patterns().definer.ReplaceAll(code, []byte("DEFINER=CURRENT_USER"))
-	return patterns().collation.ReplaceAll(code, []byte("${1}_unicode_520_ci"))
+	if !bytes.Contains(code, []byte("utf8mb")) { // the pattern is slow on megabytes of rows
+		return code
+	}
+	return patterns().collation.ReplaceAllFunc(code, func(name []byte) []byte { return []byte(a.collation(string(name))) })
+}
+
+// collation returns the nearest one that this server has.
+func (a *adapter) collation(name string) string {
+	charset, _, _ := strings.Cut(name, "_")
+	switch {
+	case slices.Contains(a.collations, name):
+		return name
+	case strings.HasSuffix(name, "_ci"):
+		return charset + "_unicode_520_ci"
+	}
+	return charset + "_bin"
 }
 
 func (a *adapter) noteDatabase(line []byte) error {

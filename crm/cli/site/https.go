@@ -29,6 +29,8 @@ const (
 	keyFile   = "privkey.pem"
 	// minRSABits is what OpenSSL demands. Apache exits if a reload gives it less.
 	minRSABits = 2048
+	// clockSkew is how far an authority's clock may be ahead.
+	clockSkew = 5 * time.Minute
 	// lineage is certbot's name for the certificate. The unit systole-site-renew.service looks for it.
 	lineage = "site"
 )
@@ -45,7 +47,7 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 	}
 	args := []string{
 		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(s.Names, ","),
-		"--keep-until-expiring", "--renew-with-new-domains", "--webroot", "--webroot-path", template.ChallengeDir, "--deploy-hook", "crm resource reload web",
+		s.renewalOption(options), "--renew-with-new-domains", "--webroot", "--webroot-path", template.ChallengeDir, "--deploy-hook", "crm resource reload web",
 	}
 	s.Say("Asking for a certificate for " + strings.Join(s.Names, ", ") + ".")
 	if err := run(exec.CommandContext(ctx, "certbot", append(args, options...)...)); err != nil {
@@ -91,6 +93,9 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 		return err
 	}
 	certificate, err := s.checkCertificate(dir)
+	if err == nil {
+		err = s.checkTrust(certificate)
+	}
 	if err != nil {
 		return errors.Join(exit.Errorf(exit.DataErr, "the certificate cannot be used, and nothing was changed: %w", err), os.RemoveAll(dir))
 	}
@@ -107,7 +112,30 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	if err := errors.Join(s.relink(ctx, url), s.Cluster.SetURL(ctx, url)); err != nil {
 		return err
 	}
+	if _, err := s.visit(ctx); err != nil {
+		return exit.Errorf(exit.Unsatisfied, "HTTPS is on, but visitors do not get the site: %w\nfix that, or run crm site https --off", err)
+	}
+	if err := distrust(certificate); err != nil {
+		s.Say("HTTPS is on, but clients may reject the certificate: " + err.Error() + ". To go back, run crm site https --off.")
+		return nil
+	}
 	s.Say("The site answers at " + url + "/. Its certificate is valid until " + certificate.Leaf.NotAfter.Format(time.DateOnly) + ".")
+	return nil
+}
+
+// TurnOffHTTPS serves the site without TLS again. Its certificates are kept. Each step can be repeated after a failure.
+func (s Site) TurnOffHTTPS(ctx context.Context) error {
+	url := s.plainURL()
+	if err := os.Remove(s.path(tlsDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := errors.Join(s.relink(ctx, url), s.Cluster.ReloadWeb(ctx), s.Cluster.SetURL(ctx, url)); err != nil {
+		return err
+	}
+	if _, err := s.visit(ctx); err != nil {
+		return exit.Errorf(exit.Unsatisfied, "HTTPS is off, but visitors do not get the site: %w\nremove any redirect to HTTPS from its settings, plugins and .htaccess", err)
+	}
+	s.Say("The site answers at " + url + "/. Browsers that remember the redirect to HTTPS need their cache cleared.")
 	return nil
 }
 
@@ -125,6 +153,9 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 	}
 	if time.Now().After(c.Leaf.NotAfter) {
 		return c, fmt.Errorf("it expired on %s", c.Leaf.NotAfter.Format(time.DateOnly))
+	}
+	if time.Until(c.Leaf.NotBefore) > clockSkew {
+		return c, fmt.Errorf("it is not valid before %s", c.Leaf.NotBefore.Format(time.RFC3339))
 	}
 	if key, isRSA := c.PrivateKey.(*rsa.PrivateKey); isRSA && key.N.BitLen() < minRSABits {
 		return c, fmt.Errorf("its key has fewer than %d bits", minRSABits)

@@ -2,6 +2,7 @@ package site
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -48,6 +49,13 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if err != nil {
 		return err
 	}
+	wasAdministrator := slices.Contains(reservedUsers, a.User)
+	if wasAdministrator {
+		a.User, a.Password = plainUser, rand.Text()
+	}
+	if err := a.check(); err != nil {
+		return err
+	}
 	account, err := json.Marshal(a)
 	if err != nil {
 		return err
@@ -57,14 +65,29 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 		if err := os.WriteFile(filepath.Join(incoming, accountFile), account, 0o600); err != nil {
 			return err
 		}
-		if err := run(exec.CommandContext(ctx, "cp", "--", dump, filepath.Join(incoming, dumpFile))); err != nil {
+		if err := copyDump(ctx, dump, filepath.Join(incoming, dumpFile)); err != nil {
 			return err
 		}
 		if err := run(exec.CommandContext(ctx, "cp", "-RP", "--preserve=mode,timestamps", "--", dir, docroot)); err != nil {
 			return err
 		}
+		if wasAdministrator {
+			if err := s.setLogin(docroot, a); err != nil {
+				return err
+			}
+		}
 		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":", docroot))
 	})
+}
+
+// plainUser is for a site that has logged in as the database server's administrator.
+const plainUser = "imported_site"
+
+// setLogin edits the copy of wp-config.php. Only root can reach that yet, and no link leads out of it.
+func (s Site) setLogin(tree string, a Account) error {
+	s.Say("The site logs in to its database as an administrator; the copy of wp-config.php gets the user " + a.User + " and a new password.")
+	config := replaceConstant(replaceConstant(s.configIn(tree), "DB_USER", a.User), "DB_PASSWORD", a.Password)
+	return os.WriteFile(s.configPath(tree), []byte(config), 0o640)
 }
 
 // checkDocroot returns the real path of a directory that holds all of a site.
@@ -167,6 +190,5 @@ func (s Site) accountOf(tree string, given Account) (Account, error) {
 			return Account{}, exit.Errorf(exit.Usage, "%s cannot be read from %s; specify the site's database with --db-name and --db-user", name, config)
 		}
 	}
-	a := Account{Database: settings["DB_NAME"], User: settings["DB_USER"], Password: settings["DB_PASSWORD"]}
-	return a, a.check()
+	return Account{Database: settings["DB_NAME"], User: settings["DB_USER"], Password: settings["DB_PASSWORD"]}, nil
 }

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,14 +25,45 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 	case !known && (config == "" || s.Force):
 		return nil
 	case !known:
-		return s.checkComputedPrefix(config, installedPrefixes(ctx, db, tables))
+		installed := installedPrefixes(ctx, db, tables)
+		if err := s.checkComputedPrefix(config, installed); err != nil {
+			return err
+		}
+		if prefix, known = defaultPrefix(config); !known {
+			prefix = slices.MinFunc(installed, func(a, b string) int { return len(a) - len(b) }) // a network's main site
+		}
 	case !slices.Contains(tables, prefix+"options"):
 		return fmt.Errorf("it has no table %soptions; check the site's table prefix ($table_prefix), and that this is the site's dump", prefix)
 	case hasCore && installedPrefixes(ctx, db, []string{prefix + "options"}) == nil:
 		return fmt.Errorf("its table %soptions has no siteurl, so WordPress is not installed in it; make the dump again, with the data", prefix)
 	}
-	return nil
+	if s.Force {
+		return nil
+	}
+	return checkCoreTables(ctx, db, tables, prefix, readSettings(config))
 }
+
+// checkCoreTables finds a cut in a dump that has no footer. The users come last in the alphabet.
+func checkCoreTables(ctx context.Context, db server, tables []string, prefix string, settings map[string]string) error {
+	const remedy = "make the dump again, or go on regardless with crm -F"
+	users := cmp.Or(settings["CUSTOM_USER_TABLE"], prefix+"users")
+	var core []string
+	for _, name := range contentTables {
+		core = append(core, prefix+name)
+	}
+	core = append(core, cmp.Or(settings["CUSTOM_USER_META_TABLE"], prefix+"usermeta"), users)
+	if missing := slices.DeleteFunc(core, func(table string) bool { return slices.Contains(tables, table) }); len(missing) > 0 {
+		return fmt.Errorf("it is incomplete, because it lacks %s; "+remedy, strings.Join(missing, ", "))
+	}
+	found, err := db.column(ctx, "SELECT 1 FROM "+scratch+"."+quoted(users)+" LIMIT 1")
+	if err == nil && found == nil {
+		return fmt.Errorf("it is incomplete, because %s is empty; "+remedy, users)
+	}
+	return err
+}
+
+// contentTables are those that every WordPress has, beside its options and its users.
+var contentTables = []string{"commentmeta", "comments", "postmeta", "posts", "term_relationships", "term_taxonomy", "terms"}
 
 func (s Site) checkComputedPrefix(config string, installed []string) error {
 	const remedy = "write $table_prefix = '%s'; in wp-config.php, or go on regardless with crm -F"

@@ -37,12 +37,20 @@ func TestAdaptDump(t *testing.T) {
 		compressed("DO 1;"):                                     "DO 1;",
 		compressed("DO 1;")[:20]:                                "error: line 1: unexpected EOF",
 		"DO `blog`.a, blog.b, myblog.c, 'blog.d'":               "DO a, b, myblog.c, 'blog.d'",
-		"DO '\xfc';":                   "error: line 1: the dump is not in UTF-8",
-		"START TRANSACTION;\nDO 1;":    "error: the dump is incomplete",
-		"START TRANSACTION;\nCOMMIT;":  "START",
-		"USE a;\nUSE b;":               "error: line 2: the dump has more than one database",
-		"-- MySQL dump 10.13\nDO 1;\n": "error: the dump is incomplete",
-		"\xff\xfe-\x00":                "error: the dump is in UTF-16",
+		"DO '\xfc';":                "error: line 1: the dump is not in UTF-8",
+		"START TRANSACTION;\nDO 1;": "error: the dump is incomplete",
+		"Enter password: mysqldump: [Warning] Using a password\nWarning: A partial dump\nDO 1;": "\n\nDO 1;",
+		"mysqldump: Got error: 1045":                        "mysqldump: Got error",
+		"utf8mb4_0900_as_cs utf8mb4_de_pb_0900_ai_ci":       "utf8mb4_bin utf8mb4_unicode_520_ci",
+		"/*!40101 SET @OLD_CHARACTER_SET_CLIENT=@@A */;\n":  "error: the dump is incomplete",
+		"-- Adminer 4.8.1 MySQL dump\nDO 1;\n":              "error: the dump is incomplete",
+		"-- Adminer 4.8.1\nDO 1;\n-- 2026-01-02 03:04:05\n": "-- Adminer",
+		"LOCK TABLES a WRITE;\n":                            "error: the dump is incomplete",
+		"INSERT INTO a VALUES\n(';')":                       "error: the dump is incomplete",
+		"START TRANSACTION;\nCOMMIT;":                       "START",
+		"USE a;\nUSE b;":                                    "error: line 2: the dump has more than one database",
+		"-- MySQL dump 10.13\nDO 1;\n":                      "error: the dump is incomplete",
+		"\xff\xfe-\x00":                                     "error: the dump is in UTF-16",
 	} {
 		if got := adapted(dump); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: got %q, want %q", dump, got, want)
@@ -97,6 +105,10 @@ func FuzzReadSettings(f *testing.F) {
 	f.Add(`a'); // #"\`)
 	f.Fuzz(func(t *testing.T, text string) {
 		readSettings(text)
+		replaceConstant(text, "P", "")
+		if got := readSettings(replaceConstant("define('P', 'P');", "P", text))["P"]; got != text {
+			t.Errorf("%q is written as %q", text, got)
+		}
 		if got := readSettings("define('P', '" + escape(text) + "');")["P"]; got != text {
 			t.Errorf("%q is read as %q", text, got)
 		}

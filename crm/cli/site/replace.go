@@ -40,8 +40,15 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
+	if s.DryRun {
+		return nil
+	}
 	s.Say("Stopping the web server, and replacing the site.")
-	previous, err := s.stopAndSave(ctx, db, account)
+	var previous string
+	err = s.whileSpaceLasts(ctx, func(ctx context.Context) (err error) {
+		previous, err = s.stopAndSave(ctx, db, account)
+		return err
+	})
 	if err != nil {
 		return errors.Join(err, errors.New("nothing was changed"), s.Cluster.StartWeb(context.WithoutCancel(ctx)))
 	}
@@ -51,7 +58,11 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 	s.Say("What was replaced is in " + previous + "; delete it when you no longer need it.")
 	s.upgradeRestored(ctx)
 	s.checkWordPress(ctx, db, account)
-	return s.Cluster.StartWeb(ctx)
+	others := s.loadOthers(ctx, db)
+	if err := errors.Join(others, s.Cluster.StartWeb(ctx)); err != nil {
+		return err
+	}
+	return s.tryReplaced(ctx, previous)
 }
 
 // prepare fills the incoming directory, and tries what is in it.
@@ -152,6 +163,11 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 				os.RemoveAll(previous))
 		}
 	}
+	if exists(s.path(incomingDir, othersFile)) {
+		if err := s.saveOthers(ctx, db, current, previous); err != nil {
+			return "", errors.Join(fmt.Errorf("%w, or add --only-site", err), os.RemoveAll(previous))
+		}
+	}
 	return previous, nil
 }
 
@@ -181,6 +197,11 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
 	if converted > 0 {
 		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
+	}
+	if err == nil && hadCertificate { // the content may be from before HTTPS
+		if err := s.relink(ctx, s.secureURL()); err != nil {
+			s.Say("The site's links could not be changed to HTTPS: " + err.Error() + ".")
+		}
 	}
 	if err == nil && !hadCertificate && s.HasCertificate() {
 		return s.Cluster.SetURL(ctx, s.secureURL())
@@ -213,13 +234,18 @@ const (
 
 // whileSpaceLasts cancels work that is about to fill the storage.
 func (s Site) whileSpaceLasts(ctx context.Context, work func(context.Context) error) error {
+	full := exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; delete %s*, or grow the disk", s.Dir, s.path(previousPrefix))
+	return whileRoomIn(ctx, s.Dir, full, work)
+}
+
+func whileRoomIn(ctx context.Context, dir string, full error, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		for tick := time.Tick(spaceInterval); ctx.Err() == nil; <-tick {
 			var disk unix.Statfs_t
-			if unix.Statfs(s.Dir, &disk) == nil && disk.Bavail*uint64(disk.Bsize) < reserve {
-				cancel(exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; delete %s*, or grow the disk", s.Dir, s.path(previousPrefix)))
+			if unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < reserve {
+				cancel(full)
 			}
 		}
 	}()

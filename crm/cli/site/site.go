@@ -32,6 +32,8 @@ const (
 	contentDir      = "wp-content"
 	accountFile     = "account.json"
 	dumpFile        = "database.sql"
+	othersFile      = "other-databases.sql"
+	grantsFile      = "database-accounts.sql"
 	tlsDir          = "tls"
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
@@ -47,12 +49,18 @@ type Site struct {
 	Dir, Socket string
 	// Force accepts content that may not fit the web server's configuration.
 	Force bool
+	// OnlySite keeps a restore away from the other databases, and from the owner's directories.
+	OnlySite bool
+	// DryRun ends an import or a restore when its content has been tried.
+	DryRun bool
 	// Root is the database server's administrator.
 	Root Account
 	// WordPress is the account of the distribution's WordPress. An own site keeps its account among its files.
 	WordPress   Account
 	TablePrefix string
 	Cluster     Cluster
+	// Visit requests the front page; see Visit in agents/website. With nil, a change is not tried.
+	Visit func(ctx context.Context, url, docroot string) (answered bool, err error)
 	// Say reports progress, and what the owner should know.
 	Say func(string)
 }
@@ -69,8 +77,8 @@ func (s Site) path(names ...string) string { return filepath.Join(s.Dir, filepat
 
 // Lock makes sure that this machine has the site, and that no other command works on it.
 func (s Site) Lock() (unlock func() error, err error) {
-	if !exists(s.path(databaseDir)) {
-		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site; run the command on the active machine (crm resource locate site)")
+	if !exists(s.path(databaseDir)) || !exists(s.Socket) { // a machine may mount the files without running the database
+		return nil, exit.Errorf(exit.Unavailable, "this machine does not run the site's database; run the command on the active machine (crm resource locate site)")
 	}
 	dir, err := os.Open(s.Dir)
 	if err != nil {

@@ -37,8 +37,9 @@ func (w *world) StartWeb(context.Context) error {
 func (*world) ReloadWeb(context.Context) error      { return errors.ErrUnsupported }
 func (*world) SetURL(context.Context, string) error { return errors.ErrUnsupported }
 
-func newWorld(t *testing.T) *world {
-	const program = "/usr/sbin/mariadbd"
+func newWorld(t *testing.T) *world { return newWorldWith(t, "/usr/sbin/mariadbd") }
+
+func newWorldWith(t *testing.T, program string) *world {
 	if !exists(program) || os.Getuid() != 0 {
 		t.Skip("needs root and the package mariadb-server")
 	}
@@ -49,7 +50,12 @@ func newWorld(t *testing.T) *world {
 		Dir:  t.TempDir(), Socket: filepath.Join(t.TempDir(), "s"), Root: Account{User: "root"}, Cluster: w, Say: func(text string) { t.Log(text) },
 	}
 	options := []string{"--no-defaults", "--user=root", "--datadir=" + w.path(databaseDir), "--innodb-log-file-size=8M"}
-	w.must(run(exec.Command("mariadb-install-db", append(options, "--skip-test-db")...)))
+	install := exec.Command("mariadb-install-db", append(options, "--skip-test-db")...)
+	if w.MySQL = filepath.Base(program) == "mysqld"; w.MySQL {
+		options = append(options, "--mysqlx=OFF", "--skip-log-bin")
+		install = exec.Command(program, append(options, "--initialize-insecure")...)
+	}
+	w.must(run(install))
 	mariadb := exec.CommandContext(t.Context(), program, append(options, "--skip-networking", "--socket="+w.Socket)...)
 	w.must(mariadb.Start())
 	t.Cleanup(func() { _ = mariadb.Wait() }) // it is killed
@@ -76,7 +82,10 @@ func (w *world) must(errs ...error) {
 const (
 	config = `<?php define('DB_NAME', 'my-blog'); define('DB_USER', 'me'); define('DB_PASSWORD', 'it\'s'); $table_prefix = 'x_';`
 	tables = "USE elsewhere;\nCREATE TABLE x_options (option_name CHAR(9), option_value CHAR(99)) ENGINE=MyISAM ROW_FORMAT=FIXED;\n" +
-		"CREATE TABLE x_posts (post_content TEXT) ENGINE=Aria;\nCREATE DEFINER=`gone`@`%` VIEW shown AS SELECT * FROM `my-blog`.x_posts;\n"
+		"CREATE TABLE x_posts (post_content TEXT) ENGINE=Aria;\nCREATE DEFINER=`gone`@`%` VIEW shown AS SELECT * FROM `my-blog`.x_posts;" + coreTables + "\n"
+	coreTables = "CREATE TABLE x_users SELECT 1 id; CREATE VIEW x_usermeta AS SELECT 1; CREATE VIEW x_commentmeta AS SELECT 1; " +
+		"CREATE VIEW x_comments AS SELECT 1; CREATE VIEW x_postmeta AS SELECT 1; CREATE VIEW x_terms AS SELECT 1; " +
+		"CREATE VIEW x_term_relationships AS SELECT 1; CREATE VIEW x_term_taxonomy AS SELECT 1;"
 	installed = tables + "INSERT INTO x_options VALUES ('siteurl', 'http://blog.example');\n"
 )
 
@@ -109,7 +118,7 @@ func TestReplace(t *testing.T) {
 	const first = "Grüße 𝄞 http://192.0.2.1/a http://192.0.2.10/b"
 	w.must(w.bring(first, config, tables))
 	w.serves(first)
-	if engines := w.query("SELECT engine FROM information_schema.tables WHERE table_schema = 'my-blog' AND engine > ''"); engines != "InnoDB InnoDB" {
+	if engines := w.query("SELECT engine FROM information_schema.tables WHERE table_schema = 'my-blog' AND engine > ''"); engines != "InnoDB InnoDB InnoDB" {
 		t.Errorf("the engines are %s", engines)
 	}
 	archive, cut := filepath.Join(t.TempDir(), "whole"), filepath.Join(t.TempDir(), "cut")
@@ -121,7 +130,8 @@ func TestReplace(t *testing.T) {
 		"at line 5":             w.bring("bad", config, tables+"nonsense;"),
 		"denied":                w.bring("bad", config, tables+"DELETE FROM mysql.db;"),
 		"no table y_options":    w.bring("bad", strings.Replace(config, "x_", "y_", 1), tables),
-		`database user "root"`:  w.bring("bad", strings.Replace(config, "'me'", "'root'", 1), tables),
+		"lacks x_terms":         w.bring("bad", config, tables+"DROP VIEW x_terms;"),
+		"x_users is empty":      w.bring("bad", config, tables+"DELETE FROM x_users;"),
 		"set DB_HOST":           w.bring("bad", config+"define('DB_HOST', 'db.example');", tables),
 		"--db-name":             w.bring("bad", "", tables),
 		"no site in wp_options": w.bring("bad", computed("getenv_docker('WORDPRESS_TABLE_PREFIX', 'wp_')"), installed),
@@ -146,11 +156,12 @@ func TestReplace(t *testing.T) {
 		w.must(os.RemoveAll(dir))
 	}
 	w.must(w.Restore(t.Context(), archive))
-	w.serves(first)
+	if page, _ := os.ReadFile(w.path(ownDir, "index.php")); string(page) != first {
+		t.Errorf("after a restore the file has %q", page)
+	}
 	if certificate, _ := os.Readlink(w.path(tlsDir)); certificate != "renewed" {
 		t.Errorf("after a restore the certificate is %q", certificate)
 	}
-	w.must(w.relink(t.Context(), "https://blog.example"))
 	if got := w.query("SELECT * FROM `my-blog`.shown"); got != "Grüße 𝄞 https://blog.example/a http://192.0.2.10/b" {
 		t.Errorf("with HTTPS the post is %q", got)
 	}

@@ -50,7 +50,7 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	}
 }
 
-// relink points the articles' links and pictures at the site's HTTPS address, because browsers block pictures that come without TLS.
+// relink points the articles' links and pictures at the site's address when its scheme changes: browsers block pictures that come without TLS.
 // It leaves serialised values alone, which a change of length would corrupt.
 func (s Site) relink(ctx context.Context, to string) error {
 	if err := s.SetAddress(to); err != nil {
@@ -66,8 +66,12 @@ func (s Site) relink(ctx context.Context, to string) error {
 		return err
 	}
 	defer db.Close()
+	scheme := "http://"
+	if strings.HasPrefix(to, scheme) {
+		scheme = "https://"
+	}
 	for _, name := range append([]string{s.Address}, s.Names...) {
-		from := "http://" + name
+		from := scheme + name
 		err = errors.Join(err,
 			db.exec(ctx, "UPDATE "+posts+" SET post_content = REPLACE(post_content, ?, ?) WHERE INSTR(post_content, ?)", from+"/", to+"/", from+"/"),
 			db.exec(ctx, "UPDATE "+options+" SET option_value = ? WHERE option_name IN ('home', 'siteurl') AND option_value = ?", to, from))

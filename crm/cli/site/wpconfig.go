@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// This file reads settings from a wp-config.php without running it.
+// This file reads and edits the settings of a wp-config.php without running it.
 
 const phpLiteral = `'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`
 
@@ -33,6 +33,19 @@ func readSettings(php string) map[string]string {
 		delete(settings, name)
 	}
 	return settings
+}
+
+// replaceConstant gives another value to a constant that [readSettings] has found.
+func replaceConstant(php, name, value string) string {
+	literal := "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"
+	return phpToken().ReplaceAllStringFunc(php, func(token string) string {
+		m := phpToken().FindStringSubmatch(token)
+		if m == nil || m[1] != name || m[3] == "" {
+			return token
+		}
+		at := strings.LastIndex(token, m[3])
+		return token[:at] + literal + token[at+len(m[3]):]
+	})
 }
 
 func unquote(literal string) (value string, plain bool) {

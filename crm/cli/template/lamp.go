@@ -87,6 +87,7 @@ func lampNeeds(v values) needs {
 			n.files = append(n.files, apacheTLSFile)
 		}
 		n.files = append(n.files, unitFiles...)
+		n.files = append(n.files, backupFiles(v)...)
 		n.timers = true
 		n.attribute = lampPair
 	}

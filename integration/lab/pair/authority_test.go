@@ -41,6 +41,9 @@ func (m *machines) startAuthority() authority {
 	}
 	root, err := m.try(m.a, "curl --silent --insecure --retry 6 --retry-connrefused https://10.77.0.1:15000/roots/0")
 	m.must(err)
+	for _, n := range m.Nodes {
+		m.run(n, "echo '"+root+"' >> /etc/ssl/certs/ca-certificates.crt; sync")
+	}
 	ca := authority{m, x509.NewCertPool()}
 	ca.roots.AppendCertsFromPEM([]byte(root))
 	return ca

@@ -216,9 +216,9 @@ func (s *site) bringApplication() {
 		echo 'CREATE TABLE goods SELECT "tea" AS name;' > shop.sql
 		echo '<?php echo (new mysqli("127.0.0.1", "seller", "right", "shop"))->query("SELECT * FROM goods")->fetch_row()[0];' > shop/index.php
 		echo '<?php echo $_SERVER["PATH_INFO"];' > shop/file.php
-		for password in wrong right; do echo $password | crm site import --yes --db-name shop --db-user seller shop shop.sql 2>&1; done
+		for password in wrong right; do echo $password | crm site import --yes --db-name shop --db-user seller shop shop.sql 2>&1 || echo "$password has failed"; done
 		curl -s `+url+`/ `+url+`/file.php/a/b `+url+`/.env`)
-	for _, want := range []string{"status 500", "imported and running.\ntea/a/b", "403 Forbidden"} {
+	for _, want := range []string{"status 500", "wrong has failed", "imported and running.\ntea/a/b", "403 Forbidden"} {
 		if !strings.Contains(got, want) {
 			s.Errorf("want %q in:\n%s", want, got)
 		}

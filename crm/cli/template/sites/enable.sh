@@ -7,4 +7,4 @@ htaccess=$(readlink -m {{.wordpress}}/.htaccess)
 {{end -}}
 {{end -}}
 install -d -m 755 {{.challenges}}
-[ ! -d /run/systemd/system ] || systemctl --quiet enable --now systole-site-renew.timer systole-site-cron.timer
+[ ! -d /run/systemd/system ] || systemctl --quiet enable --now systole-site-renew.timer systole-site-cron.timer{{if ne .edition "2"}} systole-site-backup.timer{{end}}

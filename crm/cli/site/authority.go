@@ -1,0 +1,77 @@
+package site
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"systole/agents/website"
+)
+
+// This file says whether clients will trust a certificate, and whether certbot's is from the authority that the owner asks for.
+
+func distrust(c tls.Certificate) error {
+	chain, err := x509.ParseCertificates(slices.Concat(c.Certificate...))
+	if err != nil {
+		return err
+	}
+	return website.Distrust(chain)
+}
+
+// checkTrust refuses what is almost surely a mistake. Any other unknown authority may be one that the site's visitors know.
+func (s Site) checkTrust(c tls.Certificate) error {
+	why := distrust(c)
+	if why == nil || s.Force {
+		return nil
+	}
+	lacksIntermediate := len(c.Certificate) == 1 && c.Leaf.IssuingCertificateURL != nil
+	present, err := tls.LoadX509KeyPair(s.path(tlsDir, chainFile), s.path(tlsDir, keyFile))
+	replacesTrusted := err == nil && distrust(present) == nil
+	if lacksIntermediate || replacesTrusted {
+		return fmt.Errorf("%w; to use it regardless, run crm -F", why)
+	}
+	return nil
+}
+
+const (
+	letsEncrypt     = "https://acme-v02.api.letsencrypt.org/directory"
+	letsEncryptTest = "https://acme-staging-v02.api.letsencrypt.org/directory"
+	certbotDefaults = "/etc/letsencrypt/cli.ini"
+)
+
+// renewalOption has certbot replace a certificate from another authority, which it would keep, and renew there.
+func (s Site) renewalOption(options []string) string {
+	renewal, err := os.ReadFile(s.path(certbotDir, "renewal", lineage+".conf"))
+	defaults, _ := os.ReadFile(certbotDefaults) // it is optional
+	if err == nil && authorityIn(asOptions(string(renewal))) != authorityIn(append(asOptions(string(defaults)), options...)) {
+		return "--force-renewal"
+	}
+	return "--keep-until-expiring"
+}
+
+// asOptions turns one of certbot's files into a command line.
+func asOptions(file string) (options []string) {
+	for line := range strings.Lines(file) {
+		name, value, _ := strings.Cut(line, "=")
+		options = append(options, "--"+strings.TrimSpace(name)+"="+strings.TrimSpace(value))
+	}
+	return options
+}
+
+func authorityIn(options []string) string {
+	authority := letsEncrypt
+	for i, option := range options {
+		switch name, value, joined := strings.Cut(option, "="); {
+		case name == "--server" && joined:
+			authority = value
+		case name == "--server" && i+1 < len(options):
+			authority = options[i+1]
+		case (name == "--staging" || name == "--test-cert") && !strings.EqualFold(value, "false"):
+			authority = letsEncryptTest
+		}
+	}
+	return authority
+}

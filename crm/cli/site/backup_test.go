@@ -1,0 +1,130 @@
+package site
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/view/sitebackup"
+)
+
+func (w *world) sql(statements string) {
+	w.Helper()
+	for statement := range strings.SplitSeq(statements, ";") {
+		w.must(w.db.exec(w.Context(), statement))
+	}
+}
+
+func (w *world) refuses(err error, want string) {
+	w.Helper()
+	if !strings.Contains(fmt.Sprint(err), want) {
+		w.Errorf("got %v, want %q", err, want)
+	}
+}
+
+// answer is what an account gets for a query.
+func (w *world) answer(as Account, query string) string {
+	out, _ := w.client(w.Context(), "mysql", "mariadb", as, "-Ne", query).CombinedOutput()
+	return strings.TrimSpace(string(out))
+}
+
+func TestEveryDatabaseComesBack(t *testing.T) {
+	t.Run("MariaDB", func(t *testing.T) { newWorld(t).losesAndRestores("SET DEFAULT ROLE clerks FOR seller@localhost") })
+	if dir := os.Getenv("SYSTOLE_MYSQL"); dir != "" {
+		t.Run("MySQL", func(t *testing.T) {
+			newWorldWith(t, dir+"/bin/mysqld").losesAndRestores("SET DEFAULT ROLE clerks TO seller@localhost")
+		})
+	}
+}
+
+func (w *world) losesAndRestores(setDefaultRole string) {
+	ctx, archive := w.Context(), w.TempDir()+"/backup"
+	w.must(w.bring("blog", config, strings.Replace(tables, "Aria", "MyISAM", 1)), os.Mkdir(w.path("shop"), 0o755))
+	w.sql("SET GLOBAL max_allowed_packet = 1048576")
+	w.sql("CREATE TABLE `my-blog`.files (data LONGBLOB); INSERT INTO `my-blog`.files VALUES (REPEAT('x', 900000));" + `
+		CREATE DATABASE shop; CREATE TABLE shop.orders SELECT 'tea' goods; CREATE DATABASE reports; CREATE VIEW reports.sold AS SELECT * FROM shop.orders;
+		CREATE ROLE clerks; GRANT SELECT ON reports.sold TO clerks; CREATE USER seller@localhost IDENTIFIED BY 'it''s'; GRANT clerks TO seller@localhost;
+		CREATE TABLE shop.gone (a INT); GRANT SELECT ON shop.gone TO seller@localhost; DROP TABLE shop.gone;
+		GRANT SELECT ON shop.* TO me@localhost; ALTER USER me@localhost IDENTIFIED BY 'of another cluster';` + setDefaultRole)
+	limit := w.query("SELECT @@global.max_allowed_packet")
+	w.must(w.Backup(ctx, archive), os.Remove(w.path("shop")))
+	w.sql("UPDATE shop.orders SET goods = 'jam'; DROP DATABASE reports; DROP DATABASE `my-blog`; DROP USER seller@localhost, me@localhost; DROP ROLE clerks")
+
+	only, dry := w.Site, w.Site
+	only.OnlySite, dry.DryRun = true, true
+	w.must(dry.Restore(ctx, archive), only.Restore(ctx, archive))
+	w.serves("blog")
+	if got := w.query("SELECT * FROM shop.orders"); got != "jam" || exists(w.path("shop")) || w.stops != 2 {
+		w.Errorf("the shop has %q, and its directory: %v; %d stops", got, exists(w.path("shop")), w.stops)
+	}
+
+	w.must(w.Restore(ctx, archive))
+	got := strings.Join([]string{
+		w.answer(Account{User: "seller", Password: "it's"}, "SELECT * FROM reports.sold"),
+		w.answer(Account{User: "me", Password: "it's"}, "SELECT * FROM shop.orders"),
+		w.query("SELECT LENGTH(data) FROM `my-blog`.files"), w.query("SELECT @@global.max_allowed_packet"),
+	}, " ")
+	if want := "tea tea 900000 " + limit; got != want {
+		w.Errorf("got %q, want %q", got, want)
+	}
+
+	replaced, _ := filepath.Glob(w.path(previousPrefix+"*", othersFile))
+	w.must(w.Restore(ctx, filepath.Dir(replaced[0])), os.Truncate(replaced[0], 1000))
+	if got := w.query("SELECT * FROM shop.orders"); got != "jam" {
+		w.Errorf("after going back, the shop has %q", got)
+	}
+	w.refuses(w.Restore(ctx, filepath.Dir(replaced[0])), "incomplete")
+}
+
+func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
+	w := newWorld(t)
+	var packed bytes.Buffer
+	archive := zip.NewWriter(&packed)
+	w.must(archive.AddFS(os.DirFS(treeOf(t, "__MACOSX/._a.sql", "a.sql="+tables+"INSERT INTO x_posts VALUES ('zip');"))), archive.Close())
+	old := treeOf(t, "dump="+packed.String(), "www/index.php=zip", "www/wp-config.php="+strings.Replace(config, "'me'", "'root'", 1))
+	w.Visit = func(context.Context, string, string) (bool, error) { return true, errors.New("status 500") }
+	w.refuses(w.Import(t.Context(), old+"/www", old+"/dump", Account{}), "visitors do not get it: status 500")
+	w.serves("zip")
+	settings := w.settingsIn(w.path(ownDir))
+	if got := w.answer(Account{User: settings["DB_USER"], Password: settings["DB_PASSWORD"]}, "SELECT USER()"); got != plainUser+"@localhost" {
+		t.Errorf("wp-config.php logs in as %q", got)
+	}
+
+	schedule := sitebackup.Schedule{Keep: 2, Directory: treeOf(t, "site-mine.tar.gz", workPrefix+"1/half", ".site-20260101-000000.tar.gz123")}
+	add := func(day int) error {
+		_, err := w.AddGeneration(t.Context(), schedule, time.Date(2026, 3, day, 0, 0, 0, 0, time.UTC))
+		return err
+	}
+	w.must(add(1), add(2), add(3))
+	w.sql("DROP TABLE `my-blog`.x_posts")
+	w.refuses(add(4), "shown")
+	schedule.Remote = true
+	w.refuses(add(5), "not mounted")
+	const want = "[- site-20260302-000000.tar.gz - site-20260303-000000.tar.gz - site-mine.tar.gz]"
+	if left, err := os.ReadDir(schedule.Directory); fmt.Sprint(left) != want {
+		t.Errorf("the directory has %v (%v), want %s", left, err, want)
+	}
+}
+
+func FuzzAuthority(f *testing.F) {
+	for command, want := range map[string]string{
+		"--agree-tos": letsEncrypt, "--test-cert": letsEncryptTest, "--server a": "a", "--server=a --server=b": "b", "--staging=False --server": letsEncrypt,
+	} {
+		if got := authorityIn(strings.Fields(command)); got != want {
+			f.Errorf("%s: got %s, want %s", command, got, want)
+		}
+	}
+	f.Add("# server = old")
+	f.Fuzz(func(t *testing.T, text string) {
+		if got := authorityIn(asOptions(text + "\nserver = last\n")); got != "last" {
+			t.Errorf("after %q: got %s", text, got)
+		}
+	})
+}

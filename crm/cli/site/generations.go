@@ -1,0 +1,77 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/nofollow"
+	"systole/crm/exit"
+	"systole/crm/view/sitebackup"
+)
+
+// This file makes the scheduled backups. It deletes an old one only after a new one is on the disk, and only by its exact name.
+
+// generation is the layout of an archive's name, in UTC.
+const generation = "site-20060102-150405.tar.gz"
+
+// IsRemote says whether a directory is on a network file system.
+func IsRemote(dir string) bool {
+	var disk unix.Statfs_t
+	remote := []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}
+	return unix.Statfs(dir, &disk) == nil && slices.Contains(remote, uint32(disk.Type))
+}
+
+// AddGeneration makes a backup in a schedule's directory, and deletes those that are no longer to be kept.
+func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, now time.Time) (archive string, _ error) {
+	dir := schedule.Directory
+	if schedule.Remote && !IsRemote(dir) {
+		return "", exit.Errorf(exit.CantCreate, "the network file system with %s is not mounted on this machine; mount it", dir)
+	}
+	if err := s.checkOutside(dir); err != nil {
+		return "", err
+	}
+	if err := nofollow.MkdirAll(dir, 0o700); err != nil {
+		return "", exit.With(exit.CantCreate, err)
+	}
+	older, err := sweep(dir)
+	if err != nil {
+		return "", err
+	}
+	archive = filepath.Join(dir, now.UTC().Format(generation))
+	if err := s.Backup(ctx, archive); err != nil {
+		return "", err
+	}
+	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })
+	for ; schedule.Keep > 0 && len(older) >= schedule.Keep; older = older[1:] {
+		err = errors.Join(err, os.Remove(older[0]))
+	}
+	return archive, err
+}
+
+// sweep removes what killed backups have left in a directory, and returns its generations, the oldest first.
+func sweep(dir string) (archives []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		pending := e.Name()[0] == '.' && isGeneration(strings.TrimRight(e.Name()[1:], "0123456789"))
+		switch {
+		case isGeneration(e.Name()):
+			archives = append(archives, path)
+		case pending, strings.HasPrefix(e.Name(), workPrefix):
+			err = errors.Join(err, os.RemoveAll(path))
+		}
+	}
+	return archives, err
+}
+
+func isGeneration(name string) bool {
+	_, err := time.Parse(generation, name)
+	return err == nil
+}

@@ -1,0 +1,201 @@
+package site
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"systole/crm/exit"
+)
+
+// This file saves and restores what the server has beside the site's database: the other databases, and the accounts. They are loaded as
+// root and unchanged, because their views and triggers may belong to any account, and use any database. Only a backup has them.
+
+// serverAccounts belong to the installation, and are in no backup.
+var serverAccounts = slices.Concat(reservedUsers, []string{"", "PUBLIC", "debian-sys-maint", "systole_agent"})
+
+func (db server) otherDatabases(ctx context.Context, own string) ([]string, error) {
+	all, err := db.column(ctx, "SHOW DATABASES")
+	return slices.DeleteFunc(all, func(name string) bool {
+		strayDirectory := strings.HasPrefix(name, "#mysql50#")
+		return name == own || strayDirectory || slices.Contains(reservedDatabases, name)
+	}), err
+}
+
+// saveOthers writes their files into a directory.
+func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string) error {
+	others, err1 := db.otherDatabases(ctx, own.Database)
+	statements, err2 := s.accountStatements(ctx, db, own)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	if len(others) > 0 {
+		args := append([]string{"--add-drop-database", "--databases", "--"}, others...)
+		if err := s.dumpWith(ctx, filepath.Join(dir, othersFile), args...); err != nil {
+			return fmt.Errorf("the other databases (%s) cannot be saved: %w; repair or drop what is broken", strings.Join(others, ", "), err)
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, grantsFile), []byte(strings.Join(append(statements, ""), ";\n")), 0o600)
+}
+
+// accountStatements create all accounts and roles, and then grant their rights. The site's own user gets only its local rights:
+// its password and its other hosts belong to the cluster on which the backup is restored.
+func (s Site) accountStatements(ctx context.Context, db server, own Account) ([]string, error) {
+	accounts, err := s.logins(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	var creations, changes []string
+	for _, a := range accounts {
+		isLocal := slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, a.host)
+		name := quoted(a.user) + "@" + quoted(a.host)
+		switch {
+		case slices.Contains(serverAccounts, a.user), a.user == own.User && !isLocal:
+			continue
+		case a.isRole:
+			name = quoted(a.user)
+			creations = append(creations, "CREATE ROLE IF NOT EXISTS "+name)
+		case a.user != own.User || a.host != "localhost":
+			shown, err := db.column(ctx, "SHOW CREATE USER "+name)
+			if err != nil {
+				return nil, err
+			}
+			creations = append(creations, creation(shown[0])...)
+			if roles := defaultRoles(shown[0]); roles != "" {
+				changes = append(changes, "ALTER USER "+name+roles)
+			}
+		}
+		grants, err := db.column(ctx, "SHOW GRANTS FOR "+name)
+		if err != nil {
+			return nil, err
+		}
+		for i, grant := range grants {
+			grants[i] = withoutPassword(grant)
+		}
+		changes = append(grants, changes...)
+	}
+	return append(creations, changes...), nil
+}
+
+// defaultRoles is the clause with which MySQL names roles that may not exist yet.
+func defaultRoles(creation string) string {
+	_, rest, found := strings.Cut(creation, " DEFAULT ROLE ")
+	if !found {
+		return ""
+	}
+	roles, _, _ := strings.Cut(rest, " REQUIRE ")
+	return " DEFAULT ROLE " + roles
+}
+
+// creation makes an account as the server has shown it, or gives an existing one that password.
+func creation(shown string) []string {
+	definition := strings.Replace(strings.TrimPrefix(shown, "CREATE USER "), defaultRoles(shown), "", 1)
+	return []string{"CREATE USER IF NOT EXISTS " + definition, "ALTER USER " + definition}
+}
+
+// withoutPassword removes what MariaDB repeats in an account's first grant.
+func withoutPassword(grant string) string {
+	rights, login, _ := strings.Cut(grant, "` IDENTIFIED ")
+	switch {
+	case login == "":
+		return grant
+	case strings.Contains(login, " WITH GRANT OPTION"):
+		return rights + "` WITH GRANT OPTION"
+	}
+	return rights + "`"
+}
+
+type login struct {
+	user, host string
+	isRole     bool // in MySQL, a role is an account like any other
+}
+
+func (s Site) logins(ctx context.Context, db server) (all []login, _ error) {
+	isRole := "BINARY is_role = 'Y'"
+	if s.MySQL {
+		isRole = "FALSE"
+	}
+	rows, err := db.QueryContext(ctx, "SELECT user, host, "+isRole+" FROM mysql.user")
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var l login
+		if err := rows.Scan(&l.user, &l.host, &l.isRole); err != nil {
+			return nil, err
+		}
+		all = append(all, l)
+	}
+	return all, rows.Err()
+}
+
+// checkOthers refuses a dump of the other databases that is cut short.
+func checkOthers(dir string) error {
+	path := filepath.Join(dir, othersFile)
+	if !exists(path) {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	const lastLines = 200
+	_, _ = file.Seek(-lastLines, io.SeekEnd) // a shorter file is read whole
+	end, err := io.ReadAll(file)
+	if err == nil && !bytes.Contains(end, []byte("\n-- Dump completed")) {
+		return exit.Errorf(exit.DataErr, "%s in the backup is incomplete; use another backup, or add --only-site", othersFile)
+	}
+	return err
+}
+
+// loadOthers comes after the site's own database, and the accounts come last, because a right to a table needs that table.
+func (s Site) loadOthers(ctx context.Context, db server) error {
+	load := func(name string, execute func(io.Reader) error) error {
+		file, err := os.Open(s.path(incomingDir, name))
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		if err := execute(file); err != nil {
+			return fmt.Errorf("the site is restored, but %s is not: %w; unpack that file from the backup, correct it, and load it as root", name, err)
+		}
+		return nil
+	}
+	return errors.Join(
+		load(othersFile, func(dump io.Reader) error { return s.execute(ctx, db, s.Root, dump) }),
+		load(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) }))
+}
+
+// Errors for rights that have outlived their column, table or routine, and for those of a site's user who has another name now.
+var staleRights = []uint16{1054, 1146, 1305, 1133, 1410}
+
+// grant runs one statement from each line, and goes on after an error. It does not quote the server, which may repeat a password's hash.
+func (db server) grant(ctx context.Context, statements io.Reader) (first error) {
+	lines := bufio.NewScanner(statements)
+	for number := 1; lines.Scan(); number++ {
+		err := db.exec(ctx, strings.TrimSuffix(lines.Text(), ";"))
+		refusal, refused := errors.AsType[*driver.MySQLError](err)
+		switch {
+		case !refused:
+			first = cmp.Or(first, err)
+		case !slices.Contains(staleRights, refusal.Number):
+			first = cmp.Or(first, fmt.Errorf("the server refuses line %d with error %d", number, refusal.Number))
+		}
+	}
+	return cmp.Or(first, lines.Err())
+}

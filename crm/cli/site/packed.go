@@ -1,0 +1,89 @@
+package site
+
+import (
+	"archive/zip"
+	"bytes"
+	"compress/bzip2"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"systole/crm/exit"
+)
+
+// This file unpacks a dump as a hosting company's panel delivers it. One in gzip stays packed until it is loaded.
+
+func copyDump(ctx context.Context, from, to string) error {
+	err := writeLarge(to, func(w io.Writer) error { return unpackDump(ctx, cancellable{ctx, w}, from) })
+	if err != nil {
+		return exit.Errorf(exit.DataErr, "%s cannot be read: %w; copy it again, or unpack it first", from, err)
+	}
+	return nil
+}
+
+func unpackDump(ctx context.Context, to io.Writer, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	first := make([]byte, 8)
+	_, _ = file.ReadAt(first, 0) // the copy reports an error
+	begins := func(magic string) bool { return bytes.HasPrefix(first, []byte(magic)) }
+	with := func(program string) error {
+		cmd := exec.CommandContext(ctx, program, "-dc")
+		cmd.Stdin, cmd.Stdout = file, to
+		return run(cmd)
+	}
+	switch {
+	case begins("PK\x03"):
+		err = unzipDump(to, path)
+	case begins("\xfd7zXZ"):
+		err = with("xz")
+	case begins("\x28\xb5\x2f\xfd"):
+		err = with("zstd")
+	case begins("BZh"):
+		_, err = io.Copy(to, bzip2.NewReader(file))
+	default:
+		_, err = io.Copy(to, file)
+	}
+	return err
+}
+
+func unzipDump(to io.Writer, path string) error {
+	archive, err := zip.OpenReader(path)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	dumps := slices.DeleteFunc(archive.File, func(f *zip.File) bool {
+		return strings.HasPrefix(f.Name, "__MACOSX/") || !strings.HasSuffix(strings.ToLower(f.Name), ".sql")
+	})
+	if len(dumps) != 1 {
+		return fmt.Errorf("it has %d files named *.sql, and must have one", len(dumps))
+	}
+	dump, err := dumps[0].Open()
+	if err != nil {
+		return err
+	}
+	defer dump.Close()
+	_, err = io.Copy(to, dump)
+	return err
+}
+
+// cancellable ends a copy with its context, as when the disk is about to be full.
+type cancellable struct {
+	ctx context.Context
+	io.Writer
+}
+
+func (c cancellable) Write(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.Writer.Write(p)
+}
