@@ -1,5 +1,14 @@
 package website
 
+import "testing"
+
+func TestHTTPS(t *testing.T) {
+	eachServer(t, func(s *site, web string) {
+		s.apply(web, "archive="+s.serveArchive())
+		s.tryCertificates()
+	})
+}
+
 // tryCertificates turns HTTPS on with chains that clients reject and accept, and off again.
 func (s *site) tryCertificates() {
 	s.sh(s.active(), "site="+url+`; host=${site#http://}; cd /tmp; exec 2>&1; set -x
