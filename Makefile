@@ -34,7 +34,7 @@ NODES      ?=
 TIME       ?= 60s
 FUZZTIME   ?= 30s
 CHECKS     ?= 10000
-LABTIME    ?= $(if $(filter pair,$(RUN)),75m,30m)
+LABTIME    ?= $(if $(filter pair,$(RUN)),75m,$(if $(filter systemd,$(RUN)),45m,30m))
 DEBIAN     ?= bookworm
 # Pacemaker's recorded decisions are not part of this project. The tests that compare with them skip where they are missing.
 RECORDED   ?= ../shared
@@ -43,6 +43,7 @@ export SYSTOLE_CASES ?= $(abspath $(CASES))
 export SYSTOLE_SPEC  ?= $(abspath $(RECORDED)/spec)
 export SYSTOLE_SCORE ?= $(abspath $(RECORDED)/tools/sched_score.py)
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+UPGRADE_ROOT = integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages)
 SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
@@ -250,7 +251,8 @@ lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nod
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
-	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \
+	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
