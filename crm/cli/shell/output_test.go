@@ -30,7 +30,7 @@ var mute = map[string]string{
 	"options":   "set sort-elements wait force",
 	"ra":        "validate",
 	"resource":  "restart cleanup refresh reload secret",
-	"site":      "import backup restore https",
+	"site":      "import backup restore https schedule",
 	"template":  "lvs-dr lvs-dr-ipv6 lvs-nat lvs-nat-one-network lvs-tun ha-lamp",
 }
 
