@@ -252,6 +252,7 @@ lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nod
 	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \
+	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
 	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/verify"
 	record "systole/crm/command"
 	"systole/crm/control/forecast"
+	"systole/crm/control/risk"
+	"systole/crm/options"
 	"systole/crm/quorum"
 )
 
@@ -70,6 +73,22 @@ func (c *call) warnOfThirdNode(ctx context.Context) {
 	for _, f := range withThirdNode(doc) {
 		c.warn("once a third node has joined, %s", f.Msg)
 	}
+	if change := dataWithThirdVote(doc, c.now()); change != "" {
+		c.warn("once a third node has joined, %s", change)
+	}
+}
+
+// dataWithThirdVote says how a majority would change the failover of a pair's unfenced data; "" if it would not.
+func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
+	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
+	_, chosen := set.Lookup("unfenced-takeover")
+	switch {
+	case len(record.NodeNames(doc)) != 2, unfenced.Data == nil, chosen, set.Fencing():
+		return ""
+	case unfenced.Everything:
+		return "takeover-deadline has no effect, and data fails over only after its stop timeouts; to shorten that, run crm cluster fencing setup witness"
+	}
+	return "data fails over after a timeout, without proof that its node is off; to keep confirming that yourself, first run crm configure property unfenced-takeover=confirm"
 }
 
 func withThirdNode(doc *cib.CIB) []verify.Finding {

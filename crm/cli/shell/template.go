@@ -201,6 +201,8 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		switch {
 		case err != nil:
 			return err
+		case task == updateSite && len(answers) == 0 && t.FurtherMachine(s.Cluster, s.Here):
+			task = applySite
 		case task == updateSite:
 			return s.update(ctx, answers)
 		case task == removeSite:
@@ -340,7 +342,7 @@ func (c *call) onPaper(ctx context.Context, site template.Site) (*cib.CIB, error
 	sh.here = sh.root
 	sh.set.force = true // what is wrong is told once, below
 	sh.use(source.Place{Kind: source.File, Path: paper})
-	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed()
+	nodes := "configure\nnode " + strings.Join(site.Members(), "\nnode ") + "\n" + site.Assumed()
 	if err := errors.Join(sh.batch(ctx, "nodes", strings.NewReader(nodes)), sh.batch(ctx, "script", strings.NewReader("up\n"+site.Script()))); err != nil {
 		return nil, err
 	}

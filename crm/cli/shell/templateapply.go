@@ -67,7 +67,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	case s.set.dryRun:
 		s.tell(site, plan)
 		return nil
-	case !slices.Contains(site.Nodes, here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
+	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || plan.LoadsOn(here):
 		s.tell(site, plan)
@@ -263,12 +263,15 @@ func (s *setup) running(ctx context.Context, site template.Site) error {
 		return err
 	}
 	now := status.Unpack(doc.Root(), s.now())
-	stopped := slices.DeleteFunc(site.Named("primitive"), func(id string) bool { // the administrator may have deleted or renamed some
+	somewhere, here := site.Awaited(s.Cluster)
+	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // the administrator may have deleted or renamed some
 		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
 	})
 	for _, n := range now.Nodes {
 		for _, r := range n.Active {
-			stopped = slices.DeleteFunc(stopped, func(id string) bool { return id == now.Resources[r].BaseID && !now.Resources[r].Failed })
+			active := &now.Resources[r]
+			counts := !active.Failed && (n.Name == s.Here || !slices.Contains(here, active.BaseID))
+			stopped = slices.DeleteFunc(stopped, func(id string) bool { return counts && id == active.BaseID })
 		}
 	}
 	if len(stopped) > 0 {

@@ -42,6 +42,11 @@ func (s *setup) update(ctx context.Context, changes map[string]string) error {
 		s.tellNext(u.Next)
 		return nil
 	}
+	if newcomers := u.Newcomers(s.Cluster); len(newcomers) > 0 {
+		s.task = applySite
+		s.tellNext(newcomers...)
+		return nil
+	}
 	s.io.Printf("The %s is up to date.\n", s.template.Noun())
 	return nil
 }

@@ -19,6 +19,9 @@ func lampRules(v values) map[string][]string {
 	}
 	code := v["docroot"] + "/{,**} r,"
 	web := []string{code, "/srv/site/{,.htaccess} r,", "/srv/site/{www,wp-content,tls}/{,**} r,", ChallengeDir + "/{,**} r,"}
+	if v.isFarm() {
+		web = append(web, "/srv/site/acme/{,**} r,")
+	}
 	php := []string{
 		code, "/srv/site/{www,wp-content,sessions,opcache}/{,**} rwk,", "/srv/site/.htaccess rwk,", "/srv/site/settings.php r,",
 		"/etc/wordpress/* r,", "/run/systole-wordpress/* r,", "/run/mysqld/mysqld.sock rw,", "owner /tmp/** rwk,",

@@ -42,7 +42,7 @@ type Managed struct {
 func (t *Template) Questions() inspect.Questions {
 	q := inspect.Questions{Template: t.key(), Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{t.activeSign()}, databases...)}
 	q.Files = append(q.Files, usualData()...)
-	q.Files = append(q.Files, debianWordPress+versionFile)
+	q.Files = append(q.Files, debianWordPress+versionFile, SubstituteSign)
 	q.Services = items(t.subject["units"])
 	q.Dirs = t.subject.directories()
 	q.Ports = []uint16{httpPort, httpsPort}

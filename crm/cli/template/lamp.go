@@ -18,7 +18,9 @@ const (
 	debianWordPress = "/usr/share/wordpress"
 	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might refuse the certificate authority.
 	ChallengeDir = "/var/www/systole-acme"
-	// databaseDir exists only on the active machine.
+	// SubstituteSign exists on the machines of a farm that mount the site, but are not active (agents/substitute).
+	SubstituteSign = "/run/resource-agents/substitutes/data.json"
+	// databaseDir exists only where the site is mounted.
 	databaseDir = "/srv/site/mysql"
 	storageMark = "/etc/systole/site/storage"
 	ownDir      = "/srv/site/www"
@@ -26,8 +28,9 @@ const (
 
 // Where distributions install the programs.
 var (
-	databases = servers.MySQL.Programs
-	webs      = map[string][]debian{
+	mysqlDriver = debian{"php-mysql", []string{"/usr/lib/php/*/mysqli.so", "/usr/lib64/php/modules/mysqli.so"}}
+	databases   = servers.MySQL.Programs
+	webs        = map[string][]debian{
 		"apache": {{"apache2", servers.Apache.Programs}, {"libapache2-mod-php", []string{"/etc/apache2/mods-enabled/php*.load"}}},
 		"nginx":  {{"nginx", servers.Nginx.Programs}, {"php-fpm", servers.PHPFPM.Programs}},
 	}
@@ -60,7 +63,7 @@ func lampNeeds(v values) needs {
 		packages: slices.Concat(webs[v["web"]], []debian{
 			{"mariadb-server", []string{v["database"]}},
 			{"php-cli", []string{"/usr/bin/php"}},
-			{"php-mysql", []string{"/usr/lib/php/*/mysqli.so", "/usr/lib64/php/modules/mysqli.so"}},
+			mysqlDriver,
 		}),
 		users:   []string{"mysql", v["web_user"]},
 		ports:   map[uint16][]string{80: webUnits},
@@ -94,6 +97,9 @@ func lampNeeds(v values) needs {
 	if isMySQL(v["database"]) {
 		n.secrets = append(n.secrets, "db test_passwd")
 	}
+	if v.isFarm() {
+		n.addresses = []string{v["share"]}
+	}
 	return n.withStorage(v)
 }
 
@@ -114,15 +120,17 @@ func lampValues(v values) values {
 		v["docroot"] = path.Join(ownDir, v["webroot"])
 		v["content"] = v["docroot"] + "/wp-content"
 	}
-	server := "/etc/apache2 /etc/php/*/apache2"
+	v["web_files"] = "/etc/apache2 /etc/php/*/apache2"
 	if v["web"] == "nginx" {
-		server = "/etc/nginx /etc/php/*/fpm /etc/systole/site/php-fpm.conf"
+		v["web_files"] = "/etc/nginx"
+		v["php_files"] = "/etc/php/*/fpm /etc/systole/site/php-fpm.conf"
 	}
+	server := strings.TrimSpace(v["web_files"] + " " + v["php_files"])
 	v["same_files"] = strings.Join([]string{server, databaseFile.path, "/etc/letsencrypt/live /etc/letsencrypt/archive"}, " ")
 	if v["storage_kind"] == "disk" {
 		v["same_files"] += " " + mirrorFile.path
 	}
-	return v
+	return farmValues(v)
 }
 
 // lampCreator is the same whichever machine asks, so that two runs at once do not both create data. If it is still open, it is the

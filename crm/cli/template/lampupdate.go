@@ -16,7 +16,8 @@ const (
 )
 
 func lampUpdating() *updating {
-	return &updating{changeable: []string{"host", "aliases", "app", "archive", "webroot"}, answers: lampAnswers, plan: lampWork}
+	return &updating{changeable: []string{"host", "aliases", "app", "archive", "webroot", "webs", "php", "directors", "share-address", "machines"},
+		answers: lampAnswers, plan: lampWork}
 }
 
 func lampAnswers(t *Template, c Cluster, changes map[string]string) (map[string]string, error) {
@@ -34,6 +35,7 @@ func lampAnswers(t *Template, c Cluster, changes map[string]string) (map[string]
 			delete(answers, name)
 		}
 	}
+	farmAnswers(c, answers, changes)
 	return answers, checkDirection(c, before, answers["app"])
 }
 
@@ -42,7 +44,7 @@ func lampWork(u Update, c Cluster) (Work, error) {
 	if u.stopsWordPress(c) {
 		w.Undo = []Step{{What: "keep the site running", Script: "crm -w resource start wordpress"}}
 	}
-	return w, nil
+	return u.farmWork(c, w)
 }
 
 func (u Update) stopsWordPress(c Cluster) bool {

@@ -42,6 +42,7 @@ func (p *planner) freeAddresses(m inspect.Machine) {
 			p.refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s", m.Node, a)
 		case slices.Contains(m.Taken, address):
 			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
+		case a == p.values["share"]: // it has a route of its own
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
 			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:

@@ -87,9 +87,9 @@ var pairs = []*Template{
 			Variable{Name: "scheduler", Meaning: "the scheduling algorithm that selects a real server", Default: "wlc", kind: scheduler, asked: never}),
 	},
 	{
-		Name: lampPair, Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server",
-		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues, storage: (*planner).lampStorage, update: lampUpdating()},
-		Variables: pairVariables(
+		Name: lampPair, Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server; can grow into a farm behind LVS",
+		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues, check: checkFarm, storage: (*planner).lampStorage, update: lampUpdating()},
+		Variables: append(pairVariables(
 			Variable{Name: "storage", Meaning: "where the database and the uploads are stored: either an NFS export, or a blank disk in each machine (mirrored by DRBD)", Default: "/dev/sdb",
 				kind: storage, asked: always,
 				found: "detected: the only blank disk of each machine", find: findDisks},
@@ -111,7 +111,7 @@ var pairs = []*Template{
 			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never, when: "app=wordpress"},
 			Variable{Name: "edition", Meaning: "the version of the template's files; --update raises it", Default: latestEdition,
 				kind: oneOf(firstEdition, secondEdition, latestEdition), asked: never, recorded: true},
-			afterCrashVariable, deadlineVariable),
+			afterCrashVariable, deadlineVariable), farmVariables...),
 	},
 }
 

@@ -19,15 +19,15 @@ import (
 
 // This file renders a site for two machines. It has too many variants to be an example with other literals, so its files are Go templates.
 
-//go:embed sites service edition1 edition2
+//go:embed sites farm service edition1 edition2
 var siteFiles embed.FS
 
 var (
-	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "service/*") })
+	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "farm/*", "service/*") })
 	// formerTexts have the files of lamp-pair's earlier editions in place of today's.
 	formerTexts = map[string]func() *text.Template{
-		firstEdition:  sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition2/*", "edition1/*") }),
-		secondEdition: sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition2/*") }),
+		firstEdition:  sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "farm/*", "edition2/*", "edition1/*") }),
+		secondEdition: sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "farm/*", "edition2/*") }),
 	}
 )
 
@@ -35,6 +35,7 @@ func parseTexts(patterns ...string) *text.Template {
 	functions := text.FuncMap{"split": items, "host": host, "mysql": isMySQL, "script": fencesetup.ScriptText}
 	functions["private"] = privatePatterns
 	functions["members"] = membersIn
+	functions["places"] = values.places
 	functions["id"] = idPart
 	functions["words"] = func(list string) string { return strings.Join(items(list), " ") }
 	functions["uuid"] = uuidOf
@@ -131,6 +132,8 @@ func (t *Template) pairSite(s *settings, today string) (Site, error) {
 // Price says what happens when a machine fails, and what that may cost.
 func (s Site) Price(c Cluster) string {
 	v := s.values.with("voters", fmt.Sprint(min(c.Voters, 3)))
+	policy, chosen := c.Options.Lookup("unfenced-takeover")
+	v["confirms"] = fmt.Sprint(c.Voters > 2 && (policy == "confirm" || !chosen && v.further() != nil))
 	v["tiebreaker"] = s.tiebreaker(c)
 	return strings.TrimSpace(v.render("price.txt"))
 }

@@ -78,7 +78,7 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 	for _, a := range n.addresses {
 		q.Addresses = append(q.Addresses, netip.MustParseAddr(a))
 	}
-	return q
+	return s.values.farmQuestions(q)
 }
 
 // Loaded says whether the cluster has a site that was made with this template.
@@ -107,11 +107,14 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 	for _, m := range c.Machines {
 		p.prepare(m)
 	}
+	p.farm()
 	switch {
 	case p.plan.Loaded:
 		p.unchanged()
 	case s.template.Name == serviceName:
 		p.handOver()
+	case s.template.Name == lampPair:
+		p.plan.Properties = append(p.plan.Properties, s.crashSettings(c, s.values["after_crash"] == "wait")...)
 	}
 	return p.plan, p.err()
 }

@@ -74,11 +74,13 @@ func mirrorFileOf(name string) siteFile {
 	return siteFile{name: "site.res", path: "/etc/drbd.d/systole-" + name + ".res", check: "drbdadm dump " + name}
 }
 
+var nfsClient = debian{"nfs-common", []string{"/sbin/mount.nfs"}}
+
 func (n needs) withStorage(v values) needs {
 	mkfs := debian{"e2fsprogs", []string{"/sbin/mkfs.ext4"}}
 	switch v["storage_kind"] {
 	case "nfs":
-		n.packages = append(n.packages, debian{"nfs-common", []string{"/sbin/mount.nfs"}})
+		n.packages = append(n.packages, nfsClient)
 		n.hosts = append(n.hosts, v["storage_server"]+":2049")
 	case "shared":
 		n.packages = append(n.packages, mkfs)

@@ -214,6 +214,7 @@ func (t *Template) Choose(answers map[string]string, c Cluster, question Questio
 	}
 	if !t.Loaded(c) {
 		delete(saved, "edition")
+		delete(saved, "machines") // see findPlaces
 	}
 	for _, v := range t.Variables {
 		if !s.uses(v) {

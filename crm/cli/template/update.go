@@ -56,6 +56,9 @@ func (t *Template) Update(c Cluster, node string, changes map[string]string, tod
 			return Update{}, exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest", name, strings.Join(t.Changeable(), ", "))
 		}
 	}
+	if t.FurtherMachine(c, node) {
+		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not one of the pair; run this command on the active machine (crm resource locate site)", node)
+	}
 	here, _ := c.machine(node)
 	if here.Answers == "" || !t.Loaded(c) {
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s", node, t.Noun(), t.Command("--apply"))
@@ -91,7 +94,8 @@ func (t *Template) activeSign() string {
 
 func (t *Template) isActive(m inspect.Machine) bool {
 	_, mounted := m.Files[t.activeSign()]
-	return mounted
+	_, substitutes := m.Files[SubstituteSign]
+	return mounted && !(substitutes && t.Name == lampPair)
 }
 
 func (s Site) peerOf(node string) string {
@@ -173,7 +177,7 @@ func (u Update) Plan(c Cluster) (Work, error) { return u.To.template.pair.update
 
 // Warnings are what a person should know before agreeing.
 func (u Update) Warnings(c Cluster) []string {
-	return append(u.To.serviceWarnings(c), u.conversionWarnings(c)...)
+	return slices.Concat(u.To.serviceWarnings(c), u.conversionWarnings(c), u.farmWarnings(c))
 }
 
 // Nodes are the statements that give the nodes the attribute which a first edition lacks.

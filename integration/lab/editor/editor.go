@@ -10,6 +10,7 @@ package editor
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func New(base string, who Account, patience time.Duration) *Editor {
 	return &Editor{base: strings.TrimSuffix(base, "/"), who: who, patience: patience, http: &http.Client{
 		Jar: jar,
 		// Each request opens a new connection, as a visitor does after a fail-over.
-		Transport: &http.Transport{DisableKeepAlives: true},
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 		CheckRedirect: func(_ *http.Request, via []*http.Request) error {
 			if via[0].Method != http.MethodGet || len(via) > 3 {
 				return http.ErrUseLastResponse // do not follow it: the target says whether a form succeeded

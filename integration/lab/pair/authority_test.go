@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,9 +51,11 @@ func (m *machines) startAuthority() authority {
 }
 
 // serial returns the number of the site's certificate, which must be valid.
-func (ca authority) serial() string {
+func (ca authority) serial() string { return ca.serialAt(address) }
+
+func (ca authority) serialAt(server netip.Addr) string {
 	ca.Helper()
-	conn, err := tls.Dial("tcp", address.String()+":443", &tls.Config{ServerName: hostName, RootCAs: ca.roots})
+	conn, err := tls.Dial("tcp", server.String()+":443", &tls.Config{ServerName: hostName, RootCAs: ca.roots})
 	ca.must(err)
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()

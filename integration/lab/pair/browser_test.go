@@ -53,11 +53,18 @@ func (o *owner) visit(path, condition string) {
 	o.await(condition)
 }
 
+// canvas is the document with the article, which newer editors put into a frame.
+const canvas = "(document.querySelector('iframe[name=editor-canvas]')?.contentDocument ?? document)"
+
+func find(selector string) string {
+	return fmt.Sprintf("(document.querySelector(%[1]q) ?? %s.querySelector(%[1]q))", selector, canvas)
+}
+
 func shows(text string) string { return fmt.Sprintf("document.body.innerText.includes(%q)", text) }
 
 func (o *owner) click(selector string) {
 	o.Helper()
-	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	element := find(selector)
 	o.await(element)
 	o.do(element + ".click()")
 }
@@ -71,7 +78,7 @@ func (o *owner) shot(name string) {
 // choose puts a file into a form. url is JavaScript for a data URL with its content.
 func (o *owner) choose(selector, name, url string) {
 	o.Helper()
-	input := fmt.Sprintf("document.querySelector(%q)", selector)
+	input := find(selector)
 	o.await(input)
 	o.must(o.page.Eval(fmt.Sprintf(`fetch(%s).then(r => r.blob()).then(blob => {
 		const chosen = new DataTransfer(), input = %s;
@@ -138,11 +145,11 @@ const (
 		pen.fillStyle = 'gold'; pen.arc(140, 70, 50, 0, 7); pen.fill();
 		return canvas.toDataURL();
 	})()`
-	showsPicture = "document.querySelector('.wp-block-image img[src*=uploads]')?.naturalWidth == 280"
+	showsPicture = canvas + ".querySelector('.wp-block-image img[src*=uploads]')?.naturalWidth == 280"
 )
 
 func (o *owner) openEditor(path string) {
-	o.visit(path, "document.querySelector('.editor-post-title')")
+	o.visit(path, find(".editor-post-title"))
 	o.do("wp.data.dispatch('core/preferences').setDefaults('core/edit-post', {welcomeGuide: false})") // a preference would be lost when they load
 	o.await("!document.querySelector('.edit-post-welcome-guide')")
 }
@@ -152,7 +159,7 @@ func (o *owner) addBlock(kind string) {
 }
 
 func (o *owner) typeInto(selector, text string) {
-	element := fmt.Sprintf("document.querySelector(%q)", selector)
+	element := find(selector)
 	o.await(element)
 	o.do(element + ".focus()")
 	o.must(o.page.Type(text))

@@ -103,7 +103,7 @@ func Commands(block string) (all []Typed) {
 	return all
 }
 
-var onMachine = regexp.MustCompile(`\bon ([a-z])\b`)
+var onMachine = regexp.MustCompile(`\bon ([a-z]\d?)\b`)
 
 // Token finds a token for joining in what a command has printed.
 var Token = regexp.MustCompile(`systole1-\S+`).FindString

@@ -12,6 +12,7 @@
 package story
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ type Site struct {
 	*stage.Cluster
 	Name    string     // the title of the table
 	Address netip.Addr // the address that the editor and the visitors use
+	URL     string     // the site's own, if it is not that of the Address
 	// Inner are the other addresses for which never two machines may answer.
 	Inner []netip.Addr
 	// Services are the services that never two of the Keepers may run at the same time.
@@ -76,7 +78,7 @@ type Story struct {
 func Begin(t *testing.T, site Site) *Story {
 	t.Helper()
 	s := &Story{T: t, Site: site, began: time.Now()}
-	s.Diary = editor.NewDiary(editor.New("http://"+site.Address.String(), site.Account, site.Lab.Long(editor.Patience)))
+	s.Diary = editor.NewDiary(editor.New(cmp.Or(site.URL, "http://"+site.Address.String()), site.Account, site.Lab.Long(editor.Patience)))
 	watching := t.Context()
 	writing, rest := context.WithCancel(t.Context())
 	s.rest = rest

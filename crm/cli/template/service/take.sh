@@ -22,10 +22,6 @@ Wants=$(systemctl show --value --property=Id {{.Umbrella}})
 END
 {{- end}}{{end}}
 {{- if eq .exports_any "yes"}}
-# Whenever this unit starts or stops, it removes the cluster's exports. Debian's package restarts it under the second name.
-systemctl --quiet --no-reload mask nfs-server nfs-kernel-server
-systemctl stop nfsdcld || true
-# An upgrade of Debian's package would replace the table of exports with an empty file.
-! command -v dpkg-divert >/dev/null || dpkg-divert --quiet --local --no-rename --add /var/lib/nfs/etab
+{{template "mask NFS"}}
 {{- end}}
 systemctl daemon-reload

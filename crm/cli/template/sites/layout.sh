@@ -34,3 +34,6 @@ if [ ! -e settings.php ]; then
 		'// The database, the table prefix and the URL are parameters of the resource wordpress, and cannot be set here.' >settings.php
 fi
 {{- end}}
+{{- if .farm}}
+{{template "shared.sh" .}}
+{{- end}}

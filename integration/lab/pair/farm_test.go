@@ -1,0 +1,215 @@
+package pair
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/editor"
+	"systole/integration/lab/stage"
+	"systole/integration/lab/story"
+	releases "systole/integration/namespaces/stage"
+)
+
+// These tests follow docs/operating/farm.md.
+
+// secondRelease is 1.1.0.
+const secondRelease = "6f01983f"
+
+// TestFarmGrowsFromAnOldPair takes a site of 1.1.0 to three web machines, of which the third has no fence device, and back.
+func TestFarmGrowsFromAnOldPair(t *testing.T) {
+	needDebian(t)
+	old, err := releases.Released(secondRelease)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := farmMachines(t, "apache2")
+	c := m.add("c", "apache2")
+	m.boot("rm /usr/sbin/nginx; [ $(hostname) = c ] || cp /outside" + old + "/* /usr/sbin/" + offline)
+	pair := []*lab.Node{m.a, m.b}
+	template := m.form()
+	m.addFenceDevice()
+	ca := m.startAuthority()
+	m.apply(template, "app=wordpress host="+hostName+" address="+address.String())
+	m.healthyOn(m.a)
+	m.follow(m.recipe("Turn on HTTPS", 0))
+	f := farm{machines: m, url: "https://" + hostName, account: editor.Account{User: "admin", Password: m.adminPassword()}}
+	author := editor.New(f.url, f.account, commandTime)
+	m.must(author.Login(t.Context()))
+	first, err := author.Post(t.Context(), "The first year", "Written on the pair", 0)
+	m.must(err)
+
+	for _, n := range pair {
+		m.run(n, "dpkg -i systole_*.deb")
+	}
+	m.run(m.a, "echo '"+greeting+"' >> /srv/site/settings.php")
+	m.run(m.a, "crm template lamp-pair --update --yes app=upstream archive="+m.archive())
+	m.run(m.b, "crm template lamp-pair --update --yes")
+	f.follow("Put the standby to work")
+	f.servedBy(pair...)
+	m.a.PowerCut()
+	f.servedBy(m.b)
+	m.must(m.a.Boot(t.Context()))
+	f.healthyOn(m.a)
+	f.follow("Add a machine")
+	f.servedBy(m.Nodes...)
+	m.checkStandby()
+	f.refusesStrangers()
+	f.locksSessions()
+	f.compareThroughput()
+	m.run(m.a, "for i in 1 2 3 4 5 6; do curl -fsk -m 20 https://"+address.String()+"/machine.php?wait=1 & done | sort -u | grep -c . | grep 3")
+	renewed := ca.renew(m.a)
+	for _, n := range m.Nodes {
+		if ca.serialAt(n.Addr) != renewed {
+			t.Errorf("%s does not have the renewed certificate", n.Name)
+		}
+	}
+
+	o := m.logIn(f.url, f.account.Password)
+	o.prettyPermalinks()
+	o.installExtensions()
+	m.until(m.a, "sleep 2; grep cli /srv/site/www/wp-content/task")
+	o.writeArticle()
+	s := f.begin("a farm of three")
+	s.Play(f.unfencedCut("web machine", c))
+	s.Play(s.PowerCut("standby", m.b, farmAim))
+	s.Play(s.PowerCut("active machine", m.a, farmAim))
+	s.Play(s.Standby(m.b, farmAim))
+	s.End()
+	o.carryOn()
+
+	f.healthyOn(m.a)
+	m.run(m.a, "crm cluster drill --yes")
+	m.refused(m.b, "crm site backup b.tar.gz", "on the active machine")
+	m.run(m.a, "crm site backup site.tar.gz; rm -r /srv/site/www/wp-content/uploads; mariadb wordpress -e 'DELETE FROM wp_posts'")
+	m.run(m.a, "crm site restore --yes site.tar.gz")
+	f.servedBy(m.Nodes...)
+	o.readArticle()
+	f.follow("Go back to the pair")
+	f.servedBy(m.a)
+	m.checkStandby()
+	for _, n := range m.Nodes {
+		m.run(n, "! { grep ' nfs4 ' /proc/mounts || ip address show lo | grep "+address.String()+" || pgrep systole-relay; }")
+	}
+	o.readArticle()
+	o.visit(fmt.Sprint("/?p=", first), shows("Written on the pair")+" && window.wpadminbar")
+	o.shot("pair-again")
+}
+
+// TestFarmWithSeparateRoles has eight machines, and no fencing.
+func TestFarmWithSeparateRoles(t *testing.T) {
+	m := farmMachines(t, "nginx")
+	for _, name := range []string{"w1", "w2", "p1", "p2", "d1", "d2"} {
+		m.add(name)
+	}
+	m.boot("rm /usr/sbin/apache2" + offline)
+	m.form()
+	for _, n := range m.Nodes[2:] {
+		m.run(n, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --start")
+	}
+	m.must(m.AwaitMembers(t.Context(), m.a, len(m.Nodes)))
+	f := farm{machines: m, url: "http://" + address.String()}
+	answers := " after-crash=wait archive=" + m.archive() + " address=" + address.String()
+	for _, c := range f.recipe("Separate the roles") {
+		m.run(m.node(c.On), c.Command+" --yes"+answers)
+		answers = ""
+	}
+	f.account = editor.Account{User: "admin", Password: m.adminPassword()}
+	f.healthyOn(m.a)
+	f.servedBy(m.node("p1"), m.node("p2"))
+	m.checkStandby()
+
+	s := f.begin("a farm with separate roles")
+	s.Play(f.unfencedCut("web machine", m.node("w1")))
+	s.Play(f.unfencedCut("PHP machine", m.node("p1")))
+	s.Play(f.unfencedCut("director", s.Active("vip")))
+	s.Play(story.Fault{Name: "power cut, active machine, confirmed by a person", Mend: m.a.Boot, Harm: func(context.Context) error {
+		m.a.PowerCut()
+		m.until(m.b, "sleep 2; crm status | grep 'Bring the node back'")
+		m.kept(m.b, "! grep ro:Primary /proc/drbd")
+		proven := time.Now()
+		m.run(m.b, "stonith_admin --confirm a")
+		s.Eventually("a write", func(context.Context) bool { return s.Diary.Comments.Since(proven) > 0 })
+		t.Logf("writes resume %.1f s after the confirmation", time.Since(proven).Seconds())
+		return nil
+	}})
+	s.End()
+
+	m.run(m.b, "crm template lamp-pair --update --yes webs=none php=none directors=none")
+	m.run(m.a, "crm template lamp-pair --update --yes")
+	f.servedBy(m.b)
+	m.checkStandby()
+}
+
+// farmAim includes the lab's fence device, and PHP's first page on a slow machine.
+var farmAim = story.Targets{Writes: 10 * time.Second}
+
+func farmMachines(t *testing.T, web string) *machines {
+	m := newMachines(t, web, "nfs-server")
+	m.DetectWithin = m.Lab.DetectWithin(3 * time.Second)
+	for _, n := range m.Nodes {
+		m.blankDisk(n, 640)
+	}
+	return m
+}
+
+// archive is upstream's WordPress, as the machines see it.
+func (m *machines) archive() string { return "/outside" + os.Getenv("SYSTOLE_WORDPRESS") }
+
+// farm is a running site.
+type farm struct {
+	*machines
+	url     string
+	account editor.Account
+}
+
+func (f farm) recipe(heading string) []stage.Typed {
+	page, err := os.ReadFile("../../../docs/operating/farm.md")
+	f.must(err)
+	blocks, err := stage.Steps(strings.ReplaceAll(string(page), "192.0.2.11", f.a.Addr.String()), heading)
+	f.must(err)
+	return stage.Commands(blocks[0])
+}
+
+func (f farm) follow(heading string) {
+	commands := f.recipe(heading)
+	f.Logf("%s: %d commands", heading, len(commands))
+	f.machines.follow(slices.DeleteFunc(commands, func(c stage.Typed) bool { return strings.Contains(c.Command, "systole_*.deb") }))
+}
+
+func (f farm) healthyOn(n *lab.Node) {
+	f.Helper()
+	f.until(n, "sleep 2; grep UpToDate/UpToDate /proc/drbd; crm health")
+	f.run(n, "grep ro:Primary /proc/drbd || { crm -w resource move site "+n.Name+"; crm -w resource clear site; }")
+	f.until(n, "sleep 2; crm health")
+}
+
+// farmPace leaves this computer the time for many machines.
+var farmPace = editor.Pace{Post: 4 * time.Second, Picture: 2, Comment: 600 * time.Millisecond, Writers: 4, Visit: time.Second, Visitors: 2}
+
+func (f farm) begin(name string) *story.Story {
+	return story.Begin(f.T, story.Site{
+		Cluster: f.Cluster, Name: name, Address: address, URL: f.url, Keepers: []*lab.Node{f.a, f.b},
+		Account: f.account, Installed: true, Pace: farmPace, Services: []story.Service{story.Primary()},
+		Repaired: func(context.Context) error {
+			_, err := f.try(f.a, "sleep 2; grep ds:UpToDate/UpToDate /proc/drbd; crm health")
+			return err
+		},
+	})
+}
+
+// unfencedCut cuts the power of a machine that has no fence device. It must end up simply offline.
+func (f farm) unfencedCut(role string, n *lab.Node) story.Fault {
+	return story.Fault{Name: "power cut, " + role, Targets: farmAim, Mend: n.Boot, Harm: func(context.Context) error {
+		n.PowerCut()
+		f.Logf("without the %s, new requests fail for %.2f s", role, f.failingFor().Seconds())
+		f.until(f.a, "sleep 2; crm health | grep 'Node "+n.Name+" is offline'")
+		f.run(f.a, "crm_resource --wait; crm health || [ $? = 1 ]")
+		return nil
+	}}
+}

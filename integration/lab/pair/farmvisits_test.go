@@ -1,0 +1,141 @@
+package pair
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/editor"
+)
+
+// This file judges a farm from the outside.
+
+// machinePage uses the database, keeps its worker for a while, and names its machine or counts in a session.
+const machinePage = `<?php
+$account = json_decode('ACCOUNT');
+new mysqli(rand(0, 1) ? 'localhost' : '127.0.0.1', $account->user, $account->password);
+if (isset($_GET['count'])) {
+	session_id('shared');
+	session_start();
+	$_SESSION['n'] = ($_SESSION['n'] ?? 0) + 1;
+}
+usleep(($_GET['wait'] ?? 0) * 1000000);
+echo $_SESSION['n'] ?? gethostname(), "\n";`
+
+func (f farm) ask(base, query string, patience time.Duration) string {
+	page, err := editor.New(base, f.account, patience).Read(f.Context(), "/machine.php?"+query)
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	return strings.TrimSpace(string(page))
+}
+
+// askTogether returns the different answers to many requests at once.
+func (f farm) askTogether(many int, query string) []string {
+	answers := make([]string, many)
+	var all sync.WaitGroup
+	for i := range answers {
+		all.Go(func() { answers[i] = f.ask(f.url, query, 30*time.Second) })
+	}
+	all.Wait()
+	return slices.Compact(slices.Sorted(slices.Values(answers)))
+}
+
+// servedBy waits until PHP runs on exactly these machines.
+func (f farm) servedBy(nodes ...*lab.Node) {
+	f.Helper()
+	if f.a.Running() {
+		f.run(f.a, "[ ! -d /srv/site/www ] || sed \"s|ACCOUNT|$(cat /srv/site/account.json)|\" >/srv/site/www/machine.php <<'END'\n"+machinePage+"\nEND")
+	}
+	began := time.Now()
+	for tick := time.Tick(time.Second); ; <-tick {
+		got := f.askTogether(9, "wait=0.3")
+		if fmt.Sprint(got) == fmt.Sprint(nodes) {
+			f.Logf("served by %s after %.1f s", got, time.Since(began).Seconds())
+			return
+		}
+		if time.Since(began) > commandTime/2 {
+			f.must(fmt.Errorf("the site is served by %s, want %s", got, nodes))
+			return
+		}
+	}
+}
+
+func (f farm) locksSessions() {
+	const requests = 9
+	if got := f.askTogether(requests, "count&wait=0.1"); strings.Join(got, "") != "123456789" {
+		f.Errorf("%d requests of one session have counted %s", requests, got)
+	}
+}
+
+// refusesStrangers asks from an address that belongs to no machine.
+func (f farm) refusesStrangers() {
+	f.run(f.node("c"), `share=$(crm resource param share-ip show ip)
+		ip netns add stranger; ip link add out link eth0 netns stranger type macvlan mode bridge
+		stranger() { ip netns exec stranger "$@"; }
+		stranger sh -ec "ip link set out up; ip address add 10.77.0.99/24 dev out; ip route add $share dev out"
+		greeting="head -c 40 </dev/tcp/$share/3307 | wc -c"
+		[ $(bash -c "$greeting") = 40 ]; [ "$(stranger bash -c "$greeting" 2>&1)" = 0 ]
+		stranger mount -t nfs4 -o vers=4.1,retry=0 $share:/ /mnt 2>&1 | grep -E 'denied|No such|not permitted'
+		ip netns delete stranger`)
+	if conn, err := net.DialTimeout("tcp", f.a.Addr.String()+":3306", time.Second); err == nil {
+		said, _ := io.ReadAll(io.LimitReader(conn, 20))
+		conn.Close()
+		f.Errorf("the database greets the network: %q", said)
+	}
+}
+
+// compareThroughput limits each machine to four workers, which a page keeps for a second.
+func (f farm) compareThroughput() {
+	const file, activate = "/etc/apache2/conf-enabled/few.conf", "; crm cluster copy --yes; crm resource reload web"
+	f.run(f.a, "printf '%s\\n' 'MaxRequestWorkers 4' 'StartServers 4' 'MinSpareServers 4' >"+file+activate)
+	f.servedBy(f.Nodes...)
+	one, three := f.pagesPerSecond("https://"+f.node("c").Addr.String(), 8), f.pagesPerSecond(f.url, 24)
+	f.Logf("one machine serves %.2f pages a second, and three serve %.2f: %.2f times as many", one, three, three/one)
+	if three < 2*one {
+		f.Error("three machines do not even serve twice as many pages as one")
+	}
+	f.run(f.a, "rm "+file+activate)
+}
+
+func (f farm) pagesPerSecond(base string, visitors int) float64 {
+	const span = 20 * time.Second
+	var pages atomic.Int64
+	var all sync.WaitGroup
+	end := time.Now().Add(span)
+	for range visitors {
+		all.Go(func() {
+			for tick := time.Tick(100 * time.Millisecond); time.Now().Before(end); <-tick {
+				if !strings.HasPrefix(f.ask(base, "wait=1", span), "error") && time.Now().Before(end) {
+					pages.Add(1)
+				}
+			}
+		})
+	}
+	all.Wait()
+	return float64(pages.Load()) / span.Seconds()
+}
+
+// failingFor returns when the last request began that failed, of those in the next ten seconds.
+func (f farm) failingFor() time.Duration {
+	const every = 200 * time.Millisecond
+	failedAt := make([]time.Duration, 10*time.Second/every)
+	var all sync.WaitGroup
+	began, tick := time.Now(), time.Tick(every)
+	for i := range failedAt {
+		all.Go(func() {
+			if at := time.Since(began); strings.HasPrefix(f.ask(f.url, "", f.Lab.Long(3*time.Second)), "error") {
+				failedAt[i] = at + every
+			}
+		})
+		<-tick
+	}
+	all.Wait()
+	return slices.Max(failedAt)
+}
