@@ -45,10 +45,9 @@ func TestExampleOfGFS2(t *testing.T) {
 func TestExampleOfHALAMP(t *testing.T) {
 	dir := "../../../conf/examples/"
 	six := []string{"director-a", "director-b", "web-1", "web-2", "store-a", "store-b"}
-	errs := load(t, six, dir+"ha-lamp/fencing.crm", dir+"ha-lamp/site.crm") + load(t, append(six, "app-1", "app-2"), dir+"ha-lamp/fencing.crm", dir+"ha-lamp-split/site.crm")
+	errs := load(t, six, dir+"ha-lamp/fencing.crm", dir+"ha-lamp/site.crm")
 	for line := range strings.Lines(errs) {
-		leftToTheReader := strings.Contains(line, "no fence device can switch off app-") // see the README
-		if !missingPackage(line) && !leftToTheReader {
+		if !missingPackage(line) {
 			t.Error(line)
 		}
 	}
@@ -57,7 +56,7 @@ func TestExampleOfHALAMP(t *testing.T) {
 // The variants of the site on three machines load and verify.
 func TestExamplesOfThree(t *testing.T) {
 	files, err := filepath.Glob("../../../conf/examples/ha-lamp-three/*.crm")
-	if err != nil || len(files) < 4 {
+	if err != nil || len(files) < 3 {
 		t.Fatalf("%d examples: %v", len(files), err)
 	}
 	for _, example := range files {

@@ -461,7 +461,7 @@ func FuzzPairAnswers(f *testing.F) {
 						if name == "clients" { // they are quoted wherever they are used
 							value = strings.ReplaceAll(value, "*", "any")
 						}
-						if name == "same_files" { // fixed patterns
+						if strings.HasSuffix(name, "_files") { // fixed patterns
 							continue
 						}
 						if strings.ContainsAny(value, "\"'`$;&|<>(){}\\#*\n") || strings.HasPrefix(value, "-") {

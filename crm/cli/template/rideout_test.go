@@ -50,7 +50,7 @@ func TestWhatTemplatesMoveBeforeFencing(t *testing.T) {
 func TestWhatExamplesMoveBeforeFencing(t *testing.T) {
 	const dir = "../../../conf/examples/"
 	want := map[string]string{
-		"ha-lamp": "lvs vip", "ha-lamp-split": "lvs vip", "ha-lamp-three": "lvs vip", "lamp-3node.crm": "site-vip",
+		"ha-lamp": "lvs vip", "ha-lamp-three": "lvs vip", "lamp-3node.crm": "site-vip",
 		"lvs-dr": "lvs vip", "lvs-dr-ipv6": "lvs vip", "lvs-tun": "lvs vip", "lvs-nat": "gateway lvs vip", "lvs-fullnat": "local-1 local-2 lvs vip",
 		"vip-nginx.crm": "vip web", "web-clone.crm": "vip",
 	}

@@ -2,8 +2,6 @@ package lamp
 
 import (
 	"context"
-	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -34,27 +32,14 @@ func TestLamp(t *testing.T) {
 		three.Play(t, l)
 		return
 	}
-	s, story := inService(t, l, example)
+	s, story := inService(t, l)
 	s.play(story)
 	story.End()
 }
 
-// fullEnv is 1 to test all variants, which takes long.
-const fullEnv = "SYSTOLE_LAB_FULL"
-
-// TestLampSplit tests the variant in which nginx and php-fpm run on different machines.
-func TestLampSplit(t *testing.T) {
-	if os.Getenv(fullEnv) != "1" {
-		t.Skip("PHP on machines of its own takes some 5 minutes: make lab-full")
-	}
-	s, story := inService(t, lab.New(t), example, split)
-	s.playSplit(story)
-	story.End()
-}
-
-func inService(t *testing.T, l *lab.Lab, examples ...string) (*site, *story.Story) {
+func inService(t *testing.T, l *lab.Lab) (*site, *story.Story) {
 	t.Helper()
-	s, err := newSite(l, examples...)
+	s, err := newSite(l)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,15 +81,4 @@ func (s *site) play(t *story.Story) {
 		t.Play(t.Standby(n, storeLost))
 	}
 	t.Play(t.ColdStart(story.Targets{}))
-}
-
-// playSplit injects the faults of machines that run nginx or php-fpm, but not both.
-func (s *site) playSplit(t *story.Story) {
-	for _, n := range slices.Concat(s.webs[:1], s.apps[:1]) {
-		t.Play(t.PowerCut(n.Name, n, webLost))
-	}
-	t.Play(t.Kill("web-2", s.webs[1], "nginx", webLost))
-	t.Play(t.Kill("app-2", s.apps[1], "php-fpm8.2", webLost))
-	t.Play(t.Standby(s.apps[1], nobodyNotices))
-	t.Play(t.PowerCut("active storage", t.Active("db-ip"), storeLost))
 }

@@ -18,11 +18,7 @@ import (
 	"systole/integration/lab/story"
 )
 
-// The directories with the site's files. split has the files that differ in that variant.
-const (
-	example = "../../../conf/examples/ha-lamp"
-	split   = "../../../conf/examples/ha-lamp-split"
-)
+const example = "../../../conf/examples/ha-lamp"
 
 // The site's address, and the internal addresses of the pictures and the database.
 var (
@@ -31,17 +27,16 @@ var (
 	databaseAddress = netip.MustParseAddr("10.77.0.102")
 )
 
-// site is the cluster: six machines, or eight if PHP has its own.
+// site is the cluster of six machines.
 type site struct {
 	story.Site
-	examples                      []string // later ones replace files of earlier ones
-	readme                        string
-	directors, webs, stores, apps []*lab.Node
+	readme                  string
+	directors, webs, stores []*lab.Node
 }
 
 // newSite defines the machines. They are still off.
-func newSite(l *lab.Lab, examples ...string) (*site, error) {
-	s := &site{examples: examples, Site: story.Site{
+func newSite(l *lab.Lab) (*site, error) {
+	s := &site{Site: story.Site{
 		Cluster: &stage.Cluster{Lab: l}, Name: "HA LAMP on six machines", Address: address, Inner: []netip.Addr{storeAddress, databaseAddress},
 		Account: editor.Account{User: "editor"}, Installed: true,
 		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.NFSServer(), story.Address(storeAddress), story.Address(databaseAddress)},
@@ -57,11 +52,7 @@ func newSite(l *lab.Lab, examples ...string) (*site, error) {
 	add(&s.directors, 192, "ip_vs ip_vs_wlc", "director-a", "director-b")
 	add(&s.webs, 448, "nfs nfsv4", "web-1", "web-2")
 	add(&s.stores, 576, "drbd nfsd", "store-a", "store-b")
-	if slices.Contains(examples, split) {
-		s.Name = "HA LAMP with PHP on machines of its own"
-		add(&s.apps, 448, "nfs nfsv4", "app-1", "app-2")
-	}
-	for _, n := range slices.Concat(s.webs, s.apps) {
+	for _, n := range s.webs {
 		n.Nice = 5 // PHP
 	}
 	for _, n := range s.stores {
@@ -102,19 +93,15 @@ const withoutSSH = `ssh() { shift; "$@"; }; `
 
 // Build prepares the machines, forms the cluster and starts the site. It follows the steps of the README.
 func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
-	for _, dir := range s.examples {
-		text, err := os.ReadFile(filepath.Join(dir, "README.md"))
-		if err != nil {
-			return err
-		}
-		s.readme = string(text) + s.readme // if both have a step of the same name, the first one counts
+	text, err := os.ReadFile(filepath.Join(example, "README.md"))
+	if err != nil {
+		return err
 	}
+	s.readme = string(text)
 	return stage.Do(ctx, say, []stage.Task{
 		{Name: "machines booted", Do: func(ctx context.Context) error {
-			for _, dir := range s.examples {
-				if err := s.CopyExample(dir, s.Nodes...); err != nil {
-					return err
-				}
+			if err := s.CopyExample(example, s.Nodes...); err != nil {
+				return err
 			}
 			return s.Lab.Boot(ctx)
 		}},
@@ -122,7 +109,6 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 			return errors.Join(
 				s.step(ctx, quirks, s.Nodes...),
 				s.steps(ctx, "1. The web servers (both)", s.webs...),
-				s.steps(ctx, "2. The PHP machines (both)", s.apps...),
 				s.steps(ctx, "2. The storage pair (both)", s.stores...))
 		}},
 		{Name: "cluster formed", Do: s.Form},
@@ -141,11 +127,8 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 	})
 }
 
-// steps runs the commands below a heading of the README on these machines, if there are any.
+// steps runs the commands below a heading of the README on these machines.
 func (s *site) steps(ctx context.Context, heading string, nodes ...*lab.Node) error {
-	if len(nodes) == 0 {
-		return nil
-	}
 	blocks, err := stage.Steps(s.readme, heading)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ func (s *site) play(t *story.Story) {
 	written := func() *lab.Node { return t.Active(s.single[0]) }
 	t.Play(t.PowerCut("the machine that is written to", written(), newStorage))
 	t.Play(t.PowerCut("a machine that only shows pages", s.idle(t), byCheck))
-	t.Play(t.Kill("a machine that only shows pages", s.idle(t), s.web, byCheck))
+	t.Play(t.Kill("a machine that only shows pages", s.idle(t), "nginx", byCheck))
 	t.Play(t.Kill("the machine that is written to", written(), "mariadbd", newStorage, s.Nodes...))
 	t.Play(t.Standby(written(), newStorage))
 	t.Play(t.ColdStart(story.Targets{}))

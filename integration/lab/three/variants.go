@@ -22,7 +22,6 @@ type variant struct {
 	further     []string // headings of the README with more steps, for all machines
 	making      []string // headings of the README with the last steps, for one machine
 	detect      time.Duration
-	web         string // the program of the web server
 	quirks      string // a shell script that runs first, for what only the lab's machines need
 	limits      string // crm text for what only the lab's cluster needs
 	inner       []netip.Addr
@@ -43,11 +42,11 @@ var (
 	newStorage = story.Targets{Reads: time.Second, Writes: 15 * time.Second}
 )
 
-var variants = []variant{sharedDisk(), resourceAgents(), apache(), replication()}
+var variants = []variant{sharedDisk(), resourceAgents(), replication()}
 
 func sharedDisk() variant {
 	return variant{
-		name: "native", title: "shared disk, native agents", config: "site.crm", detect: detectWithin, web: "nginx",
+		name: "native", title: "shared disk, native agents", config: "site.crm", detect: detectWithin,
 		making: []string{"4. The database, once, on the same machine"}, inner: []netip.Addr{storeAddress},
 		services: []story.Service{story.Mounted("/srv/site"), story.Process("mariadbd"), story.NFSServer(), story.Address(storeAddress)},
 		single:   []string{"store-ip", "vip"},
@@ -83,17 +82,9 @@ esac
 END
 `
 
-func apache() variant {
-	v := sharedDisk()
-	v.name, v.title, v.config = "apache", "shared disk, Apache with mod_php", "apache.crm"
-	v.detect, v.web = detectAmongPrograms/2, "apache2"
-	v.further = []string{"With Apache and mod_php (all three, before step 5)"}
-	return v
-}
-
 func replication() variant {
 	return variant{
-		name: "replication", title: "databases replicated by GTID", config: "replication.crm", detect: detectWithin, web: "nginx",
+		name: "replication", title: "databases replicated by GTID", config: "replication.crm", detect: detectWithin,
 		further:  []string{"With replicated databases (all three, in place of step 4)"},
 		making:   []string{"With replicated databases (one machine, afterwards)"},
 		inner:    []netip.Addr{storeAddress, picturesAddress},

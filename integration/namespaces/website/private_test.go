@@ -42,7 +42,6 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 		{"nginx", "web=nginx wordpress=/srv/wp", "/srv/wp", "/srv/site"},
 		{"apache", "web=apache app=own", "/srv/site/www", ""},
 		{"nginx", "web=nginx app=own webroot=public", "/srv/site/www/public", ""},
-		{"ha-lamp-three", "web=nginx", "/srv/wordpress", ""},
 		{"ha-lamp", "web=nginx", "/srv/wordpress", ""},
 		{"lvs-gfs2", "web=nginx", "/srv/wordpress", ""},
 	} {

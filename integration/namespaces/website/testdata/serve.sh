@@ -35,7 +35,6 @@ apache)
 	APACHE_STARTED_BY_SYSTEMD=1 /usr/sbin/apache2ctl start
 	;;
 nginx) php; cp "$files/systole-site.conf" /etc/nginx/conf.d; /usr/sbin/nginx ;;
-ha-lamp-three) sed "s|[^ ]*libphp.*|$(ls /usr/lib/apache2/modules/libphp*.so | tail -n 1)|" "$example/apache.conf" >/run/a.conf; /usr/sbin/apache2 -f /run/a.conf ;;
 ha-lamp) php; /usr/sbin/nginx -c "$example/pictures.conf"; /usr/sbin/nginx -c "$example/nginx.conf" ;;
 lvs-gfs2) php; /usr/sbin/nginx -c "$example/nginx.conf" ;;
 esac

@@ -1,0 +1,28 @@
+package shell
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/cib"
+)
+
+func TestThirdVoteIsAnnounced(t *testing.T) {
+	for option, want := range map[string]string{
+		`name="ride-out" value="6s"`:                  "unfenced-takeover=confirm",
+		`name="two-node-takeover" value="everything"`: "takeover-deadline",
+		`name="unfenced-takeover" value="confirm"`:    "",
+	} {
+		doc, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config><cluster_property_set id="o">
+			<nvpair id="f" name="stonith-enabled" value="false"/><nvpair id="x" ` + option + `/></cluster_property_set></crm_config>
+			<nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes>
+			<resources><primitive id="db" class="ocf" provider="systole" type="mysql"/></resources><constraints/></configuration><status/></cib>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := dataWithThirdVote(doc, time.Time{}); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", option, got, want)
+		}
+	}
+}
