@@ -68,7 +68,8 @@ func (p paths) unlock(dir string) error {
 
 // endGrace lets clients open files at once. Nobody can reclaim a lock afterwards.
 func (p paths) endGrace() error {
-	if err := os.WriteFile(filepath.Join(p.nfsd, "v4_end_grace"), []byte("Y\n"), 0); err != nil {
+	err := os.WriteFile(filepath.Join(p.nfsd, "v4_end_grace"), []byte("Y\n"), 0)
+	if over := errors.Is(err, unix.EBUSY); err != nil && !over {
 		return fmt.Errorf("cannot end the grace period: %w", err)
 	}
 	return nil

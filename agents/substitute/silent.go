@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ const (
 	attributeCache = time.Second
 	// startPatience lets a start outlast a short absence of the server.
 	startPatience = 5 * time.Second
+	// monitorPatience is more than a move of the storage takes.
+	monitorPatience = 30 * time.Second
 )
 
 // share is a substitute's NFS mount.
@@ -89,9 +92,10 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 		switch s, silent := a.silentShare(context.WithoutCancel(ctx)); {
 		case !silent:
 			heard = time.Now()
+			os.Remove(a.silenceMark()) // mostly there is none
 			begin()
 		case op.Action != resources.ActionStart || time.Since(heard) > startPatience:
-			return s.holdsUp(op)
+			return s.holdsUp(op, a.silentFor())
 		}
 		select {
 		case res := <-done:
@@ -101,10 +105,22 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	}
 }
 
-func (s share) holdsUp(op resources.Op) resources.Result {
+// silenceMark is as old as the server's silence.
+func (a Agent) silenceMark() string { return filepath.Join(a.Dir, "silent") }
+
+func (a Agent) silentFor() time.Duration {
+	_ = os.Mkdir(a.silenceMark(), 0o755) // it may exist
+	mark, err := os.Stat(a.silenceMark())
+	if err != nil {
+		return monitorPatience
+	}
+	return time.Since(mark.ModTime())
+}
+
+func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result {
 	why := "it is waiting for the NFS server " + s.server + ", which does not answer"
 	switch {
-	case op.IsProbe():
+	case op.IsProbe(), op.Action == resources.ActionMonitor && silence < monitorPatience:
 		return resources.Result{}
 	case op.Action == resources.ActionMonitor:
 		return resources.Result{Code: resources.Degraded, Reason: why, Busy: resources.BusyStalled}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/effective"
 	"systole/crm/model"
 )
@@ -144,3 +145,6 @@ const (
 	RoleUnpromoted = effective.RoleUnpromoted
 	RolePromoted   = effective.RolePromoted
 )
+
+// Supplements says that a resource only adds capacity, so that clients are served without it.
+func (r *Resource) Supplements() bool { return cib.True(r.Meta["supplementary"]) }

@@ -58,6 +58,9 @@ func union(lists ...string) string {
 	return strings.Join(sortedSet(all), ",")
 }
 
+// instancesOn is never 1, which would mean that a second instance does harm.
+func instancesOn(nodes string) int { return max(2, len(items(nodes))) }
+
 // place is where a machine is in the network of the virtual IP.
 type place struct{ Node, Address, NIC string }
 
@@ -167,6 +170,11 @@ func farmValues(v values) values {
 	}
 	v["mounters"] = union(v["web_nodes"], v["php_nodes"])
 	v["php_clients"] = union(v["web_nodes"], v["nodes"])
+	v["route_nodes"] = union(v["mounters"], v["directors"])
+	v["real_nodes"] = v["web_nodes"]
+	if v["directors"] != "none" { // either machine of the pair may be the fallback
+		v["real_nodes"] = union(v["web_nodes"], v["nodes"])
+	}
 	v["usual_nic"] = v.places(v["nodes_1"])[0].NIC
 	v["vip_nic"] = v["interface"]
 	if slices.ContainsFunc(v.places(v["directors"]), func(p place) bool { return p.NIC != v["interface"] }) {

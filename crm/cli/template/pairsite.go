@@ -36,6 +36,7 @@ func parseTexts(patterns ...string) *text.Template {
 	functions["private"] = privatePatterns
 	functions["members"] = membersIn
 	functions["places"] = values.places
+	functions["instances"] = instancesOn
 	functions["id"] = idPart
 	functions["words"] = func(list string) string { return strings.Join(items(list), " ") }
 	functions["uuid"] = uuidOf

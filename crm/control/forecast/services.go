@@ -92,7 +92,7 @@ func (c *Cluster) services() (all []Service) {
 		r := &c.s.Resources[i]
 		top := &c.s.Resources[c.s.Top(r.Index)]
 		nodes := present[r.BaseID]
-		replicated := len(nodes) != 1 || (top.Bundle != nil && len(top.Bundle.Replicas) > 1)
+		replicated := len(nodes) != 1 || r.Supplements() || (top.Bundle != nil && len(top.Bundle.Replicas) > 1)
 		if !provides(c.s, r) || replicated || c.s.IsDisabled(r.Index) || c.s.Options.StopAll || !slices.Contains(c.online, nodes[0]) {
 			continue
 		}

@@ -56,7 +56,8 @@ func (c *cluster) serving(r *status.Resource) bool {
 // missing returns the services that should run, and of which no instance is known to.
 func (c *cluster) missing() (all []*service) {
 	for _, v := range c.services {
-		if slices.ContainsFunc(v.instances, c.wanted) && !slices.ContainsFunc(v.instances, c.serving) {
+		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].Supplements()
+		if needed && !slices.ContainsFunc(v.instances, c.serving) {
 			all = append(all, v)
 		}
 	}

@@ -25,3 +25,17 @@ func (c *cluster) unpreparedStandby() {
 		}
 	}
 }
+
+// halfGrownFarm finds a machine of lamp-pair that could take the site over, but could not share it with the farm.
+func (c *cluster) halfGrownFarm() {
+	if _, isFarm := c.s.Resource("share-ip"); !isFarm {
+		return
+	}
+	for _, n := range c.s.Nodes {
+		if n.Attributes["lamp-pair"] != "" && n.Attributes["lamp-share"] == "" {
+			c.add(problem.Problem{Kind: problem.NotReady, Subject: "lamp-share:" + n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+				Summary: n.Name + " is not prepared for the farm", Cause: "While it is active, no other machine can serve the site", Nodes: []string{n.Name},
+				Command: "crm template lamp-pair --update", Remedy: "Run %s on " + n.Name + "."})
+		}
+	}
+}
