@@ -5,6 +5,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -46,7 +47,10 @@ type Check struct {
 }
 
 // Key identifies the check: same key, same probe.
-func (c Check) Key() string { return c.Target.String() + " " + c.Spec.String() }
+func (c Check) Key() string {
+	asked := netip.AddrPortFrom(c.Target.Addr(), cmp.Or(c.Spec.Port, c.Target.Port()))
+	return asked.String() + " " + c.Spec.String()
+}
 
 // Spec is one health check, without its target. Build it with [Parse]; options
 // that its kind does not have stay zero.

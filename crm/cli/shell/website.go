@@ -218,6 +218,9 @@ func (c *call) needOnBoth(ctx context.Context, what, remedy string, files ...str
 // onSite runs a command that needs the site to itself.
 func onSite(run func(context.Context, *call, site.Site) error) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
+		if _, err := os.Stat(template.SubstituteSign); err == nil {
+			return exit.Errorf(exit.Unavailable, "this machine only helps to serve the site; run the command on the active machine (crm resource locate site)")
+		}
 		s, err := c.openSite(ctx)
 		if err != nil {
 			return err
@@ -278,7 +281,7 @@ func (c *call) openSite(ctx context.Context) (site.Site, error) {
 			Database: cmp.Or(param(app, "db_name"), "wordpress"), User: cmp.Or(param(app, "db_user"), "wordpress"), Password: param(app, "db_password"),
 		},
 		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
-		Cluster:     siteResources{c, app.ID, lamp.Nginx},
+		Cluster:     siteResources{c, app.ID, lamp},
 		Visit:       website.Visit,
 		Say:         func(text string) { c.io.Println(text) },
 	}
@@ -287,16 +290,20 @@ func (c *call) openSite(ctx context.Context) (site.Site, error) {
 
 // siteResources controls the site's resources with the commands that a person would type.
 type siteResources struct {
-	call  *call
-	app   string
-	nginx bool
+	call *call
+	app  string
+	lamp template.Lamp
 }
 
 func (r siteResources) StopWeb(ctx context.Context) error {
 	return r.run(ctx, "resource stop "+r.servers())
 }
 func (r siteResources) StartWeb(ctx context.Context) error {
-	return r.run(ctx, "resource start "+r.servers())
+	var unshared error
+	if r.lamp.IsFarm() {
+		unshared = carryOut(ctx, r.lamp.Share())
+	}
+	return errors.Join(unshared, r.run(ctx, "resource start "+r.servers()))
 }
 func (r siteResources) ReloadWeb(ctx context.Context) error { return r.run(ctx, "resource reload web") }
 
@@ -306,10 +313,14 @@ func (r siteResources) SetURL(ctx context.Context, url string) error {
 
 // servers are those that run the site's code, and cache it.
 func (r siteResources) servers() string {
-	if r.nginx {
-		return "php web"
+	list := "web"
+	if r.lamp.Nginx {
+		list = "php web"
 	}
-	return "web"
+	if r.lamp.IsFarm() {
+		list = "farm " + list
+	}
+	return list
 }
 
 func (r siteResources) run(ctx context.Context, command string) error {

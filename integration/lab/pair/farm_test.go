@@ -30,12 +30,14 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	}
 	m := farmMachines(t, "apache2")
 	c := m.add("c", "apache2")
-	m.boot("rm /usr/sbin/nginx; [ $(hostname) = c ] || cp /outside" + old + "/* /usr/sbin/" + offline)
+	m.boot("rm /usr/sbin/nginx; [ $(hostname) = c ] || cp /outside" + old + "/* /usr/sbin/" + offline + sparing)
 	pair := []*lab.Node{m.a, m.b}
 	template := m.form()
 	m.addFenceDevice()
 	ca := m.startAuthority()
-	m.apply(template, "app=wordpress host="+hostName+" address="+address.String())
+	for _, c := range template {
+		m.run(m.node(c.On), c.Command+" --yes host="+hostName+" address="+address.String())
+	}
 	m.healthyOn(m.a)
 	m.follow(m.recipe("Turn on HTTPS", 0))
 	f := farm{machines: m, url: "https://" + hostName, account: editor.Account{User: "admin", Password: m.adminPassword()}}
@@ -107,7 +109,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	for _, name := range []string{"w1", "w2", "p1", "p2", "d1", "d2"} {
 		m.add(name)
 	}
-	m.boot("rm /usr/sbin/apache2" + offline)
+	m.boot("rm /usr/sbin/apache2" + offline + sparing)
 	m.form()
 	for _, n := range m.Nodes[2:] {
 		m.run(n, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --start")
@@ -145,6 +147,9 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	f.servedBy(m.b)
 	m.checkStandby()
 }
+
+// sparing keeps PHP from asking for each of its scripts over the lab's slow network, every two seconds.
+const sparing = "; for file in /etc/php/*/*/php.ini; do echo 'opcache.revalidate_freq = 600' >>$file; done"
 
 // farmAim includes the lab's fence device, and PHP's first page on a slow machine.
 var farmAim = story.Targets{Writes: 10 * time.Second}

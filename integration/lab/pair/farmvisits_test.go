@@ -51,7 +51,8 @@ func (f farm) askTogether(many int, query string) []string {
 func (f farm) servedBy(nodes ...*lab.Node) {
 	f.Helper()
 	if f.a.Running() {
-		f.run(f.a, "[ ! -d /srv/site/www ] || sed \"s|ACCOUNT|$(cat /srv/site/account.json)|\" >/srv/site/www/machine.php <<'END'\n"+machinePage+"\nEND")
+		_, err := f.try(f.a, "[ ! -d /srv/site/www ] || sed \"s|ACCOUNT|$(cat /srv/site/account.json)|\" >/srv/site/www/machine.php <<'END'\n"+machinePage+"\nEND")
+		f.must(err)
 	}
 	began := time.Now()
 	for tick := time.Tick(time.Second); ; <-tick {
@@ -91,9 +92,9 @@ func (f farm) refusesStrangers() {
 	}
 }
 
-// compareThroughput limits each machine to four workers, which a page keeps for a second.
+// compareThroughput limits each machine to four workers, which a page keeps for two seconds.
 func (f farm) compareThroughput() {
-	const file, activate = "/etc/apache2/conf-enabled/few.conf", "; crm cluster copy --yes; crm resource reload web"
+	const file, activate = "/etc/apache2/conf-enabled/few.conf", "; crm cluster copy --yes /etc/apache2/conf-enabled; crm resource reload web a"
 	f.run(f.a, "printf '%s\\n' 'MaxRequestWorkers 4' 'StartServers 4' 'MinSpareServers 4' >"+file+activate)
 	f.servedBy(f.Nodes...)
 	one, three := f.pagesPerSecond("https://"+f.node("c").Addr.String(), 8), f.pagesPerSecond(f.url, 24)
@@ -108,11 +109,13 @@ func (f farm) pagesPerSecond(base string, visitors int) float64 {
 	const span = 20 * time.Second
 	var pages atomic.Int64
 	var all sync.WaitGroup
-	end := time.Now().Add(span)
+	warm := time.Now().Add(span / 4)
+	end := warm.Add(span)
 	for range visitors {
 		all.Go(func() {
 			for tick := time.Tick(100 * time.Millisecond); time.Now().Before(end); <-tick {
-				if !strings.HasPrefix(f.ask(base, "wait=1", span), "error") && time.Now().Before(end) {
+				served := !strings.HasPrefix(f.ask(base, "wait=2", span), "error")
+				if served && time.Now().After(warm) && time.Now().Before(end) {
 					pages.Add(1)
 				}
 			}
