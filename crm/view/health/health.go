@@ -71,6 +71,7 @@ func Find(f Facts) []problem.Problem {
 		c.outdatedSite()
 		c.siteBackup()
 		c.unpreparedStandby()
+		c.halfGrownFarm()
 	}
 	c.fencedOften()
 	c.hiccups()
