@@ -31,3 +31,8 @@ func Visit(ctx context.Context, url, docroot string) (answered bool, _ error) {
 func Distrust(chain []*x509.Certificate) error {
 	return visitor.Distrust(chain[0], chain[1:], time.Now())
 }
+
+// ValidUntil is when a client on this machine stops trusting such a chain.
+func ValidUntil(chain []*x509.Certificate) time.Time {
+	return visitor.FirstToExpire(chain[0], chain[1:], time.Now()).NotAfter
+}

@@ -117,6 +117,7 @@ func (s site) checkDirectory(ctx context.Context) error {
 
 func (s site) checkServing(ctx context.Context, server silence.Server) error {
 	s.pages.Docroot = filepath.Join(s.directory, PublicDir(s.directory))
+	s.pages = s.pages.Remembering(server)
 	return s.pages.Weigh(server, visitor.Check(ctx, server, s.checkFront))
 }
 

@@ -103,3 +103,13 @@ func TestPages(t *testing.T) {
 		}
 	}
 }
+
+func TestAFatalErrorInMidPage(t *testing.T) {
+	w := newWorld(t)
+	a, _ := w.agent("a")
+	w.do(a, resources.ActionStart, 0, resources.OK)
+	w.do(a, resources.ActionMonitor, 0, resources.OK)
+	plugins := w.params["docroot"] + "/wp-content/mu-plugins"
+	must(t, os.Mkdir(plugins, 0o755), os.WriteFile(plugins+"/z.php", []byte(`<?php add_action("wp_head", fn() => nope(), 99);`), 0o644))
+	w.warns(a, "breaks off")
+}

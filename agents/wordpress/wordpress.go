@@ -241,6 +241,7 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 	}
 	uploads := s.checkUploads(ctx)
 	server := s.pages.Server(a.cfg.Dir, op)
+	s.pages = s.pages.Remembering(server)
 	serving := s.pages.Weigh(server, s.checkServing(ctx, server))
 	if isFailure(serving) && op.CheckLevel >= strictLevel {
 		return ocferr.Result(ctx, serving)

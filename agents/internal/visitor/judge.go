@@ -66,6 +66,12 @@ func (s Site) Front(ctx context.Context) (Page, error) {
 	if err == nil {
 		err = s.judgeFront(page)
 	}
+	if lost := s.lostIndex(page); lost != nil {
+		return page, ocferr.Outage(lost)
+	}
+	if err == nil && page.Status == http.StatusOK {
+		s.noteServed()
+	}
 	mayHaveOtherPages := page.Status/100 == 4 && !s.isWordPress()
 	if err == nil || mayHaveOtherPages {
 		return page, err
@@ -85,6 +91,8 @@ func (s Site) judgeFront(page Page) error {
 		return page.Failure("the front page")
 	case bytes.HasPrefix(page.Body, []byte("<?php")):
 		return errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
+	case page.breaksOff(s.isWordPress()):
+		return errors.New("the front page breaks off, probably at a fatal error in PHP; see " + errorLog())
 	case blank && s.isWordPress():
 		return errors.New("the front page is blank; check that the site's theme is installed, and see " + errorLog())
 	}
@@ -137,6 +145,10 @@ func (s Site) Flaw(front Page, now time.Time) error {
 	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
 		return ocferr.Lastingf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
 	}
+	return ocferr.Warnings(s.newRefusal(front), certificateFlaw(host, front, now))
+}
+
+func certificateFlaw(host string, front Page, now time.Time) error {
 	c := front.Certificate
 	if c == nil {
 		return nil
@@ -153,6 +165,10 @@ func (s Site) Flaw(front Page, now time.Time) error {
 	}
 	if err := Distrust(c, front.Issuers, now); err != nil {
 		return ocferr.Advisef("clients may reject the certificate of %s: %w", host, err)
+	}
+	if first := FirstToExpire(c, front.Issuers, now); now.Add(notice).After(first.NotAfter) {
+		return ocferr.Advisef("%q in the certificate chain of %s expires on %s; get a current chain, and reload the web server",
+			first.Subject, host, first.NotAfter.UTC().Format(time.DateOnly))
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ const updateWithin = 5 * time.Minute
 func (s Site) Weigh(server silence.Server, verdict error) error {
 	switch {
 	case ocferr.Impact(verdict) != resources.ImpactOutage:
-		Forget(server)
+		forgetOutage(server)
 		return verdict
 	case s.updating(time.Now()):
 		return nil
@@ -37,6 +37,11 @@ func (s Site) Weigh(server silence.Server, verdict error) error {
 
 // Forget drops what earlier monitors have seen.
 func Forget(server silence.Server) {
+	_ = os.Remove(servedMark(server)) // there may be none
+	forgetOutage(server)
+}
+
+func forgetOutage(server silence.Server) {
 	if wasDown(server) {
 		_ = os.Remove(downMark(server)) // at worst, the next outage counts at once
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -13,19 +14,11 @@ import (
 
 // Distrust says why this machine does not trust a certificate. A machine without a list of authorities has no opinion.
 func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) error {
-	options := x509.VerifyOptions{CurrentTime: now, Intermediates: x509.NewCertPool()}
 	last := leaf
-	for _, last = range issuers {
-		options.Intermediates.AddCert(last)
+	if len(issuers) > 0 {
+		last = issuers[len(issuers)-1]
 	}
-	if _, err := leaf.Verify(options); err == nil {
-		return nil
-	}
-	options.Roots = authorities() // Go reads them only once, and the administrator may have added one since
-	if options.Roots == nil {
-		return nil
-	}
-	_, err := leaf.Verify(options)
+	_, err := trustedChains(leaf, issuers, now)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return fmt.Errorf("%q in its chain has expired or is not valid yet; get a current chain", invalid.Cert.Subject) // without the present time
 	}
@@ -34,6 +27,35 @@ func Distrust(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time
 			"or add your own authority to each machine with update-ca-certificates", last.Issuer)
 	}
 	return err
+}
+
+// FirstToExpire returns the certificate with which the trust in a leaf ends. An issuer that clients can do without does not count.
+func FirstToExpire(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) *x509.Certificate {
+	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+	chains, _ := trustedChains(leaf, issuers, now) // Distrust reports the error
+	if len(chains) == 0 {
+		return leaf
+	}
+	var firsts []*x509.Certificate
+	for _, chain := range chains {
+		firsts = append(firsts, slices.MinFunc(chain, byEnd))
+	}
+	return slices.MaxFunc(firsts, byEnd)
+}
+
+func trustedChains(leaf *x509.Certificate, issuers []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
+	options := x509.VerifyOptions{CurrentTime: now, Intermediates: x509.NewCertPool()}
+	for _, issuer := range issuers {
+		options.Intermediates.AddCert(issuer)
+	}
+	if chains, err := leaf.Verify(options); err == nil {
+		return chains, nil
+	}
+	options.Roots = authorities() // Go reads them only once, and the administrator may have added one since
+	if options.Roots == nil {
+		return nil, nil
+	}
+	return leaf.Verify(options)
 }
 
 func authorities() *x509.CertPool {

@@ -16,8 +16,12 @@ import (
 
 // issue makes a certificate, which signs itself if there is no issuer. All have the same key.
 func issue(t *testing.T, name string, issuer *x509.Certificate) *x509.Certificate {
+	return issueFor(t, name, issuer, time.Hour)
+}
+
+func issueFor(t *testing.T, name string, issuer *x509.Certificate, life time.Duration) *x509.Certificate {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(life), DNSNames: []string{name}, IsCA: true, BasicConstraintsValid: true}
 	if issuer == nil {
 		issuer = c
 	}
@@ -51,4 +55,20 @@ func TestDistrust(t *testing.T) {
 	trust(t, root)
 	says("<nil>", middle)
 	says(`unknown issuer "CN=middle"`)
+}
+
+func TestAnIntermediateExpiresFirst(t *testing.T) {
+	const long = 1000 * time.Hour
+	root := issueFor(t, "lasting", nil, long)
+	brief, renewed := issue(t, "between", root), issueFor(t, "between", root, long)
+	leaf := issueFor(t, "example.com", brief, long)
+	trust(t, root)
+	for want, issuers := range map[string][]*x509.Certificate{
+		`"CN=between" in the certificate chain of example.com expires`: {brief},
+		"<nil>": {brief, renewed},
+	} {
+		if got := site(t, "https://example.com", "").Flaw(Page{Certificate: leaf, Issuers: issuers}, time.Now()); !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("got %v, want %q", got, want)
+		}
+	}
 }

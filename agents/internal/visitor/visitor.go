@@ -25,6 +25,8 @@ type Site struct {
 	Address string   // HOST:PORT of a web server
 	FPM     string   // the address of a php-fpm pool
 	Docroot string   // where the scripts are; only a pool needs it
+
+	servedMark, resource string // see [Site.Remembering]
 }
 
 // ParseURL reads the address of a site.

@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/silence"
+	"systole/resources"
 )
 
 func site(t *testing.T, url, address string) Site {
@@ -91,4 +95,67 @@ func TestOnlyAQuickFailureIsTriedAgain(t *testing.T) {
 			}
 		}
 	})
+}
+
+func FuzzBreaksOff(f *testing.F) {
+	const head = "<!DOCTYPE html>\n<html lang=en><head><meta charset=utf-8><title>Blog</title><style>a>b{}</style>"
+	type verdicts struct{ wordpress, other bool }
+	for rest, want := range map[string]verdicts{
+		"":                                  {true, true},
+		"<p>a<br />\n<b>Fatal error</b>: b": {true, true},
+		"<script>draw('<p>')</script>":      {true, false},
+		"</head><body><div><div>a</div>":    {true, false},
+		"Hello":                             {},
+		"<img src=a>":                       {},
+		"<div>a</div><!-- <div> --><script>'<div>'</script>": {},
+		"<div>a</BODY><!-- cached -->":                       {},
+		"<meta http-equiv=refresh content='0;url=/a'>":       {},
+		"<div>" + strings.Repeat("a", maxPage):               {},
+	} {
+		page := Page{Status: http.StatusOK, Body: []byte(head + rest)}
+		if got := (verdicts{page.breaksOff(true), Site{}.judgeFront(page) != nil}); got != want {
+			f.Errorf("%.60q: got %+v, want %+v", rest, got, want)
+		}
+	}
+	f.Add(head)
+	f.Fuzz(func(t *testing.T, text string) {
+		page := Page{Status: http.StatusOK, Body: []byte(text)}
+		if page.breaksOff(true) && strings.Contains(text, "</html>") {
+			t.Error("a whole page breaks off")
+		}
+	})
+}
+
+func TestRefusals(t *testing.T) {
+	var status atomic.Int32
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "text", int(status.Load())) }))
+	defer web.Close()
+	server := silence.Server{Dir: t.TempDir()}
+	s := site(t, "http://example.com", web.Listener.Addr().String()).Remembering(server)
+	expect := func(answer int32, want resources.Impact, files ...string) {
+		t.Helper()
+		status.Store(answer)
+		s.Docroot = t.TempDir()
+		for _, name := range files {
+			if err := os.WriteFile(s.Docroot+"/"+name, nil, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		page, err := s.Front(t.Context())
+		err = ocferr.Warnings(err, s.Flaw(page, time.Now()))
+		if ocferr.Impact(err) != want || (err == nil) != (want == "") {
+			t.Errorf("got %v, want the impact %q", err, want)
+		}
+		_ = s.Weigh(server, err) // it must not forget that the page was served
+	}
+	expect(403, "")
+	expect(403, "", "wp-load.php", "index.php")
+	expect(403, resources.ImpactOutage, "wp-load.php")
+	expect(200, "", "index.php")
+	expect(401, "", "index.php")
+	expect(403, resources.ImpactAdvisory, "index.php")
+	expect(403, resources.ImpactOutage)
+	expect(404, resources.ImpactOutage)
+	Forget(server)
+	expect(403, "", "index.php")
 }

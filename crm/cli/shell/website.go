@@ -118,7 +118,12 @@ func siteBackup(ctx context.Context, c *call, s site.Site) error {
 	case err == nil && !c.set.force:
 		return exit.Errorf(exit.Exists, "%s already exists; choose another name, or overwrite it with crm -F", c.args[0])
 	}
-	if err := s.Backup(ctx, c.args[0]); err != nil {
+	err := s.Backup(ctx, c.args[0])
+	if incomplete, is := errors.AsType[site.Incomplete](err); is {
+		c.warn("%s", incomplete)
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	c.io.Printf("The backup is in %s.\n", c.args[0])

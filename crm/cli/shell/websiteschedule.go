@@ -58,12 +58,12 @@ func siteSchedule(ctx context.Context, c *call) error {
 	}
 	switch schedule := sitebackup.Read(doc.Root()); {
 	case mode == "":
-		c.showSchedule(schedule)
+		c.showSchedule(ctx, schedule)
 	case mode == "off":
 		return c.setSchedule(ctx, sitebackup.Schedule{})
 	case mode == "now" && !schedule.Exists():
 		return exit.Errorf(exit.NoSuch, "no backups are scheduled; run crm site schedule DIRECTORY")
-	case mode == "now", schedule.Due(c.now().Local()):
+	case mode == "now", schedule.Due(c.now().Local()), !schedule.HasFailed() && c.lastBackupIsGone(ctx, schedule):
 		return onSite(func(ctx context.Context, c *call, s site.Site) error { return c.followSchedule(ctx, s, schedule) })(ctx, c)
 	}
 	return nil
@@ -129,7 +129,7 @@ func (c *call) setSchedule(ctx context.Context, schedule sitebackup.Schedule) er
 	if err := c.editSchedule(ctx, func(current *sitebackup.Schedule) { *current = schedule }); err != nil {
 		return err
 	}
-	c.showSchedule(schedule)
+	c.showSchedule(ctx, schedule)
 	return nil
 }
 
@@ -142,13 +142,24 @@ func (c *call) editSchedule(ctx context.Context, edit func(*sitebackup.Schedule)
 	return err
 }
 
-func (c *call) showSchedule(s sitebackup.Schedule) {
+func (c *call) lastBackupIsGone(ctx context.Context, s sitebackup.Schedule) bool {
+	if !s.Exists() || !c.src.Live() {
+		return false
+	}
+	node, err := c.localName(ctx)
+	return err == nil && site.LastIsGone(s, node)
+}
+
+func (c *call) showSchedule(ctx context.Context, s sitebackup.Schedule) {
 	if !s.Exists() {
 		c.io.Printf("No backups are scheduled.\n")
 		return
 	}
 	c.io.Printf("The active machine backs up the site every day at %s, and keeps the last %d in %s.\n", s.At.Format(sitebackup.Clock), s.Keep, s.Directory)
 	c.io.Printf("Last backup: %s\n", s.Saved)
+	if c.lastBackupIsGone(ctx, s) {
+		c.io.Printf("That file no longer exists; to make a new backup, run crm site schedule --now on the active machine.\n")
+	}
 	if s.HasFailed() {
 		c.io.Printf("Failed since: %s\n", s.Failed)
 	}

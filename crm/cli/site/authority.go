@@ -3,10 +3,12 @@ package site
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/agents/website"
 )
@@ -19,6 +21,24 @@ func distrust(c tls.Certificate) error {
 		return err
 	}
 	return website.Distrust(chain)
+}
+
+func validUntil(c tls.Certificate) time.Time {
+	chain, err := x509.ParseCertificates(slices.Concat(c.Certificate...))
+	if err != nil {
+		return c.Leaf.NotAfter
+	}
+	return website.ValidUntil(chain)
+}
+
+// isMisordered says whether a key belongs to a later certificate of a chain than the first.
+func isMisordered(chain, key []byte) bool {
+	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := tls.X509KeyPair(rest, key); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // checkTrust refuses what is almost surely a mistake. Any other unknown authority may be one that the site's visitors know.

@@ -30,6 +30,13 @@ func contentOf(dir string) (names []string, err error) {
 	return names, err
 }
 
+// Incomplete is the error of a backup that has been written, but that a restore would refuse.
+type Incomplete struct{ archive, gap string }
+
+func (e Incomplete) Error() string {
+	return e.archive + " is written, but a restore would refuse its database, because " + e.gap + "; repair the site's database, or restore an earlier backup"
+}
+
 // Backup writes an archive while the site runs. The database comes first, so that each article in it finds its pictures.
 func (s Site) Backup(ctx context.Context, archive string) error {
 	dir, err := realPath(filepath.Dir(archive))
@@ -59,7 +66,8 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 		return exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(work)
-	if err := s.saveDatabases(ctx, work); err != nil {
+	gap, err := s.saveDatabases(ctx, work)
+	if err != nil {
 		return err
 	}
 	dumps := slices.DeleteFunc([]string{dumpFile, othersFile, grantsFile}, func(name string) bool { return !exists(filepath.Join(work, name)) })
@@ -67,7 +75,7 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 	if err != nil {
 		return err
 	}
-	return writeLarge(archive, func(w io.Writer) error {
+	err = writeLarge(archive, func(w io.Writer) error {
 		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"-czf", "-", "-C", work}, dumps, []string{"-C", s.Dir, "--"}, names)...)
 		tar.Stdout = w
 		err := run(tar)
@@ -76,28 +84,34 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 		}
 		return err
 	})
+	if err == nil && gap != "" {
+		return Incomplete{archive, gap}
+	}
+	return err
 }
 
 // tarSawChanges is tar's exit status if files were written while it read them.
 const tarSawChanges = 1
 
-func (s Site) saveDatabases(ctx context.Context, dir string) error {
+// saveDatabases also returns the verdict of [Site.presentGap].
+func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ error) {
 	a, err := s.accountIn(s.Dir)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if a.Database == "" {
-		return exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
+		return "", exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
 	}
 	db, err := s.connect(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer db.Close()
 	if err := s.dump(ctx, a.Database, filepath.Join(dir, dumpFile)); err != nil {
-		return err
+		return "", err
 	}
-	return s.saveOthers(ctx, db, a, dir)
+	gap, err = s.presentGap(ctx, db, a.Database)
+	return gap, errors.Join(err, s.saveOthers(ctx, db, a, dir))
 }
 
 // Restore replaces the site with a backup: an archive, an unpacked one, or what an earlier replacement has kept.

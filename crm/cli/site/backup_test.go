@@ -4,6 +4,10 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -53,6 +57,8 @@ func (w *world) losesAndRestores(setDefaultRole string) {
 		CREATE ROLE clerks; GRANT SELECT ON reports.sold TO clerks; CREATE USER seller@localhost IDENTIFIED BY 'it''s'; GRANT clerks TO seller@localhost;
 		CREATE TABLE shop.gone (a INT); GRANT SELECT ON shop.gone TO seller@localhost; DROP TABLE shop.gone;
 		GRANT SELECT ON shop.* TO me@localhost; ALTER USER me@localhost IDENTIFIED BY 'of another cluster';` + setDefaultRole)
+	w.sql("CREATE DATABASE `a.b`; CREATE TABLE `a.b`.t (a INT); CREATE VIEW `a.b`.stale AS SELECT a FROM `a.b`.t;" +
+		"CREATE VIEW `my-blog`.stale AS SELECT a FROM `a.b`.stale; DROP TABLE `a.b`.t")
 	limit := w.query("SELECT @@global.max_allowed_packet")
 	w.must(w.Backup(ctx, archive), os.Remove(w.path("shop")))
 	w.sql("UPDATE shop.orders SET goods = 'jam'; DROP DATABASE reports; DROP DATABASE `my-blog`; DROP USER seller@localhost, me@localhost; DROP ROLE clerks")
@@ -104,10 +110,11 @@ func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
 	}
 	w.must(add(1), add(2), add(3))
 	w.sql("DROP TABLE `my-blog`.x_posts")
-	w.refuses(add(4), "shown")
+	w.refuses(add(4), "lacks x_posts")
+	w.refuses(add(5), "site-incomplete.tar.gz is written")
 	schedule.Remote = true
 	w.refuses(add(5), "not mounted")
-	const want = "[- site-20260302-000000.tar.gz - site-20260303-000000.tar.gz - site-mine.tar.gz]"
+	const want = "[- site-20260302-000000.tar.gz - site-20260303-000000.tar.gz - site-incomplete.tar.gz - site-mine.tar.gz]"
 	if left, err := os.ReadDir(schedule.Directory); fmt.Sprint(left) != want {
 		t.Errorf("the directory has %v (%v), want %s", left, err, want)
 	}
@@ -127,4 +134,40 @@ func FuzzAuthority(f *testing.F) {
 			t.Errorf("after %q: got %s", text, got)
 		}
 	})
+}
+
+func TestLastIsGone(t *testing.T) {
+	dir := treeOf(t, "kept")
+	gone := func(file, node string) bool {
+		return LastIsGone(sitebackup.Schedule{Directory: dir, Saved: sitebackup.Attempt{Node: "a", Detail: filepath.Join(dir, file)}}, node)
+	}
+	if got := fmt.Sprint(gone("deleted", "a"), gone("kept", "a"), gone("deleted", "b")); got != "true false false" {
+		t.Errorf("deleted, kept, and on another machine: %s", got)
+	}
+}
+
+func TestFallingBackToThePackageIsReported(t *testing.T) {
+	if !exists(PackageDir) {
+		t.Skip("needs the package wordpress")
+	}
+	said := ""
+	_, err := Site{Dir: t.TempDir(), Say: func(text string) { said += text }}.presentCore()
+	if err != nil || !strings.Contains(said, "app=upstream archive=FILE") {
+		t.Errorf("got %q, %v", said, err)
+	}
+}
+
+func TestAReversedChain(t *testing.T) {
+	w := &world{T: t}
+	var chain, lastKey string
+	for range 2 {
+		public, private, err1 := ed25519.GenerateKey(nil)
+		certificate, err2 := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+		key, err3 := x509.MarshalPKCS8PrivateKey(private)
+		w.must(err1, err2, err3)
+		chain += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
+		lastKey = string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	}
+	w.Dir = treeOf(t, "chain="+chain, "key="+lastKey)
+	w.refuses(w.UseCertificate(t.Context(), w.path("chain"), w.path("key")), "wrong order")
 }

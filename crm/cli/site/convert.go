@@ -208,6 +208,8 @@ func (s Site) presentCore() (Core, error) {
 	if err != nil {
 		return Core{}, exit.Errorf(exit.Unsatisfied, "neither this backup nor the site has WordPress itself; run apt install wordpress on this machine, and restore again")
 	}
+	s.Say(fmt.Sprintf("Neither this backup nor the site has WordPress itself, so the site gets the distribution's WordPress %s, which may be older than "+
+		"the one it had. Afterwards, download the latest release under a new file name, and run crm template lamp-pair --update app=upstream archive=FILE.", core.version))
 	return core, nil
 }
 

@@ -164,15 +164,47 @@ func (s Site) client(ctx context.Context, mysql, mariadb string, as Account, arg
 
 // dump writes a consistent copy of a database to a file.
 func (s Site) dump(ctx context.Context, database, path string) error {
-	return s.dumpWith(ctx, path, "--", database)
+	return s.dumpWith(ctx, path, []string{database})
 }
 
-func (s Site) dumpWith(ctx context.Context, path string, args ...string) error {
+func (s Site) dumpWith(ctx context.Context, path string, databases []string, options ...string) error {
+	skipped, err := s.skipStaleViews(ctx, databases)
+	if err != nil {
+		return err
+	}
+	args := slices.Concat(options, skipped, []string{"--"}, databases)
 	return writeLarge(path, func(w io.Writer) error {
 		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, append([]string{"--single-transaction", "--routines", "--events", "--hex-blob"}, args...)...)
 		cmd.Stdout = w
 		return run(cmd)
 	})
+}
+
+// Errors for a view that has outlived a table, a column or a function, or its definer.
+var staleView = []uint16{1356, 1449}
+
+// skipStaleViews returns the options that leave out the views at which a dump would fail. A view has no data.
+func (s Site) skipStaleViews(ctx context.Context, databases []string) (options []string, _ error) {
+	db, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	for _, database := range databases {
+		views, err := db.column(ctx, selectTables+" AND table_type = 'VIEW'", database)
+		if err != nil {
+			return nil, err
+		}
+		for _, view := range views {
+			err := db.exec(ctx, "SHOW FIELDS FROM "+quoted(database)+"."+quoted(view)) // the dump reports any other error
+			if refusal, refused := errors.AsType[*driver.MySQLError](err); refused && slices.Contains(staleView, refusal.Number) {
+				name := database + "." + view
+				s.Say("The view " + name + " is not saved, because something that it needs no longer exists; repair or drop the view.")
+				options = append(options, "--ignore-table="+name)
+			}
+		}
+	}
+	return options, nil
 }
 
 // load replaces an account's database with a dump. For qualifier, see [adaptDump].

@@ -89,6 +89,8 @@ func plainText(from io.Reader) (*bufio.Reader, error) {
 	}
 	const byteOrderMark = "\xef\xbb\xbf"
 	switch {
+	case isTar(in):
+		return nil, errors.New("the dump is a tar archive; unpack it with tar xf, and specify the SQL file")
 	case begins(byteOrderMark):
 		_, err := in.Discard(len(byteOrderMark))
 		return in, err
@@ -98,6 +100,12 @@ func plainText(from io.Reader) (*bufio.Reader, error) {
 		return nil, errors.New("the dump is compressed, but not with gzip; unpack it first")
 	}
 	return in, nil
+}
+
+func isTar(in *bufio.Reader) bool {
+	const offset, magic = 256, "\x00ustar"
+	header, err := in.Peek(offset + len(magic))
+	return err == nil && string(header[offset:]) == magic
 }
 
 // ending is what must follow in a whole dump, once its counterpart has been seen.

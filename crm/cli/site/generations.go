@@ -21,6 +21,19 @@ import (
 // generation is the layout of an archive's name, in UTC.
 const generation = "site-20060102-150405.tar.gz"
 
+// incompleteArchive is the latest backup of a damaged site. It is no generation, so hourly retries neither fill the disk nor displace good backups.
+const incompleteArchive = "site-incomplete.tar.gz"
+
+// LastIsGone says whether a node can see that a schedule's last backup no longer exists.
+func LastIsGone(schedule sitebackup.Schedule, node string) bool {
+	inReach := schedule.Saved.Node == node
+	if schedule.Remote {
+		inReach = IsRemote(schedule.Directory)
+	}
+	_, err := os.Lstat(schedule.Saved.Detail)
+	return schedule.Exists() && inReach && errors.Is(err, os.ErrNotExist)
+}
+
 // IsRemote says whether a directory is on a network file system.
 func IsRemote(dir string) bool {
 	var disk unix.Statfs_t
@@ -45,7 +58,12 @@ func (s Site) AddGeneration(ctx context.Context, schedule sitebackup.Schedule, n
 		return "", err
 	}
 	archive = filepath.Join(dir, now.UTC().Format(generation))
-	if err := s.Backup(ctx, archive); err != nil {
+	err = s.Backup(ctx, archive)
+	if incomplete, is := errors.AsType[Incomplete](err); is {
+		incomplete.archive = filepath.Join(dir, incompleteArchive)
+		return "", errors.Join(incomplete, os.Rename(archive, incomplete.archive))
+	}
+	if err != nil {
 		return "", err
 	}
 	older = slices.DeleteFunc(older, func(path string) bool { return path == archive })

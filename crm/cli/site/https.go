@@ -72,6 +72,9 @@ func (s Site) UseCertificate(ctx context.Context, chainPath, keyPath string) err
 	if err := errors.Join(err1, err2); err != nil {
 		return exit.With(exit.NoInput, err)
 	}
+	if _, err := tls.X509KeyPair(chain, key); err != nil && isMisordered(chain, key) {
+		return exit.Errorf(exit.DataErr, "the certificates in %s are in the wrong order; put the site's own first, and then its issuers", chainPath)
+	}
 	return s.serveTLS(ctx, func(dir string) error {
 		return errors.Join(os.WriteFile(filepath.Join(dir, chainFile), chain, 0o600), os.WriteFile(filepath.Join(dir, keyFile), key, 0o600))
 	})
@@ -119,7 +122,7 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 		s.Say("HTTPS is on, but clients may reject the certificate: " + err.Error() + ". To go back, run crm site https --off.")
 		return nil
 	}
-	s.Say("The site answers at " + url + "/. Its certificate is valid until " + certificate.Leaf.NotAfter.Format(time.DateOnly) + ".")
+	s.Say("The site answers at " + url + "/. Its certificate is valid until " + validUntil(certificate).Format(time.DateOnly) + ".")
 	return nil
 }
 

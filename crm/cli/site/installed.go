@@ -20,12 +20,12 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 	if s.OwnApp {
 		prefix, known = readSettings(config)["table_prefix"]
 	}
-	hasCore := !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
+	hasCore := s.hasCore(tree)
 	switch {
 	case !known && (config == "" || s.Force):
 		return nil
 	case !known:
-		installed := installedPrefixes(ctx, db, tables)
+		installed := installedPrefixes(ctx, db, scratch, tables)
 		if err := s.checkComputedPrefix(config, installed); err != nil {
 			return err
 		}
@@ -34,18 +34,56 @@ func (s Site) checkInstalled(ctx context.Context, db server, tables []string) er
 		}
 	case !slices.Contains(tables, prefix+"options"):
 		return fmt.Errorf("it has no table %soptions; check the site's table prefix ($table_prefix), and that this is the site's dump", prefix)
-	case hasCore && installedPrefixes(ctx, db, []string{prefix + "options"}) == nil:
+	case hasCore && installedPrefixes(ctx, db, scratch, []string{prefix + "options"}) == nil:
 		return fmt.Errorf("its table %soptions has no siteurl, so WordPress is not installed in it; make the dump again, with the data", prefix)
 	}
 	if s.Force {
 		return nil
 	}
-	return checkCoreTables(ctx, db, tables, prefix, readSettings(config))
+	gap, err := coreGap(ctx, db, scratch, tables, prefix, readSettings(config))
+	if gap != "" {
+		return fmt.Errorf("it is incomplete, because %s; make the dump again, or go on regardless with crm -F", gap)
+	}
+	return err
 }
 
-// checkCoreTables finds a cut in a dump that has no footer. The users come last in the alphabet.
-func checkCoreTables(ctx context.Context, db server, tables []string, prefix string, settings map[string]string) error {
-	const remedy = "make the dump again, or go on regardless with crm -F"
+// presentGap says what a restore would miss in the running site's database, or "". It does not guess a computed table prefix.
+func (s Site) presentGap(ctx context.Context, db server, database string) (string, error) {
+	tables, err := db.column(ctx, selectTables, database)
+	if err != nil {
+		return "", err
+	}
+	tree := s.path(ownDir)
+	settings := s.settingsIn(tree)
+	installed := installedPrefixes(ctx, db, database, tables)
+	prefix, known := s.TablePrefix, true
+	if s.OwnApp {
+		prefix, known = settings["table_prefix"]
+	}
+	hasCore := s.hasCore(tree)
+	switch {
+	case tables == nil:
+		return "it has no tables", nil
+	case !known && hasCore && installed == nil:
+		return "WordPress is not installed in it", nil
+	case !known && hasCore && len(installed) == 1:
+		prefix = installed[0]
+	case !known:
+		return "", nil
+	case !slices.Contains(tables, prefix+"options"):
+		return "it lacks " + prefix + "options", nil
+	case hasCore && !slices.Contains(installed, prefix):
+		return prefix + "options has no siteurl", nil
+	}
+	return coreGap(ctx, db, database, tables, prefix, settings)
+}
+
+func (s Site) hasCore(tree string) bool {
+	return !s.OwnApp || exists(filepath.Join(s.docroot(tree), "wp-load.php"))
+}
+
+// coreGap says what WordPress would miss, or "". It also finds a cut in a dump that has no footer. The users come last in the alphabet.
+func coreGap(ctx context.Context, db server, database string, tables []string, prefix string, settings map[string]string) (string, error) {
 	users := cmp.Or(settings["CUSTOM_USER_TABLE"], prefix+"users")
 	var core []string
 	for _, name := range contentTables {
@@ -53,13 +91,13 @@ func checkCoreTables(ctx context.Context, db server, tables []string, prefix str
 	}
 	core = append(core, cmp.Or(settings["CUSTOM_USER_META_TABLE"], prefix+"usermeta"), users)
 	if missing := slices.DeleteFunc(core, func(table string) bool { return slices.Contains(tables, table) }); len(missing) > 0 {
-		return fmt.Errorf("it is incomplete, because it lacks %s; "+remedy, strings.Join(missing, ", "))
+		return "it lacks " + strings.Join(missing, ", "), nil
 	}
-	found, err := db.column(ctx, "SELECT 1 FROM "+scratch+"."+quoted(users)+" LIMIT 1")
+	found, err := db.column(ctx, "SELECT 1 FROM "+quoted(database)+"."+quoted(users)+" LIMIT 1")
 	if err == nil && found == nil {
-		return fmt.Errorf("it is incomplete, because %s is empty; "+remedy, users)
+		return users + " is empty", nil
 	}
-	return err
+	return "", err
 }
 
 // contentTables are those that every WordPress has, beside its options and its users.
@@ -80,13 +118,13 @@ func (s Site) checkComputedPrefix(config string, installed []string) error {
 }
 
 // installedPrefixes applies WordPress's own test.
-func installedPrefixes(ctx context.Context, db server, tables []string) (prefixes []string) {
+func installedPrefixes(ctx context.Context, db server, database string, tables []string) (prefixes []string) {
 	for _, table := range tables {
 		prefix, isOptions := strings.CutSuffix(table, "options")
 		if !isOptions {
 			continue
 		}
-		query := "SELECT option_value FROM " + scratch + "." + quoted(table) + " WHERE option_name = 'siteurl' AND option_value <> ''"
+		query := "SELECT option_value FROM " + quoted(database) + "." + quoted(table) + " WHERE option_name = 'siteurl' AND option_value <> ''"
 		if urls, _ := db.column(ctx, query); urls != nil { // a plugin's table has other columns
 			prefixes = append(prefixes, prefix)
 		}

@@ -40,8 +40,7 @@ func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string
 		return err
 	}
 	if len(others) > 0 {
-		args := append([]string{"--add-drop-database", "--databases", "--"}, others...)
-		if err := s.dumpWith(ctx, filepath.Join(dir, othersFile), args...); err != nil {
+		if err := s.dumpWith(ctx, filepath.Join(dir, othersFile), others, "--add-drop-database", "--databases"); err != nil {
 			return fmt.Errorf("the other databases (%s) cannot be saved: %w; repair or drop what is broken", strings.Join(others, ", "), err)
 		}
 	}

@@ -48,6 +48,7 @@ func TestAdaptDump(t *testing.T) {
 		"LOCK TABLES a WRITE;\n":                            "error: the dump is incomplete",
 		"INSERT INTO a VALUES\n(';')":                       "error: the dump is incomplete",
 		"START TRANSACTION;\nCOMMIT;":                       "START",
+		strings.Repeat("\x00", 257) + "ustar":               "error: the dump is a tar archive",
 		"USE a;\nUSE b;":                                    "error: line 2: the dump has more than one database",
 		"-- MySQL dump 10.13\nDO 1;\n":                      "error: the dump is incomplete",
 		"\xff\xfe-\x00":                                     "error: the dump is in UTF-16",
