@@ -145,11 +145,24 @@ func checkFarm(v values) error {
 	case v["share_address"] != "auto" && isIPv6(v["share_address"]) != isIPv6(v["address"]):
 		return errors.New("share-address must be in the same address family (IPv4 or IPv6) as the virtual IP")
 	}
+	return checkPlaces(v)
+}
+
+func checkPlaces(v values) error {
+	taken := []string{v["address"], v["share_address"]}
+	if host(v["share_address"]) == v["storage_server"] {
+		return errors.New("share-address is the address of the NFS server; specify a free one")
+	}
 	for _, node := range items(v.everyone()) {
-		if at := v.places(node); len(at) != 1 || isIPv6(at[0].Address) != isIPv6(v["address"]) {
-			return fmt.Errorf("%s is not an online member with an address in the network of %s; join it to the cluster first, or list each machine once in machines=NODE/ADDRESS/NIC,…",
-				node, v["address"])
+		at := v.places(node)
+		switch {
+		case len(at) != 1 || isIPv6(at[0].Address) != isIPv6(v["address"]):
+			return fmt.Errorf("no address of %s is known in the network of %s; join it to the cluster and start it, or list all of %s once in machines=NODE/ADDRESS/NIC,…",
+				node, v["address"], v.everyone())
+		case slices.Contains(taken, at[0].Address):
+			return fmt.Errorf("%s is the address of %s, and is also used for something else; correct machines=, address= or share-address=", at[0].Address, node)
 		}
+		taken = append(taken, at[0].Address)
 	}
 	return nil
 }

@@ -92,7 +92,8 @@ func TestFarmIsRefused(t *testing.T) {
 		changes, want string
 		spoil         func(*Cluster)
 	}{
-		{"webs=a,d", "d is not an online member", nil},
+		{"webs=a,d", "no address of d is known", nil},
+		{"webs=a,c share-address=192.0.2.13", "also used for something else", nil},
 		{"php=c", "needs web=nginx", nil},
 		{"directors=c", "only director", nil},
 		{"share-address=192.0.2.9", "only to a farm", nil},
