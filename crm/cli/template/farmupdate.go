@@ -125,7 +125,7 @@ func (u Update) farmWarnings(c Cluster) (all []string) {
 	}
 	for _, node := range without(u.From.Members(), u.To.Members()) {
 		if _, member := c.machine(node); member {
-			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster remove "+node)
+			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster leave there")
 		}
 	}
 	return all

@@ -212,7 +212,7 @@ func (f farm) begin(name string) *story.Story {
 func (f farm) unfencedCut(role string, n *lab.Node) story.Fault {
 	return story.Fault{Name: "power cut, " + role, Targets: farmAim, Mend: n.Boot, Harm: func(context.Context) error {
 		n.PowerCut()
-		f.Logf("without the %s, new requests fail for %.2f s", role, f.failingFor().Seconds())
+		f.keepAsking()
 		f.until(f.a, "sleep 2; crm health | grep 'Node "+n.Name+" is offline'")
 		f.run(f.a, "crm_resource --wait; crm health || [ $? = 1 ]")
 		return nil

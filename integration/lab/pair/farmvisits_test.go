@@ -125,20 +125,23 @@ func (f farm) pagesPerSecond(base string, visitors int) float64 {
 	return float64(pages.Load()) / span.Seconds()
 }
 
-// failingFor returns when the last request began that failed, of those in the next ten seconds.
-func (f farm) failingFor() time.Duration {
-	const every = 200 * time.Millisecond
-	failedAt := make([]time.Duration, 10*time.Second/every)
+// keepAsking logs what becomes of the requests of the next ten seconds. None may fail in the second half.
+func (f farm) keepAsking() {
+	const every, span = 200 * time.Millisecond, 10 * time.Second
+	answers, took := make([]string, span/every), make([]time.Duration, span/every)
 	var all sync.WaitGroup
-	began, tick := time.Now(), time.Tick(every)
-	for i := range failedAt {
+	tick := time.Tick(every)
+	for i := range answers {
 		all.Go(func() {
-			if at := time.Since(began); strings.HasPrefix(f.ask(f.url, "", f.Lab.Long(3*time.Second)), "error") {
-				failedAt[i] = at + every
-			}
+			began := time.Now()
+			answers[i] = f.ask(f.url, "", 2*span)
+			took[i] = time.Since(began).Round(100 * time.Millisecond)
 		})
 		<-tick
 	}
 	all.Wait()
-	return slices.Max(failedAt)
+	f.Logf("requests every %v were answered by %q, after %v", every, answers, took)
+	if late := strings.Join(answers[len(answers)/2:], " "); strings.Contains(late, "error") {
+		f.Lab.Missed(time.Now().Add(-span), "requests keep failing: %s", late)
+	}
 }
