@@ -24,12 +24,19 @@ import (
 // This file sets up a site for two machines in a running cluster: it carries out the steps of the machine on which
 // it runs, and loads the configuration when the plan says so. crm/cli/template decides what the steps are.
 
+// widestValue keeps one long list from pushing a whole column off the screen.
+const widestValue = 48
+
 // tellValues prints the site's values, and where they came from.
 func (s *setup) tellValues() {
 	fmt.Fprintln(s.io.Err, "Values (to change one, add NAME=VALUE to the command):")
 	table := tabwriter.NewWriter(s.io.Err, 0, 0, 2, ' ', 0)
 	for _, c := range s.choices {
-		fmt.Fprintf(table, "  %s=%s\t%s\n", c.Name, c.Value, c.Origin)
+		gap := "\t"
+		if len(c.Value) > widestValue {
+			gap = "  "
+		}
+		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, c.Value, gap, c.Origin)
 	}
 	table.Flush()
 }
