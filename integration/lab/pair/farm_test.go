@@ -132,7 +132,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	s.Play(f.unfencedCut("director", s.Active("vip")))
 	s.Play(story.Fault{Name: "power cut, active machine, confirmed by a person", Mend: m.a.Boot, Harm: func(context.Context) error {
 		m.a.PowerCut()
-		m.until(m.b, "sleep 2; crm status | grep 'Bring the node back'")
+		m.until(m.b, "sleep 2; crm status 2>&1 | grep 'Bring the node back'")
 		m.kept(m.b, "! grep ro:Primary /proc/drbd")
 		proven := time.Now()
 		m.run(m.b, "stonith_admin --confirm a")
