@@ -113,3 +113,17 @@ func TestFarmIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectorsStopBeforeTheyAreDeleted(t *testing.T) {
+	c := grownPair(t)
+	grown, _, err := farmUpdate(c, "webs=a,b directors=b,c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Machines[0].Answers, c.Machines[1].Answers = grown.To.answers.Text, grown.To.answers.Text
+	c.Resources = grown.To.Named("primitive", "clone")
+	for changes, want := range map[string]string{"directors=none": "stop directors\n", "directors=none webs=none": "stop directors reals share-routes\n"} {
+		_, scripts, _ := farmUpdate(c, changes)
+		wantInOrder(t, scripts, want)
+	}
+}

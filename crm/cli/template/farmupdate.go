@@ -36,6 +36,10 @@ func (u Update) farmWork(c Cluster, w Work) (Work, error) {
 	if u.Active {
 		waits := u.To.values["after_crash"] == "wait" && !c.Options.Fencing() && !c.takesOverEverything()
 		w.Before = slices.Concat(u.To.crashSettings(c, waits), w.Before, u.handToFarm(c), u.withdrawals(c))
+		if list := strings.Join(u.retired(c), " "); list != "" {
+			w.Before = append(w.Before, Step{What: "stop " + list + "; the site may be down until the new configuration is loaded", Script: "crm -w resource stop " + list})
+			w.Undo = append(w.Undo, Step{What: "start " + list + " again", Script: "crm -w resource start " + list})
+		}
 	}
 	if u.From.values.isFarm() && !u.To.values.isFarm() {
 		w.After = append(w.After, u.endOfFarm()...)
@@ -94,6 +98,22 @@ func (u Update) withdrawals(c Cluster) (steps []Step) {
 		}
 	}
 	return steps
+}
+
+// retired are the resources that go away or change their kind, and that no withdrawal stops.
+func (u Update) retired(c Cluster) (ids []string) {
+	wereApart, areApart := u.From.values["directors"] != "none", u.To.values["directors"] != "none"
+	committed := slices.Contains(c.Resources, "directors") == areApart
+	switch {
+	case wereApart == areApart, committed:
+	case areApart:
+		ids = []string{"lvs"}
+	case u.To.values.isFarm():
+		ids = []string{"directors"}
+	default:
+		ids = []string{"directors", "reals", "share-routes"}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return !slices.Contains(c.Resources, id) })
 }
 
 func (u Update) endOfFarm() (steps []Step) {

@@ -1,4 +1,4 @@
-if [ -n "$(exportfs -s 2>/dev/null)" ]; then
+if systemctl --quiet is-active nfs-server && [ -n "$(exportfs -s)" ]; then
 	echo "this machine has NFS exports of its own (see exportfs -s); move them elsewhere, because the site needs the NFS server" >&2
 	exit 1
 fi
