@@ -142,6 +142,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	}})
 	s.End()
 
+	m.run(m.a, m.network(m.a))
 	m.run(m.b, "crm template lamp-pair --update --yes webs=none php=none directors=none")
 	m.run(m.a, "crm template lamp-pair --update --yes")
 	f.servedBy(m.b)
