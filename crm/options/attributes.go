@@ -8,8 +8,6 @@ var metaAttributes = []resources.Parameter{
 		"or may differ between the nodes. This ends the warning in crm health"),
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
-	truth("supplementary", "false", "Set to true on a resource that only adds capacity to a service. Its failures are still reported, but it is no outage if it runs nowhere, "+
-		"and it is not expected to fail over"),
 	text("client-ports", "", "For a virtual IP: the TCP ports, separated by spaces, that another node tries before and after a move, or \"none\". "+
 		"By default, they are the ports on which its services listen"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),
@@ -49,6 +47,8 @@ var metaAttributes = []resources.Parameter{
 		"They add to the files that the agent names, unless the list has the word \"only\". Paths after the word \"except\" may differ"),
 	truth("shared-data", "true", "Set to false if the resource writes no data that another node uses, so that two-node-takeover=addresses may take it over. "+
 		"It counts only for agents that the cluster does not know; a database or a file system always has shared data"),
+	truth("supplementary", "false", "Set to true on a resource that only adds capacity to a service. Its failures are still reported, but it is no outage if it runs nowhere, "+
+		"and it is not expected to fail over"),
 	choice("target-role", "Started", "The state in which the cluster should keep the resource", "Started", "Stopped", "Promoted", "Unpromoted"),
 	text("template-edition", "", "The version of the template's files that a site has; crm template sets it"),
 }

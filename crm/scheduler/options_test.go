@@ -29,7 +29,7 @@ var testedElsewhere = map[string]string{
 	"migration-limit":          "crm/node.TestOptionsTakeEffect",
 	"node-action-limit":        "crm/control/controller.TestBurstIsBounded",
 	"OCF_CHECK_LEVEL":          "crm/node.TestOptionsTakeEffect",
-	"supplementary":            "crm/view/health.TestFind",
+	"supplementary":            "crm/control/forecast.TestSupplementNeedNotFailOver",
 	"client-ports":             "crm/view/readiness.TestFronts",
 	"same-files":               "crm/view/readiness.TestDuties",
 	"shutdown-escalation":      "crm/node.TestShutdownEscalation",

@@ -244,3 +244,11 @@ func TestActiveNodeInMaintenanceIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestSupplementNeedNotFailOver(t *testing.T) {
+	for meta, want := range map[string]int{"": 2, " meta supplementary=true": 1} {
+		if got := of(running(t, "a b", addresses+"primitive extra nginx"+meta)).Services; len(got) != want {
+			t.Errorf("with %q, the services are %v", meta, got)
+		}
+	}
+}
