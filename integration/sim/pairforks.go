@@ -196,6 +196,7 @@ func (r restore) tell(c *cluster, ctx context.Context) {
 	}
 	if r.peerOff {
 		peer.switchOff()
+		time.Sleep(time.Second) // or its last datagram may reach the restored machine, which then gives way
 	} else {
 		defer c.unstopped(m.name+" is restored", peer.name)()
 	}
