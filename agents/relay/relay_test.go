@@ -27,6 +27,18 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// echo also gets the empty connections with which an agent tests whether a socket is stale.
+func echo(server net.Listener) {
+	for {
+		conn, err := server.Accept()
+		if err != nil {
+			return
+		}
+		io.Copy(conn, conn)
+		conn.Close()
+	}
+}
+
 func TestClientWaitsForItsServer(t *testing.T) {
 	server := must(net.Listen("tcp", "127.0.0.1:0"))
 	server.Close()
@@ -56,10 +68,8 @@ func TestClientWaitsForItsServer(t *testing.T) {
 	expect(op, resources.ActionMonitor, resources.OK)
 	server = must(net.Listen("tcp", server.Addr().String()))
 	defer server.Close()
-	server.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute))
-	conn := must(server.Accept())
-	conn.Write(must(io.ReadAll(conn)))
-	conn.Close()
+	go echo(server)
+	client.SetDeadline(time.Now().Add(time.Minute))
 	if got := string(must(io.ReadAll(client))); got != "hello" {
 		t.Errorf("the echo is %q", got)
 	}
