@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -103,11 +104,13 @@ func fingerprint(files []string) string {
 }
 
 // fleeting matches the times, process numbers and client ports in the messages of servers.
-var fleeting = regexp.MustCompile(`\[[^\[\]]*\d\d:\d\d:\d\d[^\[\]]*\d\] |\[\d\d-\w+-\d+ [\d:]+\] |\d{4}[-/]\d\d[-/]\d\d[ T]+[\d:.]+Z? (\d+ )?` +
-	`|\d+#\d+: |\[pid [^\]]*\] |\S+:\d+->`)
+var fleeting = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\[[^\[\]]*\d\d:\d\d:\d\d[^\[\]]*\d\] |\[\d\d-\w+-\d+ [\d:]+\] |\d{4}[-/]\d\d[-/]\d\d[ T]+[\d:.]+Z? (\d+ )?` +
+		`|\d+#\d+: |\[pid [^\]]*\] |\S+:\d+->`)
+})
 
 // steady makes a message the same each time: every change of a warning is a write to the cluster.
-func steady(message string) string { return fleeting.ReplaceAllString(message, "") }
+func steady(message string) string { return fleeting().ReplaceAllString(message, "") }
 
 func (s Server) file() string {
 	return filepath.Join(s.Dir, "upkeep-"+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource))+".json")

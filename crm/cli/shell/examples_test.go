@@ -70,7 +70,7 @@ func TestExamplesOfThree(t *testing.T) {
 	}
 }
 
-var notInstalled = regexp.MustCompile(`^WARNING: \S+: agent (ocf:(\w+)|stonith):\S+ is not installed`)
+var notInstalled = regexp.MustCompile(`^WARNING: [^:]+: agent (ocf:(\w+)|stonith):\S+ is not installed`)
 
 // missingPackage reports a warning that is this machine's fault and not the example's: it names an agent
 // of a package of which nothing is installed here.
