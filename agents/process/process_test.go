@@ -173,7 +173,8 @@ func TestTheWholeGroupEnds(t *testing.T) {
 // alive is whether the process runs; a zombie does not.
 func alive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return err == nil && !strings.Contains(string(stat), ") Z ")
+	ended := strings.Contains(string(stat), ") Z ") || strings.Contains(string(stat), ") X ") // X while it is being reaped
+	return err == nil && !ended
 }
 
 func TestDaemonLeftBehindIsNotWaitedFor(t *testing.T) {
