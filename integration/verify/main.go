@@ -1,6 +1,6 @@
 // Command verify runs the steps of .ci/run by area, for make verify and make verify-all:
 //
-//	verify [-show] [-all] [-again TEST] [AREA…]
+//	verify [-show] [-all] [-again TEST] [AREA | STEP]…
 //
 // It keeps a verdict for each test, and runs only what has none for today's code. It goes on after a failure.
 package main
@@ -66,7 +66,8 @@ func verify(ctx context.Context, out io.Writer, args []string) error {
 
 type step struct{ area, name string }
 
-func stepsOf(areas []string) (steps []step, err error) {
+// stepsOf returns the steps that are chosen by their own name or by that of their area.
+func stepsOf(chosen []string) (steps []step, err error) {
 	text, err := os.ReadFile(".ci/areas")
 	if err != nil {
 		return nil, err
@@ -79,14 +80,14 @@ func stepsOf(areas []string) (steps []step, err error) {
 		}
 		known = append(known, area)
 		for name := range strings.FieldsSeq(names) {
-			if len(areas) == 0 || slices.Contains(areas, area) {
+			if len(chosen) == 0 || slices.Contains(chosen, area) || slices.Contains(chosen, name) {
 				steps = append(steps, step{area, name})
 			}
 		}
 	}
-	for _, area := range areas {
-		if !slices.Contains(known, area) {
-			return nil, fmt.Errorf("there is no area %q; the areas are %s", area, strings.Join(known, ", "))
+	for _, name := range chosen {
+		if !slices.ContainsFunc(steps, func(st step) bool { return st.area == name || st.name == name }) {
+			return nil, fmt.Errorf("there is no area or step %q; the areas are %s", name, strings.Join(known, ", "))
 		}
 	}
 	return steps, nil

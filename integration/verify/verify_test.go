@@ -75,6 +75,7 @@ func TestVerdicts(t *testing.T) {
 		{file: "typed.md", text: "words", args: "-show", shows: `3 passed \(old\)`},
 		{file: "suite/a_test.go", text: strings.Replace(suite, "; t.Fail()", "", 1), args: "one", ran: every, shows: `5 passed, 1 skipped`, green: true},
 		{file: "used/a.go", text: "package used // new", args: "-show one", shows: `suite +passed \(old\)`},
+		{args: "-show offline", shows: `note\ntwo: offline +failed`},
 		{args: "three"},
 	} {
 		write(t, "build/ran", "")
