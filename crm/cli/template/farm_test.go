@@ -85,6 +85,8 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 		t.Fatalf("%v, with the answers\n%s", err, shrunk.To.answers.Text)
 	}
 	wantInOrder(t, scripts, "c delete lamp-web", "a delete lamp-share", "unmask")
+	work, _ := shrunk.Plan(*c)
+	wantInOrder(t, scriptsOf(work.Undo), "a set lamp-share", "c set lamp-web")
 }
 
 func TestFarmIsRefused(t *testing.T) {

@@ -116,8 +116,12 @@ func (p *planner) farmMachine(m inspect.Machine) {
 		p.add(m, Step{What: "let " + m.Node + " answer the certificate authority", Script: p.values.render("challenges.sh")})
 	}
 	for _, r := range lacking {
-		p.add(m, Step{What: "let the cluster use " + m.Node + " " + r.String(), Script: setAttribute(m.Node, string(r), "prepared")})
+		p.add(m, r.giveTo(m.Node))
 	}
+}
+
+func (r role) giveTo(node string) Step {
+	return Step{What: "let the cluster use " + node + " " + r.String(), Script: setAttribute(node, string(r), "prepared")}
 }
 
 func setAttribute(node, name, value string) string {

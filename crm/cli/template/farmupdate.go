@@ -35,7 +35,9 @@ func (u Update) farmWork(c Cluster, w Work) (Work, error) {
 	w.Before = slices.Concat(p.plan.Steps[c.Here], w.Before)
 	if u.Active {
 		waits := u.To.values["after_crash"] == "wait" && !c.Options.Fencing() && !c.takesOverEverything()
-		w.Before = slices.Concat(u.To.crashSettings(c, waits), w.Before, u.handToFarm(c), u.withdrawals(c))
+		withdrawals := u.withdrawals(c)
+		w.Before = slices.Concat(u.To.crashSettings(c, waits), w.Before, u.handToFarm(c), withdrawals.Before)
+		w.Undo = slices.Concat(withdrawals.Undo, w.Undo)
 		if list := strings.Join(u.retired(c), " "); list != "" {
 			w.Before = append(w.Before, Step{What: "stop " + list + "; the site may be down until the new configuration is loaded", Script: "crm -w resource stop " + list})
 			w.Undo = append(w.Undo, Step{What: "start " + list + " again", Script: "crm -w resource start " + list})
@@ -88,16 +90,17 @@ func (u Update) handToFarm(c Cluster) (steps []Step) {
 }
 
 // withdrawals drain and stop what a machine is to give up, while the export still admits it. The active machine comes last.
-func (u Update) withdrawals(c Cluster) (steps []Step) {
+func (u Update) withdrawals(c Cluster) (w Work) {
 	others := without(slices.Sorted(maps.Keys(c.Attributes)), []string{c.Here})
 	for _, node := range append(others, c.Here) {
 		for _, r := range roles {
 			if c.has(node, r) && !u.To.values.has(node, r) {
-				steps = append(steps, Step{What: "stop using " + node + " " + r.String(), Script: "crm -w node attribute " + node + " delete " + string(r)})
+				w.Before = append(w.Before, Step{What: "stop using " + node + " " + r.String(), Script: "crm -w node attribute " + node + " delete " + string(r)})
+				w.Undo = slices.Insert(w.Undo, 0, r.giveTo(node))
 			}
 		}
 	}
-	return steps
+	return w
 }
 
 // retired are the resources that go away or change their kind, and that no withdrawal stops.
