@@ -35,8 +35,11 @@ const (
 // share is a substitute's NFS mount.
 type share struct{ dir, server string }
 
+// readMounts is replaced by tests, which cannot mount NFS.
+var readMounts = mounts.Read
+
 func (a Agent) shares() (all []share) {
-	table, _ := mounts.Read() // without it, the agent is left to itself
+	table, _ := readMounts() // without it, the agent is left to itself
 	files, _ := filepath.Glob(filepath.Join(a.Dir, "*.json"))
 	for _, file := range files {
 		c, _ := readClaim(file)
