@@ -210,3 +210,16 @@ func (c Config) Environ(op resources.Op) []string {
 	}
 	return append(list, c.Env...)
 }
+
+// ToolDir returns a value for [Config.SbinDir]: this program's directory if crm_attribute is installed there, and otherwise "".
+func ToolDir() string {
+	self, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	dir := filepath.Dir(self)
+	if _, err := os.Stat(filepath.Join(dir, "crm_attribute")); err != nil {
+		return ""
+	}
+	return dir
+}

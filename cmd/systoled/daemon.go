@@ -334,7 +334,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 // openAgents finds the agents, and gives them the secrets of the vault; members are asked for others.
 func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
-		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
+		OCF:   ocf.Config{SbinDir: ocf.ToolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
@@ -586,19 +586,6 @@ func (d *daemon) entrant() cluster.Entrant {
 		Name: d.id.Node, Addr: d.fabric.Addr(), RaftID: d.node.Store().ID(), Version: release.Version(), Protocol: cluster.Protocol,
 		Witness: d.conf.Witness || d.id.Witness,
 	}
-}
-
-// toolDir is where agents find crm_attribute and its kin: beside this program.
-func toolDir() string {
-	self, err := os.Executable()
-	if err != nil {
-		return ""
-	}
-	dir := filepath.Dir(self)
-	if _, err := os.Stat(filepath.Join(dir, "crm_attribute")); err != nil {
-		return ""
-	}
-	return dir
 }
 
 // addressGuard is nil as an interface when there is no guard.

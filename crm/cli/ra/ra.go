@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/agents"
+	"systole/agents/ocf"
 	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/clitext"
@@ -46,7 +47,8 @@ func Open(live bool) cli.Agents { return open(live) }
 func New(s *source.Source) *Agents { return open(s.Live()) }
 
 func open(live bool) *Agents {
-	return &Agents{live: live, docs: map[resources.AgentID]document{}, metadata: map[resources.AgentID]*resources.Metadata{}, found: map[string][2]string{}, registry: agents.New(agents.Config{})}
+	registry := agents.New(agents.Config{OCF: ocf.Config{SbinDir: ocf.ToolDir()}})
+	return &Agents{live: live, docs: map[resources.AgentID]document{}, metadata: map[resources.AgentID]*resources.Metadata{}, found: map[string][2]string{}, registry: registry}
 }
 
 // ParseID reads "ocf:heartbeat:Dummy", "systemd:nginx" or "stonith:fence_x"; a
