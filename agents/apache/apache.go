@@ -221,7 +221,7 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	status := func(ctx context.Context) error { return s.askStatus(ctx, master, base) }
 	thorough := diagnosis.Op.CheckLevel >= 10
 	if s.status == "" && !thorough {
-		return diagnosis.Pulse(ctx, silence.Most(ctx), status)
+		return diagnosis.Ping(ctx, silence.Most(ctx), status)
 	}
 	return diagnosis.KnockAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
 		if !thorough {

@@ -14,18 +14,19 @@ import (
 
 // This file proves that a replica still has its backlog. RESET SLAVE, CHANGE MASTER and MariaDB's START SLAVE discard it without a
 // trace, but only while all threads of replication are stopped. So it is intact if one thread has lived from each look to the next.
+// That unbroken chain is the custody of the backlog.
 
-// custodians are the threads of replication at one moment, each as "process/thread".
-type custodians []string
+// threadSet is the threads of replication at one moment, each as "process/thread".
+type threadSet []string
 
 // succeed tells whether the backlog that earlier threads had is still there. Without any, there was none.
-func (now custodians) succeed(earlier custodians) bool {
+func (now threadSet) succeed(earlier threadSet) bool {
 	return len(earlier) == 0 || slices.ContainsFunc(now, func(thread string) bool { return slices.Contains(earlier, thread) })
 }
 
-func (now custodians) String() string { return strings.Join(now, " ") }
+func (now threadSet) String() string { return strings.Join(now, " ") }
 
-func (s server) custodians(ctx context.Context, c *session) (now custodians, err error) {
+func (s server) replicationThreads(ctx context.Context, c *session) (now threadSet, err error) {
 	p, _ := s.running()
 	threads, err := c.rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE "+replicaThreads[c.dialect]+" ORDER BY id")
 	for _, thread := range threads {
@@ -36,19 +37,19 @@ func (s server) custodians(ctx context.Context, c *session) (now custodians, err
 
 func (s server) custodyFile() string { return s.pidfile + ".custody" }
 
-func (s server) recordCustody(now custodians) error {
+func (s server) recordCustody(now threadSet) error {
 	return nofollow.Replace(s.custodyFile(), []byte(now.String()), 0o600)
 }
 
 // endCustody is for a server that has no backlog and fetches nothing.
 func (s server) endCustody() error { return removeIfThere(s.custodyFile()) }
 
-func (s server) custody(ctx context.Context, c *session) (recorded, now custodians, err error) {
+func (s server) custody(ctx context.Context, c *session) (recorded, now threadSet, err error) {
 	text, err := nofollow.ReadFile(s.custodyFile())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
-	now, err = s.custodians(ctx, c)
+	now, err = s.replicationThreads(ctx, c)
 	return strings.Fields(string(text)), now, err
 }
 

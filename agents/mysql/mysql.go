@@ -52,7 +52,11 @@ type Roster interface {
 	Offline(ctx context.Context, op resources.Op) ([]string, error)
 }
 
-// Agent is safe for concurrent use.
+// Agent manages MariaDB and MySQL servers. The zero value is enough for a single server. Call [Agent.Execute] for each operation, and
+// [Agent.Watch] between monitors.
+//
+// A daemon also passes other nodes' requests to [Agent.Answer], and calls [Agent.Close] when it ends. The agent never stops a server that
+// has another data directory. It is safe for concurrent use.
 type Agent struct {
 	// Cluster is needed by promotable clones only.
 	Cluster Cluster

@@ -283,7 +283,7 @@ func (r *replica) reconnect(ctx context.Context, c *session) error {
 // catchUp puts on record that this replica lacks nothing, if the primary waits
 // for confirmations and everything it had then is here.
 func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note) error {
-	threads, err := r.custodians(ctx, c)
+	threads, err := r.replicationThreads(ctx, c)
 	if err != nil || len(threads) == 0 {
 		return err
 	}

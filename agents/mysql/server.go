@@ -264,7 +264,7 @@ func (s server) stop(ctx context.Context, grace time.Duration) error {
 	if grace > 0 && s.diagnosis.Hung() && !s.recovered(ctx) {
 		grace = min(grace, silence.Grace)
 	}
-	defer s.diagnosis.Acquit()
+	defer s.diagnosis.ClearHung()
 	for until, ended := time.Now().Add(grace), 0; ; { // a second one may be waiting for the data
 		p, running := s.running()
 		if !running || p.PID == ended {

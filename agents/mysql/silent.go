@@ -42,7 +42,7 @@ func (s server) check(ctx context.Context, op resources.Op) (d dialect, err erro
 		return s.monitor(ctx)
 	}
 	s.answerWithin = remaining(ctx)
-	err = s.diagnosis.Pulse(ctx, round(ctx, op), func(ctx context.Context) (err error) {
+	err = s.diagnosis.Ping(ctx, round(ctx, op), func(ctx context.Context) (err error) {
 		d, err = s.monitor(ctx)
 		return excused(err)
 	})

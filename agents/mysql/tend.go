@@ -97,7 +97,7 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 const (
 	// stallTime is how long commits may wait while none is confirmed, before the members count as cut off.
 	stallTime = 2 * time.Second
-	// retransmitTime is how long after a network loss of longestHiccup, the default ride-out, TCP has tried again.
+	// retransmitTime is how long after a network loss of longestHiccup, which the default ride-out covers, TCP has tried again.
 	retransmitTime = 1500 * time.Millisecond
 	longestHiccup  = 5 * time.Second
 )
@@ -139,7 +139,7 @@ func (r *replica) progress(ctx context.Context, c *session) (now commits, stalle
 func (c *session) waitedSoFar(ctx context.Context) time.Duration {
 	age, _ := c.word(ctx, "SELECT MAX("+statementAge[c.dialect]+") FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'")
 	waited, _ := time.ParseDuration(age + "s") // 0 if it is not known
-	return min(waited, 3*pulseInterval)
+	return min(waited, 3*sampleInterval)
 }
 
 // mayBeHiccup tells whether the members that commits wait for may only be paused.

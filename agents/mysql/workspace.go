@@ -28,7 +28,7 @@ const (
 	hiddenDir = ".systole"
 )
 
-// workspace is that place. Its names are relative to the root.
+// workspace is where a copy waits until it replaces the data. Its names are relative to the root.
 type workspace struct {
 	*os.Root
 	data, prefix string

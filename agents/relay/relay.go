@@ -22,7 +22,8 @@ import (
 	"systole/resources"
 )
 
-// Agent has no state and is safe for concurrent use.
+// Agent starts, monitors and stops relays. Call [Agent.Execute] for each operation, and [Agent.Watch] between monitors. It has no state
+// and is safe for concurrent use.
 type Agent struct {
 	Dir string // for pid files
 }

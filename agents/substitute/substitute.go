@@ -34,7 +34,8 @@ type Watcher interface {
 	resources.Watcher
 }
 
-// Agent adds the parameter to another agent. It is safe for concurrent use.
+// Agent adds the parameter in_place_of to the agent in Watcher. Register it in place of that agent: the operations of originals must pass
+// through it too, or they would take a substitute's server for their own. It is safe for concurrent use.
 type Agent struct {
 	Watcher
 	// Dir has the claims, and must be emptied by a boot.

@@ -76,7 +76,7 @@ func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State)
 func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server, c serverCheck, st State) error {
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
-	examine := server.Pulse
+	examine := server.Ping
 	if strings.HasPrefix(c.kind, "/") {
 		examine = server.Page
 	}
@@ -90,7 +90,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 		case err != nil:
 			return err
 		case now.Active != "active" || now.Invocation != st.Invocation:
-			server.Acquit()
+			server.ClearHung()
 			return errChanged
 		case ocferr.Busy(complaint) != "":
 			return complaint

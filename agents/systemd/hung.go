@@ -75,7 +75,7 @@ func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
 	if !server.Hung() {
 		return
 	}
-	defer server.Acquit()
+	defer server.ClearHung()
 	if bus.Queue(ctx, Stop, a.unit, InTurn) != nil {
 		return
 	}

@@ -260,7 +260,7 @@ func (s site) checkUploads(ctx context.Context) error {
 
 // checkServing does not blame this node for pages that fail along with the database.
 func (s site) checkServing(ctx context.Context, server silence.Server) error {
-	database := func() error { return server.Pulse(ctx, 2*askWithin, s.checkDatabase) }
+	database := func() error { return server.Ping(ctx, 2*askWithin, s.checkDatabase) }
 	if err := database(); err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ type daemon struct {
 	deputy *deputy      // nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
 	watchdog watchdog.Device
-	patient  *watchdog.Patient // the same device, once there is a node
+	extender *watchdog.Extender // the same device, once there is a node
 	agents   *agents.Registry
 	node     *node.Node
 	dlm      *dlm.Service
@@ -266,8 +266,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	}
 	if d.watchdog != nil {
 		rest := func() time.Duration { return d.node.RideOutLeft() }
-		d.patient = &watchdog.Patient{Device: d.watchdog, Rest: rest, Log: d.log.With("part", "watchdog")}
-		c.AllowWatchdog = d.patient.Allow
+		d.extender = &watchdog.Extender{Device: d.watchdog, Rest: rest, Log: d.log.With("part", "watchdog")}
+		c.AllowWatchdog = d.extender.Allow
 	}
 	if !c.Witness {
 		if d.deputy, err = d.openDeputy(); err != nil {

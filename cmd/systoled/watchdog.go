@@ -98,7 +98,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 		}()
 	}
 	handsOver := func() bool { return d.node.WatchdogCounts() || staysArmed && d.again.Load() } // a reload may take longer than one timeout
-	err := watchdog.Watchdog{Device: d.patient, May: may, Counts: handsOver, Remaining: d.node.UntilDue,
+	err := watchdog.Watchdog{Device: d.extender, May: may, Counts: handsOver, Remaining: d.node.UntilDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !staysArmed && !d.node.WatchdogCounts() {
 		err = os.Remove(d.watchdogNote())

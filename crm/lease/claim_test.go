@@ -22,7 +22,7 @@ func TestProofComesAfterTheLease(t *testing.T) {
 	}
 }
 
-var reprieves = []Reprieve{{}, {time.Second, "a"}, {time.Second, "a b"}, {4 * time.Second, ""}, {4 * time.Second, "b"}}
+var rideOuts = []Reprieve{{}, {time.Second, "a"}, {time.Second, "a b"}, {4 * time.Second, ""}, {4 * time.Second, "b"}}
 
 type world struct {
 	rng   *rand.Rand
@@ -100,16 +100,16 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 				w.node.Promise(Record{Policy: []Policy{PolicyStop, PolicyFreeze}[w.rng.IntN(2)], Restart: []time.Duration{0, time.Second}[w.rng.IntN(2)]})
 			}
 			if w.rng.IntN(12) == 0 {
-				w.node.Request(reprieves[w.rng.IntN(len(reprieves))])
+				w.node.Request(rideOuts[w.rng.IntN(len(rideOuts))])
 			}
 			if w.rng.IntN(60) == 0 {
-				reprieve := w.node.Reprieve()
+				rideOut := w.node.Reprieve()
 				w.inc++
 				end, usual, act := w.node.End(), w.node.Usual(), w.node.Policy()
 				timings["n"] = draw()
 				w.node = NewNodeLease(timings["n"], "n", w.inc, stopping)
 				w.node.Adopt(end, usual, act)
-				w.node.AdoptReprieve(reprieve)
+				w.node.AdoptReprieve(rideOut)
 			}
 			b := w.node.Beat(now, 1)
 			w.send("x", b)
@@ -152,7 +152,7 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 				if w.node.Remaining(now) > 0 {
 					t.Fatalf("seed %d: lapsed at %v, but the lease lasts", seed, w.now)
 				}
-				for _, r := range reprieves {
+				for _, r := range rideOuts {
 					if own := w.node.Reprieve(); r.Quick.Digest() == w.cib.RideOut.Quick && own.Span > 0 && own.Quick.Union(r.Quick) != own.Quick {
 						t.Fatalf("seed %d: %q may move at %v, but the node stops only %q", seed, r.Quick, w.now, own.Quick)
 					}

@@ -38,7 +38,7 @@ type Beat struct {
 	Unanswered  time.Duration // how long the node has not heard the DC; 0 while answers come
 	Unreached   bool          // the node's requests to the DC fail or are slow; it asks for a check
 	Stopping    bool          // the node is carrying out its policy, and asks for no lease
-	Stalled     bool          // a write to its disk hangs, and it asks for patience
+	Stalled     bool          // a write to its disk hangs, and it asks to be waited for
 }
 
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the

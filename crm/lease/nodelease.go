@@ -44,7 +44,7 @@ type NodeLease struct {
 	heard       time.Duration // when the last message of a DC came; 0 before the first
 	ordered     uint64        // the newest beat that an order of this term has named
 	request     request
-	reprieve    Reprieve // in force
+	rideOut     Reprieve // in force
 }
 
 // asked is a beat that was sent.
@@ -147,7 +147,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	if g.Seq >= n.askedSince && !g.Interim {
 		n.act = n.promise.Policy
 	}
-	n.confirmReprieve(g)
+	n.confirmRideOut(g)
 	if n.isDC {
 		return false
 	}

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// This file has the node's side of the second deadline (rules R1 to R3 in DESIGN.md).
+// This file has the node's side of the ride-out (rules R1 to R3 in DESIGN.md).
 
 // RideOut is the part of a [Record] that says what a node keeps running after the end of its lease, and for how long.
 type RideOut struct {
-	// Supported is false for a node whose release has no second deadline.
+	// Supported is false for a node whose release has no ride-out.
 	Supported bool
 	// Span is T: the node's policy is due this long after the end of its lease.
 	Span time.Duration
@@ -19,18 +19,19 @@ type RideOut struct {
 	Quick uint64
 }
 
-// Reprieve is a ride-out as the node itself knows it. With the zero value the policy is due at the end of the lease.
+// Reprieve is a [RideOut] with the ids of the quick resources in place of their digest. A node keeps this form, and sends
+// [Reprieve.Record] in its beats. The zero value is no ride-out: the policy is due at the end of the lease.
 type Reprieve struct {
 	Span  time.Duration
 	Quick Primitives
 }
 
-// Record is the reprieve as a node promises it.
+// Record is the ride-out as a node promises it.
 func (r Reprieve) Record() RideOut {
 	return RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}
 }
 
-// stricter returns a reprieve that keeps two promises at once.
+// stricter returns a ride-out that keeps two promises at once.
 func (r Reprieve) stricter(other Reprieve) Reprieve {
 	return Reprieve{min(r.Span, other.Span), r.Quick.Union(other.Quick)}
 }
@@ -70,39 +71,39 @@ func (p Primitives) Digest() uint64 {
 	return h.Sum64()
 }
 
-// request is the reprieve that a node asks for in its beats.
+// request is the ride-out that a node asks for in its beats.
 type request struct {
 	Reprieve
 	record RideOut
 	since  uint64 // the first beat that carries it
 }
 
-// Request sets the reprieve that the next beats ask for, and says whether that is a change. Where it is stricter than the
+// Request sets the ride-out that the next beats ask for, and says whether that is a change. Where it is stricter than the
 // one in force, it binds the node at once. The rest comes with a grant that says that it is committed (rule R2).
 func (n *NodeLease) Request(r Reprieve) (changed bool) {
 	if n.request.record.Supported && n.request.Reprieve == r {
 		return false
 	}
 	n.request = request{r, r.Record(), n.seq + 1}
-	n.reprieve = n.reprieve.stricter(r)
+	n.rideOut = n.rideOut.stricter(r)
 	return true
 }
 
-// AdoptReprieve takes over the one that was in force for an earlier run of the daemon.
+// AdoptReprieve takes over the ride-out that was in force for an earlier run of the daemon.
 func (n *NodeLease) AdoptReprieve(r Reprieve) {
 	n.Request(r)
-	n.reprieve = r
+	n.rideOut = r
 }
 
-// confirmReprieve takes a grant's answer to the request.
-func (n *NodeLease) confirmReprieve(g Grant) {
+// confirmRideOut takes a grant's answer to the request.
+func (n *NodeLease) confirmRideOut(g Grant) {
 	switch {
 	case !g.RidesOut:
-		n.reprieve = Reprieve{}
+		n.rideOut = Reprieve{}
 	case g.Seq >= n.request.since && !g.Interim:
-		n.reprieve = n.request.Reprieve
+		n.rideOut = n.request.Reprieve
 	}
 }
 
-// Reprieve is the one in force.
-func (n *NodeLease) Reprieve() Reprieve { return n.reprieve }
+// Reprieve returns the ride-out that is in force.
+func (n *NodeLease) Reprieve() Reprieve { return n.rideOut }

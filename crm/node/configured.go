@@ -20,13 +20,13 @@ import (
 // configured shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
 // times a second, so the view is made only when the configuration has changed. The zero value is ready.
 type configured struct {
-	mu        sync.Mutex // guards the rest: a view belongs to one goroutine at a time
-	view      *effective.View
-	root      *cib.Element             // of the last call
-	edition   risk.Edition             // of the view
-	stops     map[string]time.Duration // the answers of stopTimeout so far, by instance
-	managed   map[string]bool          // those of isManaged
-	reprieves map[division.Layout]lease.Reprieve
+	mu       sync.Mutex // guards the rest: a view belongs to one goroutine at a time
+	view     *effective.View
+	root     *cib.Element             // of the last call
+	edition  risk.Edition             // of the view
+	stops    map[string]time.Duration // the answers of stopTimeout so far, by instance
+	managed  map[string]bool          // those of isManaged
+	rideOuts map[division.Layout]lease.Reprieve
 }
 
 // with lends the view of a CIB to a function that does not block.
@@ -37,7 +37,7 @@ func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
 	var same bool
 	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
 		k.stops, k.managed = map[string]time.Duration{}, map[string]bool{}
-		k.reprieves = map[division.Layout]lease.Reprieve{}
+		k.rideOuts = map[division.Layout]lease.Reprieve{}
 	}
 	use(k.view)
 }
@@ -128,4 +128,15 @@ func (k *configured) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok 
 		maps.Copy(op.Params, v.OpParams(o.Config, on))
 	})
 	return op, ok
+}
+
+// rideOut is the ride-out that the configuration asks for.
+func (k *configured) rideOut(c *cib.CIB, layout division.Layout) (r lease.Reprieve) {
+	k.with(c, func(v *effective.View) {
+		if _, ok := k.rideOuts[layout]; !ok {
+			k.rideOuts[layout] = division.Reprieve(v, layout)
+		}
+		r = k.rideOuts[layout]
+	})
+	return r
 }

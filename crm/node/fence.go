@@ -56,7 +56,7 @@ type fences struct {
 	cancelled  *wake.Queue[command.Told] // events that wait for a DC
 
 	history fencing.History
-	turns   fencing.Turns
+	limiter fencing.Limiter
 }
 
 // lastRun returns the highest incarnation that the present boot of a node can have. Fencing ends the boot, with every
@@ -200,7 +200,7 @@ func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (
 	if r.Action != "on" && f.regime().Needs(r.Target) {
 		setup = setup.ByPower()
 	}
-	return fencing.Fence(ctx, setup, r, f.turns.Around(f.run))
+	return fencing.Fence(ctx, setup, r, f.limiter.Around(f.run))
 }
 
 // run is a fencing.Runner: it uses the first of the device's nodes that can be reached and has the agent.

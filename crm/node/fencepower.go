@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/command"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
 )
@@ -58,4 +59,29 @@ func (f *fences) stayedOff() []problem.Problem {
 	return f.power.Problems(f.name, func(node string) bool {
 		return slices.Contains(command.NodeNames(c), node) && !command.RecordOf(c, node).Online
 	})
+}
+
+// askPowerEvery is the pause between two questions to the fence device of a suspect node.
+const askPowerEvery = time.Second
+
+// watchPower ends the wait for a suspect node as soon as its fence device says that it is off.
+func (f *fences) watchPower(ctx context.Context, node string) {
+	if f.awaitOff(ctx, node) {
+		f.heart.do(func() {
+			if f.heart.detector != nil {
+				f.heart.detector.SeenOff(node)
+			}
+		})
+	}
+}
+
+// awaitOff asks the fence devices until they say that a node is off. It returns false when ctx is done.
+func (f *fences) awaitOff(ctx context.Context, node string) bool {
+	for !fencing.SeenOff(ctx, f.setup(f.lastKnown(), node).ByPower(), node, f.limiter.Around(f.run)) {
+		if !wake.Sleep(ctx, askPowerEvery) {
+			return false
+		}
+	}
+	f.log.Info("the fence device reports that the node is off, so the cluster does not wait for it", "node", node)
+	return true
 }

@@ -118,7 +118,7 @@ func (n *Node) known(s store.Snapshot) store.Snapshot { return n.partner.Known(s
 func (f *fences) seenOn(ctx context.Context) bool {
 	var setup fencing.Setup
 	f.configured.with(f.lastKnown(), func(v *effective.View) { setup = fencing.ReadOwn(v, f.name) })
-	return fencing.SeenOn(ctx, setup.ByPower(), f.name, f.turns.Around(f.run))
+	return fencing.SeenOn(ctx, setup.ByPower(), f.name, f.limiter.Around(f.run))
 }
 
 // tellPairHiccup never waits. The event is written when the two have a DC again.

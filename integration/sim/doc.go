@@ -61,5 +61,5 @@
 // goroutine, so some runs go without it. A seed holds for one commit only: turn each finding into a story.
 //
 // make sim runs 300 seeds. make sim-mutants breaks rules of the product on purpose (build
-// tag mutants) and checks that the simulation notices each break. edits_test.go has those of the second deadline.
+// tag mutants) and checks that the simulation notices each break. edits_test.go has those of the ride-out.
 package sim

@@ -24,12 +24,12 @@ const (
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
-// edits break the rules of the second deadline (crm/lease/DESIGN.md), of witnesses and proofs, of retries, and of plans beside running operations.
+// edits break the rules of the ride-out (crm/lease/DESIGN.md), of witnesses and proofs, of retries, and of plans beside running operations.
 var edits = []edit{
-	{"R1 the policy is due with the lease", "node/leaseholder/right.go", "over := end + reprieve.Span", "over := end", hiccupStory + "pause"},
+	{"R1 the policy is due with the lease", "node/leaseholder/right.go", "over := end + rideOut.Span", "over := end", hiccupStory + "pause"},
 	{"R1 quick resources ride out", "node/leaseholder/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
 	{"R1 the deputy does not wait", "node/leaseholder/deputy.go", "r := New(", "kept.Reprieve.Span, due = 0, first\nr := New(", hiccupStory + "killed"},
-	{"R2 a stricter request does not bind", "lease/rideout.go", "n.reprieve = n.reprieve.stricter(r)", "", leaseClaim},
+	{"R2 a stricter request does not bind", "lease/rideout.go", "n.rideOut = n.rideOut.stricter(r)", "", leaseClaim},
 	{"R2 an interim grant confirms", "lease/rideout.go", " && !g.Interim", "", leaseClaim},
 	{"R3 a grant opens the guard at once", "node/leaseholder/right.go", "end = r.lapse.end", "", hiccupStory + "shedding"},
 	{"R4 a suspect is lost", "lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt", leaseClaim},
@@ -40,7 +40,7 @@ var edits = []edit{
 	{"R5 a node stops in silence", "node/heart.go", "b.Stopping = h.right.Stopping()", "", hiccupStory + "stopping"},
 	{"W7 absences do not add up", "lease/flapping.go", "n.absences = sum", "_ = sum", hiccupStory + "flapping"},
 	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
-	{"W2 no patience after a boot", "node/rideout.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
+	{"W2 no patience after a boot", "node/hiccup.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
 	{"a witness needs fencing", "command/witness.go", "if !onlyVotes(root, name) {", "if true {", "integration/sim.TestDeadWitness"},
 	{"a witness is taken for idle", "command/witness.go", " || !r.allStopped()", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
 	{"proof: a node with data is excused", "control/controller/holdings.go", "h.replica && !h.sharesData", "h.replica", control + "TestWhoIsExcused"},

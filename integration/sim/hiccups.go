@@ -11,7 +11,7 @@ import (
 	"systole/crm/cli/change"
 )
 
-// This file draws the second deadline (rules R1 to R5 in crm/lease/DESIGN.md), and silences that end near one of the two.
+// This file draws the ride-out (rules R1 to R5 in crm/lease/DESIGN.md), and silences that end near its beginning or its end.
 
 const (
 	defaultRideOut = 6 * time.Second

@@ -21,6 +21,6 @@ func (d Daemon) Processes(ctx context.Context) func(pid int) bool {
 func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
 	if server.Hung() {
 		_ = process.EndAll(ctx, d.Name, d.Processes(ctx)) // the stop reports what is left
-		server.Acquit()
+		server.ClearHung()
 	}
 }

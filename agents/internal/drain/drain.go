@@ -14,7 +14,8 @@ import (
 // lookEvery is the pause between two looks at the connections.
 const lookEvery = 10 * time.Millisecond
 
-// Drain is the end of one address on this machine. It belongs to one goroutine.
+// Drain ends the connections of one address on this machine. Before removing the address, call [Drain.Finish] for a planned stop, or
+// [Drain.Abort] after a failure. Neither can fail the stop. It belongs to one goroutine.
 type Drain struct {
 	Addr netip.Addr
 	// Urgent says that the address must go now. It is asked between all steps.

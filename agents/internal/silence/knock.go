@@ -24,7 +24,7 @@ func Knock(ctx context.Context, network, address string) error {
 	return ctx.Err()
 }
 
-// KnockAndAsk is the monitor of a server whose pages are optional: a [Server.Pulse] by [Knock], unless the address is "", and then
+// KnockAndAsk is the monitor of a server whose pages are optional: a [Server.Ping] by [Knock], unless the address is "", and then
 // the pages that the administrator has configured.
 func (s Server) KnockAndAsk(ctx context.Context, network, address string, pages Question) error {
 	return ocferr.Worst(
@@ -38,7 +38,7 @@ func (s Server) attends(ctx context.Context, network, address string) error {
 	if address == "" || s.Op.IsProbe() {
 		return nil
 	}
-	return s.Pulse(ctx, Most(ctx), func(ctx context.Context) error {
+	return s.Ping(ctx, Most(ctx), func(ctx context.Context) error {
 		if err := Knock(ctx, network, address); Unanswered(err) {
 			return err
 		}

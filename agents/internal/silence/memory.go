@@ -18,18 +18,18 @@ func (s Server) file(prefix string) string {
 	return filepath.Join(s.Dir, prefix+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource)))
 }
 
-func (s Server) spellFile(about topic) string {
+func (s Server) episodeFile(about topic) string {
 	return s.file(fmt.Sprintf("silent-%s%d-", about, s.Op.CheckLevel))
 }
 
-// lateMost is how late a monitor may be, and still continue the spell that the one before it has seen.
+// lateMost is how late a monitor may be, and still continue the episode that the one before it has seen.
 const lateMost = time.Minute
 
-func (s Server) recall(about topic, now time.Time) (past spell) {
+func (s Server) recall(about topic, now time.Time) (past episode) {
 	if s.Dir == "" {
 		return past
 	}
-	text, _ := os.ReadFile(s.spellFile(about))
+	text, _ := os.ReadFile(s.episodeFile(about))
 	_ = json.Unmarshal(text, &past)
 	if now.Sub(past.Seen).Abs() > s.Op.Interval+lateMost {
 		return past.ended()
@@ -37,10 +37,10 @@ func (s Server) recall(about topic, now time.Time) (past spell) {
 	return past
 }
 
-func (s Server) remember(about topic, past, now spell) {
+func (s Server) remember(about topic, past, now episode) {
 	if !reflect.DeepEqual(past, now) {
 		text, _ := json.Marshal(now) // it has only numbers and times
-		s.write(s.spellFile(about), text)
+		s.write(s.episodeFile(about), text)
 	}
 }
 
@@ -57,13 +57,13 @@ const (
 	verdictLasts = 5 * time.Minute
 )
 
-func (s Server) condemn() { s.write(s.file(hungPrefix), []byte("\n")) }
+func (s Server) markHung() { s.write(s.file(hungPrefix), []byte("\n")) }
 
 // Hung tells whether the last monitor has found the server hung. Its stop then gets only [Grace].
 func (s Server) Hung() bool { return s.Dir != "" && newer(s.file(hungPrefix), verdictLasts) }
 
-// Acquit withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
-func (s Server) Acquit() {
+// ClearHung withdraws that verdict. A stop calls it, so that the next server does not inherit the verdict.
+func (s Server) ClearHung() {
 	if s.Dir != "" {
 		_ = os.Remove(s.file(hungPrefix))
 	}

@@ -14,7 +14,9 @@ import (
 	"systole/resources"
 )
 
-// Server is a resource's server, as one operation sees it.
+// Server is a resource's server, as one operation sees it. A monitor puts its questions through [Server.Ping] or [Server.Page], which
+// tell busy from hung if no answer comes. A stop asks [Server.Hung] whether to shorten its grace period, and ends with
+// [Server.ClearHung].
 type Server struct {
 	// Dir is for state that ends with the boot. With "" nothing is remembered, so a server in doubt fails after one round.
 	Dir  string
@@ -68,40 +70,40 @@ const (
 	clusterWithin = 2 * time.Second
 )
 
-// Pulse asks something that costs the server nothing. The monitor's check_timeout overrides the length of the round. It returns
+// Ping asks something that costs the server nothing. The monitor's check_timeout overrides the length of the round. It returns
 // the question's own error, a warning that the server is busy, or [ErrHung].
-func (s Server) Pulse(ctx context.Context, round time.Duration, ask Question) error {
+func (s Server) Ping(ctx context.Context, round time.Duration, ask Question) error {
 	round, _ = Round(s.Op.Params, round) // the agent warns of an invalid one
-	return s.examine(ctx, pulse, round, ask)
+	return s.examine(ctx, ping, round, ask)
 }
 
-// Page is like Pulse for a question that may rightly take long, and so always gets its whole round.
+// Page is like Ping for a question that may rightly take long, and so always gets its whole round.
 func (s Server) Page(ctx context.Context, round time.Duration, ask Question) error {
 	return s.examine(ctx, page, round, ask)
 }
 
-// topic is what a question is about.
+// topic is what a question is about. Its text is part of a file name, which outlasts a reload.
 type topic string
 
 const (
-	pulse topic = "pulse"
-	page  topic = "page"
+	ping topic = "pulse"
+	page topic = "page"
 )
 
 func (s Server) examine(ctx context.Context, about topic, length time.Duration, ask Question) error {
 	began := time.Now()
 	past := s.recall(about, began)
-	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), spell: past}
+	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), episode: past}
 	answer := r.await(ctx, ask)
-	defer func() { s.remember(about, past, r.spell) }()
+	defer func() { s.remember(about, past, r.episode) }()
 	refusal, refused := errors.AsType[turnedAway](answer)
 	switch {
 	case refused:
 		r.glance(ctx)
 	case !errors.Is(answer, errSilent):
-		s.Acquit()
+		s.ClearHung()
 		r.announce(ctx, false)
-		r.spell = r.spell.ended()
+		r.episode = r.episode.ended()
 		return answer
 	}
 	c := circumstances{
@@ -109,11 +111,11 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 		spare: s.hasSpare(ctx), began: began, now: time.Now(),
 	}
 	var v verdict
-	v, r.spell = judge(r.seen, r.spell, c)
+	v, r.episode = judge(r.seen, r.episode, c)
 	if v.hung() {
-		s.condemn()
+		s.markHung()
 	} else {
-		s.Acquit()
+		s.ClearHung()
 	}
 	return v.err()
 }
@@ -127,10 +129,10 @@ func (s Server) hasSpare(ctx context.Context) bool {
 // round is the wait for one answer.
 type round struct {
 	Server
-	about  topic
-	length time.Duration
-	spell  spell
-	seen   evidence
+	about   topic
+	length  time.Duration
+	episode episode
+	seen    evidence
 }
 
 var errSilent = errors.New("the server does not answer")
@@ -176,7 +178,7 @@ func (r *round) isOver(waited time.Duration) bool {
 	case r.Kind == Watched:
 		return waited > 0 && r.recoveryWaits()
 	}
-	return r.about == pulse && waited >= Brief && r.seen.clearlyBusy()
+	return r.about == ping && waited >= Brief && r.seen.clearlyBusy()
 }
 
 // insist asks again while the server's queue is full, or the question gives up by itself.
@@ -202,11 +204,11 @@ func (r *round) glance(ctx context.Context) {
 }
 
 func (r *round) announce(ctx context.Context, silent bool) {
-	if r.Announce == nil || r.spell.Announced == silent {
+	if r.Announce == nil || r.episode.Announced == silent {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, clusterWithin)
 	defer cancel()
 	err := r.Announce(ctx, silent)
-	r.spell.Announced = silent || err != nil // a request that has timed out may still take effect
+	r.episode.Announced = silent || err != nil // a request that has timed out may still take effect
 }

@@ -76,12 +76,12 @@ func TestRealProcesses(t *testing.T) {
 			t.Parallel()
 			address, pid := occupy(t, c.code)
 			s := Server{Dir: t.TempDir(), Op: resources.Op{Resource: "web"}, Has: func(p int) bool { return p == pid }}
-			err := s.Pulse(t.Context(), 2*time.Second, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+			err := s.Ping(t.Context(), 2*time.Second, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
 			busy := ocferr.Busy(err) == resources.BusySlow
 			if errors.Is(err, ErrHung) != c.hung || s.Hung() != c.hung || busy == c.hung || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%v; want hung=%v and %q", err, c.hung, c.says)
 			}
-			if err := s.Pulse(t.Context(), time.Minute, func(context.Context) error { return nil }); err != nil || s.Hung() {
+			if err := s.Ping(t.Context(), time.Minute, func(context.Context) error { return nil }); err != nil || s.Hung() {
 				t.Errorf("after an answer: %v, hung=%v", err, s.Hung())
 			}
 		})
@@ -92,7 +92,7 @@ func TestCancelledRoundCondemnsNobody(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	s := Server{Dir: t.TempDir()}
-	err := s.Pulse(ctx, time.Minute, func(asking context.Context) error {
+	err := s.Ping(ctx, time.Minute, func(asking context.Context) error {
 		cancel()
 		<-asking.Done()
 		return nil
@@ -147,7 +147,7 @@ func TestEndlessLoopIsHung(t *testing.T) {
 	defer cancel()
 	var err error
 	for round := 2 * time.Second; round < time.Minute && !s.Hung(); round *= 2 { // on a loaded host, the loop is short of processor time at first
-		err = s.Pulse(ctx, round, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
+		err = s.Ping(ctx, round, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
 	}
 	if !errors.Is(err, ErrHung) || !strings.Contains(err.Error(), "without serving anyone") {
 		t.Errorf("got %v", err)

@@ -24,13 +24,13 @@ const (
 	waitFor = 10 * time.Minute
 )
 
-// spell is an unbroken series of silent rounds.
-type spell struct {
+// episode is an unbroken series of silent rounds.
+type episode struct {
 	Began, Served, Seen time.Time
 	Clients             []uint64 // the oldest ones at the end of the last round
 	Peak                int
 
-	// These outlast the spell.
+	// These outlast the episode.
 	Doubted   time.Time // when the server last failed in doubt
 	Announced bool
 }
@@ -38,7 +38,7 @@ type spell struct {
 // clientsKept is enough to notice progress between two rounds.
 const clientsKept = 256
 
-func (s spell) ended() spell { return spell{Doubted: s.Doubted, Announced: s.Announced} }
+func (s episode) ended() episode { return episode{Doubted: s.Doubted, Announced: s.Announced} }
 
 // circumstances are what counts besides the evidence.
 type circumstances struct {
@@ -67,7 +67,7 @@ func (v verdict) err() error {
 }
 
 // judge ends a silent round.
-func judge(e evidence, past spell, c circumstances) (verdict, spell) {
+func judge(e evidence, past episode, c circumstances) (verdict, episode) {
 	f := e.finding()
 	s := past.extended(e, c)
 	reason := f.words(e.backend)
@@ -89,8 +89,8 @@ func judge(e evidence, past spell, c circumstances) (verdict, spell) {
 	return verdict{resources.BusySlow, reason}, s
 }
 
-// extended adds a round to a spell.
-func (s spell) extended(e evidence, c circumstances) spell {
+// extended adds a round to an episode.
+func (s episode) extended(e evidence, c circumstances) episode {
 	if s.Began.IsZero() {
 		s.Began = c.began
 		s.Served = c.began
@@ -108,7 +108,7 @@ func (s spell) extended(e evidence, c circumstances) spell {
 
 func (f finding) doubtful() bool { return f == starved || f == onFileLock || f == working }
 
-func fails(f finding, e evidence, s spell, c circumstances) bool {
+func fails(f finding, e evidence, s episode, c circumstances) bool {
 	unserved := c.now.Sub(s.Served)
 	switch {
 	case f == serving:

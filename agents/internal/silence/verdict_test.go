@@ -36,7 +36,7 @@ func TestEveryPatienceEnds(t *testing.T) {
 		"another resource's server": {showing(frozen, true), circumstances{kind: Watched}, course{35, never, never}},
 	} {
 		var got course
-		var s spell
+		var s episode
 		for second := 5; second < 900 && got.failsAgain == never; second += 5 {
 			c.in.began = time.Unix(int64(second-5), 0)
 			c.in.now = time.Unix(int64(second), 0)

@@ -42,7 +42,8 @@ const (
 	previousPrefix  = "previous-"
 )
 
-// Site is the site on this machine.
+// Site is the site on this machine. Fill it in, and hold [Site.Lock] while calling the method of a command, such as [Site.Import] or
+// [Site.Backup]: the methods do not lock by themselves. [Site.Create] needs no lock, because the site does not exist yet.
 type Site struct {
 	template.Lamp
 	Served      template.Served

@@ -24,7 +24,7 @@ func (c *Controller) claim(g *transition.Graph) (node, resource string) {
 			}
 			last := r.History(a.Resource.ID).Last()
 			if a.Task == string(resources.ActionStart) && a.Meta("clone") == "" && last.Running() || a.Task == string(resources.ActionPromote) && last.Promoted() {
-				c.member(r.Name).turn(isClaimed)
+				c.member(r.Name).apply(isClaimed)
 				return r.Name, a.Resource.ID
 			}
 		}

@@ -53,7 +53,10 @@ func (s State) String() string { return [...]string{"off", "waiting", "idle", "r
 // a refusal could cause a new plan every millisecond. One second is still "at once" for people.
 const holdOff = time.Second
 
-// Controller is the DC's state machine. The zero value is not usable; see [New].
+// Controller is the DC's state machine. Make it with [New]; it does nothing before the event [Elected].
+//
+// Pass each event to [Controller.Step], and perform the effects in their order. Then ask [Controller.Wake] when the next [Tick] is due.
+// It never blocks or reads a clock, and belongs to one goroutine.
 type Controller struct {
 	node    string
 	plan    Planner
@@ -88,9 +91,9 @@ type Controller struct {
 	written   []Written
 	inquiries map[string]*inquiry // by node; see adopt.go
 	inquiryID int
-	// suspects are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
-	suspects []*suspect
-	surveyAt time.Time
+	// pendingFences are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
+	pendingFences []*pendingFence
+	surveyAt      time.Time
 
 	proposals  map[int]proposal
 	proposalID int
@@ -152,13 +155,13 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeSuspect:
 		c.nodeSuspect(e.Node)
 	case NodeLapsed:
-		c.member(e.Node).turn(lapses)
+		c.member(e.Node).apply(lapses)
 	case NodeLost:
 		c.nodeLost(e)
 	case NodeSilenced:
-		c.member(e.Node).turn(isSilenced)
+		c.member(e.Node).apply(isSilenced)
 	case NodeProven:
-		c.member(e.Node).turn(isProven)
+		c.member(e.Node).apply(isProven)
 	case NodeLeft:
 		c.nodeLeft(e.Node)
 	case NodeRemoved:
@@ -214,7 +217,7 @@ func (c *Controller) Wake() (at time.Time) {
 			at = earliest(at, h.until)
 		}
 	}
-	if len(c.suspects) > 0 {
+	if len(c.pendingFences) > 0 {
 		at = earliest(at, c.surveyAt)
 	}
 	for _, s := range c.watchdogWaits {

@@ -115,7 +115,7 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 		if m.life != leaving || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
 			continue
 		}
-		m.turn(stays)
+		m.apply(stays)
 		for _, a := range c.inFlight(name, transition.TaskShutdown) {
 			c.confirm(a.run, a.ID, transition.ActionFailed)
 		}

@@ -16,5 +16,5 @@
 //   - If a node is lost, the outcome of an action sent to it is unknown. The action
 //     counts as failed, never as a successful stop.
 //
-// DESIGN.md has the states, the table of failures and the reasons.
+// DESIGN.md has the rules, the table of failures and the reasons.
 package controller

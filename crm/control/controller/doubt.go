@@ -27,8 +27,8 @@ const (
 	decided                  // nothing: the fencing begins
 )
 
-// suspect is the target of a fencing that the transition has reached and the DC has not ordered yet.
-type suspect struct {
+// pendingFence is a fencing that the transition has reached and the DC has not ordered yet.
+type pendingFence struct {
 	Fence
 	run   *run
 	doubt doubt
@@ -54,23 +54,23 @@ func (c *Controller) startFencing(r *run, a *transition.Action) {
 		return
 	}
 	f.ForSilence = !c.record(a.Node).Online
-	c.suspects = append(c.suspects, &suspect{Fence: f, run: r, since: c.now})
+	c.pendingFences = append(c.pendingFences, &pendingFence{Fence: f, run: r, since: c.now})
 	c.surveyAt = c.now
 	if m.life.present() {
 		c.spare(a.Node) // it is back, and the CIB does not show that yet
 	}
 }
 
-// survey asks the driver what the DC hears, if a suspect waits for that.
+// survey asks the driver what the DC hears, if a pending fencing waits for that.
 func (c *Controller) survey() {
-	c.suspects = slices.DeleteFunc(c.suspects, func(s *suspect) bool { return !s.run.Awaits(s.ID) })
-	if len(c.suspects) == 0 || c.now.Before(c.surveyAt) {
+	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool { return !p.run.Awaits(p.ID) })
+	if len(c.pendingFences) == 0 || c.now.Before(c.surveyAt) {
 		return
 	}
 	var ask []string
-	for _, s := range c.suspects {
-		if s.doubt == asking {
-			ask = append(ask, s.Target)
+	for _, p := range c.pendingFences {
+		if p.doubt == asking {
+			ask = append(ask, p.Target)
 		}
 	}
 	c.effects = append(c.effects, Survey{Ask: ask})
@@ -80,63 +80,63 @@ func (c *Controller) survey() {
 // heard orders the fencings that are beyond doubt now.
 func (c *Controller) heard(h Hearing) {
 	c.surveyAt = c.now.Add(h.Beat)
-	c.suspects = slices.DeleteFunc(c.suspects, func(s *suspect) bool {
-		if !s.run.Awaits(s.ID) {
+	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool {
+		if !p.run.Awaits(p.ID) {
 			return true
 		}
-		was := s.doubt
-		switch s.doubt = c.weigh(s, h); {
-		case s.doubt == decided:
-			c.effects = append(c.effects, s.Fence)
-		case s.doubt == asking && was != asking:
+		was := p.doubt
+		switch p.doubt = c.weigh(p, h); {
+		case p.doubt == decided:
+			c.effects = append(c.effects, p.Fence)
+		case p.doubt == asking && was != asking:
 			c.surveyAt = c.now
-		case s.doubt == asking && c.now.Before(s.until):
-			c.surveyAt = earliest(c.surveyAt, s.until)
+		case p.doubt == asking && c.now.Before(p.until):
+			c.surveyAt = earliest(c.surveyAt, p.until)
 		}
-		return s.doubt == decided
+		return p.doubt == decided
 	})
 }
 
-// weigh returns what the fencing of a suspect waits for next.
-func (c *Controller) weigh(s *suspect, h Hearing) doubt {
+// weigh returns what a pending fencing waits for next.
+func (c *Controller) weigh(p *pendingFence, h Hearing) doubt {
 	switch {
-	case c.joinsWithStalledDisk(s, h):
-		s.until = c.now.Add(firstBeat)
-	case s.doubt == asking && c.now.Before(s.until):
+	case c.joinsWithStalledDisk(p, h):
+		p.until = c.now.Add(firstBeat)
+	case p.doubt == asking && c.now.Before(p.until):
 		return asking
-	case s.doubt == asking && s.ForSilence && h.hears(s.Target) && c.now.Before(s.until.Add(firstBeat)):
+	case p.doubt == asking && p.ForSilence && h.hears(p.Target) && c.now.Before(p.until.Add(firstBeat)):
 		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
-		if s.doubt != outnumbered {
-			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this node (the DC). Check whether a firewall is blocking UDP to this node, and whether this node is overloaded", "target", s.Target)
+		if p.doubt != outnumbered {
+			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this node (the DC). Check whether a firewall is blocking UDP to this node, and whether this node is overloaded", "target", p.Target)
 		}
 		return outnumbered
-	case s.doubt == asking:
+	case p.doubt == asking:
 		return decided
-	case !c.record(s.Target).Seen: // its daemon may be starting
-		s.until = c.now.Add(firstBeat)
-	case s.doubt == outnumbered: // the first beats of the others may be on their way
-		s.until = c.now.Add(h.DetectWithin)
-	case !s.ForSilence || h.NoDoubt || !c.doubtful(s.Target, h):
+	case !c.record(p.Target).Seen: // its daemon may be starting
+		p.until = c.now.Add(firstBeat)
+	case p.doubt == outnumbered: // the first beats of the others may be on their way
+		p.until = c.now.Add(h.DetectWithin)
+	case !p.ForSilence || h.NoDoubt || !c.doubtful(p.Target, h):
 		return decided
 	default:
-		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", s.Target)
-		s.until = c.now.Add(h.DetectWithin)
+		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", p.Target)
+		p.until = c.now.Add(h.DetectWithin)
 	}
 	return asking
 }
 
 // joinsWithStalledDisk says whether a new node answers, and may still take time to store the log.
-func (c *Controller) joinsWithStalledDisk(s *suspect, h Hearing) bool {
-	stalls := h.hears(s.Target) && slices.Contains(h.Stalled, s.Target)
-	return stalls && !c.record(s.Target).Seen && c.now.Sub(s.since) < lease.StallPatience
+func (c *Controller) joinsWithStalledDisk(p *pendingFence, h Hearing) bool {
+	stalls := h.hears(p.Target) && slices.Contains(h.Stalled, p.Target)
+	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.StallPatience
 }
 
 // spare takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
 func (c *Controller) spare(node string) {
-	for _, s := range c.suspects {
-		if s.Target == node && s.ForSilence && s.run.Awaits(s.ID) {
-			c.callOff(s.run, node, s.ID)
+	for _, p := range c.pendingFences {
+		if p.Target == node && p.ForSilence && p.run.Awaits(p.ID) {
+			c.callOff(p.run, node, p.ID)
 		}
 	}
 }

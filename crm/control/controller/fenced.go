@@ -67,7 +67,7 @@ func (c *Controller) fenced(e FenceDone) {
 			c.origins.add(loss(e.Target))
 		}
 		frozen := m.life.ridesOut() // so the plan has left its resources alone
-		m.turn(isFenced)
+		m.apply(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
 		if frozen || !awaited {

@@ -22,28 +22,28 @@ const (
 	lives                 // the number of states
 )
 
-// turn is something that happens to a member.
-type turn uint8
+// lifeEvent is something that happens to a member.
+type lifeEvent uint8
 
 const (
-	joins          turn = iota // [NodeReady]
-	isToldToLeave              // the transition has reached its shutdown
-	stays                      // it withdraws its request to leave
-	leaves                     // [NodeLeft]
-	isClaimed                  // see behind.go
-	isSuspected                // [NodeSuspect]
-	lapses                     // [NodeLapsed]
-	isLost                     // [NodeLost]
-	isSilenced                 // [NodeSilenced]
-	silenceRefused             // the log did not take the record of what is silenced: that waits for the proof too
-	isProven                   // [NodeProven]
-	isFenced                   // a successful [FenceDone] for its present boot
-	isExcused                  // see proof.go
-	turns                      // the number of turns
+	joins          lifeEvent = iota // [NodeReady]
+	isToldToLeave                   // the transition has reached its shutdown
+	stays                           // it withdraws its request to leave
+	leaves                          // [NodeLeft]
+	isClaimed                       // see behind.go
+	isSuspected                     // [NodeSuspect]
+	lapses                          // [NodeLapsed]
+	isLost                          // [NodeLost]
+	isSilenced                      // [NodeSilenced]
+	silenceRefused                  // the log did not take the record of what is silenced: that waits for the proof too
+	isProven                        // [NodeProven]
+	isFenced                        // a successful [FenceDone] for its present boot
+	isExcused                       // see proof.go
+	lifeEvents                      // the number of events
 )
 
-// transitions has the next state for each state and turn. A turn that is not listed changes nothing.
-var transitions = [lives]map[turn]life{
+// transitions has the next state for each state and event. An event that is not listed changes nothing.
+var transitions = [lives]map[lifeEvent]life{
 	unheard:   {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isClaimed: claimed, isSuspected: suspected},
 	ready:     {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isToldToLeave: leaving, isSuspected: suspected},
 	leaving:   {joins: ready, isFenced: fenced, leaves: dismissed, isLost: dismissed, stays: ready, isSuspected: dismissed},
@@ -59,9 +59,9 @@ var transitions = [lives]map[turn]life{
 	excused:   {joins: ready, isFenced: fenced},
 }
 
-// after is the state that follows a turn.
-func (l life) after(t turn) life {
-	if next, listed := transitions[l][t]; listed {
+// after is the state that follows an event.
+func (l life) after(e lifeEvent) life {
+	if next, listed := transitions[l][e]; listed {
 		return next
 	}
 	return l

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Every turn in every state. The columns are the turns in their order; "." means that the state stays.
+// Every event in every state. The columns are the events in their order; "." means that the state stays.
 func TestLife(t *testing.T) {
 	for l, row := range [lives]string{
 		unheard:   "ready .       .     left      claimed suspected .      lost      .        .         .      fenced .",
@@ -22,9 +22,9 @@ func TestLife(t *testing.T) {
 		fenced:    "ready .       .     .         .       .         .      .         .        .         .      .      .",
 		excused:   "ready .       .     .         .       .         .      .         .        .         .      fenced .",
 	} {
-		for n := range turns {
+		for n := range lifeEvents {
 			if got, want := life(l).after(n).String(), strings.Replace(strings.Fields(row)[n], ".", life(l).String(), 1); got != want {
-				t.Errorf("turn %d leads from %v to %s, want %s", n, life(l), got, want)
+				t.Errorf("event %d leads from %v to %s, want %s", n, life(l), got, want)
 			}
 		}
 	}

@@ -37,8 +37,8 @@ type member struct {
 	lastFenced command.Fencing
 }
 
-// turn is the only way to change a member's life.
-func (m *member) turn(t turn) { m.life = m.life.after(t) }
+// apply is the only way to change a member's life.
+func (m *member) apply(e lifeEvent) { m.life = m.life.after(e) }
 
 func (m *member) miss(now time.Time) {
 	m.losses++
@@ -69,7 +69,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	}
 	c.noteReboot(e)
 	returns := m.life.ridesOut()
-	m.turn(joins)
+	m.apply(joins)
 	m.suspect = false
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
@@ -86,7 +86,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 // nodeLost notes the loss and marks the node's actions as failed: their outcome is unknown.
 func (c *Controller) nodeLost(e NodeLost) {
 	m := c.member(e.Node)
-	m.turn(isLost)
+	m.apply(isLost)
 	if !m.suspect {
 		m.miss(c.now)
 	}
@@ -113,7 +113,7 @@ func (c *Controller) nodeLost(e NodeLost) {
 // nodeLeft notes that a node has stopped everything and left in good order.
 func (c *Controller) nodeLeft(node string) {
 	m := c.member(node)
-	m.turn(leaves)
+	m.apply(leaves)
 	c.logEvent(Info, "node left", "node", node)
 	c.spare(node)
 	c.abandon(node)

@@ -86,6 +86,6 @@ func (c *Controller) excuse(node string) {
 	l := c.lifeOf(node)
 	missing := l.unproven() || l == proven
 	if missing && !c.record(node).Online && c.proofFor(node) == NoProof {
-		c.member(node).turn(isExcused)
+		c.member(node).apply(isExcused)
 	}
 }

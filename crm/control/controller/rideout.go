@@ -19,7 +19,7 @@ import (
 // nodeSuspect gives up the node's actions, so that they hold up no other plan.
 func (c *Controller) nodeSuspect(node string) {
 	m := c.member(node)
-	m.turn(isSuspected)
+	m.apply(isSuspected)
 	m.miss(c.now)
 	m.suspect = true
 	c.log(Info, "a node is not responding; waiting for it to return", "node", node, "ride-out", c.record(node).Promise.RideOut.Span)

@@ -139,7 +139,7 @@ func (c *Controller) dismiss(r *run, a *transition.Action) (done bool) {
 	case r.aborted() || c.cause != "":
 		c.confirm(r, a.ID, transition.ActionFailed) // the next plan decides
 	default:
-		c.member(a.Node).turn(isToldToLeave)
+		c.member(a.Node).apply(isToldToLeave)
 		o := c.order(r, a)
 		o.Shutdown = true
 		c.writeNodes() // expected=down before it goes

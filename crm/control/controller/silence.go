@@ -34,7 +34,7 @@ func (c *Controller) writeSilence() {
 		c.propose(Silenced{Node: name, Resources: ids}, func(ok bool) {
 			switch {
 			case !ok:
-				m.turn(silenceRefused)
+				m.apply(silenceRefused)
 			case m.life.present():
 				c.reprobeTaken(name)
 			}

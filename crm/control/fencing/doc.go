@@ -4,7 +4,7 @@
 // here ever treats silence, a timeout or a missing device as success.
 //
 // [Read] is pure, and asks crm/effective. [Fence] runs one request and blocks; the
-// caller owns its goroutine, the [History] and the [Turns]. Devices are run by a [Runner],
+// caller owns its goroutine, the [History] and the [Limiter]. Devices are run by a [Runner],
 // which crm/node implements here and on other nodes. On each node, a [Switchboard] ends a reboot as soon as the
 // target is off, and switches it on in the background. A device with a [Misreport] on record proves nothing.
 //

@@ -123,8 +123,8 @@ func TestACallKeepsItsFields(t *testing.T) {
 func TestActionLimit(t *testing.T) {
 	for params, want := range map[string]time.Duration{"": 4, "pcmk_action_limit=1": 4, "pcmk_action_limit=2": 2, "pcmk_action_limit=-1": 1} {
 		synctest.Test(t, func(t *testing.T) {
-			var turns Turns
-			run := turns.Around(func(context.Context, Call) (resources.Result, string) {
+			var limiter Limiter
+			run := limiter.Around(func(context.Context, Call) (resources.Result, string) {
 				time.Sleep(time.Second)
 				return resources.Result{}, "n1"
 			})
@@ -148,13 +148,13 @@ func TestActionLimit(t *testing.T) {
 // Whoever gives up waiting has not fenced anybody.
 func TestAWaitForATurnCanBeEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var turns Turns
+		var limiter Limiter
 		s := setupOf(t, "primitive d stonith:fence_x params pcmk_host_check=none")
-		turns.take(s.Devices[0])
+		limiter.take(s.Devices[0])
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		p := &power{}
-		if _, err := Fence(ctx, s, Request{Target: "n3", Action: "off"}, turns.Around(p.run)); err == nil || p.calls != nil {
+		if _, err := Fence(ctx, s, Request{Target: "n3", Action: "off"}, limiter.Around(p.run)); err == nil || p.calls != nil {
 			t.Errorf("%v, calls %q", err, p.calls)
 		}
 	})

@@ -10,7 +10,9 @@ import (
 // This file turns a reboot into an "off", which is the proof, and an "on" that nobody waits for. That happens on the node that runs the
 // device, because the DC may be the target.
 
-// Switchboard runs the devices of one node. It is safe for concurrent use.
+// Switchboard runs the fence devices of one node. Make it with [NewSwitchboard], keep its Run going, and pass each call to
+// [Switchboard.Use]. Run switches rebooted machines on again, and Problems lists those that have stayed off. It is safe for concurrent
+// use.
 type Switchboard struct {
 	agent  func(context.Context, Call) resources.Result
 	refute func(context.Context, Call) bool

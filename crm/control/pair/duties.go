@@ -10,8 +10,8 @@ type Duties struct {
 	Hold Reach
 	// Withhold says that the peer must not get the log yet (rule P12).
 	Withhold bool
-	// Look asks for surveys of the network to decide by, Rehearse for those that prepare for a failure.
-	Look, Rehearse bool
+	// Survey asks for surveys of the network to decide by, Precheck for those that prepare for a failure.
+	Survey, Precheck bool
 	// Ping asks for [Ping].
 	Ping bool
 	// Fence asks for one attempt to fence the peer, and for calling it off when it is no longer set.
@@ -37,9 +37,9 @@ func (s State) Duties(f Facts) Duties {
 		Arm:      s.arms(f),
 		Ignore:   f.Armed || outsideTheLog || aboutToArm || s.leads(),
 		Withhold: s == Listening || (s.leads() && !f.Compared),
-		Look:     s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
-		Ping:     s.needsFoothold(f),
-		Rehearse: s == Together,
+		Survey:   s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
+		Ping:     s.needsSoloRideOut(f),
+		Precheck: s == Together,
 		Fence:    s.mayFence(f) && f.Due,
 		Meet:     (s.Apart() || s == Meeting) && f.Contact == InTouch,
 		Knock:    s != Unpaired && !s.ousted() && f.peerIsAbsent(),

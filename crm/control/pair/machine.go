@@ -46,8 +46,8 @@ type Observation struct {
 	Disowned       bool
 	Survey         Survey
 	Ping           Ping
-	// Rehearsal is what the third hosts answered while the two were together.
-	Rehearsal Survey
+	// Precheck is what the third hosts answered while the two were together.
+	Precheck Survey
 
 	// Proof has come since the last step. PeerBoot is the peer's newest boot that a pulse or the log has told of.
 	Proof    Proof
@@ -96,7 +96,7 @@ type Decision struct {
 	// Waited is History.Waited if the machine goes alone now. Shared is the new History.Shared.
 	Waited time.Duration
 	Shared uint64
-	// Pulse is the one to send, before [Ear.Next] has numbered it.
+	// Pulse is the one to send, before [Detector.Next] has numbered it.
 	Pulse Pulse
 }
 
@@ -113,7 +113,10 @@ func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration)
 
 func (c countdown) over() bool { return c == 0 }
 
-// Machine is what one run of a daemon remembers from step to step. Copies of it are independent, and can be compared.
+// Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.Greeting] until the log has been read. From
+// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Duties], and send its pulse.
+//
+// It never acts or reads a clock, and belongs to one goroutine. Copies of it are independent, and can be compared.
 type Machine struct {
 	timing  *lease.Timing
 	without Rule
@@ -135,15 +138,15 @@ type Machine struct {
 	withdrawal  countdown     // rule P23
 	reunion     countdown     // the last meeting is too recent for this machine to have overslept since
 
-	disk     diskStall
-	stops    peerStops
-	parting  parting
-	takeover takeover
-	foothold foothold
-	exposure exposure
-	flapping flapping
-	verdicts Verdicts
-	race     race
+	disk         diskStall
+	stops        peerStops
+	parting      parting
+	takeover     takeover
+	soloRideOut  soloRideOut
+	reachability reachabilityMeter
+	flapping     flapping
+	verdicts     Verdicts
+	race         race
 }
 
 // Start makes the machine of a daemon that finds this seat and mark on its disk, and its decision until the first step.
@@ -184,8 +187,8 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	m.judgeLog(elapsed, o, &f)
 	m.judgePeer(elapsed, o, &f)
 	m.takeover.judgeNetwork(elapsed, o, &f, *m.timing)
-	m.foothold.follow(elapsed, was, o, f, *m.timing)
-	f.Spared = (m.takeover.spared(o) || m.foothold.holds) && !f.Withdrawn
+	m.soloRideOut.follow(elapsed, was, o, f, *m.timing)
+	f.Spared = (m.takeover.spared(o) || m.soloRideOut.holds) && !f.Withdrawn
 	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
@@ -193,7 +196,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 
 	if !was.Secluded() {
 		m.standing = o.Runs
-		m.standing.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Rehearsal.Neighbour == Answered)
+		m.standing.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
 		m.standing.RideOut = o.Promise.RideOut.Span
 		m.peerBoot = o.PeerBoot
 		m.ordered.run(elapsed, o.DeviceBusy, 2*m.timing.DetectWithin)
@@ -209,7 +212,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	m.race.justMet = !m.reunion.over()
 	m.race.unopposed = peerHasRebooted || (o.Contact == InTouch && o.Heard.Stops != NoStops)
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
-	m.verdicts.Reachability = m.exposure.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
+	m.verdicts.Reachability = m.reachability.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
 	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
 	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls && !peerIsStopping, o, *m.timing)
 
@@ -219,7 +222,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
 	d.Duties.Force = m.takeover.forces(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)
-	d.Curfew = m.state.curfew(m.foothold, o, *m.timing)
+	d.Curfew = m.state.curfew(m.soloRideOut, o, *m.timing)
 	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.standing.Weight
 	m.parting.follow(elapsed, was, moved, o, &d, *m.timing)
 	d.Pulse.RidingOut = d.Facts.RidingOut
@@ -293,7 +296,7 @@ func (m *Machine) judgeFlapping(elapsed time.Duration, o Observation, f *Facts) 
 func (m *Machine) pulse(o Observation) Pulse {
 	return Pulse{
 		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
-		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.Heard.Stamp,
+		NoTieBreaker: o.Precheck.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.Heard.Stamp,
 		Verdicts: m.verdicts,
 	}
 }

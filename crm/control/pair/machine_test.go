@@ -128,23 +128,23 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 			story /= n
 			return drawn
 		}
-		ears := [2]Ear{NewEar(lease.Default(), 1, 0), NewEar(lease.Default(), 1, 0)}
+		detectors := [2]Detector{NewDetector(lease.Default(), 1, 0), NewDetector(lease.Default(), 1, 0)}
 		for turn := range 6 {
-			from, to := &ears[turn%2], &ears[1-turn%2]
+			from, to := &detectors[turn%2], &detectors[1-turn%2]
 			p := from.Next(0, Pulse{Standing: standings[draw(4)], Echo: from.Last.Stamp})
 			if turn < 2 || draw(2) == 0 {
 				to.Hear(0, p)
 			}
 		}
-		a, b := ears[0].order(eitherName[0]), ears[1].order(eitherName[1])
+		a, b := detectors[0].order(eitherName[0]), detectors[1].order(eitherName[1])
 		if a.Unsure == b.Unsure && a.Opens == b.Opens {
-			t.Fatalf("both have the same turn: %+v", ears)
+			t.Fatalf("both have the same turn: %+v", detectors)
 		}
 		if !a.Unsure && !b.Unsure {
 			sure++
 		}
 		if !a.Unsure && a.RideOut > b.RideOut || !b.Unsure && b.RideOut > a.RideOut {
-			t.Fatalf("one that is sure begins later than the other expects: %+v", ears)
+			t.Fatalf("one that is sure begins later than the other expects: %+v", detectors)
 		}
 	}
 	if sure == 0 {

@@ -57,7 +57,7 @@ var mutants = []mutant{
 	{"an unplugged machine has long turns", "race.go", "case o.Survey.NoCarrier:", "case false:", "crm/control/pair.TestUnpluggedMachineLosesWithASlowDevice"},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
 	{"devices have no delay", "turns.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", begins},
-	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/control/pair.TestTwoThatAreSureAgreeOnTheOrder"},
+	{"it is always sure of the order", "detector.go", "!first && other != order", "!first && false", "crm/control/pair.TestTwoThatAreSureAgreeOnTheOrder"},
 	{"a glimpse leaves it sure", "race.go", "o.Order.Unsure = true", "", "crm/control/pair.TestGlimpseOfThePeer"},
 	{"two fencings run at once", "race.go", " && !o.DeviceBusy", "", "crm/control/pair.TestOneFencingAtATime"},
 
@@ -92,7 +92,7 @@ var mutants = []mutant{
 	{"all addresses are taken at once", "takeover.go", "k.out == o.leavesFor()", "true", hiccups},
 	{"data is taken during the ride-out", "takeover.go", " + o.leavesFor()", "", "crm/control/pair.TestWhenDataIsTaken"},
 	{"digests are not compared", "scope.go", "quick.Digest() != s.PeersQuick", "false", "crm/control/pair.TestOnlyQuickResourcesMoveAtOnce"},
-	{"an isolated machine's echo counts", "ear.go", "case p.State == Isolated:", "case false:", "crm/control/pair.TestUnheard"},
+	{"an isolated machine's echo counts", "detector.go", "case p.State == Isolated:", "case false:", "crm/control/pair.TestUnheard"},
 	{"there is no curfew", "rideout.go", "Set: true", "Set: false", "crm/node.TestPairDaemonDiesWhileIsolated"},
 	{"it shares the log while it stops", "stops.go", "case !o.MustSettle,", "case true,", "crm/node.TestPairStartsNothingThatALateMachineCannotStop"},
 	{"a disk may not stall", "machine.go", "(!f.DiskStalls || repairWaits) && m.stalled", "(true || repairWaits) && m.stalled", "crm/control/pair.TestStalledDisk"},
@@ -103,8 +103,8 @@ var mutants = []mutant{
 	{"a migration's target is not probed", loop + "branch.go", "target.Online", "false", migrates},
 	{"it resumes beside its successor", "facts.go", "\t\treturn f.nobodyServes()", "\t\treturn true", "crm/node.TestWaitingMachineResumesAfterARestart"},
 	{"a restart grant hides isolation", "machine.go", "o.Contact = Silent", "", "crm/node.TestIsolatedMachineStopsWhileItsPeerReloads"},
-	{"the last machine rides out for ever", "foothold.go", "(h.holds && connected)", "h.holds", "crm/control/pair.TestHowLongAFootholdLasts"},
-	{"any answer renews the ride-out", "foothold.go", "h.steady == surveyed", "connected", "crm/control/pair.TestHowLongAFootholdLasts"},
+	{"the last machine rides out for ever", "solo.go", "(r.holds && connected)", "r.holds", "crm/control/pair.TestHowLongASoloRideOutLasts"},
+	{"any answer renews the ride-out", "solo.go", "r.steady == surveyed", "connected", "crm/control/pair.TestHowLongASoloRideOutLasts"},
 	{"a switch that flaps is the peer's fault", "flapping.go", " && !a.disconnected", "", "crm/control/pair.TestWhoIsBlamedForFlapping"},
 
 	{"deadline: any is kept", "deadline.go", "max(deadline, shortest)", "deadline", onTime},

@@ -53,32 +53,32 @@ func TestPulseOnTheWire(t *testing.T) {
 func TestEar(t *testing.T) {
 	timing, ms := lease.Default(), time.Millisecond
 	const start = time.Hour
-	heard := func(e *Ear, at time.Duration, seq uint64, deaf time.Duration) {
+	heard := func(e *Detector, at time.Duration, seq uint64, deaf time.Duration) {
 		e.Hear(start+at, Pulse{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
 	}
-	beats := func(e *Ear, incarnation uint64) {
+	beats := func(e *Detector, incarnation uint64) {
 		for at := 100 * ms; at <= 400*ms; at += 50 * ms {
 			e.Overhear(start+at, incarnation)
 		}
 	}
 	for name, c := range map[string]struct {
-		story     func(*Ear)
+		story     func(*Detector)
 		at, grace time.Duration
 		contact   Contact
 		older     bool
 	}{
-		"just started":            {func(*Ear) {}, 349 * ms, 0, InTouch, false},
-		"never heard":             {func(*Ear) {}, 350 * ms, 0, Silent, false},
-		"heard":                   {func(e *Ear) { heard(e, 300*ms, 2, 30*ms) }, 649 * ms, 0, InTouch, false},
-		"dead":                    {func(e *Ear) { heard(e, 300*ms, 2, 30*ms) }, 650 * ms, 0, Silent, false},
-		"restarting with a grant": {func(e *Ear) { heard(e, 300*ms, 2, 0) }, 30 * time.Second, 30 * time.Second, InTouch, false},
-		"deaf":                    {func(e *Ear) { heard(e, 900*ms, 2, 900*ms) }, 901 * ms, 0, OneWay, false},
-		"a late pulse":            {func(e *Ear) { heard(e, 0, 3, 0); heard(e, 300*ms, 2, 0) }, 350 * ms, 0, Silent, false},
-		"beats without pulses":    {func(e *Ear) { heard(e, 0, 2, 0); beats(e, 5) }, 400 * ms, 0, OneWay, false},
-		"an earlier release":      {func(e *Ear) { beats(e, 0) }, 400 * ms, 0, InTouch, true},
-		"gone back to one":        {func(e *Ear) { heard(e, 0, 2, 0); beats(e, 6) }, 400 * ms, 0, InTouch, true},
+		"just started":            {func(*Detector) {}, 349 * ms, 0, InTouch, false},
+		"never heard":             {func(*Detector) {}, 350 * ms, 0, Silent, false},
+		"heard":                   {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 649 * ms, 0, InTouch, false},
+		"dead":                    {func(e *Detector) { heard(e, 300*ms, 2, 30*ms) }, 650 * ms, 0, Silent, false},
+		"restarting with a grant": {func(e *Detector) { heard(e, 300*ms, 2, 0) }, 30 * time.Second, 30 * time.Second, InTouch, false},
+		"deaf":                    {func(e *Detector) { heard(e, 900*ms, 2, 900*ms) }, 901 * ms, 0, OneWay, false},
+		"a late pulse":            {func(e *Detector) { heard(e, 0, 3, 0); heard(e, 300*ms, 2, 0) }, 350 * ms, 0, Silent, false},
+		"beats without pulses":    {func(e *Detector) { heard(e, 0, 2, 0); beats(e, 5) }, 400 * ms, 0, OneWay, false},
+		"an earlier release":      {func(e *Detector) { beats(e, 0) }, 400 * ms, 0, InTouch, true},
+		"gone back to one":        {func(e *Detector) { heard(e, 0, 2, 0); beats(e, 6) }, 400 * ms, 0, InTouch, true},
 	} {
-		e := NewEar(timing, 9, start)
+		e := NewDetector(timing, 9, start)
 		c.story(&e)
 		if f := e.Hearing(start+c.at, c.grace, Names{}); f.Contact != c.contact || f.Older != c.older {
 			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.Older, c.contact, c.older)
@@ -87,7 +87,7 @@ func TestEar(t *testing.T) {
 }
 
 func TestEchoMustBeLaterThanAResignation(t *testing.T) {
-	e := NewEar(lease.Default(), 9, 0)
+	e := NewDetector(lease.Default(), 9, 0)
 	resigned, after := e.Next(0, Pulse{State: Resigned}), e.Next(0, Pulse{State: Newcomer})
 	for seq, echo := range []Stamp{{8, 100}, resigned.Stamp, after.Stamp} {
 		e.Hear(0, Pulse{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
@@ -99,7 +99,7 @@ func TestEchoMustBeLaterThanAResignation(t *testing.T) {
 
 // A former peer may become the peer again. It would take pulses whose numbers start again for late ones.
 func TestNumbersGoOnWhenThePeerChanges(t *testing.T) {
-	e := NewEar(lease.Default(), 9, 0)
+	e := NewDetector(lease.Default(), 9, 0)
 	resigned := e.Next(0, Pulse{State: Resigned})
 	e.Forget(0)
 	if next := e.Next(0, Pulse{}); !resigned.before(next.Stamp) {

@@ -18,42 +18,42 @@ const (
 	Reachable
 )
 
-// exposure weighs the recent time on a working network against that without one, so the moment in which a network returns decides nothing.
-type exposure struct {
+// reachabilityMeter weighs the recent time on a working network against that without one, so the moment in which a network returns decides nothing.
+type reachabilityMeter struct {
 	balance  time.Duration
 	received uint64
 	traffic  countdown // the last packet counts as a sign of a network for this long
 }
 
 // follow lets time pass. The verdict stands still once the two copies have noticed each other.
-func (e *exposure) follow(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
-	e.traffic.run(elapsed, e.received > 0 && o.Survey.Received > e.received, t.Patience)
-	e.received = o.Survey.Received
+func (m *reachabilityMeter) follow(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
+	m.traffic.run(elapsed, m.received > 0 && o.Survey.Received > m.received, t.Patience)
+	m.received = o.Survey.Received
 	stoodStill := elapsed > t.DetectWithin
 	switch {
 	case !s.Secluded(), o.Settings.Takeover == Nothing:
-		*e = exposure{}
+		*m = reachabilityMeter{}
 	case gaveUp:
-		e.balance = -t.Patience
+		m.balance = -t.Patience
 	case stoodStill:
-		e.balance -= elapsed
+		m.balance -= elapsed
 	case o.Contact == InTouch, o.Survey.Claimed, !o.Survey.done():
-	case e.connected(o.Survey):
-		e.balance += elapsed
+	case m.connected(o.Survey):
+		m.balance += elapsed
 	default:
-		e.balance -= elapsed
+		m.balance -= elapsed
 	}
-	e.balance = max(-t.Patience, min(e.balance, t.Patience))
-	if e.balance > 0 {
+	m.balance = max(-t.Patience, min(m.balance, t.Patience))
+	if m.balance > 0 {
 		return Reachable
 	}
 	return Unreachable
 }
 
 // connected goes by incoming packets only if there is no third host to ask.
-func (e exposure) connected(s Survey) bool {
+func (m reachabilityMeter) connected(s Survey) bool {
 	if s.TieBreaker == Unasked && s.Neighbour == Unasked {
-		return !e.traffic.over()
+		return !m.traffic.over()
 	}
 	return s.TieBreaker == Answered || s.Neighbour == Answered
 }

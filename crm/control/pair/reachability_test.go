@@ -12,7 +12,7 @@ import (
 
 func TestReachabilityWithoutAThirdHost(t *testing.T) {
 	for firstPacket, want := range map[int]Reachability{0: Reachable, 90: Unreachable} {
-		var e exposure
+		var e reachabilityMeter
 		var got Reachability
 		o := Observation{Settings: Settings{Takeover: Everything}, Survey: Survey{Addresses: Unanswered, Received: 1000}}
 		for step := range 100 {

@@ -40,7 +40,7 @@ type Curfew struct {
 }
 
 // curfew applies to a machine that gives up its data, or has yet to find out whether it must.
-func (s State) curfew(h foothold, o Observation, t lease.Timing) Curfew {
+func (s State) curfew(solo soloRideOut, o Observation, t lease.Timing) Curfew {
 	missed := o.Unheard > o.missedAfter(t) || o.peerMayCount()
 	undecided := missed && !o.Survey.done()
 	in := o.keepsFor(t)
@@ -48,8 +48,8 @@ func (s State) curfew(h foothold, o Observation, t lease.Timing) Curfew {
 	case o.Settings.Takeover != Everything:
 		return Curfew{}
 	case s.givesUp(), undecided:
-	case h.holds:
-		in = max(in, time.Duration(h.left))
+	case solo.holds:
+		in = max(in, time.Duration(solo.left))
 	default:
 		return Curfew{}
 	}

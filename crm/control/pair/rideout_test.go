@@ -158,7 +158,7 @@ func TestOnlyQuickResourcesMoveAtOnce(t *testing.T) {
 
 func TestUnheard(t *testing.T) {
 	const s = time.Second
-	e := NewEar(lease.Default(), 9, 0)
+	e := NewDetector(lease.Default(), 9, 0)
 	unheard := func(now time.Duration, echo Pulse) time.Duration {
 		e.Hear(now, Pulse{Stamp: Stamp{5, e.Last.Seq + 1}, Echo: echo.Stamp})
 		return e.Hearing(now, 0, Names{}).Unheard

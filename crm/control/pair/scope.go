@@ -17,7 +17,8 @@ import (
 
 // This file says what the DC of a branch may do (rule P6).
 
-// Scope is what a machine on a branch may run.
+// Scope is what a machine on a branch may run (rule P6). [State.Scope] gives it for each decision. When it has changed, apply
+// [Scope.Take] to the branch. Plan from [Scope.Input], and ask [Scope.Allows] before each operation.
 type Scope struct {
 	Self, Peer string
 	// Own has the instances that were active here when the branch began; true for those that were promoted.

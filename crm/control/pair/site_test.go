@@ -193,7 +193,7 @@ func (s *site) observe(i int) Observation {
 		Seat:     me.seat, Armed: me.armed, Dirty: me.dirty, History: me.history, Applied: me.end, LastIndex: me.end, Committed: true,
 		Leased: s.shared() || s.state(i) == Alone, Policy: lease.PolicyIgnore, PeerPromise: lease.Record{GiveUp: 2 * tick}, Leaving: me.leaving,
 		Hearing: Hearing{Heard: me.heard, Current: true}, Talk: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
-		Rehearsal: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
+		Precheck: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
 	}
 	o.Settings.DeviceTimeout = s.timeout
 	if s.tieBreaker {
@@ -208,7 +208,7 @@ func (s *site) observe(i int) Observation {
 	if s.inTouch() {
 		o.Contact = InTouch
 	}
-	if me.duties.Look {
+	if me.duties.Survey {
 		o.Survey = s.survey(i)
 	}
 	o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span = s.rideOut[i], s.rideOut[1-i]
@@ -264,7 +264,7 @@ func (s *site) work(i int) {
 	for elapsed, again := passed, true; again && me.daemon; elapsed = 0 {
 		o, was := s.observe(i), s.state(i)
 		d := me.machine.Step(elapsed, o)
-		again = d.State != was || d.Duties.Look != me.duties.Look || (d.Duties.AskPower && !me.duties.AskPower)
+		again = d.State != was || d.Duties.Survey != me.duties.Survey || (d.Duties.AskPower && !me.duties.AskPower)
 		me.machine.parted = 0 // they would grow for ever
 		me.machine.parting = parting{}
 		me.machine.flapping = flapping{}

@@ -51,7 +51,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
 	if cfg.Clock() < due {
-		k.rideOut(ctx)
+		k.stopQuick(ctx)
 	}
 	if !inChargeAt(ctx, cfg, kept, due) {
 		cancel()

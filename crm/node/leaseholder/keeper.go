@@ -72,7 +72,7 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 		return time.Hour
 	}
 	if k.cfg.Clock() < s.over {
-		return k.rideOut(ctx)
+		return k.stopQuick(ctx)
 	}
 	if k.since != s.over || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy

@@ -21,22 +21,22 @@ type lapse struct {
 // owed is the lapse that the keeper has to answer now. It needs the lock.
 func (r *Right) owed() lapse {
 	s := r.state()
-	stopsQuick := s.reprieve.Span > 0 && s.reprieve.Quick != "" && s.policy.Proves()
-	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.shed {
-		r.lapse = lapse{end: s.end, quick: s.reprieve.Quick}
+	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves()
+	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.quickDone {
+		r.lapse = lapse{end: s.end, quick: s.rideOut.Quick}
 	}
 	return r.lapse
 }
 
-// MustShed says that the lease has ended, and that the quick resources have not stopped yet.
-func (r *Right) MustShed() bool {
+// MustStopQuick says that the lease has ended, and that the quick resources have not stopped yet.
+func (r *Right) MustStopQuick() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.owed().end > 0
 }
 
-// noteShed takes the outcome of the quick resources' stops.
-func (r *Right) noteShed(err error) {
+// noteQuickStops takes the outcome of the quick resources' stops.
+func (r *Right) noteQuickStops(err error) {
 	r.mu.Lock()
 	r.lapse.failed = err != nil
 	r.mu.Unlock()
@@ -45,7 +45,7 @@ func (r *Right) noteShed(err error) {
 
 // endLapse needs the lock.
 func (r *Right) endLapse() {
-	r.shed = r.state().end
+	r.quickDone = r.state().end
 	r.lapse = lapse{}
 }
 
@@ -55,22 +55,22 @@ func (r *Right) Spares(instance string) bool {
 	quick := r.owed().quick
 	s := r.state()
 	r.mu.Unlock()
-	ridesOut := s.reprieve.Span > 0 && r.cfg.Clock() < s.over && !quick.Has(instance)
+	ridesOut := s.rideOut.Span > 0 && r.cfg.Clock() < s.over && !quick.Has(instance)
 	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance)
 }
 
 // Request takes the ride-out to ask for from the CIB at the index. It changes nothing while the node rides out, or has not caught up with
 // what an earlier run of the daemon had read.
-func (r *Right) Request(reprieve lease.Reprieve, index uint64) {
+func (r *Right) Request(rideOut lease.Reprieve, index uint64) {
 	r.change(func() {
-		if index >= r.index && !r.expired() && r.lease.Request(reprieve) {
+		if index >= r.index && !r.expired() && r.lease.Request(rideOut) {
 			r.policyIndex = index
 		}
 	})
 }
 
 // RideOut is the span that is in force.
-func (r *Right) RideOut() time.Duration { return r.look().reprieve.Span }
+func (r *Right) RideOut() time.Duration { return r.look().rideOut.Span }
 
 // RidesOut says that the lease has ended, and that the policy is not due yet.
 func (r *Right) RidesOut() bool {
@@ -95,9 +95,9 @@ func (r *Right) Stopping() bool {
 // StopFailed says that the keeper's last attempt to carry out the policy has failed.
 func (r *Right) StopFailed() bool { return r.stopFailed.Load() }
 
-// rideOut stops the quick resources, until the policy is due at the latest. It returns when to look again.
-func (k *Keeper) rideOut(ctx context.Context) time.Duration {
-	if !k.right.MustShed() {
+// stopQuick stops the quick resources, until the policy is due at the latest. It returns when to look again.
+func (k *Keeper) stopQuick(ctx context.Context) time.Duration {
+	if !k.right.MustStopQuick() {
 		return min(lookAgain, k.right.UntilDue())
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.right.UntilDue())
@@ -109,7 +109,7 @@ func (k *Keeper) rideOut(ctx context.Context) time.Duration {
 	if ctx.Err() != nil {
 		return 0
 	}
-	k.right.noteShed(err)
+	k.right.noteQuickStops(err)
 	if err != nil {
 		return min(actAgain, k.right.UntilDue())
 	}

@@ -74,12 +74,16 @@ type Kept struct {
 	Held bool
 	// Spared is what the policy leaves alone. It is zero unless the right is held.
 	Spared lease.Spared
-	// Reprieve says how long after End the policy is due.
+	// Reprieve is the ride-out that follows End.
 	Reprieve lease.Reprieve
 }
 
-// Right is this node's right to run resources, shared by those who must ask for
-// it. The lock guards the values only; nobody waits while holding it.
+// Right is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
+// daemon.
+//
+// Set what the node promises with [Right.Promise] and [Right.Request], send each [Right.Beat] to the DC, and pass the answer to
+// [Right.Granted]. Ask [Right.Order] before acting on an order. A Right never stops a resource; its [Keeper] does. It is safe for
+// concurrent use, and nobody waits while holding its lock.
 type Right struct {
 	cfg         Config
 	incarnation uint64
@@ -102,7 +106,7 @@ type Right struct {
 	curfew      time.Duration // see Curfew
 	resting     bool          // see Rest
 	lapse       lapse
-	shed        time.Duration // the last end whose quick resources have stopped
+	quickDone   time.Duration // the last end whose quick resources have stopped
 }
 
 // New makes the right of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
@@ -127,7 +131,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 }
 
 // MustSettle says that the lease has ended and what was promised for that time is
-// not done yet. Until it is, this node neither sends a beat nor takes a lease: a
+// not done yet. Until it is, this node neither asks for a lease nor takes one: a
 // grant that comes just after the end would wake addresses, and keep services,
 // that may have begun elsewhere, and a beat would promise what is not true.
 func (r *Right) MustSettle() bool {
@@ -371,15 +375,15 @@ func (r *Right) change(f func()) {
 
 // standing is what guard and keeper must know: when the right ends, and what happens then.
 type standing struct {
-	end      time.Duration
-	over     time.Duration // the end of the ride-out
-	due      time.Duration // since when the policy has to be carried out: over, or later
-	usual    time.Duration // length of the leases granted
-	policy   lease.Policy
-	index    uint64 // of the CIB of the newest policy promised
-	rests    bool
-	spared   lease.Spared
-	reprieve lease.Reprieve
+	end     time.Duration
+	over    time.Duration // the end of the ride-out
+	due     time.Duration // since when the policy has to be carried out: over, or later
+	usual   time.Duration // length of the leases granted
+	policy  lease.Policy
+	index   uint64 // of the CIB of the newest policy promised
+	rests   bool
+	spared  lease.Spared
+	rideOut lease.Reprieve
 }
 
 // Tick is called every beat where no grant comes, now and then elsewhere: an end that has
@@ -419,16 +423,16 @@ func (r *Right) state() standing {
 		spared = r.spared
 		end, policy = max(end, r.held), lease.PolicyStop
 	}
-	reprieve := r.lease.Reprieve()
+	rideOut := r.lease.Reprieve()
 	if r.held > 0 && r.curfew > 0 {
-		reprieve.Span = min(reprieve.Span, max(r.curfew-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
+		rideOut.Span = min(rideOut.Span, max(r.curfew-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
 	}
-	over := end + reprieve.Span
+	over := end + rideOut.Span
 	if r.lapse.end > 0 {
 		end = r.lapse.end
-		reprieve.Quick = r.lapse.quick
+		rideOut.Quick = r.lapse.quick
 	}
-	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, reprieve}
+	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, rideOut}
 }
 
 func (r *Right) wake() { wake.Nudge(r.moved) }
@@ -440,7 +444,7 @@ func (r *Right) tell(s standing) {
 	if r.cfg.Store == nil {
 		return
 	}
-	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.reprieve}
+	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.rideOut}
 	if s.due > s.over {
 		kept.End = s.due
 		kept.Reprieve = lease.Reprieve{}

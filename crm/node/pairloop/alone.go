@@ -24,7 +24,7 @@ func (p *Partner) goAlone(ctx context.Context, peer string, d pair.Decision, fen
 	case d.Facts.PeerHasWithdrawn():
 		entries = command.NodeUpdate{Node: peer, Clear: true}.Entries(stamp)
 	}
-	p.insist(ctx, "continuing without "+peer, func() error {
+	p.retry(ctx, "continuing without "+peer, func() error {
 		if err := p.markProof(d.Waited, time.Now()); err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func (p *Partner) goAlone(ctx context.Context, peer string, d pair.Decision, fen
 
 // readFork finds out where the log of this only voter has left that of its peer.
 func (p *Partner) readFork(ctx context.Context) {
-	p.insist(ctx, "reading the log", func() error {
+	p.retry(ctx, "reading the log", func() error {
 		index, err := p.cfg.Store.BeforeServers()
 		p.tell(ctx, func() { p.marks.Fork = index }) // zero after an error
 		return err
@@ -43,14 +43,14 @@ func (p *Partner) readFork(ctx context.Context) {
 }
 
 func (p *Partner) stopAll(ctx context.Context) {
-	p.insist(ctx, "yielding to the other machine", func() error {
+	p.retry(ctx, "yielding to the other machine", func() error {
 		return p.cfg.Executor.StopAll(ctx, "the other machine has continued without this one")
 	})
 }
 
 // discard gives up the log (rules P10 and P12). outlived is a run of the daemon that the next one must come after.
 func (p *Partner) discard(ctx context.Context, outlived uint64) {
-	p.insist(ctx, "discarding this machine's log", func() error {
+	p.retry(ctx, "discarding this machine's log", func() error {
 		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived)); err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ import (
 
 // readTail reads the whole log once, because a daemon that starts without its peer has applied none of it.
 func (p *Partner) readTail(ctx context.Context) {
-	p.insist(ctx, "reading the log", func() error {
+	p.retry(ctx, "reading the log", func() error {
 		c, index, err := p.cfg.Store.Tail()
 		p.change(func() { p.tail, p.tailAt = c, index }) // zero after an error
 		return err
@@ -95,14 +95,14 @@ func (p *Partner) markDirty() error {
 	if err := p.saveOwned(); err != nil {
 		return err
 	}
-	err := p.mark(noteDirty, true)
+	err := p.markForBoot(noteDirty, true)
 	p.change(func() { p.marks.Dirty = err == nil })
 	return err
 }
 
 // take records as stopped what this machine takes from its peer, and has the controller plan for a new scope.
 func (p *Partner) take(ctx context.Context, scope pair.Scope) {
-	p.insist(ctx, "taking over from "+scope.Peer, func() error {
+	p.retry(ctx, "taking over from "+scope.Peer, func() error {
 		stops := scope.Take(p.cfg.Store.Snapshot().CIB, time.Now())
 		if len(stops.Results) == 0 {
 			return nil
@@ -122,7 +122,7 @@ func (p *Partner) interruptGivenUp(ctx context.Context, scope pair.Scope) {
 	view := effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now())
 	for _, a := range p.cfg.Executor.Active() {
 		if a.InFlight.MayActivate() && scope.MustStop(view, a.ID) {
-			p.insist(ctx, "interrupting "+a.ID, func() error { return p.cfg.Executor.Interrupt(ctx, a.ID, scope.Peer+" may take over") })
+			p.retry(ctx, "interrupting "+a.ID, func() error { return p.cfg.Executor.Interrupt(ctx, a.ID, scope.Peer+" may take over") })
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (p *Partner) planAfterRelease(ctx context.Context, scope pair.Scope) {
 
 // force ends what the scheduler has not stopped in time (rule P20).
 func (p *Partner) force(ctx context.Context) {
-	p.insist(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Keeper.Force(ctx) })
+	p.retry(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Keeper.Force(ctx) })
 }
 
 // endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.
@@ -197,7 +197,7 @@ func (p *Partner) doubting(c *cib.CIB) (entries []command.Entry) {
 
 // forget has the log forget this machine's history, so that the next DC probes everything here.
 func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
-	p.insist(ctx, "recording this node's changes in the replicated log", func() error {
+	p.retry(ctx, "recording this node's changes in the replicated log", func() error {
 		if err := p.cfg.Executor.Delivered(ctx); err != nil { // an old result would bring part of the history back
 			return err
 		}
@@ -223,7 +223,7 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 		if ctx.Err() != nil { // another branch may have begun
 			return context.Cause(ctx)
 		}
-		if err = p.mark(noteDirty, false); err == nil {
+		if err = p.markForBoot(noteDirty, false); err == nil {
 			p.change(func() { p.marks.Dirty = false })
 		}
 		return err

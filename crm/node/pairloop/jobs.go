@@ -3,6 +3,9 @@ package pairloop
 import (
 	"context"
 	"sync"
+	"time"
+
+	"systole/crm/consensus/wake"
 )
 
 // jobs are the goroutines that do what takes time. Only the loop starts and ends them.
@@ -30,4 +33,20 @@ func (j *jobs) end(name string) {
 		cancel()
 		delete(j.running, name)
 	}
+}
+
+// retryAfter is the pause after a step has failed.
+const retryAfter = time.Second
+
+// retry repeats a step until it succeeds, and says whether it has.
+func (p *Partner) retry(ctx context.Context, what string, step func() error) bool {
+	said := ""
+	return wake.Until(ctx, retryAfter, func() bool {
+		err := step()
+		if err != nil && ctx.Err() == nil && err.Error() != said {
+			said = err.Error()
+			p.cfg.Log.Error(what+" failed; retrying", "err", err)
+		}
+		return err == nil
+	})
 }

@@ -6,31 +6,30 @@ import (
 	"time"
 
 	"systole/crm/consensus/store"
-	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
 )
 
 // This file keeps the marks that the next run of the daemon must know. Some of them hold for one boot only, so the disk has the number of that boot.
 
-// The names of the store's notes.
+// The store keeps each mark as a note. Other releases read these names too.
 const (
-	noteArmed    = "armed"
-	noteDirty    = "dirty"
-	noteSince    = "alone"
-	noteWaited   = "waited"
-	noteFresh    = "proven"
-	noteShared   = "shared"
-	noteOutlived = "outlived"
-	noteProbe    = "probe" // only shows that the disk takes writes
+	noteArmed      = "armed"    // the boot for which Marks.Armed holds
+	noteDirty      = "dirty"    // the boot for which Marks.Dirty holds
+	noteAloneSince = "alone"    // Marks.AloneSince
+	noteWaited     = "waited"   // History.Waited
+	noteProven     = "proven"   // the boot in which this machine got its proof; History.Fresh if that is the present one
+	noteShared     = "shared"   // History.Shared
+	noteOutlived   = "outlived" // see [Outlived]
+	noteWriteTest  = "probe"    // only shows that the disk takes writes
 )
 
-// Marks are what earlier runs of the daemon have noted.
+// Marks are what earlier runs of the daemon have saved. Read them with [ReadMarks], and pass them to [New].
 type Marks struct {
 	// Armed (rule P2) is true from the decision to arm until the disk has the opposite.
-	Armed bool
-	Dirty bool   // rule P9
-	Since uint64 // when this machine last went alone
+	Armed      bool
+	Dirty      bool   // rule P9
+	AloneSince uint64 // when this machine last went alone, in Unix nanoseconds
 	pair.History
 
 	amended amended
@@ -45,8 +44,8 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 		return n
 	}
 	boot := controller.Boot(incarnation)
-	m = Marks{Armed: note(noteArmed) == boot, Dirty: note(noteDirty) == boot, Since: note(noteSince)}
-	m.History = pair.History{Shared: note(noteShared), Waited: time.Duration(note(noteWaited)), Fresh: note(noteFresh) == boot}
+	m = Marks{Armed: note(noteArmed) == boot, Dirty: note(noteDirty) == boot, AloneSince: note(noteAloneSince)}
+	m.History = pair.History{Shared: note(noteShared), Waited: time.Duration(note(noteWaited)), Fresh: note(noteProven) == boot}
 	if seat, _ := seatOf(s); seat == pair.Voter { // a snapshot has only what is committed
 		m.Shared = max(m.Shared, s.Snapshot().Index)
 	}
@@ -66,10 +65,10 @@ func Outlived(s *store.Store) (uint64, error) { return s.Note(noteOutlived) }
 func (p *Partner) markProof(waited time.Duration, now time.Time) error {
 	since := uint64(now.UnixNano())
 	p.change(func() {
-		p.marks.Since = since
+		p.marks.AloneSince = since
 		p.marks.Waited, p.marks.Fresh = waited, true
 	})
-	return errors.Join(p.cfg.Store.SetNote(noteSince, since), p.cfg.Store.SetNote(noteWaited, uint64(waited)), p.mark(noteFresh, true))
+	return errors.Join(p.cfg.Store.SetNote(noteAloneSince, since), p.cfg.Store.SetNote(noteWaited, uint64(waited)), p.markForBoot(noteProven, true))
 }
 
 // keepShared saves History.Shared when the two have come together, and after each change of the configuration.
@@ -77,7 +76,7 @@ func (p *Partner) keepShared(ctx context.Context) {
 	for ctx.Err() == nil {
 		snap := p.cfg.Store.Snapshot()
 		if p.await(ctx, func() bool { return p.marks.Shared >= snap.Index }) {
-			p.insist(ctx, "saving the pair's state to disk", func() error { return p.cfg.Store.SetNote(noteShared, snap.Index) })
+			p.retry(ctx, "saving the pair's state to disk", func() error { return p.cfg.Store.SetNote(noteShared, snap.Index) })
 		}
 		for next := snap; ctx.Err() == nil && next.CIB.Configuration() == snap.CIB.Configuration(); next = p.cfg.Store.Snapshot() {
 			select {
@@ -88,33 +87,17 @@ func (p *Partner) keepShared(ctx context.Context) {
 	}
 }
 
-// mark writes a note that holds for this boot.
-func (p *Partner) mark(name string, on bool) error {
+// markForBoot writes a note that holds for this boot.
+func (p *Partner) markForBoot(name string, on bool) error {
 	if on {
 		return p.cfg.Store.SetNote(name, controller.Boot(p.cfg.Incarnation))
 	}
 	return p.cfg.Store.SetNote(name, 0)
 }
 
-// retryAfter is the pause after a step has failed.
-const retryAfter = time.Second
-
-// insist repeats a step until it succeeds, and says whether it has.
-func (p *Partner) insist(ctx context.Context, what string, step func() error) bool {
-	said := ""
-	return wake.Until(ctx, retryAfter, func() bool {
-		err := step()
-		if err != nil && ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
-			p.cfg.Log.Error(what+" failed; retrying", "err", err)
-		}
-		return err == nil
-	})
-}
-
 // keepArmed keeps the mark on the disk as the loop wants it.
 func (p *Partner) keepArmed(ctx context.Context) {
-	for wanted := true; p.insist(ctx, "saving the pair's state to disk", func() error { return p.mark(noteArmed, wanted) }); wanted = !wanted {
+	for wanted := true; p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }); wanted = !wanted {
 		p.change(func() { p.marks.Armed = wanted || p.decision.Duties.Arm })
 		if !p.await(ctx, func() bool { return p.decision.Duties.Arm != wanted }) {
 			return

@@ -32,11 +32,11 @@ func (s Side) pulse() pair.Pulse { return s.Head.Join(s.Tail) }
 
 // side fails if the disk takes no writes: such a machine cannot share a log.
 func (p *Partner) side() (Side, error) {
-	err := p.mark(noteProbe, true)
+	err := p.markForBoot(noteWriteTest, true)
 	p.mu.Lock()
 	head, tail := p.sent.Split()
 	s := Side{Head: head, Tail: &tail}
-	if p.ear.Last.Brief { // it refuses a request with a field that it does not know
+	if p.detector.Last.Brief { // it refuses a request with a field that it does not know
 		s.Tail = nil
 	}
 	p.mu.Unlock()
@@ -51,7 +51,7 @@ func (p *Partner) side() (Side, error) {
 // silenced says whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
 func (p *Partner) silenced(a *executor.Active) bool {
 	r := p.cfg.Right
-	ended := r.MustSettle() || r.MustShed()
+	ended := r.MustSettle() || r.MustStopQuick()
 	return risk.Of(a.Op.Agent) == risk.Address && ended && !r.Policy().Keeps() && !r.Spares(a.ID)
 }
 
@@ -88,7 +88,7 @@ func (p *Partner) Answer(ctx context.Context, from string, theirs Side) (Side, e
 	if !p.cfg.Executor.Loaded(ctx) { // before that, nothing seems to run here
 		return Side{}, executor.ErrClosed
 	}
-	p.hear(from, theirs.pulse(), (*pair.Ear).Learn)
+	p.hear(from, theirs.pulse(), (*pair.Detector).Learn)
 	return p.side()
 }
 
@@ -134,7 +134,7 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 		p.cfg.Log.Debug("could not rejoin the peer", "err", err)
 		return pair.Unreached
 	}
-	p.hear(n.Peer, theirs.pulse(), (*pair.Ear).Learn)
+	p.hear(n.Peer, theirs.pulse(), (*pair.Detector).Learn)
 	var twice []string
 	for _, a := range p.exclusive() {
 		if slices.Contains(theirs.Runs, a.ID) {
@@ -144,7 +144,7 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 	own, its := mine.pulse(), theirs.pulse()
 	p.mu.Lock()
 	own.Verdicts = p.sent.Verdicts
-	its.Verdicts = p.ear.Last.Verdicts
+	its.Verdicts = p.detector.Last.Verdicts
 	p.mu.Unlock()
 	switch n.Settle(own, its, len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
 	case pair.ShareTheLog:

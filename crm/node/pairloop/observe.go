@@ -31,13 +31,13 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	c := n.view(snap)
 	o = pair.Observation{
 		Names: pair.Names{Self: p.cfg.Name, Peer: p.peer}, Seat: seat, Applied: snap.Index, LastIndex: p.cfg.Store.LastIndex(),
-		Armed: p.marks.Armed, Dirty: p.marks.Dirty, History: p.marks.History, Since: p.marks.Since,
-		Leaving: n.leaving, Talk: n.talk, Disowned: n.disowned, Survey: n.survey, Rehearsal: p.rehearsal(),
+		Armed: p.marks.Armed, Dirty: p.marks.Dirty, History: p.marks.History, Since: p.marks.AloneSince,
+		Leaving: n.leaving, Talk: n.talk, Disowned: n.disowned, Survey: n.survey, Precheck: p.lastPrecheck(),
 		Proof: n.proof, PeerBoot: p.peerBoot(), AttemptEnded: n.attemptEnded, DeviceBusy: n.fencings > 0, Power: n.power,
 		Promise: command.RecordOf(c, p.cfg.Name).Promise, PeerPromise: command.RecordOf(c, p.peer).Promise,
 	}
-	p.ear.Resume(now, elapsed, p.decision)
-	o.Hearing = p.ear.Hearing(now, o.PeerPromise.Restart, o.Names)
+	p.detector.Resume(now, elapsed, p.decision)
+	o.Hearing = p.detector.Hearing(now, o.PeerPromise.Restart, o.Names)
 	p.mu.Unlock()
 	for _, a := range p.cfg.Executor.Active() {
 		o.Runs.Add(a.Op.Agent, a.Role == executor.RolePromoted)

@@ -59,7 +59,11 @@ type Config struct {
 	Without pair.Rule // for tests
 }
 
-// Partner is safe for concurrent use.
+// Partner runs this machine's half of a pair. Make it with [New] before the store runs, and call [Partner.Run] once.
+//
+// Pass it the datagrams of other nodes ([Partner.Hear], [Partner.Overhear]) and the peer's requests ([Partner.Answer], [Partner.Card]).
+// Ask [Partner.Regime] what the node may do now. Call [Partner.BeginFencing] before every fencing, or its success is no proof, and
+// [Partner.Resign] before a shutdown. It is safe for concurrent use.
 type Partner struct {
 	cfg      Config
 	again    chan struct{}      // wakes the loop
@@ -69,7 +73,7 @@ type Partner struct {
 	end      context.CancelFunc // of the jobs' life
 
 	mu          sync.Mutex
-	ear         pair.Ear
+	detector    pair.Detector
 	marks       Marks
 	decision    pair.Decision
 	peer        string
@@ -79,8 +83,8 @@ type Partner struct {
 	curfew      time.Duration // on the clock; 0 for none
 	turnEnds    time.Duration // on the clock
 	tieBreakers []string
-	rehearsed   rehearsed
-	studied     studied
+	prechecked  prechecked
+	learned     learned
 	news
 
 	loop
@@ -128,7 +132,7 @@ type loop struct {
 func New(cfg Config) *Partner {
 	p := &Partner{cfg: cfg, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
 	p.stepped = cfg.Clock()
-	p.ear = pair.NewEar(cfg.Timing, cfg.Incarnation, p.stepped)
+	p.detector = pair.NewDetector(cfg.Timing, cfg.Incarnation, p.stepped)
 	p.jobs.running = map[string]context.CancelFunc{}
 	p.jobs.life, p.end = context.WithCancel(context.Background())
 	seat, peer := seatOf(cfg.Store)
@@ -202,14 +206,14 @@ func (p *Partner) Hear(from string, payload []byte) (taken bool) {
 		p.cfg.Log.Debug("cannot decode a heartbeat from the other node of the pair", "from", from, "err", err)
 		return true
 	}
-	p.hear(from, pulse, (*pair.Ear).Hear)
+	p.hear(from, pulse, (*pair.Detector).Hear)
 	return true
 }
 
 // unanswered is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
 const unanswered = 3
 
-func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.Duration, pair.Pulse)) {
+func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Detector, time.Duration, pair.Pulse)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.decision.Facts
@@ -219,10 +223,10 @@ func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.
 	if from != p.peer || f.Withdrawn {
 		return
 	}
-	was := p.ear.Last.State
-	take(&p.ear, p.cfg.Clock(), pulse)
-	is := p.ear.Last.State
-	hurried := p.ear.Last.Seq >= p.sent.Echo.Seq+unanswered
+	was := p.detector.Last.State
+	take(&p.detector, p.cfg.Clock(), pulse)
+	is := p.detector.Last.State
+	hurried := p.detector.Last.Seq >= p.sent.Echo.Seq+unanswered
 	if was != is || hurried || f.Contact != pair.InTouch {
 		wake.Nudge(p.again)
 	}
@@ -232,7 +236,7 @@ func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.
 func (p *Partner) listenTo(peer string) {
 	if peer != p.peer {
 		p.peer = peer
-		p.ear.Forget(p.cfg.Clock())
+		p.detector.Forget(p.cfg.Clock())
 	}
 }
 
@@ -241,7 +245,7 @@ func (p *Partner) Overhear(from string, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if from == p.peer && !p.decision.Facts.Withdrawn {
-		p.ear.Overhear(p.cfg.Clock(), incarnation)
+		p.detector.Overhear(p.cfg.Clock(), incarnation)
 	}
 }
 
@@ -257,7 +261,7 @@ func (p *Partner) Known(snap store.Snapshot) store.Snapshot {
 func (p *Partner) Regime() pair.Regime {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.decision.Regime(p.report(), p.scope, p.marks.Dirty, p.ear.Last.Dirty && p.peerIsHeard())
+	return p.decision.Regime(p.report(), p.scope, p.marks.Dirty, p.detector.Last.Dirty && p.peerIsHeard())
 }
 
 // Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Partner.Stay].
@@ -312,11 +316,11 @@ func (p *Partner) await(ctx context.Context, holds func() bool) bool {
 
 // report needs the lock.
 func (p *Partner) report() pair.Report {
-	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.studied.text,
-		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.rehearsal().TieBreaker == pair.Unanswered}
+	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.learned.text,
+		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.lastPrecheck().TieBreaker == pair.Unanswered}
 	r.TakesIn = pair.WholeSeconds(p.decision.TakesIn)
-	if slices.Contains(p.tieBreakers, p.rehearsed.own) { // the option may have been corrected since the last check
-		r.Own = p.rehearsed.own
+	if slices.Contains(p.tieBreakers, p.prechecked.own) { // the option may have been corrected since the last check
+		r.Own = p.prechecked.own
 	}
 	return r
 }

@@ -44,7 +44,7 @@ func (p *Partner) Outlast(ctx context.Context, node string) (_ context.Context, 
 		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last pulse may be on its way
 		p.await(lasting, func() bool {
 			now := p.cfg.Clock()
-			return now-p.ear.Silence(now) > drained || p.decision.State.Sole()
+			return now-p.detector.Silence(now) > drained || p.decision.State.Sole()
 		})
 		cancel(context.Cause(ctx))
 	})
@@ -56,7 +56,7 @@ func (p *Partner) Outlast(ctx context.Context, node string) (_ context.Context, 
 
 // peerBoot is the peer's newest boot that a pulse or the log has told of. It needs the lock.
 func (p *Partner) peerBoot() uint64 {
-	return controller.Boot(max(p.ear.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), p.peer).Incarnation))
+	return controller.Boot(max(p.detector.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), p.peer).Incarnation))
 }
 
 // Heard returns the newest known boot of a node, and whether the node is the peer and has been heard within detect-within.
@@ -70,7 +70,9 @@ func (p *Partner) Heard(node string) (boot uint64, lately bool) {
 }
 
 // peerIsHeard needs the lock.
-func (p *Partner) peerIsHeard() bool { return p.ear.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin }
+func (p *Partner) peerIsHeard() bool {
+	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
+}
 
 // AwaitAlone returns when this machine has gone alone with the proof that it has just been given.
 func (p *Partner) AwaitAlone(ctx context.Context) error {
@@ -88,7 +90,7 @@ func (p *Partner) AwaitAlone(ctx context.Context) error {
 func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) {
 	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
-	err := p.mark(noteProbe, true)
+	err := p.markForBoot(noteWriteTest, true)
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -152,5 +154,5 @@ func (p *Partner) askPower(ctx context.Context, peer string) {
 func (p *Partner) silence() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ear.Silence(p.cfg.Clock())
+	return p.detector.Silence(p.cfg.Clock())
 }

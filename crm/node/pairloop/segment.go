@@ -20,8 +20,8 @@ const PathCard = "/rpc/pair/card"
 
 const noteSegment = "segment"
 
-// studied is what study has found.
-type studied struct {
+// learned is what learnSegment has found.
+type learned struct {
 	segment pair.Segment
 	proxied []string // pair.Card.Proxied
 	text    string   // pair.Report.Proxied
@@ -38,12 +38,12 @@ func (p *Partner) Card() pair.Card {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.Proxied = p.studied.proxied
+	c.Proxied = p.learned.proxied
 	return c
 }
 
 func (p *Partner) cardOf(ctx context.Context, peer string) (c pair.Card, err error) {
-	ctx, cancel := context.WithTimeout(ctx, rehearseEvery)
+	ctx, cancel := context.WithTimeout(ctx, precheckEvery)
 	defer cancel()
 	err = p.cfg.Query(ctx, peer, PathCard, struct{}{}, &c)
 	return c, err
@@ -53,12 +53,12 @@ func (p *Partner) cardOf(ctx context.Context, peer string) (c pair.Card, err err
 func (p *Partner) recallSegment() {
 	text, err := p.cfg.Store.TextNote(noteSegment)
 	if err == nil && len(text) > 0 {
-		err = json.Unmarshal(text, &p.studied.segment)
+		err = json.Unmarshal(text, &p.learned.segment)
 	}
 	if err != nil {
 		p.cfg.Log.Warn("cannot read the saved list of ARP proxies", "err", err)
 	}
-	p.cfg.Wire.SetProxies(p.studied.segment.Proxies)
+	p.cfg.Wire.SetProxies(p.learned.segment.Proxies)
 }
 
 func (p *Partner) saveSegment(g pair.Segment) {
@@ -74,37 +74,37 @@ func (p *Partner) saveSegment(g pair.Segment) {
 
 func (p *Partner) segment() pair.Segment {
 	p.mu.Lock()
-	g := p.studied.segment
+	g := p.learned.segment
 	p.mu.Unlock()
 	g.Own = p.cfg.Wire.MACs()
 	return g
 }
 
-// studyPause is the time between two probes, because switches limit the rate of ARP.
-const studyPause = 250 * time.Millisecond
+// probePause is the time between two probes, because switches limit the rate of ARP.
+const probePause = 250 * time.Millisecond
 
-// study asks for the addresses one by one, again and again.
-func (p *Partner) study(ctx context.Context, peer string) {
+// learnSegment asks for the addresses one by one, again and again.
+func (p *Partner) learnSegment(ctx context.Context, peer string) {
 	for ctx.Err() == nil {
 		addresses := p.addresses(peer)
 		theirs := p.meetCard(ctx, peer)
 		var proxied []string
 		for _, a := range addresses {
-			if p.studyAddress(ctx, peer, a) {
+			if p.learnAddress(ctx, peer, a) {
 				proxied = append(proxied, a.params["ip"])
 			}
-			if !wake.Sleep(ctx, studyPause) {
+			if !wake.Sleep(ctx, probePause) {
 				return
 			}
 		}
 		g := p.segment()
 		p.tell(ctx, func() {
 			p.cfg.Wire.SetProxies(g.Proxies)
-			p.studied.proxied = proxied
-			p.studied.text = g.Describe(slices.Concat(proxied, theirs.Proxied))
+			p.learned.proxied = proxied
+			p.learned.text = g.Describe(slices.Concat(proxied, theirs.Proxied))
 		})
 		p.saveSegment(g)
-		wake.Sleep(ctx, rehearseEvery)
+		wake.Sleep(ctx, precheckEvery)
 	}
 }
 
@@ -114,12 +114,12 @@ func (p *Partner) meetCard(ctx context.Context, peer string) pair.Card {
 	if err != nil {
 		return pair.Card{}
 	}
-	p.tell(ctx, func() { p.studied.segment = p.studied.segment.Meet(theirs) })
+	p.tell(ctx, func() { p.learned.segment = p.learned.segment.Meet(theirs) })
 	return theirs
 }
 
-// studyAddress asks only for an address that is up, because a probe would fail the duplicate detection of a start.
-func (p *Partner) studyAddress(ctx context.Context, peer string, a address) (proxied bool) {
+// learnAddress asks only for an address that is up, because a probe would fail the duplicate detection of a start.
+func (p *Partner) learnAddress(ctx context.Context, peer string, a address) (proxied bool) {
 	held := func() bool {
 		if a.here {
 			return slices.Contains(p.Card().Holds, a.params["ip"])
@@ -134,6 +134,6 @@ func (p *Partner) studyAddress(ctx context.Context, peer string, a address) (pro
 		return false
 	}
 	g, proxied := p.segment().Learn(probe)
-	p.tell(ctx, func() { p.studied.segment = g })
+	p.tell(ctx, func() { p.learned.segment = g })
 	return proxied
 }

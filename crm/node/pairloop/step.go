@@ -91,8 +91,8 @@ func (p *Partner) publish(d pair.Decision, o pair.Observation) pair.Report {
 		p.jobs.end("meet")
 		p.talk = pair.Untried
 	}
-	if !d.Duties.Look {
-		p.jobs.end("look")
+	if !d.Duties.Survey {
+		p.jobs.end("survey")
 		p.survey, p.failure = pair.Survey{}, ""
 	}
 	if !d.Duties.AskPower {
@@ -127,10 +127,10 @@ func (p *Partner) carryOut(d pair.Decision, o pair.Observation, n news) {
 	p.jobs.keep("marks", o.Armed || duties.Arm, p.keepArmed)
 	p.jobs.keep("shared", d.State == pair.Together, p.keepShared)
 	p.jobs.keep("fork", o.Seat == pair.OnlyVoter, p.readFork)
-	p.jobs.keep("look", duties.Look, func(ctx context.Context) { p.look(ctx, o.Peer, o.Settings) })
+	p.jobs.keep("survey", duties.Survey, func(ctx context.Context) { p.keepSurveying(ctx, o.Peer, o.Settings) })
 	p.jobs.keep("ping", duties.Ping, func(ctx context.Context) { p.keepPinging(ctx, o.Settings.TieBreakers) })
-	p.jobs.keep("rehearse", duties.Rehearse, p.rehearse)
-	p.jobs.keep("study", duties.Rehearse, func(ctx context.Context) { p.study(ctx, o.Peer) })
+	p.jobs.keep("precheck", duties.Precheck, p.precheck)
+	p.jobs.keep("segment", duties.Precheck, func(ctx context.Context) { p.learnSegment(ctx, o.Peer) })
 	p.jobs.keep("fence", duties.Fence, func(ctx context.Context) { p.fence(ctx, o.Peer, d.FenceWithin) })
 	p.jobs.keep("power", duties.AskPower, func(ctx context.Context) { p.askPower(ctx, o.Peer) })
 	p.jobs.keep("knock", duties.Knock, func(ctx context.Context) { p.knock(ctx, o.Peer) })
@@ -148,7 +148,7 @@ func (p *Partner) carryOut(d pair.Decision, o pair.Observation, n news) {
 func (p *Partner) pulse(peer string, pulse pair.Pulse) {
 	p.mu.Lock()
 	pulse.Dirty = p.marks.Dirty // the branch may have taken an entry during the step
-	pulse = p.ear.Next(p.cfg.Clock(), pulse)
+	pulse = p.detector.Next(p.cfg.Clock(), pulse)
 	p.sent = pulse
 	p.mu.Unlock()
 	_ = p.cfg.Fabric.Send(peer, transport.ChannelBeat, pulse.Encode()) // like a pulse that is lost on its way

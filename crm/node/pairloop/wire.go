@@ -60,8 +60,8 @@ func (p *Partner) addresses(peer string) (all []address) {
 	return all
 }
 
-// look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
-func (p *Partner) look(ctx context.Context, peer string, settings pair.Settings) {
+// keepSurveying asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
+func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	t := p.cfg.Timing
 	tieBreakers := settings.TieBreakers
 	grace := firstGrace
@@ -132,27 +132,27 @@ func (p *Partner) resolve(ctx context.Context, neighbours []pair.Neighbour, grac
 	}
 }
 
-// rehearseEvery is the pause between two checks of the tie-breakers while the two are together.
-const rehearseEvery = 5 * time.Second
+// precheckEvery is the pause between two checks of the tie-breakers while the two are together.
+const precheckEvery = 5 * time.Second
 
-// rehearsed is what rehearse has found.
-type rehearsed struct {
+// prechecked is what precheck has found.
+type prechecked struct {
 	silent    []string // the tie-breakers, if none has answered
 	own       string   // one that is an address of this machine
 	neighbour pair.Answer
 }
 
-// rehearsal needs the lock.
-func (p *Partner) rehearsal() (s pair.Survey) {
-	s.Neighbour = p.rehearsed.neighbour
-	if len(p.tieBreakers) > 0 && slices.Equal(p.rehearsed.silent, p.tieBreakers) {
+// lastPrecheck needs the lock.
+func (p *Partner) lastPrecheck() (s pair.Survey) {
+	s.Neighbour = p.prechecked.neighbour
+	if len(p.tieBreakers) > 0 && slices.Equal(p.prechecked.silent, p.tieBreakers) {
 		s.TieBreaker = pair.Unanswered
 	}
 	return s
 }
 
-// rehearse finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
-func (p *Partner) rehearse(ctx context.Context) {
+// precheck finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
+func (p *Partner) precheck(ctx context.Context) {
 	var missed []string // those that were silent at the last check
 	for {
 		p.mu.Lock()
@@ -165,19 +165,19 @@ func (p *Partner) rehearse(ctx context.Context) {
 			own = hosts[i]
 		}
 		neighbour := resolved()
-		p.tell(ctx, func() { p.rehearsed.neighbour = neighbour })
+		p.tell(ctx, func() { p.prechecked.neighbour = neighbour })
 		p.mu.Lock()
-		p.rehearsed.own = own
+		p.prechecked.own = own
 		switch {
 		case answer == pair.Answered:
-			missed, p.rehearsed.silent = nil, nil
+			missed, p.prechecked.silent = nil, nil
 		case !slices.Equal(missed, hosts):
 			missed = hosts
 		case ctx.Err() == nil:
-			p.rehearsed.silent = hosts
+			p.prechecked.silent = hosts
 		}
 		p.mu.Unlock()
-		if !wake.Sleep(ctx, rehearseEvery) {
+		if !wake.Sleep(ctx, precheckEvery) {
 			return
 		}
 	}

@@ -44,7 +44,8 @@ type Config struct {
 	Log            *slog.Logger
 }
 
-// Guard is safe for concurrent use.
+// Guard keeps this node's services off the files beneath the cluster's mount points. Make it with [New], have the executor get its agents
+// from [Guard.Lookup], and call [Guard.Run] once to maintain systemd's drop-ins. It is safe for concurrent use.
 type Guard struct {
 	cfg Config
 

@@ -26,7 +26,8 @@ var ErrNoAnswer = errors.New("no answer")
 
 var errOlder = errors.New("runs an older release; upgrade it")
 
-// Server answers for this node's files, and asks the other nodes on behalf of a tool. It is safe for concurrent use.
+// Server answers for this node's files, and asks the other nodes on behalf of a tool. Fill it in, and serve [Server.PeerHandler] to the
+// other daemons and [Server.AdminHandler] to the tools. It never copies a file unasked, and is safe for concurrent use.
 type Server struct {
 	Node string
 	// StateDir and RunDir are the daemon's own directories. Old versions are kept below StateDir.

@@ -73,7 +73,7 @@ func (in *inspector) checkArrival(ctx context.Context, d readiness.Duty) readine
 	}
 	worse, err := in.checker.Revisit(ctx, *open, from)
 	switch {
-	case err != nil && in.suspected(d.Key):
+	case err != nil && in.failing(d.Key):
 		return f.With(readiness.Unanswered, err.Error())
 	case err != nil:
 		return f.With(readiness.NotChecked, from+" cannot ask it as a client: "+err.Error())

@@ -26,7 +26,11 @@ const (
 // Lookup finds an agent, as executor.Config has it.
 type Lookup = func(resources.AgentID) (resources.Agent, error)
 
-// Gate lets one validation run while the node does nothing except for recurring monitors and other agents' slow operations. The zero value can be used.
+// Gate keeps validations out of the way of real operations. It admits one validation at a time, while the node does nothing except for
+// recurring monitors and other agents' slow operations.
+//
+// Run all real operations through [Gate.Agents] and [Gate.Fencer], and give the same Gate to the [Checker]. The zero value is ready, and
+// it is safe for concurrent use.
 type Gate struct {
 	mu         sync.Mutex
 	operations []*operation // in progress

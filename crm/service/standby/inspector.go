@@ -32,7 +32,7 @@ type inspector struct {
 	machine   usage.Machine
 	workloads func() []readiness.Workload
 	usages    map[string]observed // by resource
-	suspected func(readiness.Key) bool
+	failing   func(readiness.Key) bool
 	read      *cib.CIB
 	cluster   *readiness.Cluster
 	duties    []readiness.Duty
@@ -45,9 +45,9 @@ type inspector struct {
 	listeners     func() []footprint.Listener
 }
 
-func (c *Checker) inspector(suspected func(readiness.Key) bool) *inspector {
+func (c *Checker) inspector(failing func(readiness.Key) bool) *inspector {
 	in := &inspector{Config: c.cfg, checker: c, usages: map[string]observed{},
-		suspected: suspected, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+		failing: failing, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.refresh()
 	return in
 }
@@ -94,9 +94,9 @@ func (in *inspector) native(agent resources.AgentID) bool {
 func (in *inspector) validation(ctx context.Context, d readiness.Duty) readiness.Finding {
 	found, res := in.validateInTurn(ctx, d)
 	_, faulty := found.Problem()
-	// Missing software needs no second opinion, and a suspect has had one.
+	// Missing software needs no second opinion, and a check that is already failing has had one.
 	doubtful := !in.native(d.Op.Agent) && readiness.Ran(res) && res.Code != resources.ErrInstalled
-	if faulty && doubtful && !in.suspected(d.Key) {
+	if faulty && doubtful && !in.failing(d.Key) {
 		return in.controlled(ctx, found, d, res.Code)
 	}
 	return found

@@ -71,13 +71,15 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Checker runs the checks of one node.
+// Checker checks that this node could take over. Make it with [New], serve its handlers, and call [Checker.Run] once. [Checker.Problems]
+// has the faults that the periodic rounds have confirmed, and [Checker.Everywhere] asks all nodes for a round now. It never starts a
+// resource, and is safe for concurrent use.
 type Checker struct {
 	cfg      Config
 	requests chan request
 	open     atomic.Pointer[[]problem.Problem] // nil before the first round
-	// suspect has since when each check has found a fault. Only Run uses it.
-	suspect map[readiness.Key]time.Time
+	// failingSince has since when each check has found a fault. Only Run uses it.
+	failingSince map[readiness.Key]time.Time
 	// devicesAsked is when a round last did not spare the fence devices.
 	devicesAsked time.Time
 	// expected is by virtual IP. Only Run uses it.
@@ -90,7 +92,7 @@ type request struct{ answer chan<- []readiness.Finding }
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, requests: make(chan request), suspect: map[readiness.Key]time.Time{}, expected: map[string]expectation{}}
+	return &Checker{cfg: cfg, requests: make(chan request), failingSince: map[readiness.Key]time.Time{}, expected: map[string]expectation{}}
 }
 
 // Problems returns the confirmed faults, and never waits. Until the first round, those of the daemon's last run stay open.
@@ -141,32 +143,32 @@ func (c *Checker) loop(ctx context.Context) {
 		case time.Since(lastWhole) >= checkEvery:
 			lastWhole = began
 			c.wholeRound(ctx, confirmAfter)
-		case len(c.suspect) > 0:
-			c.round(ctx, c.suspected, confirmAfter)
+		case len(c.failingSince) > 0:
+			c.round(ctx, c.failing, confirmAfter)
 		}
 		pause.Reset(min(max(recheckEvery, restFactor*time.Since(began)), confirmAfter))
 	}
 }
 
-func (c *Checker) wholeRound(ctx context.Context, patience time.Duration) []readiness.Finding {
+func (c *Checker) wholeRound(ctx context.Context, minAge time.Duration) []readiness.Finding {
 	c.devicesAsked = time.Time{}
-	return c.round(ctx, func(readiness.Key) bool { return true }, patience)
+	return c.round(ctx, func(readiness.Key) bool { return true }, minAge)
 }
 
-func (c *Checker) suspected(k readiness.Key) bool { return !c.suspect[k].IsZero() }
+func (c *Checker) failing(k readiness.Key) bool { return !c.failingSince[k].IsZero() }
 
-// round runs the checks that are due, and publishes the faults that have lasted for patience.
-func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patience time.Duration) (findings []readiness.Finding) {
+// round runs the checks that are due, and publishes the faults that have lasted for minAge.
+func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAge time.Duration) (findings []readiness.Finding) {
 	defer func() { // this runs parts of the scheduler, whose panic must not end the daemon
 		if mistake := recover(); mistake != nil {
 			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", mistake)
 			findings = append(findings, unfinished(c.cfg.Node, "its checks have failed; see its log"))
 		}
 	}()
-	in := c.inspector(c.suspected)
+	in := c.inspector(c.failing)
 	in.sparesDevices = time.Since(c.devicesAsked) < deviceEvery
 	in.purpose = fencing.RoutineCheck
-	if patience == 0 {
+	if minAge == 0 {
 		in.purpose = fencing.AskedCheck
 	}
 	for _, d := range slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties()) {
@@ -177,7 +179,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 	if ctx.Err() != nil {
 		return append(findings, unfinished(c.cfg.Node, "its daemon is stopping"))
 	}
-	c.note(findings, patience)
+	c.note(findings, minAge)
 	if due(readiness.Key{Check: readiness.Clients}) { // only in a whole round
 		c.learn(ctx, in)
 	}
@@ -188,33 +190,33 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 }
 
 // note takes the findings of a round. Each round has all suspects, so one without a finding is no longer this node's duty.
-func (c *Checker) note(findings []readiness.Finding, patience time.Duration) {
+func (c *Checker) note(findings []readiness.Finding, minAge time.Duration) {
 	before := map[readiness.Key]problem.Problem{}
 	for _, p := range c.Problems() {
 		key, _ := readiness.KeyOf(p)
 		before[key] = p
 	}
 	open := map[readiness.Key]problem.Problem{}
-	suspect := map[readiness.Key]time.Time{}
+	failingSince := map[readiness.Key]time.Time{}
 	for _, f := range findings {
 		p, faulty := f.Problem()
 		old, wasOpen := before[f.Key]
-		undecided := f.Verdict == readiness.Unanswered && (wasOpen || c.suspected(f.Key))
+		undecided := f.Verdict == readiness.Unanswered && (wasOpen || c.failing(f.Key))
 		if !faulty && !undecided {
 			continue
 		}
-		suspect[f.Key] = cmp.Or(c.suspect[f.Key], time.Now())
-		wait := patience
+		failingSince[f.Key] = cmp.Or(c.failingSince[f.Key], time.Now())
+		wait := minAge
 		if f.Verdict == readiness.Hung { // the machine may just have paused
 			wait = confirmAfter
 		}
 		switch {
-		case faulty && (wasOpen || time.Since(suspect[f.Key]) >= wait):
+		case faulty && (wasOpen || time.Since(failingSince[f.Key]) >= wait):
 			open[f.Key] = p
 		case wasOpen:
 			open[f.Key] = old
 		}
 	}
-	c.suspect = suspect
+	c.failingSince = failingSince
 	c.open.Store(new(slices.SortedFunc(maps.Values(open), problem.Compare)))
 }

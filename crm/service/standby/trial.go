@@ -17,6 +17,7 @@ import (
 
 // This file tests and reloads the resources whose files a copy changes on this node.
 
+// trial implements samefiles.Trial: it tests and reloads the resources that read the copied files.
 type trial struct {
 	*inspector
 	changed []string

@@ -36,7 +36,7 @@ type Usage struct {
 	Edited, Loaded time.Time
 }
 
-// Machine is this one.
+// Machine describes the local machine. Fill it in, and call [Machine.Open] for each workload.
 type Machine struct {
 	Systemd systemd.Config
 	Cache   *Cache
@@ -66,7 +66,8 @@ func (m Machine) Shared(path string) bool {
 // volatile are the directories that are filled while a machine or a service runs.
 var volatile = []string{"/run", "/var/run", "/var/lock", "/tmp", "/var/tmp", "/var/cache", "/proc", "/sys", "/dev", "/snap", "/etc/systemd/system.control"}
 
-// Server is a workload on this machine.
+// Server is a workload on this machine, from [Machine.Open]. Call [Server.Usage] on the active node, and pass the result to
+// [Server.Lacks] and [Server.Skew] on the standby. It never changes the machine.
 type Server struct {
 	Machine
 	readiness.Workload

@@ -25,17 +25,17 @@ func (s *Study) readRideOut() *RideOut {
 		layout = division.Pair
 	}
 	v := effective.Read(s.root, s.now)
-	reprieve := division.Reprieve(v, layout)
+	rideOut := division.Reprieve(v, layout)
 	if layout == division.Pair {
-		reprieve = pair.ReadBudget(lease.Default(), v.Options()).Shorten(reprieve)
+		rideOut = pair.ReadBudget(lease.Default(), v.Options()).Shorten(rideOut)
 	}
-	if reprieve.Span == 0 {
+	if rideOut.Span == 0 {
 		return nil
 	}
-	r := &RideOut{Span: reprieve.Span.String()}
+	r := &RideOut{Span: rideOut.Span.String()}
 	policy, _ := lease.ParsePolicy(v.Options().NoQuorumPolicy()) // the option has only valid values
 	if layout == division.Pair || policy.Proves() {
-		r.Quick = strings.Fields(string(reprieve.Quick))
+		r.Quick = strings.Fields(string(rideOut.Quick))
 	}
 	return r
 }

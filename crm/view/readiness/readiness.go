@@ -17,7 +17,9 @@ import (
 	"systole/resources"
 )
 
-// Cluster is one version of the CIB. It belongs to one goroutine.
+// Cluster says which checks one version of the CIB calls for. Get it from [Read], run the checks that [Cluster.Duties] lists for a node,
+// and pass the result of each validate-all to [Cluster.Judge]. It never runs a check itself. It caches its answers, and so belongs to one
+// goroutine.
 type Cluster struct {
 	s        *status.Status
 	ev       *status.Evaluator

@@ -18,9 +18,9 @@ type adjustable interface {
 	setTimeout(time.Duration) error
 }
 
-// Patient is a Device that adds the rest of the ride-out to its timeout at each feed. So the reset comes one [Device.Timeout] after the
-// node's policy is due, at the latest. It adds nothing before [Patient.Allow], and is safe for concurrent use.
-type Patient struct {
+// Extender is a Device that adds the rest of the ride-out to its timeout at each feed. So the reset comes one [Device.Timeout] after the
+// node's policy is due, at the latest. It adds nothing before [Extender.Allow], and is safe for concurrent use.
+type Extender struct {
 	Device
 	// Rest is how much of the ride-out is left.
 	Rest func() time.Duration
@@ -34,54 +34,54 @@ type Patient struct {
 }
 
 // Feed implements Device.
-func (p *Patient) Feed() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.feed()
+func (e *Extender) Feed() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.feed()
 }
 
 // Allow sets the most that may be added. Once it has returned nil, the reset is at most that and one timeout away.
-func (p *Patient) Allow(most time.Duration) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.allowed = most
-	if p.added-time.Since(p.fed) <= most { // a feed would only put the reset off
+func (e *Extender) Allow(most time.Duration) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.allowed = most
+	if e.added-time.Since(e.fed) <= most { // a feed would only put the reset off
 		return nil
 	}
-	return p.feed()
+	return e.feed()
 }
 
-func (p *Patient) feed() error {
-	if err := p.add(min(p.allowed, p.Rest()).Truncate(time.Second)); err != nil {
+func (e *Extender) feed() error {
+	if err := e.add(min(e.allowed, e.Rest()).Truncate(time.Second)); err != nil {
 		return err
 	}
-	err := p.Device.Feed()
-	p.fed = time.Now()
+	err := e.Device.Feed()
+	e.fed = time.Now()
 	return err
 }
 
 // add gives the device its usual timeout and the span, or as much of that as the driver takes.
-func (p *Patient) add(span time.Duration) error {
-	if p.refused > 0 {
-		span = min(span, p.refused-time.Second)
+func (e *Extender) add(span time.Duration) error {
+	if e.refused > 0 {
+		span = min(span, e.refused-time.Second)
 	}
-	device, ok := p.Device.(adjustable)
-	if !ok || span == p.added {
+	device, ok := e.Device.(adjustable)
+	if !ok || span == e.added {
 		return nil
 	}
 	for ; ; span -= time.Second {
-		err := device.setTimeout(p.Timeout() + span)
+		err := device.setTimeout(e.Timeout() + span)
 		if err == nil {
-			p.added = span
+			e.added = span
 		}
 		if err == nil || span == 0 {
 			return err
 		}
-		if p.refused == 0 {
-			p.Log.Warn("the watchdog may reset this machine during a pause that is shorter than ride-out, because its driver refuses a longer timeout",
-				"timeout", p.Timeout()+span, "err", err)
+		if e.refused == 0 {
+			e.Log.Warn("the watchdog may reset this machine during a pause that is shorter than ride-out, because its driver refuses a longer timeout",
+				"timeout", e.Timeout()+span, "err", err)
 		}
-		p.refused = span
+		e.refused = span
 	}
 }
 

@@ -43,7 +43,7 @@ func TestTimeoutCoversTheRideOut(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := &dial{limit: tc.limit, length: 5 * s}
-			p := &Patient{Device: d, Rest: func() time.Duration { return tc.rest }, Log: slog.New(slog.DiscardHandler)}
+			p := &Extender{Device: d, Rest: func() time.Duration { return tc.rest }, Log: slog.New(slog.DiscardHandler)}
 			err := errors.Join(p.Allow(tc.allowed), p.Feed())
 			time.Sleep(tc.after)
 			err = errors.Join(err, p.Allow(tc.thenAllowed))

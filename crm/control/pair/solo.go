@@ -18,8 +18,8 @@ type Ping struct {
 // PingEvery is the interval of those pings. The ride-out is shorter by up to twice as much.
 func PingEvery(t lease.Timing) time.Duration { return min(t.DetectWithin, time.Second) / 2 }
 
-// foothold is what a machine knows of its own network while the peer is out.
-type foothold struct {
+// soloRideOut is the ride-out of a machine whose peer is out. Call follow at each step, and then read holds.
+type soloRideOut struct {
 	steady time.Duration // for how long the pings have been answered without a gap
 	left   countdown     // of the ride-out
 	holds  bool
@@ -27,23 +27,23 @@ type foothold struct {
 
 // follow lets time pass. Answers renew the ride-out only once they have lasted for so long that a living peer has found the addresses in use.
 // A machine whose network has returned in time may wait for that.
-func (h *foothold) follow(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
+func (r *soloRideOut) follow(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
 	span := min(o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span)
-	if span == 0 || !was.needsFoothold(f) {
-		*h = foothold{}
+	if span == 0 || !was.needsSoloRideOut(f) {
+		*r = soloRideOut{}
 		return
 	}
 	surveyed := t.DetectWithin + 2*PingEvery(t)
 	connected := o.Ping.Answered && o.Ping.Age <= 2*PingEvery(t) && f.peerIsOut()
-	h.steady = min(h.steady+elapsed, surveyed)
+	r.steady = min(r.steady+elapsed, surveyed)
 	if !connected {
-		h.steady = 0
+		r.steady = 0
 	}
-	h.left.run(elapsed, h.steady == surveyed, t.DetectWithin+span-o.Ping.Age)
-	h.holds = !h.left.over() || (h.holds && connected)
+	r.left.run(elapsed, r.steady == surveyed, t.DetectWithin+span-o.Ping.Age)
+	r.holds = !r.left.over() || (r.holds && connected)
 }
 
-// needsFoothold says whether the machine would give its data up for want of a tie-breaker.
-func (s State) needsFoothold(f Facts) bool {
+// needsSoloRideOut says whether the machine would give its data up for want of a tie-breaker.
+func (s State) needsSoloRideOut(f Facts) bool {
 	return f.Takeover == Everything && s.Apart() && !s.givesUp()
 }

@@ -7,7 +7,7 @@ import (
 	"systole/crm/lease"
 )
 
-func TestHowLongAFootholdLasts(t *testing.T) {
+func TestHowLongASoloRideOutLasts(t *testing.T) {
 	const s, pace = time.Second, 50 * time.Millisecond
 	for name, c := range map[string]struct {
 		answers func(at time.Duration) bool
@@ -17,7 +17,7 @@ func TestHowLongAFootholdLasts(t *testing.T) {
 		"it is back just in time":     {func(at time.Duration) bool { return at > usualRideOut }, never},
 		"it returns for moments only": {func(at time.Duration) bool { return at%(2*s) == s }, usualRideOut},
 	} {
-		var h foothold
+		var h soloRideOut
 		var o Observation
 		o.Promise.RideOut.Span = usualRideOut
 		o.PeerPromise = o.Promise

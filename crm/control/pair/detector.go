@@ -10,8 +10,13 @@ import (
 
 // This file numbers the pulses that a machine sends, and finds out from those that it receives how the two hear each other.
 
-// Ear keeps what one run of a daemon has heard of its peer. The caller says what time it is.
-type Ear struct {
+// Detector is the failure detector of a pair: it says whether the two machines hear each other. Make one with [NewDetector] for each run
+// of the daemon.
+//
+// Pass each outgoing pulse through [Detector.Next], each incoming one to [Detector.Hear], and report other datagrams with
+// [Detector.Overhear]. Before a step of the [Machine], call [Detector.Resume] and then [Detector.Hearing]. It never reads a clock, and is
+// not safe for concurrent use.
+type Detector struct {
 	timing   lease.Timing
 	own      Stamp // of the last pulse sent
 	floor    Stamp // of the first pulse since this machine last resigned
@@ -38,91 +43,91 @@ type sending struct {
 // neverHeard is [Hearing.Unheard] before the first echo.
 const neverHeard time.Duration = math.MaxInt64
 
-// NewEar makes the ear of a run. The peer counts as heard at its start.
-func NewEar(t lease.Timing, incarnation uint64, now time.Duration) Ear {
-	return Ear{timing: t, own: Stamp{Incarnation: incarnation}, floor: Stamp{incarnation, 1}, told: map[Standing]Stamp{}, pulsed: now, mutual: now}
+// NewDetector makes the detector of a run. The peer counts as heard at its start.
+func NewDetector(t lease.Timing, incarnation uint64, now time.Duration) Detector {
+	return Detector{timing: t, own: Stamp{Incarnation: incarnation}, floor: Stamp{incarnation, 1}, told: map[Standing]Stamp{}, pulsed: now, mutual: now}
 }
 
 // Forget drops all that was heard, because another machine has become the peer. The stamps of two machines cannot be compared.
-func (e *Ear) Forget(now time.Duration) {
-	fresh := NewEar(e.timing, e.own.Incarnation, now)
-	fresh.own = e.own
-	fresh.floor = e.floor
-	*e = fresh
+func (d *Detector) Forget(now time.Duration) {
+	fresh := NewDetector(d.timing, d.own.Incarnation, now)
+	fresh.own = d.own
+	fresh.floor = d.floor
+	*d = fresh
 }
 
 // Next numbers the next pulse to send.
-func (e *Ear) Next(now time.Duration, p Pulse) Pulse {
-	e.own.Seq++
+func (d *Detector) Next(now time.Duration, p Pulse) Pulse {
+	d.own.Seq++
 	if p.State == Resigned {
-		e.floor.Seq = e.own.Seq + 1
+		d.floor.Seq = d.own.Seq + 1
 	}
-	e.told[p.Standing] = e.own
+	d.told[p.Standing] = d.own
 	switch {
 	case p.State == Isolated: // the peer takes over although it hears this one
-		e.timed = sending{}
-	case e.timed.Seq == 0:
-		e.timed = sending{e.own, now}
+		d.timed = sending{}
+	case d.timed.Seq == 0:
+		d.timed = sending{d.own, now}
 	}
-	p.Stamp, p.Deaf = e.own, now-e.pulsed
+	p.Stamp, p.Deaf = d.own, now-d.pulsed
 	return p
 }
 
 // Hear takes a pulse, unless a newer one has come.
-func (e *Ear) Hear(now time.Duration, p Pulse) {
-	if !e.Last.before(p.Stamp) {
+func (d *Detector) Hear(now time.Duration, p Pulse) {
+	if !d.Last.before(p.Stamp) {
 		return
 	}
-	e.Last = p
-	e.pulsed, e.plain = now, 0
+	d.Last = p
+	d.pulsed, d.plain = now, 0
 	if p.Echo != (Stamp{}) || p.Seq == 1 { // a daemon that has just started has heard nothing yet
-		e.mutual = max(e.mutual, now-max(0, p.Deaf-2*e.timing.Beat))
+		d.mutual = max(d.mutual, now-max(0, p.Deaf-2*d.timing.Beat))
 	}
-	if p.Echo.Incarnation > e.own.Incarnation {
-		e.outlived = p.Echo.Incarnation
+	if p.Echo.Incarnation > d.own.Incarnation {
+		d.outlived = p.Echo.Incarnation
 	}
-	if e.own.before(p.Echo) { // this machine has been set back, and the peer would take its pulses for late ones
-		e.own = p.Echo
-		e.floor = Stamp{e.own.Incarnation, e.own.Seq + 1}
+	if d.own.before(p.Echo) { // this machine has been set back, and the peer would take its pulses for late ones
+		d.own = p.Echo
+		d.floor = Stamp{d.own.Incarnation, d.own.Seq + 1}
 	}
-	if e.timed.Seq > 0 && !p.Echo.before(e.timed.Stamp) {
-		e.echoed = e.timed
-		e.timed = sending{}
+	if d.timed.Seq > 0 && !p.Echo.before(d.timed.Stamp) {
+		d.echoed = d.timed
+		d.timed = sending{}
 	}
-	maps.DeleteFunc(e.told, func(_ Standing, last Stamp) bool { return last.before(p.Echo) })
+	maps.DeleteFunc(d.told, func(_ Standing, last Stamp) bool { return last.before(p.Echo) })
 }
 
 // Learn takes a pulse that has come in a meeting. It is no contact: that needs datagrams, as the leases do.
-func (e *Ear) Learn(now time.Duration, p Pulse) {
-	e.other = now
-	if e.Last.before(p.Stamp) {
-		p.Verdicts = e.Last.Verdicts
-		e.Last = p
+func (d *Detector) Learn(now time.Duration, p Pulse) {
+	d.other = now
+	if d.Last.before(p.Stamp) {
+		p.Verdicts = d.Last.Verdicts
+		d.Last = p
 	}
 }
 
 // Overhear notes any other datagram of the peer. incarnation is that of a beat, else 0.
-func (e *Ear) Overhear(now time.Duration, incarnation uint64) {
-	e.other = now
-	if e.plain == 0 && (e.Last.Seq == 0 || incarnation > e.Last.Incarnation) {
-		e.plain = now
+func (d *Detector) Overhear(now time.Duration, incarnation uint64) {
+	d.other = now
+	if d.plain == 0 && (d.Last.Seq == 0 || incarnation > d.Last.Incarnation) {
+		d.plain = now
 	}
 }
 
 // Resume lets the peer's silence count from now on if this machine has not been listening since its last decision: it was in no pair, or it
 // was held up, and the peer's pulses may be waiting to be read.
-func (e *Ear) Resume(now, elapsed time.Duration, last Decision) {
-	heldUp := last.State == Together && elapsed > e.timing.Beat+e.timing.DetectWithin/4
+func (d *Detector) Resume(now, elapsed time.Duration, last Decision) {
+	heldUp := last.State == Together && elapsed > d.timing.Beat+d.timing.DetectWithin/4
 	if heldUp || last.Facts.Seat == NoPair {
-		e.other, e.mutual = now, now
-		e.plain = 0
+		d.other, d.mutual = now, now
+		d.plain = 0
 	}
 }
 
 // Silence is how long nothing has come from the peer.
-func (e *Ear) Silence(now time.Duration) time.Duration { return now - max(e.pulsed, e.other) }
+func (d *Detector) Silence(now time.Duration) time.Duration { return now - max(d.pulsed, d.other) }
 
-// Hearing is what an ear knows at one moment. [Facts] explains Current and Older.
+// Hearing is what a detector knows at one moment. [Facts] explains Current and Older.
 type Hearing struct {
 	Contact Contact
 	// Lasts is how long the two stay in touch unless another pulse comes.
@@ -140,43 +145,43 @@ type Hearing struct {
 }
 
 // Hearing returns the present one. grace is the peer's restart grant, or 0.
-func (e *Ear) Hearing(now, grace time.Duration, n Names) Hearing {
-	span := max(e.timing.DetectWithin, lease.Stretch(grace))
+func (d *Detector) Hearing(now, grace time.Duration, n Names) Hearing {
+	span := max(d.timing.DetectWithin, lease.Stretch(grace))
 	h := Hearing{
-		Lasts:    max(e.mutual, e.plain) + span - now,
-		Heard:    e.Last,
-		Current:  !e.Last.Echo.before(e.floor),
-		Older:    e.plain > 0 && e.other-e.plain > e.timing.DetectWithin*3/4,
-		Outlived: e.outlived,
-		Order:    e.order(n),
+		Lasts:    max(d.mutual, d.plain) + span - now,
+		Heard:    d.Last,
+		Current:  !d.Last.Echo.before(d.floor),
+		Older:    d.plain > 0 && d.other-d.plain > d.timing.DetectWithin*3/4,
+		Outlived: d.outlived,
+		Order:    d.order(n),
 		Unheard:  neverHeard,
 	}
-	if e.echoed.Seq > 0 {
-		h.Unheard = now - e.echoed.at
+	if d.echoed.Seq > 0 {
+		h.Unheard = now - d.echoed.at
 	}
 	switch {
 	case h.Lasts > 0:
 		h.Contact = InTouch
-		h.Excused = h.Lasts <= span-e.timing.DetectWithin
-	case e.Silence(now) < span:
+		h.Excused = h.Lasts <= span-d.timing.DetectWithin
+	case d.Silence(now) < span:
 		h.Contact = OneWay
 	}
 	return h
 }
 
 // order is sure if it is the same whichever pulse the peer has heard last. A daemon that has never heard its peer goes second.
-func (e *Ear) order(n Names) (order Order) {
-	longest := e.Last.RideOut
-	for own := range e.told {
+func (d *Detector) order(n Names) (order Order) {
+	longest := d.Last.RideOut
+	for own := range d.told {
 		longest = max(longest, own.RideOut)
 	}
-	if e.Last.Seq == 0 {
+	if d.Last.Seq == 0 {
 		return Order{RideOut: longest}
 	}
 	first := true
-	for own := range e.told {
-		other := n.order(own, e.Last.Standing)
-		if e.Last.Brief {
+	for own := range d.told {
+		other := n.order(own, d.Last.Standing)
+		if d.Last.Brief {
 			other.RideOut = 0
 		}
 		if !first && other != order {

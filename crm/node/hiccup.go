@@ -1,0 +1,77 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/fencing"
+	"systole/crm/lease"
+	"systole/crm/service/events"
+)
+
+// This file has what the heart does about a hiccup: a silence, or a stall of the disk, from which a node returns in time.
+
+// errBack calls off a fencing for silence.
+const errBack = fencing.Cancelled("the node responded again before the fence device was used")
+
+// stillLost waits while a lost node is stopping its resources, and returns errBack if it is lost no longer.
+func (h *heart) stillLost(ctx context.Context, node string) error {
+	for {
+		presence := lease.Absent
+		h.do(func() {
+			if h.detector != nil {
+				presence = h.detector.Presence(h.clock(), node)
+			}
+		})
+		switch {
+		case presence == lease.Absent:
+			return nil
+		case presence == lease.Present:
+			return errBack
+		case !wake.Sleep(ctx, h.timing.Beat):
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// granted is when this node last got a lease, and in which term.
+type granted struct {
+	at   time.Duration
+	term uint64
+}
+
+// noteGrant reports a hiccup of this node if the DC cannot know its length: the DC is new, or is this node.
+func (h *heart) noteGrant(g lease.Grant) {
+	last := h.granted
+	h.granted = granted{h.clock(), g.Term}
+	unwitnessed := g.Term != last.term || g.DC == h.name
+	if last.at > 0 && unwitnessed && h.right.UntilDue() > 0 {
+		h.tellHiccup(h.name, h.granted.at-last.at)
+	}
+}
+
+// tellHiccup makes an event of a silence that a node has ridden out. A pair reports its own.
+func (h *heart) tellHiccup(node string, length time.Duration) {
+	span := h.right.RideOut()
+	if length < h.timing.DetectWithin || length > h.timing.DetectWithin+span || h.regime().Paired {
+		return
+	}
+	h.remember(hiccup(node, length, span))
+}
+
+func hiccup(node string, length, rideOut time.Duration) command.Told {
+	return command.Told{Kind: events.ToldHiccup, Time: time.Now(), Warning: true, Nodes: []string{node},
+		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
+}
+
+// toleratesStalls says whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
+// while its disk stalls. So until then it asks to be waited for as a follower, and the DC decides.
+func (h *heart) toleratesStalls() bool {
+	if h.snap.Index == 0 {
+		return h.dc.Elected == 0
+	}
+	return h.rideOut > 0
+}
