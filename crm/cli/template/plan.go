@@ -108,14 +108,14 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 		p.prepare(m)
 	}
 	p.farm()
-	switch {
-	case p.plan.Loaded:
+	if p.plan.Loaded {
 		p.unchanged()
-	case s.template.Name == serviceName:
-		p.handOver()
-	case s.template.Name == lampPair:
-		p.plan.Properties = append(p.plan.Properties, s.crashSettings(c, s.values["after_crash"] == "wait")...)
+		return p.plan, p.err()
 	}
+	if s.template.Name == serviceName {
+		p.handOver()
+	}
+	p.plan.Properties = append(p.plan.Properties, s.crashSettings(c, s.values["after_crash"] == "wait")...)
 	return p.plan, p.err()
 }
 

@@ -206,6 +206,15 @@ func TestSitesBesideEachOther(t *testing.T) {
 	}
 }
 
+func TestDataKeepsWaitingWhenAThirdNodeJoins(t *testing.T) {
+	for command, waits := range map[string]bool{lamp: true, pg: true, pg + " after-crash=takeover": false} {
+		_, plan, err := planned(postgresPair(), command)
+		if got := said(plan.Properties); err != nil || strings.Contains(got, "unfenced-takeover=confirm") != waits {
+			t.Errorf("%s: %v\n%s", command, err, got)
+		}
+	}
+}
+
 func namedService(t *testing.T, c *Cluster) *Template {
 	tmpl, err := serviceTemplate().For(map[string]string{"name": "pg"}, *c, nil)
 	if err != nil {
