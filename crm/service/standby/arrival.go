@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"systole/agents/client"
 	"systole/crm/view/readiness"
@@ -17,6 +18,15 @@ type expectation struct{ outside, inside Baseline }
 
 // parallelSurveys bounds the connections of a cluster with many addresses.
 const parallelSurveys = 16
+
+// warmUp is for how long a server that has just arrived may answer worse, before that is reported.
+const warmUp = 20 * time.Second
+
+func isArrival(k readiness.Key) bool { return k.Check == readiness.Clients && k.Resource != "" }
+
+func (c *Checker) addressMayHaveMoved() bool {
+	return len(c.expected) > 0 && c.cfg.CIB() != c.inspected
+}
 
 // learn renews the expectations of the addresses that run elsewhere.
 func (c *Checker) learn(ctx context.Context, in *inspector) {

@@ -84,7 +84,9 @@ type Checker struct {
 	devicesAsked time.Time
 	// expected is by virtual IP. Only Run uses it.
 	expected map[string]expectation
-	cache    usage.Cache
+	// inspected is the CIB with which the last round began. Only Run uses it.
+	inspected *cib.CIB
+	cache     usage.Cache
 }
 
 // request asks for a whole round now.
@@ -143,8 +145,8 @@ func (c *Checker) loop(ctx context.Context) {
 		case time.Since(lastWhole) >= checkEvery:
 			lastWhole = began
 			c.wholeRound(ctx, confirmAfter)
-		case len(c.failingSince) > 0:
-			c.round(ctx, c.failing, confirmAfter)
+		case len(c.failingSince) > 0, c.addressMayHaveMoved():
+			c.round(ctx, c.urgent, confirmAfter)
 		}
 		pause.Reset(min(max(recheckEvery, restFactor*time.Since(began)), confirmAfter))
 	}
@@ -157,6 +159,9 @@ func (c *Checker) wholeRound(ctx context.Context, minAge time.Duration) []readin
 
 func (c *Checker) failing(k readiness.Key) bool { return !c.failingSince[k].IsZero() }
 
+// urgent checks do not wait for the next whole round.
+func (c *Checker) urgent(k readiness.Key) bool { return c.failing(k) || isArrival(k) }
+
 // round runs the checks that are due, and publishes the faults that have lasted for minAge.
 func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAge time.Duration) (findings []readiness.Finding) {
 	defer func() { // this runs parts of the scheduler, whose panic must not end the daemon
@@ -166,6 +171,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAg
 		}
 	}()
 	in := c.inspector(c.failing)
+	c.inspected = in.read
 	in.sparesDevices = time.Since(c.devicesAsked) < deviceEvery
 	in.purpose = fencing.RoutineCheck
 	if minAge == 0 {
@@ -209,6 +215,8 @@ func (c *Checker) note(findings []readiness.Finding, minAge time.Duration) {
 		wait := minAge
 		if f.Verdict == readiness.Hung { // the machine may just have paused
 			wait = confirmAfter
+		} else if isArrival(f.Key) {
+			wait = min(wait, warmUp)
 		}
 		switch {
 		case faulty && (wasOpen || time.Since(failingSince[f.Key]) >= wait):

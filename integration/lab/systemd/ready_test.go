@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"testing"
+	"time"
 
 	"systole/integration/lab/drive"
 )
@@ -115,15 +116,16 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 		drive.Moved("/var/www/html", "there is no /var/www/html"),
 	)
 
-	d.Run(b, closePort+"; chmod 0 /var/www/html")
+	d.Run(b, closePort+"; chmod 0 /var/www/html/index*")
 	d.Ready(a)
 	d.Run(a, "crm -w resource move vip b")
+	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'does not serve clients'", 55*time.Second)) // sooner than a routine check could
 	d.Refused(a, "crm health --check", "vip does not serve clients on b as it did on a", ":443 cannot be reached", "instead of 200")
 	d.Run(a, "crm resource locate vip | grep 'on: b'; crm -w resource clear vip")
 	d.Ready(a)
 	d.Refused(a, "crm cluster drill --yes", "with vip on b, asked from a", ":443 cannot be reached", "instead of 200")
 	d.AtHome(a, vip)
-	d.Run(b, "nft delete table inet f; chmod 755 /var/www/html")
+	d.Run(b, "nft delete table inet f; chmod 644 /var/www/html/index*")
 	d.Run(a, "crm cluster drill --yes | tee /dev/stderr | grep -c 'a reaches 10.77.0.10 port 443 with TLS, HTTP 200'")
 	d.Until(a, "crm health --check | grep 'and on the drill of'")
 }
