@@ -119,6 +119,9 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		}
 		return failed(err)
 	}
+	if r := f.regime(); target == f.name && r.Needed != "" {
+		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, r.Needed)}
+	}
 	if waiting := refuseWaiting(f.regime()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
 	}

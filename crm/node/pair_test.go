@@ -240,6 +240,9 @@ func TestPairWaitsWithoutProof(t *testing.T) {
 		}
 		a.powerOff()
 		c.stays("db")
+		if err := b.confirm(b.name); err == nil || !strings.HasSuffix(err.Error(), "then confirm "+a.name) {
+			t.Errorf("the survivor confirms itself: %v", err)
+		}
 		if err := b.confirm(a.name); err != nil {
 			t.Fatal(err)
 		}

@@ -78,8 +78,7 @@ func (a *stonithCall) confirm(p *program, client *api.Client, target string) err
 		fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", target)
 	}
 	if st, err := client.Status(p.Ctx); err == nil && st.Pair != nil {
-		fmt.Fprintf(p.Err, "Connect %[1]s to the network before you switch it on: if it was running alone when it went down, and boots where it hears "+
-			"neither %[2]s nor the virtual IPs (while it reaches a tie-breaker, or has none), it starts its services again.\n", target, st.Node)
+		fmt.Fprintf(p.Err, "Connect %s to the network before you switch it on. If it cannot hear %s when it boots, it may start the services a second time.\n", target, st.Node)
 	}
 	return nil
 }
