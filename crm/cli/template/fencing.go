@@ -22,7 +22,7 @@ var (
 		Name: afterCrash, Meaning: "what should happen when the active machine crashes", Default: "wait", kind: oneOf("wait", "fence", "takeover"),
 		found: "detected: the cluster's fence devices, witness or options", find: findAfterCrash,
 		Prices: []string{
-			"wait      the site stays down until you confirm that the machine is off; the data is safe",
+			"wait      the site stays down until you confirm that the machine is off; the data is safe if it really is",
 			"fence     the other machine resets it and takes over; needs a BMC, a hypervisor, a shared disk or a witness",
 			"takeover  the other machine takes over after takeover-deadline; a split network or a frozen machine can lose data",
 		},

@@ -101,6 +101,8 @@ type Unfenced struct {
 	Accepted string
 	// Everything says that two-node-takeover lets a pair take data over before any fencing.
 	Everything bool
+	// Waits says that data fails over only after a person's confirmation, however many nodes there are.
+	Waits bool
 }
 
 // Look finds what is not fenced in a configuration.
@@ -109,6 +111,7 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
 		return u
 	}
+	u.Waits = !u.Everything && strings.EqualFold(set.Text("unfenced-takeover"), "confirm")
 	v := effective.Read(cib.New("cib").Append(conf), now)
 	for _, r := range v.Resources() {
 		switch {
@@ -181,6 +184,8 @@ func (u Unfenced) Sentence() string {
 	switch {
 	case len(u.Data) == 0:
 		return ""
+	case u.Accepted != "" && u.Waits:
+		return u.Cause() + ", so after a crash you must confirm that the node is off; a false confirmation can destroy the data of " + strings.Join(u.Data, ", ")
 	case u.Accepted != "":
 		return u.Cause() + ", so two nodes could write to the data of " + strings.Join(u.Data, ", ") + " at the same time; this risk was accepted on " + u.Accepted
 	}

@@ -74,6 +74,20 @@ func TestEverythingDoesNotWaitForFencing(t *testing.T) {
 	}
 }
 
+func TestDangerOfDataThatWaits(t *testing.T) {
+	for reach, want := range map[string]string{"addresses": "a false confirmation can destroy the data of db", "everything": "two nodes could write"} {
+		set := cib.New("cluster_property_set", "id", "s")
+		for name, value := range map[string]string{"stonith-enabled": "false", Waiver: "2027-01-02", "unfenced-takeover": "confirm", "two-node-takeover": reach} {
+			set = set.Append(cib.New("nvpair", "id", name, "name", name, "value", value))
+		}
+		conf := cib.New("configuration").Append(cib.New("crm_config").Append(set),
+			cib.New("resources").Append(cib.New("primitive", "id", "db", "class", "ocf", "provider", "systole", "type", "mysql")))
+		if got := Look(conf, time.Now()).Sentence(); !strings.Contains(got, want) {
+			t.Errorf("%s: %q lacks %q", reach, got, want)
+		}
+	}
+}
+
 func TestSharedData(t *testing.T) {
 	for text, shares := range map[string]bool{
 		"primitive r systemd:varnish":                                   true,
