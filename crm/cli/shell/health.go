@@ -106,10 +106,14 @@ func (c *call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
 }
 
 // checkStandbys has the nodes run their checks, if --check asks for that.
-func (c *call) checkStandbys(ctx context.Context) (reports []standby.Report) {
+func (c *call) checkStandbys(ctx context.Context) []standby.Report {
 	if check, _ := c.flags.GetBool("check"); !check {
 		return nil
 	}
+	return c.askStandbys(ctx)
+}
+
+func (c *call) askStandbys(ctx context.Context) (reports []standby.Report) {
 	client, err := c.src.Client()
 	if err == nil {
 		reports, err = standby.Cluster(ctx, client)
@@ -164,5 +168,22 @@ func (c *call) tellProblems(all []problem.Problem, warnings []string) {
 	}
 	for _, w := range problem.Unquoted(all, warnings) {
 		c.warn("%s", w)
+	}
+}
+
+// warnOfSilence follows an output that shows resources where they last ran, although that node may be down.
+func (c *call) warnOfSilence(ctx context.Context) {
+	if !c.src.Live() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	all, _ := c.src.Problems(ctx) // the output stands without them
+	for _, p := range all {
+		nodeIsSilent := p.Kind == problem.NoQuorum || p.Kind == problem.PairWaits || p.Kind == problem.Unfenced
+		if nodeIsSilent && p.Severity == problem.Critical {
+			c.warn("this is only the last known state. %s; see crm health", p.Summary)
+			return
+		}
 	}
 }

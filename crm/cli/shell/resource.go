@@ -79,6 +79,7 @@ func (c *call) forEach(ctx context.Context, words []string, options ...string) (
 // resourceStatus lists resources, or says where some are.
 func resourceStatus(ctx context.Context, c *call) error {
 	if len(c.args) == 0 {
+		defer c.warnOfSilence(ctx)
 		return c.tool(ctx, "crm_resource", tools.CrmResource, "--list")
 	}
 	return resourceLocate(ctx, c)
@@ -102,6 +103,7 @@ func resourceLocate(ctx context.Context, c *call) error {
 			return err
 		}
 	}
+	c.warnOfSilence(ctx)
 	return nil
 }
 

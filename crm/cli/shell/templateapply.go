@@ -18,6 +18,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
+	"systole/crm/service/standby"
 	"systole/crm/status"
 )
 
@@ -122,10 +123,13 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 				return err
 			}
 		}
-		if err = s.running(ctx, site); err == nil {
+		if err := s.running(ctx, site); err != nil {
+			return err
+		}
+		if prepared || !s.warnOfStandby(ctx) {
 			s.io.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun())
 		}
-		return err
+		return nil
 	}
 	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
 		return err
@@ -133,8 +137,22 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	if err := s.load(ctx, site, plan, script); err != nil {
 		return err
 	}
+	if len(plan.Steps) == 0 {
+		s.warnOfStandby(ctx)
+	}
 	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
 	return nil
+}
+
+// warnOfStandby runs the standby checks now, so that crm health does not say OK until their next round. It says whether it has warned.
+func (s *setup) warnOfStandby(ctx context.Context) bool {
+	found := standby.Update(nil, s.askStandbys(ctx))
+	if len(found) == 0 {
+		return false
+	}
+	s.io.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun())
+	s.tellProblems(found, nil)
+	return true
 }
 
 // tellNext names the nodes on which the same command is still to be run.

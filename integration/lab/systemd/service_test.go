@@ -97,7 +97,9 @@ func TestServices(t *testing.T) {
 
 	t.Log("a second address for nginx, and a drill of everything")
 	say(a, "crm template vip --apply --yes name=shop address=10.77.0.25", "--apply name=shop")
-	say(b, "crm template vip --apply --yes name=shop; curl -sS http://10.77.0.25/; ! crm configure show shop-service")
+	run(t, b, "echo '# only here' >/etc/nginx/conf.d/local.conf")
+	say(b, "crm template vip --apply --yes name=shop; curl -sS http://10.77.0.25/; ! crm configure show shop-service", "a failover may not work yet", "local.conf")
+	run(t, b, "rm /etc/nginx/conf.d/local.conf")
 	until(t, a, "crm health --check")
 	say(a, "crm cluster drill --yes")
 	moveTo(b, "smb")
