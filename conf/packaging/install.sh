@@ -88,7 +88,7 @@ uninstall() {
 	[[ -e $DESTDIR$list ]] || fail "nothing was removed: $DESTDIR$list is missing; use the same PREFIX as for \"make install\""
 	need_access <<<"$installed"
 	if has_systemd && [[ $(systemctl show -p ExecStart systoled) == *"path=$prefix/sbin/systoled "* ]]; then
-		! systemctl is-active --quiet systoled || fail 'nothing was removed: systoled is running; run "crm cluster leave" or "crm cluster stop" first'
+		! systemctl is-active --quiet systoled || fail 'nothing was removed: systoled is running; first run "crm cluster stop", or "crm cluster leave" to leave the cluster for good'
 		sh "$(dirname "$0")/prerm" remove
 	fi
 	remove <<<"$installed"

@@ -217,7 +217,7 @@ func clusterCommands() []*command {
 			long: "First create a token by running crm cluster token on a node of that cluster. The join command then prompts for the token, or reads it from standard input or a file, so the token never appears on the command line. " +
 				"The command first tests whether the cluster can reach this machine; crm -F skips the test. On a node of that cluster, the command changes nothing.", example: "crm cluster join 192.0.2.11"},
 		formCommand(),
-		{name: "leave", short: "Remove this node from the cluster", run: clusterLeave},
+		{name: "leave", short: "Remove this node from the cluster, and delete its keys", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Remove another node from the cluster", max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},
 		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, shows: shows(clusterLink, tellLinks),

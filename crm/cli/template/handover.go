@@ -53,7 +53,7 @@ func (p *planner) serviceStorage(i int) {
 	}
 }
 
-func (s side) seal() Step { return s.step("note that the storage is in use", "seal.sh") }
+func (s side) seal() Step { return s.step("record that the data now lives on the storage", "seal.sh") }
 
 // take stops some units, and leaves all of the service's to the cluster.
 func (s Site) take(stopped []string, what string) Step {

@@ -83,7 +83,7 @@ func (s Site) Removal(c Cluster, by Return) (Removal, error) {
 		what = "enable and start " + strings.Join(v.takenUnits(), ", ")
 	}
 	if gotData {
-		r.After = append(r.After, here.step("let "+here.Node+" provide the directories by itself", "settle.sh"))
+		r.After = append(r.After, here.step("make the directories on "+here.Node+" independent of the cluster", "settle.sh"))
 	}
 	_, keepsStorage := here.Files[v["mark"]+".fstab"] // as an interrupted run has chosen
 	if p.plan.Loaded {
