@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -71,10 +70,8 @@ func FuzzCutPoint(f *testing.F) {
 
 // What is in the tables is not hidden by cutting it off the log. The instance is kept out, and a clone of the primary brings it back.
 func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
-	if _, err := exec.LookPath("mariadb"); err != nil {
-		t.Skip("needs mariadb-client")
-	}
 	c, a, b := newPair(t)
+	c.withDaemons()
 	a.shop()
 	b.stopReplica("IO_THREAD")
 	a.exec("SET GLOBAL rpl_semi_sync_source_enabled=OFF") // behind the agent's back
@@ -85,13 +82,8 @@ func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
 	b.do(resources.ActionPromote, resources.OK)
 	b.exec("INSERT INTO shop.t VALUES (2)")
 	c.running("a", "b")
-	_, commands, _ := strings.Cut(a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin").Reason, "run this on a: ")
-
-	// Both machines are this one, and MariaDB's client stands in for MySQL's.
-	here := `ssh() { shift; eval "$*"; }; scp() { cp -r "${2#b:}" "$3"; }; crm() { :; }; mysql() { mariadb --no-defaults -S ` + b.params["socket"] + ` "$3" "$4"; }; `
-	if out, err := exec.Command("sh", "-ec", here+commands).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v: %s", commands, err, out)
-	}
+	a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin", "crm database rebuild db a")
+	c.fetchCopy(a)
 	b.exec("INSERT INTO shop.t VALUES (3)")
 	a.do(resources.ActionStart, resources.OK)
 	c.settle("a holds everything", c.protected("a"), "b", "a")
