@@ -197,7 +197,8 @@ func hiccupInTransition(s silence, t target) story {
 func pausedInMigration(c *cluster, ctx context.Context) {
 	c.settle(ctx)
 	defer c.unharmed("the source of a live migration was paused")()
-	for range 2 { // there and back, because a meeting treats the two machines differently
+	// There and back, because a meeting treats the two machines differently; and repeatedly, because only some pauses hit the right moment.
+	for range 8 {
 		vm, source := c.moving(ctx, time.Second)
 		c.world.setAgents(agentFaults{slow: time.Second})
 		if source == nil || !c.until(2*time.Second, func() bool { return c.runsElsewhere(vm, source) }) {
