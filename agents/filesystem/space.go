@@ -26,7 +26,7 @@ var gauged = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tm
 // gauges has the last reading of each mount point.
 type gauges struct {
 	mu   sync.Mutex
-	last map[string]reading
+	last *map[string]reading // a pointer, because Agent was released as a comparable type
 }
 
 type reading struct {
@@ -37,16 +37,19 @@ type reading struct {
 func (g *gauges) get(dir string) reading {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.last[dir]
+	if g.last == nil {
+		return reading{}
+	}
+	return (*g.last)[dir]
 }
 
 func (g *gauges) set(dir string, r reading) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.last == nil {
-		g.last = map[string]reading{}
+		g.last = &map[string]reading{}
 	}
-	g.last[dir] = r
+	(*g.last)[dir] = r
 }
 
 func (a *Agent) checkSpace(ctx context.Context, m mounts.Mount) error {
