@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/agents/internal/ocferr"
 	"systole/resources"
@@ -90,17 +91,38 @@ func (c *session) execUnlogged(ctx context.Context, statements ...string) error 
 	return errors.Join(err, c.exec(ctx, "SET SESSION sql_log_bin=1, timestamp=DEFAULT"))
 }
 
-// parkEvents makes this server's enabled events those of a replica.
+const (
+	parkRounds = 5
+	// writeBackTime is how long the server's scheduler gets to store the status of an event that it has just started.
+	writeBackTime = 50 * time.Millisecond
+)
+
+// parkEvents makes this server's enabled events those of a replica. It looks again after each round, because MariaDB can enable
+// an event again that falls due while it is being parked.
 func (c *session) parkEvents(ctx context.Context) error {
+	for range parkRounds {
+		parked, err := c.parkEnabledEvents(ctx)
+		if parked == 0 || timedOut(err) {
+			return err
+		}
+		time.Sleep(writeBackTime)
+	}
+	return errors.New("something keeps enabling them")
+}
+
+func (c *session) parkEnabledEvents(ctx context.Context) (parked int, errs error) {
 	events, errs := c.eventsThatAre(ctx, eventEnabled)
 	for _, e := range events {
 		err := c.execUnlogged(ctx, e.alter(parkEvent[c.dialect]))
 		if timedOut(err) {
-			return err
+			return parked, err
+		}
+		if err == nil {
+			parked++
 		}
 		errs = errors.Join(errs, err)
 	}
-	return errs
+	return parked, errs
 }
 
 // restoreEvents gives the parked events the status that they had on the last primary, as far as it is known.

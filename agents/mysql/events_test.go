@@ -1,8 +1,10 @@
 package mysql
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/resources"
 )
@@ -152,4 +154,29 @@ func TestAReplicaThatLagsIsProtected(t *testing.T) {
 		b.exec(statement)
 	}
 	c.settle("b holds everything", c.protected("b"), "a", "b")
+}
+
+// The events are parked just as they are due, when the server's scheduler writes to their rows too.
+func TestDueEventsStayParked(t *testing.T) {
+	long(t)
+	_, a, _ := schedulingPair(t)
+	a.exec("CREATE DATABASE shop")
+	s := a.session()
+	for round := range 12 {
+		for i := range 20 {
+			create := fmt.Sprintf("CREATE OR REPLACE EVENT shop.e%d ON SCHEDULE EVERY 1 SECOND DO DO 1", i)
+			if err := s.execUnlogged(t.Context(), create); err != nil {
+				t.Fatal(err)
+			}
+		}
+		due := time.Now().Truncate(time.Second).Add(time.Second)
+		time.Sleep(time.Until(due) - time.Duration(round)*time.Millisecond)
+		if err := s.parkEvents(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		if left, err := s.eventsThatAre(t.Context(), eventEnabled); err != nil || len(left) > 0 {
+			t.Errorf("round %d leaves these enabled: %v, %v", round, left, err)
+		}
+	}
 }
