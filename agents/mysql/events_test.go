@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"systole/resources"
 )
@@ -162,6 +161,14 @@ func TestDueEventsStayParked(t *testing.T) {
 	_, a, _ := schedulingPair(t)
 	a.exec("CREATE DATABASE shop")
 	s := a.session()
+	awaitClock := func(fromMillis, toMillis int) { // within the server's second; awaitWord asks too seldom for that
+		for range 1_000_000 {
+			if in, _ := s.word(t.Context(), fmt.Sprintf("SELECT MICROSECOND(NOW(6))/1000 BETWEEN %d AND %d", fromMillis, toMillis)); in == "1" {
+				return
+			}
+		}
+		t.Fatal("the server does not tell the time")
+	}
 	for round := range 12 {
 		for i := range 20 {
 			create := fmt.Sprintf("CREATE OR REPLACE EVENT shop.e%d ON SCHEDULE EVERY 1 SECOND DO DO 1", i)
@@ -169,12 +176,11 @@ func TestDueEventsStayParked(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		due := time.Now().Truncate(time.Second).Add(time.Second)
-		time.Sleep(time.Until(due) - time.Duration(round)*time.Millisecond)
+		awaitClock(985, 1000)
 		if err := s.parkEvents(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(100 * time.Millisecond)
+		awaitClock(300, 900)
 		if left, err := s.eventsThatAre(t.Context(), eventEnabled); err != nil || len(left) > 0 {
 			t.Errorf("round %d leaves these enabled: %v, %v", round, left, err)
 		}
