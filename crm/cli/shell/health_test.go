@@ -56,3 +56,17 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 		}
 	}
 }
+
+func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {
+	for why, want := range map[string]string{
+		"":          "",
+		"no answer": "WARNING: the standby checks did not finish (node b: no answer); repeat them with crm health --check\n",
+	} {
+		sh, _, warnings := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
+		s := setup{call: &call{Shell: sh}}
+		s.warnOfStandby([]standby.Report{{Node: "b", Error: why}})
+		if warnings.String() != want {
+			t.Errorf("got %q, want %q", warnings, want)
+		}
+	}
+}

@@ -126,7 +126,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		if err := s.running(ctx, site); err != nil {
 			return err
 		}
-		if prepared || !s.warnOfStandby(ctx) {
+		if prepared || !s.warnOfStandby(s.askStandbys(ctx)) {
 			s.io.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun())
 		}
 		return nil
@@ -138,15 +138,19 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		return err
 	}
 	if len(plan.Steps) == 0 {
-		s.warnOfStandby(ctx)
+		s.warnOfStandby(s.askStandbys(ctx))
 	}
 	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
 	return nil
 }
 
-// warnOfStandby runs the standby checks now, so that crm health does not say OK until their next round. It says whether it has warned.
-func (s *setup) warnOfStandby(ctx context.Context) bool {
-	found := standby.Update(nil, s.askStandbys(ctx))
+// warnOfStandby tells what fresh standby checks have found, which crm health would show only after their next round.
+// It says whether they have found a problem.
+func (s *setup) warnOfStandby(reports []standby.Report) bool {
+	if gaps := standby.Gaps(reports); len(gaps) > 0 {
+		s.warn("the standby checks did not finish (%s); repeat them with crm health --check", gaps[0])
+	}
+	found := standby.Update(nil, reports)
 	if len(found) == 0 {
 		return false
 	}
