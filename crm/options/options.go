@@ -158,6 +158,26 @@ func (o Options) Count(name string) int {
 // Fencing says whether nodes that cannot be trusted are fenced, so that nothing else proves that they are silent.
 func (o Options) Fencing() bool { return o.Truth("fencing-enabled") }
 
+// UnfencedTakeover says when a majority without fencing takes shared data over.
+type UnfencedTakeover int
+
+const (
+	TakeoverUnchosen UnfencedTakeover = iota // acts like TakeoverOnTimeout, but a template may still choose
+	TakeoverOnTimeout
+	TakeoverOnConfirmation
+)
+
+// UnfencedTakeover returns the property unfenced-takeover.
+func (o Options) UnfencedTakeover() UnfencedTakeover {
+	switch text, chosen := o.Lookup("unfenced-takeover"); {
+	case !chosen:
+		return TakeoverUnchosen
+	case strings.EqualFold(text, "confirm"):
+		return TakeoverOnConfirmation
+	}
+	return TakeoverOnTimeout
+}
+
 // Maintenance says whether nothing in the cluster is managed now.
 func (o Options) Maintenance() bool { return o.Truth("maintenance-mode") }
 

@@ -105,3 +105,15 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestUnfencedTakeover(t *testing.T) {
+	for text, want := range map[string]UnfencedTakeover{"timeout": TakeoverOnTimeout, "confirm": TakeoverOnConfirmation, "Confirm": TakeoverOnConfirmation} {
+		o := Options{values: map[string]string{"unfenced-takeover": text}}
+		if got := o.UnfencedTakeover(); got != want {
+			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+	if got := (Options{}).UnfencedTakeover(); got != TakeoverUnchosen {
+		t.Errorf("without the property: got %v", got)
+	}
+}

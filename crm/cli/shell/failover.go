@@ -81,7 +81,7 @@ func (c *call) warnOfThirdNode(ctx context.Context) {
 // dataWithThirdVote says how a majority would change the failover of a pair's unfenced data; "" if it would not.
 func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
-	_, chosen := set.Lookup("unfenced-takeover")
+	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
 	switch {
 	case len(record.NodeNames(doc)) != 2, unfenced.Data == nil, chosen, set.Fencing():
 		return ""

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/control/controller"
+	"systole/crm/options"
 	"systole/crm/service/inspect"
 	"systole/resources/servers"
 )
@@ -164,7 +165,7 @@ func dispense(node string) Step {
 
 // crashSettings keep further votes from changing what a crash does. waits says that the data is to wait for a person.
 func (s Site) crashSettings(c Cluster, waits bool) (steps []Step) {
-	_, chosen := c.Options.Lookup("unfenced-takeover")
+	chosen := c.Options.UnfencedTakeover() != options.TakeoverUnchosen
 	if waits && !chosen && (c.Voters <= 2 || s.values.further() != nil) {
 		steps = append(steps, Step{
 			What:   "keep waiting for your confirmation after a crash, also with more than two machines (unfenced-takeover=confirm)",

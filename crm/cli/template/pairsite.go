@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/clitext"
 	"systole/crm/exit"
+	"systole/crm/options"
 	"systole/crm/service/fencesetup"
 	"systole/crm/service/inspect"
 )
@@ -133,8 +134,11 @@ func (t *Template) pairSite(s *settings, today string) (Site, error) {
 // Price says what happens when a machine fails, and what that may cost.
 func (s Site) Price(c Cluster) string {
 	v := s.values.with("voters", fmt.Sprint(min(c.Voters, 3)))
-	policy, chosen := c.Options.Lookup("unfenced-takeover")
-	v["confirms"] = fmt.Sprint(c.Voters > 2 && (policy == "confirm" || !chosen && v.further() != nil))
+	policy := c.Options.UnfencedTakeover()
+	if policy == options.TakeoverUnchosen && v.further() != nil {
+		policy = options.TakeoverOnConfirmation // as crashSettings will choose
+	}
+	v["confirms"] = fmt.Sprint(c.Voters > 2 && policy == options.TakeoverOnConfirmation)
 	v["tiebreaker"] = s.tiebreaker(c)
 	return strings.TrimSpace(v.render("price.txt"))
 }

@@ -2,12 +2,12 @@ package controller
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/effective"
+	"systole/crm/options"
 )
 
 // This file says what it takes until a lost node counts as stopped. That depends on what the node may be running.
@@ -58,7 +58,7 @@ func (c *Controller) proofFor(node string) Proof {
 
 func (c *Controller) findProof(node string) Proof {
 	r := c.record(node)
-	waits := strings.EqualFold(c.options().Text("unfenced-takeover"), "confirm") && !r.Silent()
+	waits := c.options().UnfencedTakeover() == options.TakeoverOnConfirmation && !r.Silent()
 	switch {
 	case c.idleWitness(node), c.isDispensable(r):
 		return NoProof

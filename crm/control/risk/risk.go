@@ -111,7 +111,7 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
 		return u
 	}
-	u.Waits = !u.Everything && strings.EqualFold(set.Text("unfenced-takeover"), "confirm")
+	u.Waits = !u.Everything && set.UnfencedTakeover() == options.TakeoverOnConfirmation
 	v := effective.Read(cib.New("cib").Append(conf), now)
 	for _, r := range v.Resources() {
 		switch {
