@@ -318,7 +318,7 @@ measurements:
 	bin/systole-demo failover --trials 10
 	bin/systole-demo failover --trials 8 --peers
 	$(MAKE) bench-year
-	SYSTOLE_LONG=1 go test -count=1 -v ./integration/namespaces/website | grep -E '^(ok|FAIL)|--- |after the proof'
+	SYSTOLE_LONG=1 go test -count=1 -v -run TestSite ./integration/namespaces/website | grep -E '^(ok|FAIL)|--- |after the proof'
 	$(MAKE) bench-quiet IDLE=1m BUSY=1m
 	$(MAKE) bench-scheduler ROWS=small,steady,fresh,lost32
 	$(MAKE) bench-growth NODES=3,7 RESOURCES=50,500,2000 D=350ms
