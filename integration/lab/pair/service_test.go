@@ -23,7 +23,8 @@ const (
 	oldDatabase = `echo "listen_addresses = '*'" >/etc/postgresql/15/main/conf.d/lab.conf
 		echo 'host all all 10.77.0.0/24 trust' >>/etc/postgresql/15/main/pg_hba.conf
 		systemctl restart postgresql@15-main
-		runuser -u postgres -- psql -c 'create table sales as select -n as n from generate_series(1, 1000) n'`
+		runuser -u postgres -- psql -c 'create table sales as select -n as n from generate_series(1, 1000) n'
+		runuser -u postgres -- psql -c 'create table stock as select generate_series(1, 50000)' # outweighs the cache files of the other machine's idle server`
 	oldShare = `install -d -m 777 /srv/share /srv/archive; echo old >/srv/share/letter; echo older >/srv/archive/letter
 		setfacl -m u:postgres:r /srv/share/letter; setfattr -n user.colour -v red /srv/share/letter`
 	wholeShare = "grep old /srv/share/letter; getfacl /srv/share/letter | grep user:postgres:r; getfattr -d /srv/share/letter | grep red"
