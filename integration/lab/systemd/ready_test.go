@@ -39,7 +39,7 @@ location own-home own 1000: a
 commit
 END`
 	secureSite = `mkdir -p /etc/shop; cd /etc/shop; openssl ecparam -name prime256v1 -genkey -out key; openssl req -new -key key -subj /CN=shop.example -out request
-openssl x509 -req -in request -key key -days 90 -out cert; openssl x509 -req -in request -key key -days -1 -out expired
+openssl x509 -req -in request -key key -days 90 -out cert; openssl x509 -req -in request -key key -days 0 -out expired
 echo 'server { listen 443 ssl; ssl_certificate /etc/shop/cert; ssl_certificate_key /etc/shop/key; return 200 old; }' >/etc/nginx/conf.d/shop.conf
 systemctl reload nginx`
 	closePort = `nft "add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i iifname != lo tcp dport 443 drop"`
