@@ -44,8 +44,6 @@ const (
 	// promotedDelay: the address waits for the promotion, and a changed score makes the
 	// cluster plan again before it starts anything else. The first monitor writes it sooner.
 	promotedDelay = time.Second
-	// askTime bounds a question to the process, which only touches memory and netlink.
-	askTime = 10 * time.Second
 )
 
 // Config is what the agent needs of the node.
@@ -400,9 +398,8 @@ func (i instance) score(ctx context.Context, st control.Status) (note string) {
 	return ""
 }
 
+// ask waits as long as the operation may take. On a busy machine the process answers late, while the kernel keeps forwarding.
 func (i instance) ask(ctx context.Context, r control.Request) (control.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime+r.Wait)
-	defer cancel()
 	return control.Ask(ctx, i.socket(), r)
 }
 
@@ -458,8 +455,7 @@ func (i instance) ensure(ctx context.Context, again bool) error {
 		unix.Kill(pid, unix.SIGKILL) // nobody would find it again
 		return err
 	}
-	// A busy machine may take long to begin it: only the operation's own time bounds that.
-	if _, err := control.Ask(ctx, i.socket(), control.Request{Do: control.Show}); err != nil {
+	if _, err := i.ask(ctx, control.Request{Do: control.Show}); err != nil {
 		return fmt.Errorf("the director's process is not responding; see the system log (systole-ipvs): %w", err)
 	}
 	return nil

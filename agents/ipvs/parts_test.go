@@ -3,6 +3,7 @@ package ipvs
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -155,6 +156,31 @@ func TestNothingThere(t *testing.T) {
 	op.Action, op.Params = resources.ActionStop, nil
 	if res := a.Execute(t.Context(), op); res.Code != resources.OK {
 		t.Errorf("stop: %+v", res)
+	}
+}
+
+func TestLateAnswerWithinTheTimeout(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	listener, err := net.Listen("unix", control.Socket(dir, "r"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go control.Serve(listener, func(r control.Request) control.Answer {
+		if r.Do == control.Configure {
+			<-time.After(11 * time.Second)
+		}
+		return control.Answer{Status: &control.Status{}}
+	})
+	op := resources.Op{Resource: "r", Action: resources.ActionReload, Params: map[string]string{"sync_interface": "eth1"}}
+	for timeout, want := range map[time.Duration]resources.Status{time.Minute: resources.StatusDone, 100 * time.Millisecond: resources.StatusTimeout} {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		res := New(Config{Dir: dir}).Execute(ctx, op)
+		cancel()
+		if res.Status != want || (res.Code == resources.OK) != (want == resources.StatusDone) {
+			t.Errorf("with a timeout of %v: %+v", timeout, res)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -14,6 +15,9 @@ import (
 )
 
 // This file brings an upgrade to a director's process, which would otherwise run the old program until the resource stops.
+
+// exitGrace is how long the old process may take to exit.
+const exitGrace = 10 * time.Second
 
 // renew replaces a process whose program has been replaced. The kernel goes on forwarding meanwhile.
 func (i instance) renew(ctx context.Context, st control.Status) error {
@@ -29,7 +33,7 @@ func (i instance) renew(ctx context.Context, st control.Status) error {
 		return nil // the next monitor revives it
 	}
 	defer h.Close()
-	h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: askTime}, proc.Step{Signal: unix.SIGKILL})
+	h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: exitGrace}, proc.Step{Signal: unix.SIGKILL})
 	if err := i.ensure(ctx, false); err != nil {
 		return err
 	}

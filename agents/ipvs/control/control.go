@@ -194,6 +194,9 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)
 	if !lines.Scan() {
+		if ctx.Err() != nil {
+			return Status{}, fmt.Errorf("the director's process did not answer in time: %w", ctx.Err())
+		}
 		if err = lines.Err(); err == nil {
 			err = fs.ErrClosed
 		}

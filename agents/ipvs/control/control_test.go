@@ -60,7 +60,7 @@ func TestAskSilence(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := Ask(ctx, path, Request{Do: Show}); err == nil {
-		t.Error("silence is an answer")
+	if _, err := Ask(ctx, path, Request{Do: Show}); err == nil || errors.Is(err, ErrNoProcess) {
+		t.Errorf("silence is neither an answer nor the end of the process: %v", err)
 	}
 }

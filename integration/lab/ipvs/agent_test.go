@@ -289,6 +289,15 @@ func (s bench) fails(space string, argv ...string) string {
 	return exit.Output
 }
 
+// paused: a process that gets no processor for a while must not fail the monitor.
+func paused(s bench) {
+	s.does(0, "dir1", "p", "start", site)
+	s.sh(fmt.Sprintf("kill -STOP %[1]d; setsid -f sh -c 'sleep 14; kill -CONT %[1]d' </dev/null >/dev/null 2>&1", s.status("p").PID))
+	s.does(0, "dir1", "p", "monitor", site)
+	s.isTable("dir1", siteRules...)
+	s.does(0, "dir1", "p", "stop", site)
+}
+
 // killed: without the process, the kernel must go on forwarding. The next monitor must start the
 // process again. If it dies again at once, the monitor must fail. A stop must clean up in any case.
 func killed(s bench) {

@@ -69,6 +69,7 @@ func TestLabIPVS(t *testing.T) {
 		{"every way", everyWay},
 		{"promotable", promotableRoles},
 		{"killed", killed},
+		{"paused", paused},
 		{"upgraded", upgraded},
 		{"slow pages", slowPages},
 		{"survival", survival},
