@@ -64,7 +64,10 @@ func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {
 	} {
 		sh, _, warnings := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
 		s := setup{call: &call{Shell: sh}}
-		s.warnOfStandby([]standby.Report{{Node: "b", Error: why}})
+		warned := s.warnOfStandby([]standby.Report{{Node: "b", Error: why}})
+		if warned != (want != "") {
+			t.Errorf("with the error %q, something is left to do: %v", why, warned)
+		}
 		if warnings.String() != want {
 			t.Errorf("got %q, want %q", warnings, want)
 		}

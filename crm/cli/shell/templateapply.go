@@ -145,14 +145,15 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 }
 
 // warnOfStandby tells what fresh standby checks have found, which crm health would show only after their next round.
-// It says whether they have found a problem.
+// It says whether they have left something to do: a problem to mend, or a check to repeat.
 func (s *setup) warnOfStandby(reports []standby.Report) bool {
-	if gaps := standby.Gaps(reports); len(gaps) > 0 {
+	gaps := standby.Gaps(reports)
+	if len(gaps) > 0 {
 		s.warn("the standby checks did not finish (%s); repeat them with crm health --check", gaps[0])
 	}
 	found := standby.Update(nil, reports)
 	if len(found) == 0 {
-		return false
+		return len(gaps) > 0
 	}
 	s.io.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun())
 	s.tellProblems(found, nil)
