@@ -39,7 +39,7 @@ func (o *owner) do(script string) {
 
 func (o *owner) await(condition string) {
 	o.Helper()
-	ctx, cancel := o.Lab.Within(o.Context(), commandTime/4)
+	ctx, cancel := o.Lab.Within(o.Context(), commandTime) // a farm's first pages are compiled from NFS
 	defer cancel()
 	if err := o.page.Await(ctx, "document.readyState == 'complete' && "+condition); err != nil {
 		o.shot("failure")

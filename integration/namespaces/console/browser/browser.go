@@ -180,7 +180,7 @@ func (p *Page) Await(ctx context.Context, condition string) error {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			var text string
-			_ = p.Eval("document.body.innerText", &text)
+			_ = p.Eval("`${document.body?.innerText}\n(${location.pathname}, ${document.readyState})`", &text)
 			return fmt.Errorf("%s did not become true (%v); the page says:\n%s", condition, err, text)
 		}
 	}
