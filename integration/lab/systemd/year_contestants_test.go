@@ -56,7 +56,8 @@ var (
 	}
 	pacemaker = manager{
 		units: "corosync pacemaker", process: "pacemakerd",
-		ready:   bothOnline,
+		// Pacemaker shuts down for good if its machine has booted before its fencing is confirmed.
+		ready:   "systemctl start pacemaker; " + bothOnline,
 		cleanup: cleanFailures,
 		upgrade: "systemctl stop pacemaker corosync; dpkg -i /root/corosync.deb /root/pacemaker.deb; systemctl start corosync pacemaker",
 	}
