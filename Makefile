@@ -309,7 +309,7 @@ vuln: ## known vulnerabilities in what we link
 ##@ Measuring it
 
 .PHONY: bench-all measurements
-bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (45 minutes; root)
+bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (75 minutes; root)
 	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
 
 # "load" comes last: on a slow machine it fails for its targets, which must not cost the other figures.
