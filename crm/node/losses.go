@@ -2,11 +2,11 @@ package node
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )
 
@@ -25,7 +25,7 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 		}
 		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
 			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s This notice disappears automatically %.0f hours after the fencing.",
-				r.Name, f.At.Format("2006-01-02 15:04:05 UTC"), endSentence(f.Cause), fencingIsNews.Hours()))
+				r.Name, f.At.Format("2006-01-02 15:04:05 UTC"), display.Sentence(f.Cause), fencingIsNews.Hours()))
 		}
 	}
 	return out
@@ -41,11 +41,3 @@ func waitSentence(node, resources string, proofBy time.Time) string {
 
 // namesShown is how many names a sentence lists.
 const namesShown = 5
-
-// endSentence adds a full stop, unless the text has one or is a question.
-func endSentence(text string) string {
-	if strings.HasSuffix(text, ".") || strings.HasSuffix(text, "?") {
-		return text
-	}
-	return text + "."
-}

@@ -32,3 +32,11 @@ func harmless(text, keep string) string {
 		return r
 	}, text)
 }
+
+// Sentence adds a full stop, unless the text is empty, has one, or is a question.
+func Sentence(text string) string {
+	if text == "" || strings.ContainsRune(".?", rune(text[len(text)-1])) {
+		return text
+	}
+	return text + "."
+}

@@ -130,10 +130,7 @@ func sentence(text string) string {
 	if runes := []rune(text); len(runes) > longestCause {
 		return string(runes[:longestCause]) + "…"
 	}
-	if text == "" || strings.ContainsRune(".?", rune(text[len(text)-1])) {
-		return text
-	}
-	return text + "."
+	return display.Sentence(text)
 }
 
 // sentences joins texts, each as a sentence.
