@@ -80,7 +80,14 @@ type Director struct {
 	up      map[ServerID]bool
 	told    map[ServerID]belief
 	leaving map[ServerID]time.Time // since when
+	panics  map[table.Key]panicMode
 	active  bool
+}
+
+// panicMode is whether a service ignores its checks, and when it last stopped doing so.
+type panicMode struct {
+	on    bool
+	ended time.Time
 }
 
 // Decide makes the next decision.
@@ -96,7 +103,10 @@ func (d *Director) Decide(in Inputs) Decision {
 	case !in.Active:
 		dec.Hooks = d.End(in.Config)
 	}
-	next := Director{quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, told: map[ServerID]belief{}, leaving: map[ServerID]time.Time{}, active: in.Active}
+	next := Director{
+		quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, told: map[ServerID]belief{},
+		leaving: map[ServerID]time.Time{}, panics: map[table.Key]panicMode{}, active: in.Active,
+	}
 	for _, v := range in.Config.Virtuals {
 		s := service{cfg: v, in: in, kernel: kernel[v.Key], before: d, next: &next, dec: &dec}
 		s.decide()
@@ -147,7 +157,6 @@ type server struct {
 	report *Server
 	up     bool
 	known  bool // its checks have said something
-	dead   bool // a check has failed for another reason than slowness
 	weight int  // it takes part with, if it is up
 	full   int  // the same if checks were not believed
 	drain  bool
@@ -159,6 +168,7 @@ func (s *service) decide() {
 		s.servers = append(s.servers, s.judge(r, &s.report.Servers[i]))
 	}
 	s.panic()
+	s.notePanic()
 	quorum := s.decideQuorum()
 	wanted := table.Virtual{Service: s.cfg.Service}
 	sorry := !quorum && s.cfg.Sorry != nil
@@ -209,7 +219,6 @@ func (s *service) judge(r config.Real, report *Server) server {
 		if verdict != check.Up {
 			v.up = false
 		}
-		v.dead = v.dead || st.Verdict == check.Down && !st.Slow
 		if st.Verdict == check.Down || report.Reason == "" && st.Reason != "" {
 			report.note(st.Reason, st.Since)
 		}
@@ -295,6 +304,15 @@ func (s *service) panic() {
 	}
 }
 
+func (s *service) notePanic() {
+	mode := s.before.panics[s.cfg.Key]
+	if mode.on && !s.report.Panic {
+		mode.ended = s.in.Now
+	}
+	mode.on = s.report.Panic
+	s.next.panics[s.cfg.Key] = mode
+}
+
 // decideQuorum follows keepalived: up from quorum+hysteresis on, down below
 // quorum-hysteresis or at 0.
 func (s *service) decideQuorum() bool {
@@ -351,14 +369,25 @@ func (s *service) place(v server, sorry bool) []table.Server {
 	return []table.Server{t}
 }
 
-// lingers says whether a server that is not up keeps its connections: it is slow, or a new process has yet to check it.
+// lingers says whether a server that is not up keeps its connections. It does until it is known to be dead.
 func (s *service) lingers(v server) bool {
 	inKernel := slices.ContainsFunc(s.kernel.Servers, func(e table.ServerEntry) bool { return e.Addr == v.Addr })
-	if v.dead || v.Evict || !inKernel {
+	if v.Evict || !inKernel || s.dead(v) {
 		return false
 	}
 	_, hasTime := s.draining(v.Addr)
 	return hasTime
+}
+
+// dead says whether a server's newest check has failed for another reason than slowness. A failure during panic mode does
+// not count: the server got clients nevertheless, and may have returned together with the one that ended the panic.
+func (s *service) dead(v server) bool {
+	panicEnded := s.next.panics[s.cfg.Key].ended
+	return slices.ContainsFunc(Checks(v.Real), func(c check.Check) bool {
+		st := s.in.Checks[c.Key()]
+		failing := st.Verdict == check.Down && st.Streak == 0
+		return failing && !st.Slow && !st.Checked.Before(panicEnded)
+	})
 }
 
 // draining says since when a server gets no new connections, and whether drain-timeout lets it stay.

@@ -45,7 +45,7 @@ func (s *site) say(v check.Verdict, ends ...string) {
 		for _, r := range virtual.Reals {
 			for _, c := range Checks(r) {
 				if slices.ContainsFunc(ends, func(e string) bool { return strings.HasSuffix(r.Addr.Addr().String(), e) }) {
-					s.in.Checks[c.Key()] = check.Status{Verdict: v, Since: s.in.Now, Reason: "said so"}
+					s.in.Checks[c.Key()] = check.Status{Verdict: v, Since: s.in.Now, Checked: s.in.Now, Reason: "said so"}
 				}
 			}
 		}
@@ -329,5 +329,31 @@ func TestSlowServerKeepsItsConnections(t *testing.T) {
 	s.want("1=1 2=0")
 	s.in.Now = s.in.Now.Add(config.DefaultDrainTimeout)
 	s.want("1=1")
+	s.want("1=1")
+}
+
+// Servers that return together pass their checks one after the other. The later ones have clients from panic mode.
+func TestEndOfPanicKeepsConnections(t *testing.T) {
+	s := newSite(t, "virtual tcp 192.0.2.10:80; real 10.0.0.1; real 10.0.0.2; real 10.0.0.3; real 10.0.0.4 on-failure=remove")
+	later := func() { s.in.Now = s.in.Now.Add(time.Second) }
+	s.say(check.Down, ".1", ".2", ".3", ".4")
+	s.want("1=1 2=1 3=1 4=1")
+	later()
+	s.say(check.Down, ".2", ".3", ".4") // after the last decision in panic mode
+	later()
+	s.say(check.Up, ".1")
+	s.want("1=1 2=0 3=0")
+	later()
+	s.want("1=1 2=0 3=0")
+
+	second := Checks(s.in.Config.Virtuals[0].Reals[1])[0].Key()
+	s.in.Checks[second] = check.Status{Verdict: check.Down, Streak: 1, Checked: s.in.Now} // passed, but not yet often enough
+	s.say(check.Down, ".3")
+	s.want("1=1 2=0")
+	later()
+	s.say(check.Up, ".2")
+	s.want("1=1 2=1")
+	later()
+	s.say(check.Down, ".2")
 	s.want("1=1")
 }

@@ -32,8 +32,6 @@ func TestYearOfDirectors(t *testing.T) {
 	for _, n := range servers {
 		m.run(n, advice[0]+slowPage)
 	}
-	// While all servers count as failed, all are used. The first to pass its checks ends that, and the clients of the other are reset.
-	time.Sleep(6 * time.Second)
 	holder := func(asked *lab.Node) *lab.Node {
 		return m.node(strings.TrimSpace(m.run(asked, "crm_resource --resource vip --locate --quiet")))
 	}
