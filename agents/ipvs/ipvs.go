@@ -10,23 +10,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
-	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -211,16 +204,20 @@ func (i instance) become(ctx context.Context, role control.Role) (resources.Code
 	if _, err := i.ask(ctx, control.Request{Do: control.Configure, Setup: &i.setup}); err != nil {
 		return resources.ErrGeneric, err
 	}
-	wait := i.op.Timeout / 2
-	if deadline, ok := ctx.Deadline(); ok {
-		wait = time.Until(deadline) / 2
-	}
-	st, err := i.ask(ctx, control.Request{Do: control.SetRole, Role: role, Wait: wait})
+	st, err := i.ask(ctx, control.Request{Do: control.SetRole, Role: role, Wait: i.halfTime(ctx)})
 	if err != nil {
 		return resources.ErrGeneric, err
 	}
 	i.score(ctx, st)
 	return resources.OK, nil
+}
+
+// halfTime is half of the time that the operation has left.
+func (i instance) halfTime(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline) / 2
+	}
+	return cmp.Or(i.op.Timeout, resources.DefaultTimeout) / 2
 }
 
 func (i instance) reload(ctx context.Context) (resources.Code, error) {
@@ -325,7 +322,7 @@ func leftBehind(r *record) (bool, error) {
 	return len(daemons) > 0 && len(r.Daemons) > 0, err
 }
 
-// stop has the process undo everything; a dead one is started to do so.
+// stop has the process undo everything; a dead or hung one is replaced to do so.
 func (i instance) stop(ctx context.Context) (resources.Code, error) {
 	r, err := readRecord(i.record())
 	if err != nil {
@@ -351,22 +348,6 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 		return resources.ErrGeneric, errors.Join(errors.New("the director's process exited before it finished cleaning up"), err)
 	}
 	return resources.OK, i.forget()
-}
-
-// await waits for the process's end.
-func (i instance) await(ctx context.Context, pid int) error {
-	h, err := proc.Open(pid)
-	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer h.Close()
-	if !h.Wait(ctx) {
-		return fmt.Errorf("the director's process (%d) did not exit", pid)
-	}
-	return nil
 }
 
 // forget removes what a process leaves behind.
@@ -406,80 +387,6 @@ func (i instance) ask(ctx context.Context, r control.Request) (control.Status, e
 func (i instance) record() string  { return control.Record(i.dir, i.name) }
 func (i instance) socket() string  { return control.Socket(i.dir, i.name) }
 func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
-
-// process is the living process of this resource.
-func (i instance) process() (pid int, alive bool) {
-	pid = proc.ReadPIDFile(i.pidfile())
-	mine := func(pid int) bool {
-		return proc.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
-	}
-	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
-		return pid, mine(pid)
-	}
-	// It was started, and has lost its pid file.
-	found := proc.Select(func(pid int) bool { return proc.SessionOf(pid) == pid && proc.Beside(pid) && mine(pid) })
-	if len(found) == 0 {
-		return 0, false
-	}
-	return found[0].PID, true
-}
-
-// ensure makes the process run. Its socket exists before it does, so that the
-// first question waits for it instead of failing.
-func (i instance) ensure(ctx context.Context, again bool) error {
-	if _, alive := i.process(); alive {
-		return nil
-	}
-	k, err := kernel.Open() // better said here than by a process that ends at once
-	if err != nil {
-		return err
-	}
-	k.Close()
-	if err := os.MkdirAll(i.dir, 0o755); err != nil {
-		return err
-	}
-	file, err := i.listen()
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	env := []string{"SYSTOLE_CHILD=" + ChildName, envResource + "=" + i.name, envDir + "=" + i.dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	if again {
-		env = append(env, envAgain+"=1")
-	}
-	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}, Service: true})
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(i.pidfile(), []byte(strconv.Itoa(pid)+"\n"), 0o644); err != nil {
-		unix.Kill(pid, unix.SIGKILL) // nobody would find it again
-		return err
-	}
-	if _, err := i.ask(ctx, control.Request{Do: control.Show}); err != nil {
-		return fmt.Errorf("the director's process is not responding; see the system log (systole-ipvs): %w", err)
-	}
-	return nil
-}
-
-// listen makes the socket, which only root may use.
-func (i instance) listen() (*os.File, error) {
-	if err := os.Remove(i.socket()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
-	}
-	// Made under another name, so that it is never there with another mode.
-	made := filepath.Join(i.dir, "."+filepath.Base(strings.TrimSuffix(i.socket(), ".sock")))
-	os.Remove(made)
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
-	if err != nil {
-		return nil, err
-	}
-	l.SetUnlinkOnClose(false)
-	defer l.Close()
-	if err := errors.Join(os.Chmod(made, 0o600), os.Rename(made, i.socket())); err != nil {
-		return nil, err
-	}
-	return l.File()
-}
 
 // Watch notices the end of the process.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {

@@ -298,6 +298,28 @@ func paused(s bench) {
 	s.does(0, "dir1", "p", "stop", site)
 }
 
+// hung: a process that never answers again must not fail a demotion or a stop, for which the node would be fenced.
+func hung(s bench) {
+	const clone = "CRM_meta_promoted_max=1"
+	suspend := func() int {
+		pid := s.status("h").PID
+		s.sh(fmt.Sprint("kill -STOP ", pid))
+		return pid
+	}
+	s.does(0, "dir1", "h", "start", site, clone)
+	s.does(0, "dir1", "h", "promote", site, clone)
+	first := suspend()
+	s.does(0, "dir1", "h", "demote", site, clone)
+	s.isTable("dir1")
+	s.does(0, "dir1", "h", "promote", site, clone)
+	s.eventually("the table is back", func() bool { return slices.Equal(s.table("dir1"), sorted(siteRules)) })
+	second := suspend()
+	s.does(0, "dir1", "h", "stop", site, clone)
+	s.isTable("dir1")
+	s.does(7, "dir1", "h", "monitor", site, clone)
+	s.sh(fmt.Sprintf("! grep -s '^State:.T' /proc/%d/status /proc/%d/status | grep .", first, second))
+}
+
 // killed: without the process, the kernel must go on forwarding. The next monitor must start the
 // process again. If it dies again at once, the monitor must fail. A stop must clean up in any case.
 func killed(s bench) {

@@ -70,6 +70,7 @@ func TestLabIPVS(t *testing.T) {
 		{"promotable", promotableRoles},
 		{"killed", killed},
 		{"paused", paused},
+		{"hung", hung},
 		{"upgraded", upgraded},
 		{"slow pages", slowPages},
 		{"survival", survival},

@@ -1,0 +1,144 @@
+package ipvs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/proc"
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/kernel"
+	"systole/agents/process"
+)
+
+// This file finds, starts and kills a director's process for the agent's operations. It never changes the kernel's table.
+
+// process is the living process of this resource.
+func (i instance) process() (pid int, alive bool) {
+	pid = proc.ReadPIDFile(i.pidfile())
+	mine := func(pid int) bool {
+		return proc.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
+	}
+	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
+		return pid, mine(pid)
+	}
+	// It was started, and has lost its pid file.
+	found := proc.Select(func(pid int) bool { return proc.SessionOf(pid) == pid && proc.Beside(pid) && mine(pid) })
+	if len(found) == 0 {
+		return 0, false
+	}
+	return found[0].PID, true
+}
+
+// ensure makes a process run that answers. Its socket exists before it does, so that the
+// first question waits for it instead of failing.
+func (i instance) ensure(ctx context.Context, again bool) error {
+	if err := i.killIfHung(ctx); err != nil {
+		return err
+	}
+	if _, alive := i.process(); alive {
+		return nil
+	}
+	k, err := kernel.Open() // better said here than by a process that ends at once
+	if err != nil {
+		return err
+	}
+	k.Close()
+	if err := os.MkdirAll(i.dir, 0o755); err != nil {
+		return err
+	}
+	file, err := i.listen()
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	env := []string{"SYSTOLE_CHILD=" + ChildName, envResource + "=" + i.name, envDir + "=" + i.dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
+	if again {
+		env = append(env, envAgain+"=1")
+	}
+	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}, Service: true})
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(i.pidfile(), []byte(strconv.Itoa(pid)+"\n"), 0o644); err != nil {
+		unix.Kill(pid, unix.SIGKILL) // nobody would find it again
+		return err
+	}
+	if _, err := i.ask(ctx, control.Request{Do: control.Show}); err != nil {
+		return fmt.Errorf("the director's process is not responding; see the system log (systole-ipvs): %w", err)
+	}
+	return nil
+}
+
+// killIfHung kills a process that does not answer within half of the time that is left. The other half is for its successor.
+func (i instance) killIfHung(ctx context.Context) error {
+	pid, alive := i.process()
+	if !alive {
+		return nil
+	}
+	h, err := openProcess(pid)
+	if h == nil {
+		return err
+	}
+	defer h.Close()
+	patience, cancel := context.WithTimeout(ctx, i.halfTime(ctx))
+	defer cancel()
+	_, err = i.ask(patience, control.Request{Do: control.Show})
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if !h.End(ctx, proc.Step{Signal: unix.SIGKILL}) {
+		return fmt.Errorf("the director's process (%d) does not answer, and did not exit when it was killed", pid)
+	}
+	return nil
+}
+
+// listen makes the socket, which only root may use.
+func (i instance) listen() (*os.File, error) {
+	if err := os.Remove(i.socket()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	// Made under another name, so that it is never there with another mode.
+	made := filepath.Join(i.dir, "."+filepath.Base(strings.TrimSuffix(i.socket(), ".sock")))
+	os.Remove(made)
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
+	if err != nil {
+		return nil, err
+	}
+	l.SetUnlinkOnClose(false)
+	defer l.Close()
+	if err := errors.Join(os.Chmod(made, 0o600), os.Rename(made, i.socket())); err != nil {
+		return nil, err
+	}
+	return l.File()
+}
+
+// await waits for the process's end.
+func (i instance) await(ctx context.Context, pid int) error {
+	h, err := openProcess(pid)
+	if h == nil {
+		return err
+	}
+	defer h.Close()
+	if !h.Wait(ctx) {
+		return fmt.Errorf("the director's process (%d) did not exit", pid)
+	}
+	return nil
+}
+
+// openProcess returns neither a handle nor an error if the process is gone.
+func openProcess(pid int) (*proc.Handle, error) {
+	h, err := proc.Open(pid)
+	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
+		return nil, nil
+	}
+	return h, err
+}
