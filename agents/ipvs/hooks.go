@@ -2,6 +2,7 @@ package ipvs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -68,13 +69,21 @@ func (h *hooks) finish(limit time.Duration) {
 }
 
 func runHook(ctx context.Context, hook director.Hook) error {
-	ctx, cancel := context.WithTimeout(ctx, hookTimeout)
+	return runWithin(ctx, hookTimeout, process.Command{Path: hook.Argv[0], Args: hook.Argv[1:], Env: environ(hook)})
+}
+
+// runWithin runs a program for at most limit. Its error is for the director's events.
+func runWithin(ctx context.Context, limit time.Duration, c process.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	exit, err := process.Run(ctx, process.Command{Path: hook.Argv[0], Args: hook.Argv[1:], Env: environ(hook)})
-	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
+	exit, err := process.Run(ctx, c)
+	switch {
+	case err != nil, exit.Code == 0:
+		return err
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return fmt.Errorf("timed out after %v", limit)
 	}
-	return err
+	return fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
 }
 
 // environ tells a hook what happened.

@@ -12,6 +12,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/process"
 )
 
 // A planned end is told where the configuration asks for it, and the process does
@@ -70,4 +71,21 @@ func TestHookHangsAtTheEnd(t *testing.T) {
 		cancel()
 		<-h.done
 	})
+}
+
+func TestHowAProgramEnded(t *testing.T) {
+	for _, c := range []struct {
+		script string
+		limit  time.Duration
+		want   string
+	}{
+		{"true", time.Minute, "<nil>"},
+		{"echo no such user >&2; exit 3", time.Minute, "exit status 3: no such user"},
+		{"exec sleep 60", 100 * time.Millisecond, "timed out after 100ms"},
+	} {
+		err := runWithin(t.Context(), c.limit, process.Command{Path: "/bin/sh", Args: []string{"-c", c.script}})
+		if got := fmt.Sprint(err); got != c.want {
+			t.Errorf("%s: %q, want %q", c.script, got, c.want)
+		}
+	}
 }

@@ -117,11 +117,5 @@ func (c *crier) tell(ctx context.Context) error {
 }
 
 func runTell(ctx context.Context, argv, env []string, lines []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, tellTime)
-	defer cancel()
-	exit, err := process.Run(ctx, process.Command{Path: argv[0], Args: argv[1:], Env: env, Stdin: lines})
-	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
-	}
-	return err
+	return runWithin(ctx, tellTime, process.Command{Path: argv[0], Args: argv[1:], Env: env, Stdin: lines})
 }
