@@ -78,7 +78,7 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	m.until(m.a, "sleep 2; grep cli /srv/site/www/wp-content/task")
 	o.writeArticle()
 	s := f.begin("a farm of three")
-	s.Play(f.unfencedCut("web machine", c))
+	s.Play(f.unfencedCut("web machine", c, 0))
 	s.Play(s.PowerCut("standby", m.b, farmAim))
 	s.Play(s.PowerCut("active machine", m.a, farmAim))
 	s.Play(s.Standby(m.b, farmAim))
@@ -107,8 +107,9 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 func TestFarmWithSeparateRoles(t *testing.T) {
 	m := farmMachines(t, "nginx")
 	for _, name := range []string{"w1", "w2", "p1", "p2", "d1", "d2"} {
-		m.add(name)
+		m.add(name).Nice = 3 // the pair has most of the work
 	}
+	m.DetectWithin = m.Lab.DetectWithin(10 * time.Second) // four machines share a processor, and each heartbeat costs them all
 	m.boot("rm /usr/sbin/apache2" + offline + sparing)
 	m.form()
 	for _, n := range m.Nodes[2:] {
@@ -127,9 +128,9 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	m.checkStandby()
 
 	s := f.begin("a farm with separate roles")
-	s.Play(f.unfencedCut("web machine", m.node("w1")))
-	s.Play(f.unfencedCut("PHP machine", m.node("p1")))
-	s.Play(f.unfencedCut("director", s.Active("vip")))
+	s.Play(f.unfencedCut("web machine", m.node("w1"), 0))
+	s.Play(f.unfencedCut("PHP machine", m.node("p1"), 0))
+	s.Play(f.unfencedCut("director", s.Active("vip"), 3*m.DetectWithin))
 	s.Play(story.Fault{Name: "power cut, active machine, confirmed by a person", Mend: m.a.Boot, Harm: func(context.Context) error {
 		m.a.PowerCut()
 		m.until(m.b, "sleep 2; crm status 2>&1 | grep 'Bring the node back'")
@@ -195,25 +196,27 @@ func (f farm) healthyOn(n *lab.Node) {
 	f.until(n, "sleep 2; crm health")
 }
 
-// farmPace leaves this computer the time for many machines.
-var farmPace = editor.Pace{Post: 4 * time.Second, Picture: 2, Comment: 600 * time.Millisecond, Writers: 4, Visit: time.Second, Visitors: 2}
+// farmPace stays below what the farm can serve, or "crm health" would call it busy for good. A page takes 2 s here, and even without
+// visitors the active machine uses three quarters of a processor.
+var farmPace = editor.Pace{Post: 15 * time.Second, Picture: 2, Comment: 2500 * time.Millisecond, Writers: 2, Visit: 4 * time.Second, Visitors: 1}
 
 func (f farm) begin(name string) *story.Story {
 	return story.Begin(f.T, story.Site{
 		Cluster: f.Cluster, Name: name, Address: address, URL: f.url, Keepers: []*lab.Node{f.a, f.b},
 		Account: f.account, Installed: true, Pace: farmPace, Services: []story.Service{story.Primary()},
 		Repaired: func(context.Context) error {
-			_, err := f.try(f.a, "sleep 2; grep ds:UpToDate/UpToDate /proc/drbd; crm health")
+			_, err := f.try(f.a, "sleep 5; grep ds:UpToDate/UpToDate /proc/drbd; crm health")
 			return err
 		},
 	})
 }
 
-// unfencedCut cuts the power of a machine that has no fence device. It must end up simply offline.
-func (f farm) unfencedCut(role string, n *lab.Node) story.Fault {
+// unfencedCut cuts the power of a machine that has no fence device. It must end up simply offline. Requests may wait longer
+// by failover, if the cluster has to move something for them.
+func (f farm) unfencedCut(role string, n *lab.Node, failover time.Duration) story.Fault {
 	return story.Fault{Name: "power cut, " + role, Targets: farmAim, Mend: n.Boot, Harm: func(context.Context) error {
 		n.PowerCut()
-		f.keepAsking()
+		f.keepAsking(failover)
 		f.until(f.a, "sleep 2; crm health | grep 'Node "+n.Name+" is offline'")
 		f.run(f.a, "crm_resource --wait; crm health || [ $? = 1 ]")
 		return nil

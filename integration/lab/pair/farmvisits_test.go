@@ -126,7 +126,7 @@ func (f farm) pagesPerSecond(base string, visitors int) float64 {
 }
 
 // keepAsking logs what becomes of the requests of the next ten seconds. None may fail in the second half.
-func (f farm) keepAsking() {
+func (f farm) keepAsking(failover time.Duration) {
 	const every, span = 200 * time.Millisecond, 10 * time.Second
 	answers, took := make([]string, span/every), make([]time.Duration, span/every)
 	var all sync.WaitGroup
@@ -134,7 +134,7 @@ func (f farm) keepAsking() {
 	for i := range answers {
 		all.Go(func() {
 			began := time.Now()
-			answers[i] = f.ask(f.url, "", 2*span)
+			answers[i] = f.ask(f.url, "", 2*span+failover)
 			took[i] = time.Since(began).Round(100 * time.Millisecond)
 		})
 		<-tick
