@@ -133,40 +133,57 @@ func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result 
 
 // stop clears the way for the agent, which alone says whether the resource has stopped.
 func (a Agent) stop(ctx context.Context, op resources.Op) resources.Result {
-	if s, silent := a.ownSilentShare(ctx, op); silent {
-		s.unmount(unix.MNT_FORCE | unix.MNT_DETACH)
+	dir := claimOf(op).Directory
+	if dir == "" {
+		return a.stopServer(ctx, op)
 	}
-	var helpers sync.WaitGroup
-	defer helpers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if claimOf(op).Directory == "" {
-		helpers.Go(func() { a.killIfSilent(ctx, &helpers) })
+	if s, silent := a.silentShare(ctx); silent && s.dir == dir {
+		s.unmount(unix.MNT_FORCE | unix.MNT_DETACH)
 	}
 	return a.Watcher.Execute(ctx, op)
 }
 
-func (a Agent) ownSilentShare(ctx context.Context, op resources.Op) (share, bool) {
-	dir := claimOf(op).Directory
-	if dir == "" {
-		return share{}, false
+// stopServer kills the server if its share is silent, or falls silent during the stop.
+func (a Agent) stopServer(ctx context.Context, op resources.Op) resources.Result {
+	stopping, stopped := context.WithCancel(ctx)
+	done := make(chan resources.Result, 1)
+	go func() {
+		defer stopped()
+		done <- a.Watcher.Execute(ctx, op)
+	}()
+	s, silent := a.awaitSilence(stopping)
+	if !silent {
+		return <-done
 	}
-	s, silent := a.silentShare(ctx)
-	return s, silent && s.dir == dir
+	defer s.keepAborting(ctx)()
+	_ = process.Kill(stopping) // the agent finds what is left
+	if res := <-done; !res.Failed(op) {
+		return res
+	}
+	return a.Watcher.Execute(ctx, op) // the kill also hits the programs that the agent runs for its stop
 }
 
-// killIfSilent also keeps aborting the mount's calls: even a killed process waits for the server when it closes its files.
-func (a Agent) killIfSilent(ctx context.Context, helpers *sync.WaitGroup) {
+// awaitSilence returns false if ctx ends first.
+func (a Agent) awaitSilence(ctx context.Context) (share, bool) {
 	s, silent := a.silentShare(ctx)
 	for !silent && pause(ctx, askEvery) {
 		s, silent = a.silentShare(ctx)
 	}
-	if !silent {
-		return
-	}
-	helpers.Go(func() { _ = process.Kill(ctx) }) // the agent finds what is left
-	for pause(ctx, abortEvery) {
-		s.unmount(unix.MNT_FORCE)
+	return s, silent
+}
+
+// keepAborting makes the mount's calls fail until end is called. Even a killed process waits for the server when it closes its files.
+func (s share) keepAborting(ctx context.Context) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var aborting sync.WaitGroup
+	aborting.Go(func() {
+		for pause(ctx, abortEvery) {
+			s.unmount(unix.MNT_FORCE)
+		}
+	})
+	return func() {
+		cancel()
+		aborting.Wait()
 	}
 }
 

@@ -1,12 +1,14 @@
 package substitute
 
 import (
+	"context"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"systole/agents/internal/mounts"
+	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -47,5 +49,41 @@ func TestReloadFailsWhileTheServerIsSilent(t *testing.T) {
 	got := a.Execute(t.Context(), order("reload copy"))
 	if got.Code != resources.ErrGeneric || !strings.Contains(got.Reason, "waiting for the NFS server") {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// asking is a server whose stop first runs a program, as nginx's does to find its files. The first of these programs is slow.
+type asking struct {
+	server
+	asked bool
+}
+
+func (s *asking) Execute(ctx context.Context, op resources.Op) resources.Result {
+	if op.Action == resources.ActionStop {
+		script := map[bool]string{false: "exec sleep 30", true: "true"}[s.asked]
+		s.asked = true
+		exit, err := process.Run(ctx, process.Command{Path: "/bin/sh", Args: []string{"-c", script}})
+		if err != nil || exit.Code != 0 {
+			return resources.Result{Code: resources.ErrGeneric, Reason: "its program was killed"}
+		}
+	}
+	return s.server.Execute(ctx, op)
+}
+
+func TestStopSurvivesItsOwnKill(t *testing.T) {
+	for stuck, want := range map[bool]resources.Code{false: resources.OK, true: resources.ErrGeneric} {
+		files, nfs := onShare(t)
+		s := &asking{server: server{stuck: stuck}}
+		a := Agent{s, files.Dir}
+		ctx := resources.WithMark(t.Context(), t.TempDir())
+		op := resources.Op{Resource: "farm-web", Action: resources.ActionStart, Params: map[string]string{resources.InPlaceOf: "nginx"}}
+		if got := a.Execute(ctx, op); got.Code != resources.OK {
+			t.Fatalf("start: %+v", got)
+		}
+		time.AfterFunc(askEvery, func() { nfs.Close() })
+		op.Action = resources.ActionStop
+		if got := a.Execute(ctx, op); got.Code != want || s.running != stuck {
+			t.Errorf("stuck %v: got %+v, and running is %v", stuck, got, s.running)
+		}
 	}
 }
