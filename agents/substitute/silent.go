@@ -26,8 +26,8 @@ const (
 	abortEvery   = 20 * time.Millisecond
 	// attributeCache is for how long a mount with actimeo=1 may still show a replaced file.
 	attributeCache = time.Second
-	// startPatience lets a start outlast a short absence of the server.
-	startPatience = 5 * time.Second
+	// changePatience lets a start or a reload outlast a short absence of the server, or a busy moment.
+	changePatience = 5 * time.Second
 	// monitorPatience is more than a move of the storage takes.
 	monitorPatience = 30 * time.Second
 )
@@ -91,13 +91,14 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	}
 	done := make(chan resources.Result, 1)
 	begin := sync.OnceFunc(func() { go func() { done <- a.Watcher.Execute(ctx, op) }() })
+	changes := op.Action == resources.ActionStart || op.Action == resources.ActionReload
 	for heard := time.Now(); ; {
 		switch s, silent := a.silentShare(context.WithoutCancel(ctx)); {
 		case !silent:
 			heard = time.Now()
 			os.Remove(a.silenceMark()) // mostly there is none
 			begin()
-		case op.Action != resources.ActionStart || time.Since(heard) > startPatience:
+		case !changes || time.Since(heard) > changePatience:
 			return s.holdsUp(op, a.silentFor())
 		}
 		select {

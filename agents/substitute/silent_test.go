@@ -9,12 +9,13 @@ import (
 
 	"systole/agents/internal/mounts"
 	"systole/agents/process"
+	"systole/integration/loopback"
 	"systole/resources"
 )
 
 // onShare returns an agent whose substitute runs on an NFS mount, and the listener that stands in for the NFS server.
 func onShare(t *testing.T) (Agent, net.Listener) {
-	nfs, err := net.Listen("tcp", "127.0.0.1:0")
+	nfs, err := net.Listen("tcp", loopback.Reserve(t).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,6 +41,26 @@ func TestReloadWaitsForTheAttributeCache(t *testing.T) {
 	got := a.Execute(t.Context(), order("reload copy"))
 	if took := time.Since(began); got.Code != resources.OK || took < attributeCache {
 		t.Errorf("after %v: %+v", took, got)
+	}
+}
+
+func TestReloadOutlastsAShortSilence(t *testing.T) {
+	a, nfs := onShare(t)
+	nfs.Close()
+	result := make(chan resources.Result, 1)
+	go func() { result <- a.Execute(t.Context(), order("reload copy")) }()
+	select {
+	case got := <-result:
+		t.Fatalf("it gave up at once: %+v", got)
+	case <-time.After(attributeCache + 2*askEvery):
+	}
+	back, err := net.Listen("tcp", nfs.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer back.Close()
+	if got := <-result; got.Code != resources.OK {
+		t.Errorf("got %+v", got)
 	}
 }
 
