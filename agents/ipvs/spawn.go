@@ -92,7 +92,10 @@ func (i instance) killIfHung(ctx context.Context) error {
 	patience, cancel := context.WithTimeout(ctx, i.halfTime(ctx))
 	defer cancel()
 	_, err = i.ask(patience, control.Request{Do: control.Show})
-	if err == nil || ctx.Err() != nil {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil { // no time is left for a successor
 		return err
 	}
 	if !h.End(ctx, proc.Step{Signal: unix.SIGKILL}) {

@@ -156,7 +156,8 @@ func (a Agent) stopServer(ctx context.Context, op resources.Op) resources.Result
 	if !silent {
 		return <-done
 	}
-	defer s.keepAborting(ctx)()
+	endAborting := s.keepAborting(ctx)
+	defer endAborting()
 	_ = process.Kill(stopping) // the agent finds what is left
 	if res := <-done; !res.Failed(op) {
 		return res

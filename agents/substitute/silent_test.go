@@ -81,7 +81,10 @@ type asking struct {
 
 func (s *asking) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if op.Action == resources.ActionStop {
-		script := map[bool]string{false: "exec sleep 30", true: "true"}[s.asked]
+		script := "exec sleep 30"
+		if s.asked {
+			script = "true"
+		}
 		s.asked = true
 		exit, err := process.Run(ctx, process.Command{Path: "/bin/sh", Args: []string{"-c", script}})
 		if err != nil || exit.Code != 0 {

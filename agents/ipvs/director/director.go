@@ -386,7 +386,8 @@ func (s *service) dead(v server) bool {
 	return slices.ContainsFunc(Checks(v.Real), func(c check.Check) bool {
 		st := s.in.Checks[c.Key()]
 		failing := st.Verdict == check.Down && st.Streak == 0
-		return failing && !st.Slow && !st.Checked.Before(panicEnded)
+		duringPanic := st.Checked.Before(panicEnded)
+		return failing && !st.Slow && !duringPanic
 	})
 }
 

@@ -107,7 +107,8 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 func TestFarmWithSeparateRoles(t *testing.T) {
 	m := farmMachines(t, "nginx")
 	for _, name := range []string{"w1", "w2", "p1", "p2", "d1", "d2"} {
-		m.add(name).Nice = 3 // the pair has most of the work
+		n := m.add(name)
+		n.Nice = 3 // the pair has most of the work
 	}
 	m.DetectWithin = m.Lab.DetectWithin(10 * time.Second) // four machines share a processor, and each heartbeat costs them all
 	m.boot("rm /usr/sbin/apache2" + offline + sparing)
