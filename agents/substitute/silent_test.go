@@ -76,7 +76,7 @@ func TestReloadFailsWhileTheServerIsSilent(t *testing.T) {
 // asking is a server whose stop first runs a program, as nginx's does to find its files. The first of these programs is slow.
 type asking struct {
 	server
-	asked bool
+	asked, killed bool
 }
 
 func (s *asking) Execute(ctx context.Context, op resources.Op) resources.Result {
@@ -88,6 +88,7 @@ func (s *asking) Execute(ctx context.Context, op resources.Op) resources.Result 
 		s.asked = true
 		exit, err := process.Run(ctx, process.Command{Path: "/bin/sh", Args: []string{"-c", script}})
 		if err != nil || exit.Code != 0 {
+			s.killed = true
 			return resources.Result{Code: resources.ErrGeneric, Reason: "its program was killed"}
 		}
 	}
@@ -104,10 +105,13 @@ func TestStopSurvivesItsOwnKill(t *testing.T) {
 		if got := a.Execute(ctx, op); got.Code != resources.OK {
 			t.Fatalf("start: %+v", got)
 		}
-		time.AfterFunc(askEvery, func() { nfs.Close() })
+		time.AfterFunc(time.Second, func() { nfs.Close() }) // when the program runs
 		op.Action = resources.ActionStop
 		if got := a.Execute(ctx, op); got.Code != want || s.running != stuck {
 			t.Errorf("stuck %v: got %+v, and running is %v", stuck, got, s.running)
+		}
+		if !s.killed {
+			t.Errorf("stuck %v: nothing was killed although the share was silent", stuck)
 		}
 	}
 }

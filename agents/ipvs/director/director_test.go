@@ -318,11 +318,15 @@ func TestSlowServerKeepsItsConnections(t *testing.T) {
 	s := newSite(t, "virtual tcp 192.0.2.10:80; real 10.0.0.1; real 10.0.0.2; real 10.0.0.3; real 10.0.0.4 on-failure=remove")
 	s.say(check.Up, ".1", ".2", ".3", ".4")
 	s.want("1=1 2=1 3=1 4=1")
-	for key := range s.in.Checks {
-		s.in.Checks[key] = check.Status{Verdict: check.Down, Slow: true, Since: s.in.Now}
+	allAreSlow := func() {
+		for key := range s.in.Checks {
+			s.in.Checks[key] = check.Status{Verdict: check.Down, Slow: true, Since: epoch, Checked: s.in.Now}
+		}
 	}
+	allAreSlow()
 	s.want("1=1 2=1 3=1 4=1") // all are slow, and the time in panic mode does not count
 	s.in.Now = s.in.Now.Add(time.Hour)
+	allAreSlow()
 	s.say(check.Up, ".1")
 	s.want("1=1 2=0 3=0")
 	s.say(check.Down, ".3")
