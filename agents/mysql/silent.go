@@ -75,7 +75,7 @@ func (s server) readTable(ctx context.Context) error {
 func excused(err error) error {
 	switch {
 	case crowded(err):
-		return silence.TurnedAway(fmt.Errorf(noRoom, err))
+		return silence.NoRoom(fmt.Errorf(noRoom, err))
 	case timedOut(err):
 		return silence.TurnedAway(fmt.Errorf("another client, such as a backup, holds a lock (%w)", err))
 	}

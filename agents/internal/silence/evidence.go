@@ -30,6 +30,7 @@ type evidence struct {
 	runs    map[int]run
 	clients map[uint64]socket // of the last sample
 	peak    int               // the most clients at once
+	door    admissions
 
 	queue    bool // connections waited to be accepted in the last sample
 	turnover bool // a connection has ended, perhaps only because its client gave up
@@ -58,9 +59,12 @@ func (e *evidence) add(now sample, kind Kind) {
 		}
 		e.addRuns(p.threads)
 	}
+	advanced := e.advanced(clients, kind)
+	finished := e.finished(now, clients)
+	e.door.add(clients, advanced, now.closed)
 	backend, waits := now.awaited()
 	for f, shown := range map[finding]bool{
-		serving:    e.samples > 0 && e.advanced(now, clients, kind),
+		serving:    e.samples > 0 && (finished || len(advanced) > 0),
 		onStorage:  now.has(inStorage),
 		onServer:   kind != Database && waits,
 		onClients:  kind != Database && now.heldByClients(),
@@ -96,8 +100,8 @@ func (e *evidence) addRuns(threads []thread) {
 	}
 }
 
-// advanced tells whether a client has been served since the last sample. It also notes turnover.
-func (e *evidence) advanced(now sample, clients map[uint64]socket, kind Kind) bool {
+// finished tells whether the server has finished with a client since the last sample. It also notes turnover.
+func (e *evidence) finished(now sample, clients map[uint64]socket) bool {
 	for id := range e.clients {
 		if _, open := clients[id]; open {
 			continue
@@ -107,6 +111,12 @@ func (e *evidence) advanced(now sample, clients map[uint64]socket, kind Kind) bo
 			return true
 		}
 	}
+	return false
+}
+
+// advanced returns the connections on which a client has been served since the last sample.
+func (e evidence) advanced(clients map[uint64]socket, kind Kind) map[uint64]bool {
+	found := map[uint64]bool{}
 	for id, c := range clients {
 		before, known := e.clients[id]
 		mayBeGreeting := kind == Database && !known
@@ -114,10 +124,10 @@ func (e *evidence) advanced(now sample, clients map[uint64]socket, kind Kind) bo
 		streamed := c.written > before.written+chatter
 		onlyHandshake := !known && c.turn == thisEnd
 		if (replied || streamed) && !mayBeGreeting && !onlyHandshake {
-			return true
+			found[id] = true
 		}
 	}
-	return false
+	return found
 }
 
 func (e evidence) finding() finding {

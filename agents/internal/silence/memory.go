@@ -39,7 +39,7 @@ func (s Server) recall(about topic, now time.Time) (past episode) {
 
 func (s Server) remember(about topic, past, now episode) {
 	if !reflect.DeepEqual(past, now) {
-		text, _ := json.Marshal(now) // it has only numbers and times
+		text, _ := json.Marshal(now) // it has only numbers, flags and times
 		s.write(s.episodeFile(about), text)
 	}
 }

@@ -55,9 +55,15 @@ type Question func(context.Context) error
 var ErrHung = errors.New("the server is hung")
 
 // TurnedAway marks an answer in which the server itself says that it is busy.
-func TurnedAway(why error) error { return turnedAway{why} }
+func TurnedAway(why error) error { return turnedAway{error: why} }
 
-type turnedAway struct{ error }
+// NoRoom is like [TurnedAway] for a server that says that it takes no more clients.
+func NoRoom(why error) error { return turnedAway{error: why, noRoom: true} }
+
+type turnedAway struct {
+	error
+	noRoom bool
+}
 
 const (
 	// Brief is the silence after which a server is reported as busy, and the round of a unit.
@@ -94,6 +100,7 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 	began := time.Now()
 	past := s.recall(about, began)
 	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), episode: past}
+	r.seen = past.nextRound()
 	answer := r.await(ctx, ask)
 	defer func() { s.remember(about, past, r.episode) }()
 	refusal, refused := errors.AsType[turnedAway](answer)
@@ -107,7 +114,7 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 		return answer
 	}
 	c := circumstances{
-		kind: s.Kind, about: about, firm: s.Firm || s.Dir == "", refusal: refusal.error,
+		kind: s.Kind, about: about, firm: s.Firm || s.Dir == "", refusal: refusal.error, noRoom: refusal.noRoom,
 		spare: s.hasSpare(ctx), began: began, now: time.Now(),
 	}
 	var v verdict

@@ -3,8 +3,6 @@ package silence
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,17 +24,19 @@ const (
 
 // episode is an unbroken series of silent rounds.
 type episode struct {
-	Began, Served, Seen time.Time
-	Clients             []uint64 // the oldest ones at the end of the last round
-	Peak                int
+	Began, Seen time.Time
+	Served      time.Time // when any client last made progress
+	Admitted    time.Time // when a new client last got in
+	Roster      roster    // at the end of the last round
+	Peak        int
 
 	// These outlast the episode.
 	Doubted   time.Time // when the server last failed in doubt
 	Announced bool
 }
 
-// clientsKept is enough to notice progress between two rounds.
-const clientsKept = 256
+// nextRound is the evidence with which a round begins.
+func (s episode) nextRound() evidence { return evidence{door: admissions{roster: s.Roster}} }
 
 func (s episode) ended() episode { return episode{Doubted: s.Doubted, Announced: s.Announced} }
 
@@ -46,11 +46,13 @@ type circumstances struct {
 	about       topic
 	firm, spare bool
 	refusal     error // the server's own word that it is busy
+	noRoom      bool  // that word is that it takes no more clients
 	began, now  time.Time
 }
 
 type verdict struct {
 	busy   resources.Busy // "" if the server is hung
+	lapse  string         // what a stalled server has not done
 	reason string
 }
 
@@ -61,7 +63,8 @@ func (v verdict) err() error {
 	case resources.BusySlow:
 		return ocferr.Busyf(v.busy, "the server is busy: %s", v.reason)
 	case resources.BusyStalled:
-		return ocferr.Busyf(v.busy, "the server is busy, and has served nobody for more than %v: %s", stalledAfter, v.reason)
+		return ocferr.Busyf(v.busy, "the server is busy, and has %s for more than %v: %s",
+			v.lapse, stalledAfter, v.reason)
 	}
 	return fmt.Errorf("%w: it does not answer, and %s", ErrHung, v.reason)
 }
@@ -70,9 +73,13 @@ func (v verdict) err() error {
 func judge(e evidence, past episode, c circumstances) (verdict, episode) {
 	f := e.finding()
 	s := past.extended(e, c)
+	shutOut := c.now.Sub(s.Admitted) > stalledAfter
 	reason := f.words(e.backend)
-	if c.refusal != nil {
+	switch {
+	case c.refusal != nil:
 		reason = c.refusal.Error()
+	case shutOut && f == serving:
+		reason = "it is serving only its earlier clients, and may be full or deadlocked"
 	}
 	if c.refusal == nil && c.kind != Watched && fails(f, e, s, c) {
 		if f.doubtful() {
@@ -83,10 +90,13 @@ func judge(e evidence, past episode, c circumstances) (verdict, episode) {
 	if e.queue && s.Peak > 0 {
 		reason += fmt.Sprintf("; new connections queue behind the %d that it has taken%s", s.Peak, limitOf(e.program))
 	}
-	if c.now.Sub(s.Served) > stalledAfter {
-		return verdict{resources.BusyStalled, reason}, s
+	switch {
+	case c.now.Sub(s.Served) > stalledAfter:
+		return verdict{busy: resources.BusyStalled, lapse: "served nobody", reason: reason}, s
+	case shutOut:
+		return verdict{busy: resources.BusyStalled, lapse: "admitted no new client", reason: reason}, s
 	}
-	return verdict{resources.BusySlow, reason}, s
+	return verdict{busy: resources.BusySlow, reason: reason}, s
 }
 
 // extended adds a round to an episode.
@@ -95,14 +105,20 @@ func (s episode) extended(e evidence, c circumstances) episode {
 		s.Began = c.began
 		s.Served = c.began
 	}
+	if s.Admitted.IsZero() { // also in an episode that an earlier release has begun
+		s.Admitted = c.began
+	}
 	full := e.queue || c.refusal != nil && c.kind == Database
-	oneLeft := e.turnover || slices.ContainsFunc(s.Clients, func(id uint64) bool { return e.clients[id].cookie != id })
-	if e.finding() == serving || full && oneLeft {
+	if e.finding() == serving || full && e.door.left {
 		s.Served = c.now
+	}
+	questionGotIn := c.refusal != nil && !c.noRoom
+	if questionGotIn || e.door.admitted(full) {
+		s.Admitted = c.now
 	}
 	s.Seen = c.now
 	s.Peak = max(s.Peak, e.peak)
-	s.Clients = slices.Sorted(maps.Keys(e.clients))[:min(len(e.clients), clientsKept)]
+	s.Roster = e.door.roster
 	return s
 }
 

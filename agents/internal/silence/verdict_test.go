@@ -1,6 +1,8 @@
 package silence
 
 import (
+	"encoding/json"
+	"errors"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ func showing(f finding, queue bool) evidence {
 	if f != stuck {
 		e.shown[f] = 1
 	}
+	e.door.answered = f == serving
 	return e
 }
 
@@ -53,6 +56,91 @@ func TestEveryPatienceEnds(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyNewClientsPutOffTheCriticalState(t *testing.T) {
+	// n counts the samples, of which there are two a second.
+	stream := func(id, n uint64) socket {
+		return socket{cookie: id, written: (n + 1) << 16, received: 80, turn: otherEnd}
+	}
+	asking := func(id uint64) socket { return socket{cookie: id, received: 80, turn: thisEnd} }
+	answered := func(id uint64) socket { return socket{cookie: id, written: 200, received: 80, turn: otherEnd} }
+	chat := func(n uint64) []socket {
+		return []socket{{cookie: 1, written: 50 * (n + 1), received: n + 1, turn: otherEnd}}
+	}
+	dwindling := func(n uint64) (all []socket) {
+		for id := n / 20; id < 30; id++ {
+			all = append(all, stream(id, n))
+		}
+		return all
+	}
+	busy := errors.New("busy")
+	const never = 0
+	for name, c := range map[string]struct {
+		in       circumstances
+		queue    bool
+		clients  func(n uint64) []socket
+		critical int // in seconds
+	}{
+		"deadlock beside a stream": {critical: 35, clients: func(n uint64) []socket {
+			return []socket{stream(1, n), asking(100 + n)}
+		}},
+		"the same with a page and a spare": {critical: 35, in: circumstances{about: page, firm: true, spare: true},
+			clients: func(n uint64) []socket { return []socket{stream(1, n), asking(100 + n)} }},
+		"the same with handshakes": {critical: 35, clients: func(n uint64) []socket {
+			return []socket{stream(1, n), {cookie: 100 + n/2, written: n % 2 * 4000, received: 80, turn: thisEnd}}
+		}},
+		"a stream that begins late counts once": {critical: 55, clients: func(n uint64) []socket {
+			return []socket{stream(1, n), stream(1+min(n/35, 1), n)}
+		}},
+		"deadlock beside a chat":           {critical: 35, clients: chat},
+		"streams end, and nobody gets in":  {critical: 35, clients: dwindling},
+		"the same while connections queue": {critical: 35, queue: true, clients: dwindling},
+		"all workers send endless downloads": {critical: 35, queue: true, in: circumstances{kind: Pool},
+			clients: func(n uint64) []socket { return []socket{stream(1, n), stream(2, n)} }},
+		"downloads of 20 s follow each other": {clients: func(n uint64) []socket {
+			return []socket{stream(1+n/40, n%40)}
+		}},
+		"requests of 20 s beside a stream": {clients: func(n uint64) []socket {
+			return []socket{stream(1, n), answered(100 + n/40), asking(101 + n/40)}
+		}},
+		"a full pool on a Unix socket": {queue: true, in: circumstances{kind: Pool}, clients: func(n uint64) []socket {
+			return []socket{{cookie: 1 + n/5}}
+		}},
+		"database without room": {critical: 35, clients: chat,
+			in: circumstances{kind: Database, refusal: busy, noRoom: true}},
+		"database with a lock": {in: circumstances{kind: Database, refusal: busy}, clients: chat},
+	} {
+		var s episode
+		critical := never
+		for second := 5; second < 200; second += 5 {
+			e := s.nextRound()
+			for n := uint64(2*second - 10); n < uint64(2*second-2); n++ { // the last second is between the rounds
+				p := process{threads: []thread{{activity: inSocket}}, clients: c.clients(n)}
+				if c.queue {
+					p.threads[0].activity = asleep
+				}
+				e.add(sample{processes: []process{p}, queue: c.queue}, c.in.kind)
+			}
+			c.in.began = time.Unix(int64(second-5), 0)
+			c.in.now = time.Unix(int64(second), 0)
+			v, next := judge(e, s, c.in)
+			if v.hung() {
+				t.Fatalf("%s: after %d s, %v", name, second, v.err())
+			}
+			if v.busy == resources.BusyStalled && critical == never {
+				critical = second
+			}
+			stored, _ := json.Marshal(next)
+			s = episode{}
+			if err := json.Unmarshal(stored, &s); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if critical != c.critical {
+			t.Errorf("%s: critical after %d s, want %d", name, critical, c.critical)
 		}
 	}
 }
