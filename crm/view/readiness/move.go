@@ -93,31 +93,39 @@ func (c *Cluster) instances() map[instance]*status.Resource {
 func serves(r *status.Resource) bool { return !r.Promotable || r.Role == status.RolePromoted }
 
 // outage is the obstacle for primitives that would run nowhere. It is not fatal if they are confined to their node, so that
-// their stop is meant, or if an agent may yet offer another node for a promotion.
+// their stop is meant, if their nodes are all being put in standby, or if an agent may yet offer another node
+// for a promotion.
 func (c *Cluster) outage(lost []*status.Resource, after *Cluster) Obstacle {
 	var names, reasons []string
+	var absent []*status.Node // the nodes that they leave, and those that cannot take over
 	hasStandby, mayBePromoted := false, false
 	for _, r := range lost {
 		names = append(names, c.s.Resources[c.s.Top(r.Index)].ID)
 		for _, name := range c.nodesFor(r) {
 			n, _ := after.s.Node(name)
 			if name == c.s.NameOf(r.Active[0]) {
+				absent = append(absent, n)
 				continue
 			}
 			hasStandby = true
 			if why := unavailable(n); why != "" {
 				reasons = append(reasons, name+" is "+why)
+				absent = append(absent, n)
 			} else if r.Promotable {
 				mayBePromoted = true
 			}
 		}
 	}
 	o := Obstacle{Harmful, list(names) + " would stop, because no other node can take over (" + cmp.Or(list(reasons), `see "crm health"`) + ")"}
-	if hasStandby && !mayBePromoted {
+	allPutInStandby := reasons != nil && !slices.ContainsFunc(absent, notPutInStandby)
+	if hasStandby && !mayBePromoted && !allPutInStandby {
 		o.Weight = Fatal
 	}
 	return o
 }
+
+// notPutInStandby also holds for a node that is in standby only because of a failure.
+func notPutInStandby(n *status.Node) bool { return !cib.True(n.Attributes["standby"]) }
 
 func list(words []string) string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(words))), ", ")

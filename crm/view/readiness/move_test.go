@@ -3,6 +3,8 @@ package readiness
 import (
 	"fmt"
 	"testing"
+
+	"systole/crm/simulate"
 )
 
 func TestForesee(t *testing.T) {
@@ -16,7 +18,7 @@ location never vip -inf: c
 	const leaves = "node 1: a attributes standby=on"
 	for state, want := range map[string]string{
 		"":                                "map[b:[vip]] []",
-		"node 2: b attributes standby=on": "map[] [{fatal vip would stop, because no other node can take over (b is in standby)}]",
+		"node 2: b attributes standby=on": "map[] [{harmful vip would stop, because no other node can take over (b is in standby)}]",
 		"location only vip -inf: b":       `map[] [{harmful vip would stop, because no other node can take over (see "crm health")}]`,
 		"location there vip 200: b":       "map[] []",
 	} {
@@ -29,6 +31,44 @@ location never vip -inf: c
 			if before.Concerns(m, "b")(k, "a") != (state == "") || before.Concerns(m, "c")(k, "a") {
 				t.Errorf("with %q: %v is checked on the wrong nodes", state, k)
 			}
+		}
+	}
+}
+
+func TestOnlyStandbyOfEveryNodeIsAMeantOutage(t *testing.T) {
+	const (
+		site = `primitive vip ocf:systole:IPaddr2 op monitor interval=10s on-fail=standby
+location home vip 100: a
+`
+		a = "node 1: a attributes standby=on\n"
+		b = "node 2: b attributes standby=on\n"
+		c = "node 3: c attributes standby=on\n"
+	)
+	down := []simulate.Change{{Kind: simulate.NodeDown, Value: "c"}}
+	failed := []simulate.Change{{Kind: simulate.Operation, Value: "vip_monitor_10000@c=1"}}
+	for name, test := range map[string]struct {
+		state  string
+		events []simulate.Change
+		change string
+		want   Weight
+	}{
+		"the last node":                 {b + c, nil, a, Harmful},
+		"all at once":                   {"", nil, a + b + c, Harmful},
+		"c was then shut down":          {b + c, down, a, Harmful},
+		"c had failed before":           {b + c, failed, a, Harmful},
+		"c is offline":                  {b, down, a, Fatal},
+		"c is in standby for a failure": {b, failed, a, Fatal},
+		"c is in maintenance":           {b + "node 3: c attributes maintenance=true", nil, a, Fatal},
+		"a ban":                         {b + c, nil, "location cli-ban-vip-on-a vip -inf: a", Fatal},
+	} {
+		before, after := running(t, site+test.state, ""), running(t, site+test.state, test.change)
+		was, _, err := simulate.Inject(before.s.Source, test.events, before.s.Now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		is := was.WithChildren(after.s.Source.Child("configuration"), was.Child("status"))
+		if _, got := Foresee(was, is, before.s.Now); len(got) != 1 || got[0].Weight != test.want {
+			t.Errorf("%s: got %v, want one obstacle that is %s", name, got, test.want)
 		}
 	}
 }
