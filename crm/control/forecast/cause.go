@@ -26,6 +26,7 @@ type search struct {
 	dependencies division.Dependencies // only if it plays
 	allowed      constraints
 	running      map[string]*status.Resource // an instance of each primitive that does its work
+	unmanaged    map[string]*status.Resource // an instance of each primitive that the cluster leaves alone
 	workers      []*status.Node
 	variants     map[variant]constraints
 }
@@ -36,9 +37,14 @@ func newSearch(c *Cluster) *search {
 	if x.plays {
 		x.dependencies = division.Read(c.view)
 	}
+	x.unmanaged = map[string]*status.Resource{}
 	for i := range c.s.Resources {
-		if r := &c.s.Resources[i]; provides(c.s, r) {
+		r := &c.s.Resources[i]
+		if provides(c.s, r) {
 			x.running[r.BaseID] = r
+		}
+		if r.Kind == model.Primitive && !r.Orphan && !r.Managed {
+			x.unmanaged[r.BaseID] = r
 		}
 	}
 	for _, id := range c.s.NodesByName {
@@ -52,7 +58,12 @@ func newSearch(c *Cluster) *search {
 
 // whyUnconfirmed is for a service that would start with proof of the loss.
 func (l *loss) whyUnconfirmed(s *Service) Cause {
-	if l.obstacle.Reason != Unconfirmed || pair.Read(l.view.Options()).Takeover != pair.Addresses {
+	takeover := pair.Read(l.view.Options()).Takeover
+	if l.obstacle.Reason == Unconfirmed && takeover == pair.Everything { // data stays with an unmanaged user
+		users := reached(l.dependencies.Dependents, slices.Concat(s.Resources, s.Needs))
+		return cmp.Or(l.firstUnmanaged(slices.Concat(s.Needs, users)), l.obstacle)
+	}
+	if l.obstacle.Reason != Unconfirmed || takeover != pair.Addresses {
 		return l.obstacle
 	}
 	var unknown string
@@ -79,7 +90,8 @@ func (l *loss) whyUnconfirmed(s *Service) Cause {
 }
 
 // whyHomeless is for primitives that would not start even with proof. Prerequisites come first in the list.
-func (l *loss) whyHomeless(missing []string) Cause {
+func (l *loss) whyHomeless(s *Service) Cause {
+	missing := l.confirmed.lacking(slices.Concat(s.Needs, s.Resources))
 	var found Cause
 	for _, why := range []func(string) Cause{l.barrier, l.unpromotable, l.repelled} {
 		for _, id := range missing {
@@ -94,7 +106,7 @@ func (l *loss) whyHomeless(missing []string) Cause {
 	if l.s.LacksFencing() {
 		return l.obstacle
 	}
-	return Cause{Reason: NoPlace, Subject: missing[0]}
+	return cmp.Or(l.firstUnmanaged(s.Needs), Cause{Reason: NoPlace, Subject: missing[0]})
 }
 
 // barrier is what keeps a primitive from all other nodes; zero if one of them is open to it.
@@ -104,10 +116,10 @@ func (l *loss) barrier(primitive string) Cause {
 	switch {
 	case len(l.workers) == 1:
 		return Cause{Reason: SingleNode}
-	case !r.Managed:
-		return Cause{Reason: Unmanaged, Subject: l.s.Resources[l.s.Top(r.Index)].ID}
 	case len(candidates) == 0:
 		return l.whyNotAllowed(r)
+	case !r.Managed:
+		return l.whyUnmanaged(r)
 	}
 	var first Cause
 	for _, n := range candidates {

@@ -80,6 +80,8 @@ type Cause struct {
 	Subject string `json:"subject,omitempty"`
 	// Node is the node that the reason is about.
 	Node string `json:"node,omitempty"`
+	// Setting is what makes a resource unmanaged, such as "maintenance" or "is-managed".
+	Setting Setting `json:"setting,omitempty"`
 }
 
 // Reason is a kind of cause.
@@ -89,7 +91,6 @@ type Reason string
 const (
 	SingleNode Reason = "single-node" // no other node runs resources
 	Confined   Reason = "confined"    // constraints allow Subject on no other node
-	Unmanaged  Reason = "unmanaged"   // Subject is unmanaged, or in maintenance
 
 	Unconfirmed Reason = "needs-confirmation" // a pair without fencing, or unfenced-takeover=confirm; Subject is what two-node-takeover=addresses leaves behind
 
@@ -104,6 +105,7 @@ const (
 	Offline        Reason = "offline"             // Node
 	Standby        Reason = "standby"             // Node
 	Maintenance    Reason = "maintenance"         // Node
+	Unmanaged      Reason = "unmanaged"           // by Setting; without one, Subject is blocked
 	Banned         Reason = "banned"              // by the temporary constraint Subject
 	Attribute      Reason = "attribute"           // a rule about a transient attribute keeps Subject off Node
 	Failed         Reason = "failed"              // Subject, on Node
@@ -129,7 +131,7 @@ func (r Reason) Verdict() Verdict {
 	switch r {
 	case "":
 		return Ready
-	case SingleNode, Confined, Unmanaged:
+	case SingleNode, Confined:
 		return Stays
 	case Unconfirmed:
 		return Manual

@@ -232,16 +232,97 @@ func TestSummarySaysWhenTheFailoverBegins(t *testing.T) {
 
 func TestActiveNodeInMaintenanceIsAProblem(t *testing.T) {
 	for text, nodes := range map[string]string{addresses: "a b", fenced + "a,b": "a b", "": "a b c"} {
-		root := running(t, nodes, text).Source
-		d := clitext.NewDraft(root.Child("configuration"))
-		if err := d.Load("node 1: a attributes maintenance=true", clitext.LoadUpdate); err != nil {
-			t.Fatal(err)
-		}
-		s := status.Unpack(root.WithChildren(d.Configuration(), root.Child("status")), now)
+		s := reconfigured(t, running(t, nodes, text), "node 1: a attributes maintenance=true")
 		found := health.Find(health.Facts{Status: s, Now: now, Forecast: of(s)})
 		if len(found) != 1 || found[0].Command != "crm node ready a" {
 			t.Errorf("%s, %q: got %v with the forecast %+v", nodes, text, found, of(s))
 		}
+	}
+}
+
+// reconfigured is a cluster whose configuration has just been changed.
+func reconfigured(t *testing.T, s *status.Status, text string) *status.Status {
+	t.Helper()
+	d := clitext.NewDraft(s.Source.Child("configuration"))
+	if err := d.Load(text, clitext.LoadUpdate); err != nil {
+		t.Fatal(err)
+	}
+	return status.Unpack(s.Source.WithChildren(d.Configuration(), s.Source.Child("status")), now)
+}
+
+func TestUnmanagedResourceThatPreventsAFailoverIsAProblem(t *testing.T) {
+	const (
+		app      = "primitive app nginx\n"
+		group    = app + "group site app vip\n"
+		clone    = app + "clone apps app\ncolocation c inf: vip apps\n"
+		ordered  = app + "order o Mandatory: app vip\n"
+		heldVIP  = "primitive vip IPaddr2 meta maintenance=true"
+		looseApp = "primitive app nginx meta is-managed=false"
+		heldApps = "clone apps app meta maintenance=true"
+	)
+	layouts := map[string]string{
+		addresses: "a b", fenced + "a,b\n": "a b", "": "a b c", "property two-node-takeover=everything\n": "a b",
+	}
+	for _, c := range []struct{ text, change, command string }{
+		{"", heldVIP, "crm resource maintenance vip off"},
+		{clone, heldVIP, "crm resource maintenance vip off"},
+		{group, heldVIP, "crm resource maintenance vip off"},
+		{group, looseApp, "crm resource manage app"},
+		{group, "group site app vip meta is-managed=false", "crm resource manage site"},
+		{group, "group site app vip meta maintenance=true", "crm resource maintenance site off"},
+		{app + "colocation c inf: vip app", looseApp, "crm resource manage app"},
+		{ordered, looseApp, "crm resource manage app"},
+		{ordered, "rsc_defaults is-managed=false", "crm configure rsc_defaults rsc-options: is-managed=true"},
+		{group, "rsc_defaults mine: maintenance=true", "crm configure rsc_defaults mine: maintenance=false"},
+		{group, "rsc_defaults rule date lt 2028-01-01 maintenance=true", "crm resource maintenance site off"},
+		{group, "property maintenance-mode=true", "crm configure property maintenance-mode=false"},
+		{group, "node 1: a attributes maintenance=true", "crm node ready a"},
+		{clone, heldApps, ""},
+		{app + "location only app rule -inf: #uname ne a", looseApp, ""},
+		{"primitive app nginx meta target-role=Stopped", looseApp + " target-role=Stopped", ""},
+	} {
+		for layout, nodes := range layouts {
+			s := reconfigured(t, running(t, nodes, layout+c.text), c.change)
+			var commands []string
+			for _, p := range health.Find(health.Facts{Status: s, Now: now, Forecast: of(s)}) {
+				commands = append(commands, p.Command)
+			}
+			if got := strings.Join(commands, "; "); got != c.command {
+				t.Errorf("%q, %q: health advises %q, want %q; %+v", layout+c.text, c.change, got, c.command, of(s))
+			}
+		}
+	}
+}
+
+func TestUnmanagedResourceIsNamedWhereverItIs(t *testing.T) {
+	const data = "property two-node-takeover=everything\nprimitive db mysql\ncolocation c inf: vip db\n"
+	for _, c := range []struct{ nodes, text, change, want string }{
+		{"a b", mirrored, "clone dbs db meta promotable=true maintenance=true", "dbs is in maintenance"},
+		{"a b", data, "primitive job nginx meta is-managed=false\norder o Mandatory: db job", "job is unmanaged"},
+		{"a b c d", "primitive app nginx\nclone apps app meta clone-max=2\ncolocation c inf: vip apps",
+			"location l vip -inf: b\nclone apps app meta clone-max=2 is-managed=false", "apps is unmanaged"},
+		{"a b c", many(200) + "group site r0 vip", "primitive vip IPaddr2 meta is-managed=false", "vip is unmanaged"},
+	} {
+		s := reconfigured(t, running(t, c.nodes, c.text), c.change)
+		blocked := forecast.ByCause(of(s).With(forecast.Blocked))
+		if len(blocked) != 1 || blocked[0].Cause.String() != c.want || !slices.Contains(blocked[0].Stuck, "vip") {
+			t.Errorf("%q: got %+v, want vip to stay because %s", c.change, of(s), c.want)
+		}
+	}
+}
+
+func TestDefaultOfOldClustersIsOverridden(t *testing.T) {
+	root := running(t, "a b c", "").Source
+	configuration := root.Child("configuration")
+	properties := configuration.Child("crm_config")
+	old := cib.New("cluster_property_set", "id", "old").
+		Append(cib.New("nvpair", "id", "o", "name", "is-managed-default", "value", "false"))
+	at := slices.Index(configuration.Children(), properties)
+	configuration = configuration.ReplaceChild(at, properties.Append(old))
+	s := status.Unpack(root.WithChildren(configuration, root.Child("status")), now)
+	advice, found := strings.CutPrefix(of(s).Services[0].Cause.Command(), "crm configure ")
+	if !found || len(of(reconfigured(t, s, advice)).With(forecast.Ready)) != 1 {
+		t.Errorf("the advice %q does not help: %+v", advice, of(s))
 	}
 }
 

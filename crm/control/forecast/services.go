@@ -164,7 +164,7 @@ func (l *loss) follow(s *Service) {
 		l.estimate(s)
 		return
 	}
-	s.Needs = l.prerequisites(s.Resources)
+	s.Needs = reached(l.dependencies.Prerequisites, s.Resources)
 	s.Stuck = l.automatic().lacking(s.Resources)
 	switch {
 	case l.inMaintenance():
@@ -175,7 +175,7 @@ func (l *loss) follow(s *Service) {
 		s.To = l.confirmed[s.Resources[0]][0]
 		s.Cause = l.whyUnconfirmed(s)
 	default:
-		s.Cause = l.whyHomeless(l.confirmed.lacking(slices.Concat(s.Needs, s.Resources)))
+		s.Cause = l.whyHomeless(s)
 	}
 }
 
@@ -200,6 +200,11 @@ func (l *loss) promise(s *Service) {
 // estimate finds what is certain without a plan.
 func (l *loss) estimate(s *Service) {
 	s.Cause = l.barrier(s.Resources[0])
+	for _, id := range s.Resources[1:] {
+		if s.Cause.Reason == "" && l.unmanaged[id] != nil {
+			s.Cause = l.barrier(id)
+		}
+	}
 	if len(l.stages) == 0 {
 		s.Cause = cmp.Or(s.Cause, l.obstacle)
 	}
@@ -210,13 +215,13 @@ func (l *loss) estimate(s *Service) {
 	s.Stuck = s.Resources
 }
 
-// prerequisites returns the other primitives that some depend on.
-func (x *search) prerequisites(primitives []string) []string {
+// reached returns the other primitives to which edges lead from some.
+func reached(edges division.Edges, primitives []string) []string {
 	own := division.IDs{}
 	for _, id := range primitives {
 		own[id] = true
 	}
-	found := x.dependencies.Prerequisites.From(own)
+	found := edges.From(own)
 	maps.DeleteFunc(found, func(id string, _ bool) bool { return own[id] })
 	return slices.Sorted(maps.Keys(found))
 }

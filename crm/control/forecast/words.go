@@ -22,7 +22,7 @@ const pairChoices = "configure a fence device and set stonith-enabled=true, or s
 var wordings = map[Reason]wording{
 	SingleNode:  {clause: "there is no other node to run services"},
 	Confined:    {clause: "constraints keep SUBJECT off the other nodes"},
-	Unmanaged:   {clause: "SUBJECT is unmanaged or in maintenance"},
+	Unmanaged:   {"SUBJECT is unmanaged or in maintenance", "COMMAND shows why.", "crm explain SUBJECT"},
 	Unconfirmed: {clause: "the pair has no fencing"},
 	NoQuorum:    {"the remaining nodes would have no quorum", "Bring back or add a voting node; COMMAND lists them.", "crm cluster status"},
 	Policy: {"no-quorum-policy=SUBJECT lets a lost node keep running, and there is no fencing",
@@ -59,6 +59,22 @@ var wordings = map[Reason]wording{
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
 }
 
+const whenDone = "Run COMMAND when the work is done."
+
+// settingWordings take the place of the wording of [Unmanaged].
+var settingWordings = map[Setting]wording{
+	MetaMaintenance: {"SUBJECT is in maintenance", whenDone, "crm resource maintenance SUBJECT off"},
+	MetaIsManaged:   {"SUBJECT is unmanaged", whenDone, "crm resource manage SUBJECT"},
+	DefaultMaintenance: {"resources are in maintenance by default", whenDone,
+		"crm configure rsc_defaults SUBJECT: maintenance=false"},
+	DefaultIsManaged: {"resources are unmanaged by default", whenDone,
+		"crm configure rsc_defaults SUBJECT: is-managed=true"},
+	IsManagedDefault: {"resources are unmanaged by default", whenDone, "crm configure rsc_defaults is-managed=true"},
+	MaintenanceMode:  {"the cluster is in maintenance", whenDone, "crm configure property maintenance-mode=false"},
+}
+
+func (c Cause) wording() wording { return cmp.Or(settingWordings[c.Setting], wordings[c.Reason]) }
+
 func (c Cause) fill(text string) string {
 	return strings.NewReplacer("SUBJECT", c.Subject, "NODE", cmp.Or(c.Node, "a failed node")).Replace(text)
 }
@@ -68,15 +84,15 @@ func (c Cause) String() string {
 	if c.Reason == Unconfirmed && c.Subject != "" {
 		c.Reason = UnknownService
 	}
-	return c.fill(cmp.Or(wordings[c.Reason].clause, string(c.Reason))) // a later release may have more reasons
+	return c.fill(cmp.Or(c.wording().clause, string(c.Reason))) // a later release may have more reasons
 }
 
 // Command is the one that the remedy recommends; "" if there is none.
-func (c Cause) Command() string { return c.fill(wordings[c.Reason].command) }
+func (c Cause) Command() string { return c.fill(c.wording().command) }
 
 // Remedy says in sentences what to do for a service that is blocked.
 func (c Cause) Remedy() string {
-	w := wordings[c.Reason]
+	w := c.wording()
 	return c.fill(strings.Replace(w.remedy, "COMMAND", `"`+w.command+`"`, 1))
 }
 

@@ -41,6 +41,8 @@ func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
 		return p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced
 	case forecast.Offline:
 		return (p.Kind == problem.NodeOffline || p.Kind == problem.Unfenced) && p.Subject == g.Cause.Node
+	case forecast.Unmanaged:
+		return p.Kind == problem.Maintenance && g.Cause.Setting == forecast.MaintenanceMode
 	case forecast.Banned:
 		return p.Kind == problem.Moved && sameResources
 	case forecast.Failed, forecast.DeviceFailed:
@@ -59,7 +61,7 @@ func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
 
 func (c *cluster) handlingOf(cause forecast.Cause) problem.Handling {
 	switch cause.Reason {
-	case forecast.Standby, forecast.Maintenance, forecast.Banned:
+	case forecast.Standby, forecast.Maintenance, forecast.Unmanaged, forecast.Banned:
 		return problem.Deliberate
 	case forecast.Joining, forecast.Offline, forecast.NoQuorum: // a node is on its way in or out; one that is gone has its own problem
 		return problem.Recovering
