@@ -29,7 +29,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	configure                more configuration, not acted on yet
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it; settle-later does so after a minute
-//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a, done web_stop_0@a=0
+//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
 //	     [last-failed=(RESOURCE,ACTION,NODE)]
 //	calm                     the headline and the services of a cluster without problems
@@ -137,7 +137,8 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 	case "op":
 		return reported(t, root, value, resources.StatusDone)
 	case "pending":
-		return reported(t, root, value+"=193", resources.StatusPending)
+		op, progress, _ := strings.Cut(value, " ")
+		return reported(t, root, op+"=193 "+progress, resources.StatusPending)
 	}
 	kinds := map[string]simulate.ChangeKind{"done": simulate.Operation, "fail": simulate.NodeFail, "down": simulate.NodeDown, "quorum": simulate.Quorum}
 	root, _, err := simulate.Inject(root, []simulate.Change{{Kind: kinds[kind], Value: value}}, now)

@@ -109,9 +109,6 @@ func (o outage) down(v *service) {
 		recovering(&p)
 		p.Summary += ", and is being started"
 		p.Cause = o.describeAll(failed)
-		if r.Progress != "" {
-			p.Cause = sentences(p.Cause, "The start is "+r.Progress)
-		}
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
@@ -124,6 +121,9 @@ func (o outage) down(v *service) {
 		p.Cause = sentences("The device will start again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
 		failed = o.stuck(&p, r, failed)
+	}
+	if starts {
+		o.adviseOnLongStart(&p, v)
 	}
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
