@@ -11,6 +11,7 @@ import (
 	"systole/agents/check/probe"
 	"systole/agents/vip"
 	"systole/crm/control/pair"
+	"systole/crm/node/ethernet"
 )
 
 // wire is how a machine of a pair asks its real networks (pairloop.Wire).
@@ -61,4 +62,14 @@ func (wire) Has(host string) bool {
 		subnet, ok := a.(*net.IPNet)
 		return ok && subnet.IP.Equal(net.ParseIP(host))
 	})
+}
+
+func (wire) Cabling(device string) pair.Cabling {
+	return pair.Cabling{Cable: ethernet.Cable(device), Own: ethernet.Addresses(device)}
+}
+
+func (wire) Broadcast(device string, beacon []byte) error { return ethernet.Broadcast(device, beacon) }
+
+func (wire) Listen(ctx context.Context, take func(mac string, beacon []byte)) error {
+	return ethernet.Listen(ctx, take)
 }

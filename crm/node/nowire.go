@@ -20,6 +20,13 @@ func (noWire) Announce(map[string]string)                   {}
 func (noWire) Ping(context.Context, string) bool            { return false }
 func (noWire) Resolve(context.Context, pair.Neighbour) bool { return false }
 
+func (noWire) Cabling(string) pair.Cabling    { return pair.Cabling{} }
+func (noWire) Broadcast(string, []byte) error { return errors.ErrUnsupported }
+func (noWire) Listen(ctx context.Context, _ func(string, []byte)) error {
+	<-ctx.Done()
+	return nil
+}
+
 // Attachment names a device, because a machine without any would count as unplugged.
 func (noWire) Attachment(map[string]string, []string) pair.Attachment {
 	return pair.Attachment{Device: "unknown"}

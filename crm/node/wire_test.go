@@ -49,6 +49,13 @@ func (w testWire) Attachment(_ map[string]string, hosts []string) pair.Attachmen
 	return pair.Attachment{Device: "eth0", Down: w.n.noCarrier.Load(), Neighbours: hosts}
 }
 
+func (testWire) Cabling(device string) pair.Cabling { return pair.Cabling{Cable: device} }
+func (testWire) Broadcast(string, []byte) error     { return nil }
+func (testWire) Listen(ctx context.Context, _ func(string, []byte)) error {
+	<-ctx.Done()
+	return nil
+}
+
 func (w testWire) Resolve(context.Context, pair.Neighbour) bool { return !w.n.offside() }
 func (w testWire) Has(host string) bool                         { return w.n.name == "a" && host == addressOfA }
 func (w testWire) Announce(map[string]string)                   { w.n.announced.Add(1) }

@@ -26,6 +26,7 @@ type Options struct {
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
+	lan       bool       // a pair has addresses on two networks, whatever the seed
 	story     story      // happens in place of the faults, the clients and the administrator
 	mode      *mode      // nil takes one by the seed
 	deadlines *deadlines // nil draws them
@@ -182,6 +183,7 @@ func newCluster(o Options) *cluster {
 		c.mode, all = *cmp.Or(o.mode, &modes[o.Seed/3%uint64(len(modes))]), append(all, third)
 		c.opts.Time = cmp.Or(o.Time, 30*time.Second)
 		c.world.takeover = c.takeover
+		c.world.hasLAN = o.drawLAN()
 		c.world.note("seeds with a pair")
 	}
 	c.opts.Time = cmp.Or(c.opts.Time, time.Minute)

@@ -45,6 +45,7 @@ const (
 	allDisks      fault = "all disks broken"
 	cloned        fault = "a copy of a member"
 	stricter      fault = "a stricter policy after the end of a lease"
+	lanPulled     fault = "LAN cable pulled"
 	offside       fault = "cut off from the clients"
 	deadCard      fault = "cut off from the peer and the clients"
 	clientsBack   fault = "the clients' network healed"
@@ -73,7 +74,7 @@ var faultWeights = []struct {
 	{powerCut, 4}, {blackout, 1}, {daemonKill, 2}, {longKill, 1}, {quickKill, 4}, {planned, 2}, {isolation, 4}, {oneWay, 4}, {partition, 3}, {healing, 10},
 	{weather, 4}, {hungDisk, 3}, {slowDisk, 2}, {agents, 2}, {devices, 2}, {handOver, 2}, {restartVoters, 4}, {lateAnswer, 2}, {slowVote, 2}, {lostSilence, 3}, {lateOrder, 2}, {lostMove, 2}, {lostSource, 2},
 	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
-	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
+	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4}, {lanPulled, 6},
 	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
 	{hiccup, 12}, {hiccupOfAll, 3}, {flapping, 2}, {slowStops, 2}, {falseStatus, 2},
 	{staysOff, 2}, {hibernation, 3},
@@ -118,6 +119,8 @@ func (c *cluster) knows(f fault) bool {
 		return c.links > 1 && c.takeover == pair.Nothing
 	case offside, deadCard, clientsBack, orderly, cablesPulled, switchReboot, divided, pingsDropped, deafness, nodeWork:
 		return c.paired()
+	case lanPulled:
+		return c.paired() && c.world.hasLAN
 	case hibernation:
 		return c.fencing && c.device() == hypervisor
 	case deviceDelay, falseStatus, staysOff:
@@ -191,6 +194,8 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim.cutOff()
 	case cablesPulled:
 		victim.pullCables()
+	case lanPulled:
+		victim.pullLAN()
 	case switchReboot:
 		c.rebootSwitch(time.Duration(c.rng.IntN(7000))*time.Millisecond, c.rng.IntN(2) == 0)
 	case divided:

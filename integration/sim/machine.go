@@ -48,6 +48,7 @@ type machine struct {
 	dataStops int // how often something other than an address has stopped or was demoted
 	excuse    excuse
 	noCarrier bool
+	lan       lanPort
 	jammed    bool // its disks cannot be stopped
 	shot      shot // the last one that has cut its power
 	hitAt     time.Time

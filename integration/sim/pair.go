@@ -87,14 +87,14 @@ func (c *cluster) plugAll() {
 	defer c.world.mu.Unlock()
 	c.world.divided, c.world.dropsPings = false, false
 	for _, m := range c.machines {
-		m.offside, m.noCarrier = false, false
+		m.offside, m.noCarrier, m.lan.pulled = false, false, false
 	}
 }
 
 // answering lists the machines that answer for an address on the clients' network. The caller holds the lock.
 func (w *world) answering(t thing) (all []*machine) {
 	for name := range w.uses[t] {
-		if m := w.machines[name]; w.heard(t, m) && !m.offside && !w.divided {
+		if m := w.machines[name]; w.heard(t, m) && m.passesFrames(w.deviceOf(t.name)) {
 			all = append(all, m)
 		}
 	}

@@ -46,6 +46,14 @@ var pairStories = map[string]Options{
 	"the gateway drops pings":         {Nodes: 2, mode: addressesAndGateway, story: gatewayDropsPings(activeOne, activeOne)},
 	"node maintenance":                {Nodes: 2, mode: withEverything, story: nodeMaintenance(activeOne, activeOne)},
 
+	"the active one loses its LAN":   {Nodes: 2, lan: true, mode: addressesAndGateway, story: lostLAN(activeOne, activeOne)},
+	"the idle one loses its LAN":     {Nodes: 2, lan: true, mode: withAddresses, story: lostLAN(activeOne, idleOne)},
+	"data follows the LAN":           {Nodes: 2, lan: true, mode: withEverything, story: lostLAN(idleOne, activeOne)},
+	"the one without LAN is fenced":  {Nodes: 2, lan: true, Links: 1, mode: withFencing, story: lostLAN(activeOne, activeOne)},
+	"the LAN's switch fails":         {Nodes: 2, lan: true, mode: withAddresses, story: lanSwitchFails(activeOne)},
+	"the idle one dies on crossover": {Nodes: 2, lan: true, mode: withEverything, story: crossoverLAN(activeOne, idleOne)},
+	"the busy one dies on crossover": {Nodes: 2, lan: true, mode: withAddresses, story: crossoverLAN(activeOne, activeOne)},
+
 	"the first to leave boots first": {Nodes: 2, mode: withAddresses, story: bothShutDown(activeOne, false)},
 	"the last to leave boots first":  {Nodes: 2, mode: withAddresses, story: bothShutDown(activeOne, true)},
 	"a stop fails in a shutdown":     {Nodes: 2, mode: &mode{}, story: failedShutdown(activeOne)},

@@ -41,6 +41,12 @@ func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
 		all = append(all, switchReboots(dc, either), deafActive(dc), gatewayDropsPings(dc, victim))
 		finds = append(finds, latePort)
 	}
+	if c.world.hasLAN {
+		all = append(all, lostLAN(dc, victim), crossoverLAN(dc, victim))
+	}
+	if c.world.hasLAN && !c.fencing {
+		all = append(all, lanSwitchFails(dc))
+	}
 	if c.fencing {
 		all = append(all, failedStop(dc), fenceRace(dc, victim, time.Duration(c.rng.IntN(8))*time.Second))
 	} else {

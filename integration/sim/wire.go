@@ -49,14 +49,17 @@ func (x wire) Ping(ctx context.Context, _ string) bool {
 	return wait(ctx, time.Millisecond)
 }
 
-func (x wire) Attachment(_ map[string]string, hosts []string) pair.Attachment {
+func (x wire) Attachment(params map[string]string, hosts []string) pair.Attachment {
 	w := x.m.c.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.deviceOf(params[param[address]]) == lanDevice {
+		return pair.Attachment{Device: lanDevice, Down: x.m.noCarrier || x.m.lan.pulled}
+	}
 	if !w.noRouter {
 		hosts = append([]string{"router"}, hosts...)
 	}
-	return pair.Attachment{Device: "eth0", Down: x.m.noCarrier, Neighbours: hosts}
+	return pair.Attachment{Device: mainDevice, Down: x.m.noCarrier, Neighbours: hosts}
 }
 
 func (x wire) Resolve(ctx context.Context, _ pair.Neighbour) bool {
@@ -65,4 +68,38 @@ func (x wire) Resolve(ctx context.Context, _ pair.Neighbour) bool {
 	offside := x.m.offside
 	w.mu.Unlock()
 	return !offside && wait(ctx, time.Millisecond)
+}
+
+func (wire) Cabling(device string) pair.Cabling { return pair.Cabling{Cable: device} }
+
+func (x wire) Broadcast(device string, beacon []byte) error {
+	w := x.m.c.world
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, name := range x.m.c.names() {
+		if m := w.machines[name]; m != x.m && x.m.passesFrames(device) && m.passesFrames(device) {
+			select {
+			case m.lan.frames <- frame{x.m.name, beacon}:
+			default:
+			}
+		}
+	}
+	return nil
+}
+
+func (x wire) Listen(ctx context.Context, take func(mac string, beacon []byte)) error {
+	frames := make(chan frame, 8)
+	w := x.m.c.world
+	w.mu.Lock()
+	x.m.lan.frames = frames
+	w.mu.Unlock()
+	for x.m.awake(ctx) {
+		select {
+		case f := <-frames:
+			take(f.from, f.payload)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
 }

@@ -34,6 +34,7 @@ type world struct {
 
 	divided, dropsPings bool // faults of the clients' network
 	noRouter            bool // it has none
+	hasLAN              bool // some addresses are on a second network
 
 	parts *parts // nil before their story
 

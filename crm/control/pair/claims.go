@@ -35,6 +35,10 @@ type Card struct {
 	Holds []string `json:"holds"`
 	// Proxied are the virtual IPs for which it has seen the network answer.
 	Proxied []string `json:"proxied"`
+	// Spares has its own address on the network of some virtual IPs, for a further link.
+	Spares map[string]string `json:"spares,omitempty"`
+	// WantsBeacon asks for one, as a test of the networks that carry no link.
+	WantsBeacon bool `json:"wants_beacon,omitempty"`
 }
 
 // Segment is what a machine has learned about its network while the two were together. It is kept on the disk, and never changed in place.
@@ -47,6 +51,8 @@ type Segment struct {
 	Current bool `json:"-"`
 	// Own has this machine's MAC addresses: one of its devices may answer another.
 	Own []string `json:"-"`
+	// Beacons has those from which the peer's beacons have come. It may have got a device since its last card.
+	Beacons []string `json:"-"`
 }
 
 // mostProxies is how many are remembered for one address.
@@ -76,7 +82,20 @@ func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	return g, proxied
 }
 
-func (g Segment) isPeer(mac string) bool { return slices.Contains(g.Peer, mac) }
+// mostBeacons is how many senders are remembered.
+const mostBeacons = 16
+
+// Recognise takes the sender of one of the peer's beacons.
+func (g Segment) Recognise(mac string) Segment {
+	if !g.isPeer(mac) {
+		g.Beacons = append([]string{mac}, g.Beacons[:min(len(g.Beacons), mostBeacons-1)]...)
+	}
+	return g
+}
+
+func (g Segment) isPeer(mac string) bool {
+	return slices.Contains(g.Peer, mac) || slices.Contains(g.Beacons, mac)
+}
 
 func (g Segment) withProxy(ip, mac string) Segment {
 	known := g.Proxies[ip]

@@ -14,6 +14,8 @@ type Duties struct {
 	Survey, Precheck bool
 	// Ping asks for [Ping].
 	Ping bool
+	// Beacon asks for broadcasting [Decision.Beacon].
+	Beacon bool
 	// Fence asks for one attempt to fence the peer, and for calling it off when it is no longer set.
 	Fence bool
 	// AskPower asks for [Power].
@@ -39,6 +41,7 @@ func (s State) Duties(f Facts) Duties {
 		Withhold: s == Listening || (s.leads() && !f.Compared),
 		Survey:   s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
 		Ping:     s.needsSoloRideOut(f),
+		Beacon:   f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
 		Precheck: s == Together,
 		Fence:    s.mayFence(f) && f.Due,
 		Meet:     (s.Apart() || s == Meeting) && f.Contact == InTouch,

@@ -84,6 +84,8 @@ type Facts struct {
 	Withdrawn bool
 	// Outclaimed says that somebody else answers for an address of this machine, which must give way.
 	Outclaimed bool
+	// Outdone says that the peer has the better networks, GivesWay that it is to have the addresses (rule P24).
+	Outdone, GivesWay bool
 	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).
 	Limit Limit
 	// Stops and PeerStops keep the two from sharing a log (rule P19). The peer's count only while it is heard.
@@ -134,11 +136,13 @@ func (f Facts) peerIsOut() bool {
 	return f.Contact == Silent || (f.Contact == OneWay && f.Peer == Isolated)
 }
 
+// connected says that this machine could serve clients.
+func (f Facts) connected() bool { return f.TieBreaker == Answered && !f.NoCarrier }
+
 // MayTake is rule P7.
 func (f Facts) MayTake() bool {
-	connected := f.TieBreaker == Answered && !f.NoCarrier
 	vacant := f.Addresses == Unanswered || f.Without == AskTheWire
-	return f.Takeover > Nothing && f.peerIsOut() && connected && vacant
+	return f.Takeover > Nothing && f.peerIsOut() && f.connected() && vacant
 }
 
 // mayResume is rule P11. Of two only voters that hear each other, one is overruled first.

@@ -46,6 +46,7 @@ type Observation struct {
 	Disowned       bool
 	Survey         Survey
 	Ping           Ping
+	Sighting       Sighting
 	// Precheck is what the third hosts answered while the two were together.
 	Precheck Survey
 
@@ -96,6 +97,8 @@ type Decision struct {
 	// Waited is History.Waited if the machine goes alone now. Shared is the new History.Shared.
 	Waited time.Duration
 	Shared uint64
+	// Beacon is for [Duties.Beacon].
+	Beacon Beacon
 	// Pulse is the one to send, before [Detector.Next] has numbered it.
 	Pulse Pulse
 }
@@ -143,6 +146,7 @@ type Machine struct {
 	parting      parting
 	takeover     takeover
 	soloRideOut  soloRideOut
+	comparison   comparison
 	reachability reachabilityMeter
 	flapping     flapping
 	verdicts     Verdicts
@@ -190,6 +194,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	m.soloRideOut.follow(elapsed, was, o, f, *m.timing)
 	f.Spared = (m.takeover.spared(o) || m.soloRideOut.holds) && !f.Withdrawn
 	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
+	m.comparison.judge(elapsed, was, m.takeover.bound(o, *m.timing), o, &f, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
@@ -214,11 +219,13 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
 	m.verdicts.Reachability = m.reachability.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
 	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
-	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls && !peerIsStopping, o, *m.timing)
+	holdsFire := f.DiskStalls || peerIsStopping || m.comparison.listens()
+	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !holdsFire, o.asRacer(f), *m.timing)
 
 	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
 	d.TurnLasts = m.race.turn
+	d.Beacon = m.comparison.beacon(ripe, o, f)
 	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
 	d.Duties.Force = m.takeover.forces(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)

@@ -16,20 +16,22 @@ type mutant struct {
 }
 
 const (
-	inTime   = "crm/control/pair.TestEveryStoryInTime"
-	inOrder  = "crm/control/pair.TestEveryOrderOfEvents"
-	whoFirst = "crm/control/pair.TestWhoFencesWhen"
-	survives = "crm/control/pair.TestWhoSurvives"
-	riding   = "crm/control/pair.TestEveryStoryWithARideOut"
-	hiccups  = "crm/control/pair.TestHiccupsDoNoHarm"
-	fencesAt = "crm/control/pair.TestWhoFencesWhenWithARideOut"
-	onTime   = "crm/control/pair.TestDataIsTakenAtTheDeadline"
-	killsAt  = "crm/control/pair.TestWhenAnIsolatedMachineKills"
-	kills    = "crm/node.TestPairKillsBeforeTheDeadline"
-	hanging  = "crm/control/pair.TestEveryStoryWithDevicesThatHang"
-	migrates = "crm/node.TestPairPartsDuringALiveMigration"
-	holds    = "crm/control/pair.TestWhichHoldsABranchTakes"
-	begins   = "crm/control/pair.TestAttemptBeginsOnlyWithTimeToFinish"
+	inTime      = "crm/control/pair.TestEveryStoryInTime"
+	inOrder     = "crm/control/pair.TestEveryOrderOfEvents"
+	whoFirst    = "crm/control/pair.TestWhoFencesWhen"
+	survives    = "crm/control/pair.TestWhoSurvives"
+	riding      = "crm/control/pair.TestEveryStoryWithARideOut"
+	hiccups     = "crm/control/pair.TestHiccupsDoNoHarm"
+	fencesAt    = "crm/control/pair.TestWhoFencesWhenWithARideOut"
+	onTime      = "crm/control/pair.TestDataIsTakenAtTheDeadline"
+	killsAt     = "crm/control/pair.TestWhenAnIsolatedMachineKills"
+	kills       = "crm/node.TestPairKillsBeforeTheDeadline"
+	hanging     = "crm/control/pair.TestEveryStoryWithDevicesThatHang"
+	migrates    = "crm/node.TestPairPartsDuringALiveMigration"
+	holds       = "crm/control/pair.TestWhichHoldsABranchTakes"
+	onTwo       = "crm/control/pair.TestWhoServesOnTwoNetworks"
+	twoNetworks = "crm/control/pair.TestEveryStoryOnTwoNetworks"
+	begins      = "crm/control/pair.TestAttemptBeginsOnlyWithTimeToFinish"
 )
 
 const (
@@ -73,6 +75,15 @@ var mutants = []mutant{
 	{"maintenance does not count", "settings.go", "s.Takeover = Nothing\n\treturn s", "return s", inTime},
 	{"the last machine gives up", "takeover.go", "k.outlasted || o.Heard", "o.Heard", "crm/control/pair.TestLastMachineOutlastsItsGateway"},
 	{"an unplugged machine keeps its data", "takeover.go", " && o.Survey.Neighbour == Answered", "", inTime},
+
+	{"networks: nobody gives way", "state.go", "f.GivesWay, ", "", onTwo},
+	{"networks: the same loss counts", "beacon.go", " && b.Lacks != lacks", "", "crm/control/pair.TestWhoGivesWay"},
+	{"networks: any loss of the peer is better", "beacon.go", "b.Lacks&^lacks == 0 && ", "", "crm/control/pair.TestWhoGivesWay"},
+	{"networks: an old beacon counts", "comparison.go", "its.recent() && its.Ready", "its.Ready", "crm/control/pair.TestWhoGivesWay"},
+	{"networks: a carrier counts at once", "comparison.go", " && c.mended.over()", "", onTwo},
+	{"networks: data comes back at once", "comparison.go", "&& f.Takeover == Everything:", "&& false:", twoNetworks},
+	{"networks: an outdone machine fences", "comparison.go", " || f.Outdone", "", onTwo},
+	{"networks: it fences before it listens", "machine.go", " || m.comparison.listens()", "", onTwo},
 
 	{"old proof is trusted", "state.go", "s == Listening && !f.mayResume()", "false", inTime},
 	{"a removal is not heeded", "state.go", "case f.Disowned:", "case false:", "crm/control/pair.TestOusted"},

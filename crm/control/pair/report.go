@@ -23,6 +23,8 @@ type Report struct {
 	Own string
 	// Proxied names the virtual IPs that the network answers for, as one text.
 	Proxied string
+	// Exposure is what one cable would cut off while the two are together.
+	Exposure Exposure
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
@@ -180,6 +182,9 @@ func (r Report) Sentence() string {
 		text = "%[1]s has broken off contact so that %[2]s takes over, because %[1]s keeps dropping off the network. Check its cable, switch port and host."
 	case r.whoStops() != "":
 		text = r.whoStops()
+	case s == Yielded && f.GivesWay:
+		text = "%[1]s has lost contact with %[2]s, and the network of a virtual IP. It has stopped " + takes[f.Takeover] +
+			", so that %[2]s can take over. Check the cables of %[1]s first. " + next
 	case r.TakesIn > 0:
 		if f.RidingOut {
 			text = "%[2]s may still return within ride-out. "

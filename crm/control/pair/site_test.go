@@ -30,6 +30,7 @@ type layout struct {
 	active      int              // the machine that has the site at first
 	rideOut     [2]time.Duration // in each machine's record
 	quick       bool             // the address
+	lan         bool             // the links are on a second network, which has an address too
 }
 
 // port is the state of a machine's network card, which carries all its links.
@@ -60,6 +61,7 @@ type disk struct {
 type host struct {
 	disk
 	port     port
+	noLAN    bool
 	restored bool // its log lacks entries that it once had
 	shot     bool // a device has switched it off
 	session
@@ -72,6 +74,7 @@ type session struct {
 	machine             Machine
 	duties              Duties
 	sent, heard         Pulse
+	beacon              Sighting // the one that it sends
 	talk                Talk
 	proof               Source
 	attempt             time.Duration // for how long it has been fencing
@@ -146,8 +149,10 @@ func (s *site) adjacent() bool { return s.passesFrames(0) && s.passesFrames(1) &
 
 func (s *site) hears(i int) bool {
 	running := s.hosts[i].daemon && s.hosts[1-i].sent.Seq > 0
-	return running && s.adjacent() && s.cutLinks < s.links && s.hosts[i].port != deaf
+	return running && s.adjacent() && s.cutLinks < s.links && s.hosts[i].port != deaf && s.lanWorks()
 }
+
+func (s *site) lanWorks() bool { return !s.hosts[0].noLAN && !s.hosts[1].noLAN }
 
 func (s *site) inTouch() bool { return s.hears(0) && s.hears(1) }
 
@@ -182,6 +187,19 @@ func (s *site) survey(i int) Survey {
 	if s.tieBreaker {
 		v.TieBreaker = answer(s.pings(i))
 	}
+	if s.lan {
+		const onLAN, both = AddressSet(1), AddressSet(3)
+		v.Movable = both
+		switch {
+		case me.port == unplugged:
+			v.Lacks = both
+		case me.noLAN:
+			v.Lacks = onLAN
+		}
+		if me.runs[address] {
+			v.Holds = both &^ v.Lacks
+		}
+	}
 	return v
 }
 
@@ -213,6 +231,9 @@ func (s *site) observe(i int) Observation {
 	}
 	o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span = s.rideOut[i], s.rideOut[1-i]
 	o.Unheard = me.unheard
+	if s.adjacent() {
+		o.Sighting = s.hosts[1-i].beacon
+	}
 	o.Ping.Answered = me.duties.Ping && s.tieBreaker && s.pings(i)
 	if me.duties.AskPower {
 		o.Power = Power{PeerOff: s.saysOff[1-i], SelfOn: !s.saysOff[i]}
@@ -273,6 +294,10 @@ func (s *site) work(i int) {
 		me.heard, me.sent = o.Heard, d.Pulse
 		me.sent.Seq, me.sent.Echo = 1, Stamp{}
 		me.duties, me.armed = d.Duties, d.Duties.Arm
+		me.beacon = Sighting{}
+		if s.lan && d.Duties.Beacon {
+			me.beacon = Sighting{Seen: true, Beacon: d.Beacon}
+		}
 		me.history.Shared = d.Shared
 		me.proof, me.attemptEnded = Nobody, false
 		me.talk = Untried

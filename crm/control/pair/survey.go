@@ -33,6 +33,10 @@ type Survey struct {
 	Masked bool
 	// Received counts the packets that have come in on the uplinks.
 	Received uint64
+	// Lacks are the addresses whose network this machine has lost, Holds those that it runs.
+	Lacks, Holds AddressSet
+	// Movable are those that the peer would take if this machine gave way; see [Taker.Movable].
+	Movable AddressSet
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }
@@ -48,6 +52,9 @@ type Attachment struct {
 	// Received is the device's count of incoming packets.
 	Received uint64
 }
+
+// Works says whether an address could be started there.
+func (a Attachment) Works() bool { return a.Device != "" && !a.Down }
 
 // Uplinks are the attachments by which a machine serves its clients. A cable that leads only to the peer is not among them.
 type Uplinks []Attachment

@@ -25,6 +25,7 @@ func setPort(p port) func(*site, int) { return func(s *site, i int) { s.hosts[i]
 
 func (s *site) mend() {
 	s.hosts[0].port, s.hosts[1].port = forwarding, forwarding
+	s.hosts[0].noLAN, s.hosts[1].noLAN = false, false
 	s.cutLinks, s.segregated = 0, false
 	s.gatewayMute, s.devicesFail = false, false
 }

@@ -85,6 +85,8 @@ type Partner struct {
 	tieBreakers []string
 	prechecked  prechecked
 	learned     learned
+	station     station
+	cables      cables
 	news
 
 	loop
@@ -98,6 +100,7 @@ type news struct {
 	talk     pair.Talk
 	survey   pair.Survey
 	pinged   time.Duration // see keepPinging; 0 for never
+	sighted  sighted
 	power    pair.Power
 	tail     *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt   uint64
@@ -319,6 +322,7 @@ func (p *Partner) report() pair.Report {
 	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.learned.text,
 		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.lastPrecheck().TieBreaker == pair.Unanswered}
 	r.TakesIn = pair.WholeSeconds(p.decision.TakesIn)
+	r.Exposure = p.exposure()
 	if slices.Contains(p.tieBreakers, p.prechecked.own) { // the option may have been corrected since the last check
 		r.Own = p.prechecked.own
 	}

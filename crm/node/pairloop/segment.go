@@ -25,6 +25,7 @@ type learned struct {
 	segment pair.Segment
 	proxied []string // pair.Card.Proxied
 	text    string   // pair.Report.Proxied
+	card    pair.Card
 }
 
 // Card answers the peer's request.
@@ -39,6 +40,8 @@ func (p *Partner) Card() pair.Card {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.Proxied = p.learned.proxied
+	c.Spares = p.cables.spares
+	c.WantsBeacon = p.cables.unheard > 0
 	return c
 }
 
@@ -114,8 +117,28 @@ func (p *Partner) meetCard(ctx context.Context, peer string) pair.Card {
 	if err != nil {
 		return pair.Card{}
 	}
-	p.tell(ctx, func() { p.learned.segment = p.learned.segment.Meet(theirs) })
+	p.tell(ctx, func() {
+		p.learned.segment = p.learned.segment.Meet(theirs)
+		p.learned.card = theirs
+	})
 	return theirs
+}
+
+// followCard asks for the peer's card after each change of the CIB. An address may have started on a device that the
+// last card lacks, and its answers would pass for a proxy's.
+func (p *Partner) followCard(ctx context.Context, peer string) {
+	for {
+		changed := p.cfg.Store.Snapshot().Next
+		p.meetCard(ctx, peer)
+		if !wake.Sleep(ctx, probePause) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // learnAddress asks only for an address that is up, because a probe would fail the duplicate detection of a start.

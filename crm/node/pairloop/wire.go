@@ -36,25 +36,30 @@ type Wire interface {
 	Ping(ctx context.Context, host string) bool
 	// Has says whether a host's address is on this machine.
 	Has(host string) bool
+	// Cabling describes a device.
+	Cabling(device string) pair.Cabling
+	// Broadcast sends a beacon to all hosts that a device reaches directly.
+	Broadcast(device string, beacon []byte) error
+	// Listen calls take with each beacon that arrives on any device, and with its sender's MAC address, until ctx ends.
+	Listen(ctx context.Context, take func(mac string, beacon []byte)) error
 }
 
 // address is an address resource of the cluster.
 type address struct {
+	id          string
 	params      map[string]string
 	here, peers bool
 }
 
-// addresses lists those that should run on one machine.
+// addresses lists those that should run on one machine, in the order of the configuration.
 func (p *Partner) addresses(peer string) (all []address) {
-	p.mu.Lock()
-	c := p.view(p.cfg.Store.Snapshot())
-	p.mu.Unlock()
+	c := p.Known(p.cfg.Store.Snapshot()).CIB
 	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
 	for _, r := range v.Resources() {
 		_, cloned := v.Cloned(r)
 		if r.Kind == model.Primitive && risk.Of(r.Agent()) == risk.Address && !cloned && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			here := slices.ContainsFunc(p.cfg.Executor.Active(), func(a *executor.Active) bool { return a.ID == r.ID })
-			all = append(all, address{v.Params(r, v.Node(p.cfg.Name)), here, slices.Contains(there, r.ID)})
+			all = append(all, address{r.ID, v.Params(r, v.Node(p.cfg.Name)), here, slices.Contains(there, r.ID)})
 		}
 	}
 	return all
@@ -66,8 +71,8 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 	tieBreakers := settings.TieBreakers
 	grace := firstGrace
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
-		uplinks, neighbours := p.uplinks(p.addresses(peer), tieBreakers)
-		resolved := p.resolve(ctx, neighbours, grace)
+		before := p.attach(p.addresses(peer), tieBreakers)
+		resolved := p.resolve(ctx, before.neighbours(), grace)
 		tieBreaker := p.ping(ctx, tieBreakers) // first, because silence for an address means nothing without a network
 		addresses := p.addresses(peer)
 		g := p.segment()
@@ -75,13 +80,18 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 		s := g.Judge(probes, settings.Takeover)
 		s.TieBreaker = tieBreaker
 		s.Neighbour = resolved()
-		after, _ := p.uplinks(addresses, nil)
-		s.NoCarrier = uplinks.NoCarrier() || after.NoCarrier()
-		s.Received = after.Received()
+		after := p.attach(addresses, nil)
+		s.NoCarrier = before.uplinks().NoCarrier() || after.uplinks().NoCarrier()
+		s.Received = after.uplinks().Received()
+		s.Lacks, s.Holds = after.lacksAndHolds()
+		if s.Lacks != 0 {
+			s.Movable = p.movable(addresses, pair.Taker{Name: peer, Reach: settings.Takeover})
+		}
 		grace = t.DetectWithin / 2
 		p.tell(ctx, func() {
 			p.cfg.Wire.SetProxies(g.Excused(probes, settings.Takeover))
 			p.survey = s
+			p.station = after.station(p.cfg.Name, peer)
 		})
 		if !wake.Sleep(ctx, pause) {
 			return
@@ -92,16 +102,31 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 // firstGrace is how long the first survey waits for a neighbour: no longer than for a vacant address.
 const firstGrace = 20 * time.Millisecond
 
-// uplinks looks at this machine's devices, and sends nothing.
-func (p *Partner) uplinks(addresses []address, tieBreakers []string) (pair.Uplinks, []pair.Neighbour) {
-	var all []pair.Attachment
-	var virtual []string
+// attachments is how this machine is connected to the networks of the cluster's addresses.
+type attachments struct {
+	addresses    []address
+	each         []pair.Attachment // in the same order
+	defaultRoute pair.Attachment
+}
+
+// attach looks at this machine's devices, and sends nothing.
+func (p *Partner) attach(addresses []address, tieBreakers []string) attachments {
+	at := attachments{addresses: addresses, defaultRoute: p.cfg.Wire.Attachment(nil, tieBreakers)}
 	for _, a := range addresses {
-		all = append(all, p.cfg.Wire.Attachment(a.params, tieBreakers))
-		virtual = append(virtual, a.params["ip"])
+		at.each = append(at.each, p.cfg.Wire.Attachment(a.params, tieBreakers))
 	}
-	u := pair.ChooseUplinks(all, p.cfg.Wire.Attachment(nil, tieBreakers))
-	return u, u.Neighbours(virtual)
+	return at
+}
+
+func (at attachments) uplinks() pair.Uplinks { return pair.ChooseUplinks(at.each, at.defaultRoute) }
+
+func (at attachments) neighbours() []pair.Neighbour { return at.uplinks().Neighbours(at.virtual()) }
+
+func (at attachments) virtual() (ips []string) {
+	for _, a := range at.addresses {
+		ips = append(ips, a.params["ip"])
+	}
+	return ips
 }
 
 // resolve asks the neighbours in the background until result is called, and at least for grace. The first answer ends it.
@@ -158,8 +183,9 @@ func (p *Partner) precheck(ctx context.Context) {
 		p.mu.Lock()
 		hosts, peer := p.tieBreakers, p.peer
 		p.mu.Unlock()
-		_, neighbours := p.uplinks(p.addresses(peer), hosts)
-		resolved := p.resolve(ctx, neighbours, p.cfg.Timing.DetectWithin)
+		attached := p.attach(p.addresses(peer), hosts)
+		p.checkCables(ctx, peer, attached)
+		resolved := p.resolve(ctx, attached.neighbours(), p.cfg.Timing.DetectWithin)
 		answer, own := p.ping(ctx, hosts), ""
 		if i := slices.IndexFunc(hosts, p.cfg.Wire.Has); i >= 0 {
 			own = hosts[i]

@@ -67,6 +67,7 @@ func Find(f Facts) []problem.Problem {
 	c.separateData()
 	if !c.cutOff {
 		c.failover()
+		c.sharedCable()
 		c.failedDrill()
 		c.outdatedSite()
 		c.siteBackup()

@@ -1,0 +1,122 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/control/division"
+	"systole/crm/control/risk"
+	"systole/crm/effective"
+	"systole/crm/lease"
+)
+
+// This file decides when a machine leaves its addresses to a peer with better networks (rule P24).
+
+// concession is how far a machine has given way since the two parted.
+type concession uint8
+
+const (
+	standsFirm concession = iota
+	givesWay
+	spurned // the peer has not taken the addresses, so it gives way no more
+)
+
+// comparison is what a machine remembers of its networks and of the peer's beacons. Call judge at each step.
+type comparison struct {
+	lacks     AddressSet
+	mended    countdown // until a network that is back counts: the peer's may be about to return too
+	listening countdown // until the peer's first beacon has had time to come
+	outdone   countdown // the last better beacon counts for this long
+	needed    countdown // likewise, the last one that was a reason to give way
+
+	concession concession
+	vacant     time.Duration // for how long nobody has had what it has given up
+}
+
+// judge fills in [Facts.Outdone] and [Facts.GivesWay]. dataWait is how long the machine waits before it takes data.
+func (c *comparison) judge(elapsed time.Duration, was State, dataWait time.Duration, o Observation, f *Facts, t lease.Timing) {
+	s, its := o.Survey, o.Sighting
+	if !s.done() {
+		*c = comparison{}
+		return
+	}
+	c.mended.run(elapsed, c.lacks&^s.Lacks != 0, t.Patience)
+	c.listening.run(elapsed, c.lacks == 0 && s.Lacks != 0 && !s.NoCarrier, 2*BeaconEvery(t))
+	c.lacks = s.Lacks
+
+	better := f.Contact != InTouch && its.recent() && its.Ready && its.betterThan(s.Lacks)
+	rescued := s.Lacks & s.Movable &^ its.Lacks &^ its.Holds
+	c.outdone.run(elapsed, better, t.Patience)
+	c.needed.run(elapsed, better && rescued != 0, t.Patience)
+
+	switch {
+	case c.concession == standsFirm && was.Apart() && !c.needed.over():
+		c.concession = givesWay
+		c.vacant = 0
+	case c.concession == givesWay && f.Takeover == Everything:
+		c.awaitData(elapsed, f.MayTake() && !its.recent(), dataWait)
+	case c.concession == givesWay:
+		c.awaitAddresses(elapsed, s.Holds == 0 && s.Addresses == Unanswered, t.Patience+o.leavesFor())
+	}
+	f.Outdone = !c.outdone.over()
+	f.GivesWay = c.concession == givesWay
+}
+
+// awaitData ends the concession when a peer that had the data would have stopped it.
+func (c *comparison) awaitData(elapsed time.Duration, deserted bool, wait time.Duration) {
+	if c.countVacancy(elapsed, deserted) >= wait && c.needed.over() {
+		c.concession = standsFirm
+	}
+}
+
+// awaitAddresses ends the concession when its reason has gone, or when the peer has had its time.
+func (c *comparison) awaitAddresses(elapsed time.Duration, vacant bool, wait time.Duration) {
+	switch {
+	case c.needed.over():
+		c.concession = standsFirm
+	case c.countVacancy(elapsed, vacant) >= wait:
+		c.concession = spurned
+	}
+}
+
+func (c *comparison) countVacancy(elapsed time.Duration, vacant bool) time.Duration {
+	c.vacant += elapsed
+	if !vacant {
+		c.vacant = 0
+	}
+	return c.vacant
+}
+
+// listens says that the machine must not fence yet, because it may be about to be outdone.
+func (c *comparison) listens() bool { return !c.listening.over() }
+
+// beacon is [Decision.Beacon]. A machine that has taken data is pinned by its own hold, and still ready.
+func (c *comparison) beacon(ripe bool, o Observation, f Facts) Beacon {
+	takes := f.Takeover == Addresses || (f.Armed && (f.Takeover == Everything || f.Fencing))
+	free := (!o.Settings.Pinned || ripe) && !f.GivesWay
+	ready := takes && free && f.peerIsOut() && f.connected() && c.mended.over()
+	return Beacon{Ready: ready, Lacks: o.Survey.Lacks, Holds: o.Survey.Holds}
+}
+
+// asRacer is the observation for the turns, in which a machine that is outdone counts as unplugged.
+func (o Observation) asRacer(f Facts) Observation {
+	o.Survey.NoCarrier = o.Survey.NoCarrier || f.Outdone
+	return o
+}
+
+// Movable returns the primitives that the taker gets if this machine gives way. running are those that run here.
+// There are none if one of those would stay although it is an address, or depends on one that runs.
+func (t Taker) Movable(v *effective.View, running division.IDs) division.IDs {
+	d := readDependencies(v)
+	movable := d.movable(t.Reach, t.Name)
+	addresses := d.Where(func(r effective.Resource) bool {
+		_, cloned := v.Cloned(r)
+		return running[r.ID] && !cloned && risk.Of(r.Agent()) == risk.Address
+	})
+	dependents := d.Dependents.From(addresses)
+	for id := range running {
+		if (addresses[id] || dependents[id]) && !movable[id] {
+			return nil
+		}
+	}
+	return movable
+}

@@ -1,0 +1,78 @@
+// Package ethernet is a pair's access to the local networks below IP: it broadcasts and receives the frames that carry
+// beacons, and says which cable a device depends on. It changes nothing on the machine.
+package ethernet
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// etherType is the first that IEEE 802 reserves for local use, in the byte order of a socket address.
+var etherType = binary.NativeEndian.Uint16([]byte{0x88, 0xb5})
+
+const macLength = 6
+
+func open(protocol uint16) (int, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, int(protocol))
+	if err != nil {
+		return 0, fmt.Errorf("cannot open a raw socket: %w", err)
+	}
+	return fd, nil
+}
+
+// Broadcast sends one frame.
+func Broadcast(device string, payload []byte) error {
+	link, err := net.InterfaceByName(device)
+	if err != nil {
+		return fmt.Errorf("cannot look up device %s: %w", device, err)
+	}
+	if len(link.HardwareAddr) != macLength {
+		return fmt.Errorf("%s is not an Ethernet device", device)
+	}
+	fd, err := open(0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	everybody := [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	to := unix.SockaddrLinklayer{Protocol: etherType, Ifindex: link.Index, Halen: macLength, Addr: everybody}
+	return unix.Sendto(fd, payload, 0, &to)
+}
+
+// Listen calls take with each such frame from any device until ctx ends. The payload may have been padded, and is valid
+// only during the call.
+func Listen(ctx context.Context, take func(mac string, payload []byte)) error {
+	fd, err := open(etherType)
+	if err != nil {
+		return err
+	}
+	socket := os.NewFile(uintptr(fd), "raw socket")
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	conn, err := socket.SyscallConn()
+	buf := make([]byte, 1500)
+	for err == nil {
+		var n int
+		var from unix.Sockaddr
+		var failure error
+		err = conn.Read(func(fd uintptr) bool {
+			n, from, failure = unix.Recvfrom(int(fd), buf, 0)
+			return failure != unix.EAGAIN
+		})
+		if err == nil {
+			err = failure
+		}
+		if sender, ok := from.(*unix.SockaddrLinklayer); ok && err == nil {
+			take(net.HardwareAddr(sender.Addr[:macLength]).String(), buf[:n])
+		}
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}

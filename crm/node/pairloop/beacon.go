@@ -1,0 +1,128 @@
+package pairloop
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/consensus/wake"
+	"systole/crm/control/division"
+	"systole/crm/control/pair"
+	"systole/crm/effective"
+)
+
+// This file sends and hears the beacons (rule P24).
+
+// station is what the beacons need to know of the addresses, as of the last survey or precheck.
+type station struct {
+	own, peers pair.CallSign
+	devices    []string // those to send on
+}
+
+// sighted is the peer's newest beacon.
+type sighted struct {
+	beacon pair.Beacon
+	at     time.Duration // on the clock; 0 for never
+}
+
+// station has no devices if all addresses share one, because there is nothing to compare then.
+func (at attachments) station(self, peer string) station {
+	s := station{own: pair.CallSignOf(self, at.virtual()), peers: pair.CallSignOf(peer, at.virtual())}
+	all := map[string]bool{}
+	for _, a := range at.each {
+		if a.Loopback || all[a.Device] {
+			continue
+		}
+		all[a.Device] = true
+		if a.Works() {
+			s.devices = append(s.devices, a.Device)
+		}
+	}
+	if len(all) < 2 {
+		s.devices = nil
+	}
+	return s
+}
+
+// lacksAndHolds returns these fields of a [pair.Survey].
+func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
+	for i, a := range at.addresses {
+		if !at.each[i].Works() {
+			lacks = lacks.With(i)
+		}
+		if a.here {
+			holds = holds.With(i)
+		}
+	}
+	return lacks, holds
+}
+
+// movable is [pair.Survey.Movable].
+func (p *Partner) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
+	v := effective.Read(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
+	running := division.IDs{}
+	for _, a := range p.cfg.Executor.Active() {
+		if r, configured := v.Resource(a.ID); configured {
+			running[r.ID] = true
+		}
+	}
+	movable := taker.Movable(v, running)
+	for i, a := range addresses {
+		if movable[a.id] {
+			set = set.With(i)
+		}
+	}
+	return set
+}
+
+func (p *Partner) keepBeaconing(ctx context.Context) {
+	for {
+		p.mu.Lock()
+		s, beacon := p.station, p.decision.Beacon
+		p.mu.Unlock()
+		p.broadcast(s, beacon)
+		if !wake.Sleep(ctx, pair.BeaconEvery(p.cfg.Timing)) {
+			return
+		}
+	}
+}
+
+func (p *Partner) broadcast(s station, beacon pair.Beacon) {
+	for _, device := range s.devices {
+		if err := p.cfg.Wire.Broadcast(device, beacon.Encode(s.own)); err != nil {
+			p.cfg.Log.Debug("cannot send a beacon", "dev", device, "err", err)
+		}
+	}
+}
+
+// sendTestBeacon leaves out the devices on the links' cable, which would be gone when it matters.
+func (p *Partner) sendTestBeacon(s station, links []string) {
+	s.devices = slices.DeleteFunc(slices.Clone(s.devices), func(device string) bool {
+		cable := p.cfg.Wire.Cabling(device).Cable
+		return cable != "" && slices.Contains(links, cable)
+	})
+	p.broadcast(s, pair.Beacon{})
+}
+
+func (p *Partner) listenForBeacons(ctx context.Context) {
+	for {
+		if err := p.cfg.Wire.Listen(ctx, p.hearBeacon); err != nil {
+			p.cfg.Log.Debug("cannot listen for beacons", "err", err)
+		}
+		if !wake.Sleep(ctx, precheckEvery) {
+			return
+		}
+	}
+}
+
+func (p *Partner) hearBeacon(mac string, payload []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	beacon, ok := pair.DecodeBeacon(payload, p.station.peers)
+	if !ok || p.station.peers == (pair.CallSign{}) {
+		return
+	}
+	p.sighted = sighted{beacon, p.cfg.Clock()}
+	p.learned.segment = p.learned.segment.Recognise(mac)
+	p.cables.heard, p.cables.unheard = p.station.peers, 0
+}

@@ -1,0 +1,78 @@
+package pairloop
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+
+	"systole/crm/control/pair"
+	"systole/crm/effective"
+)
+
+// This file looks, while the two are together, at the cables of the links and of the addresses, and tests the beacons.
+
+// cables is what checkCables has found.
+type cables struct {
+	exposure pair.Exposure
+	spares   map[string]string // pair.Card.Spares
+	heard    pair.CallSign     // of the last beacon; other addresses need another test
+	unheard  int               // how many checks in a row have wanted a beacon
+}
+
+// patientChecks is how many of those are no trouble: the peer reads the wish, and grants it, at its own pace.
+const patientChecks = 4
+
+// checkCables is part of each precheck.
+func (p *Partner) checkCables(ctx context.Context, peer string, at attachments) {
+	s := at.station(p.cfg.Name, peer)
+	var links []string
+	var placements []pair.Placement
+	if s.devices != nil {
+		links, placements = p.linkCables(peer, at.defaultRoute), p.placements(at)
+	}
+	exposure, spares := pair.Expose(links, placements), pair.Spares(placements, at.virtual())
+	var wanted bool
+	p.tell(ctx, func() {
+		p.station = s
+		p.cables.exposure, p.cables.spares = exposure, spares
+		p.cables.unheard++
+		if exposure.Cable == "" || p.cables.heard == s.peers {
+			p.cables.unheard = 0
+		}
+		wanted = p.learned.card.WantsBeacon
+	})
+	if wanted {
+		p.sendTestBeacon(s, links)
+	}
+}
+
+// linkCables returns the cable of each link. One that leaves the local networks is taken to follow the default route.
+func (p *Partner) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
+	for _, link := range p.cfg.Fabric.Peer(peer).Links {
+		far, _ := netip.ParseAddrPort(link.Addr) // no device leads to an invalid one
+		direct := p.cfg.Wire.Attachment(map[string]string{"ip": far.Addr().WithZone("").String()}, nil)
+		all = append(all, p.cfg.Wire.Cabling(cmp.Or(far.Addr().Zone(), direct.Device, defaultRoute.Device)).Cable)
+	}
+	return all
+}
+
+// placements has the first address of each device, leaving out those that stay without a carrier.
+func (p *Partner) placements(at attachments) (all []pair.Placement) {
+	seen := map[string]bool{}
+	for i, a := range at.each {
+		params := at.addresses[i].params
+		if a.Works() && !a.Loopback && !seen[a.Device] && effective.TruthOr(params["link_check"], true) {
+			seen[a.Device] = true
+			all = append(all, pair.Placement{IP: params["ip"], Cabling: p.cfg.Wire.Cabling(a.Device)})
+		}
+	}
+	return all
+}
+
+// exposure is [pair.Report.Exposure]. It needs the lock.
+func (p *Partner) exposure() pair.Exposure {
+	e := p.cables.exposure
+	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.card.Spares[e.Kept]
+	e.Deaf = p.cables.unheard > patientChecks
+	return e
+}
