@@ -14,6 +14,8 @@ import (
 type Cabling struct {
 	// Cable is the device with the one cable that this one depends on; "" if there is none, as in a bond.
 	Cable string
+	// Private says that the peer cannot ask for an address there, so that one keeps nobody from taking over.
+	Private bool
 	// Own are the device's addresses.
 	Own []netip.Prefix
 }
@@ -71,7 +73,7 @@ func Expose(links []string, placements []Placement) Exposure {
 		return Exposure{}
 	}
 	lost := slices.IndexFunc(placements, func(p Placement) bool { return p.Cable == cables[0] })
-	kept := slices.IndexFunc(placements, func(p Placement) bool { return p.Cable != cables[0] })
+	kept := slices.IndexFunc(placements, func(p Placement) bool { return p.Cable != cables[0] && !p.Private })
 	if lost < 0 || kept < 0 {
 		return Exposure{}
 	}
@@ -97,7 +99,7 @@ func (r Report) Impasse(v *effective.View) Impasse {
 		return NoImpasse
 	case !s.Fencing && s.Takeover == Nothing:
 		return NeedsProof
-	case !s.Fencing && Taker{Name: r.Peer, Reach: s.Takeover}.Movable(v, enabled(v)) == nil:
+	case !s.Fencing && tied(v, s.Takeover):
 		return Tied
 	case r.Exposure.Deaf:
 		return NoBeacons
@@ -105,14 +107,16 @@ func (r Report) Impasse(v *effective.View) Impasse {
 	return NoImpasse
 }
 
-// enabled returns the primitives that may be running. Maintenance is left out, because it is reported as such.
-func enabled(v *effective.View) ids {
-	all := ids{}
+// tied leaves bans and maintenance aside, because another link would not overcome them.
+func tied(v *effective.View, reach Reach) bool {
+	d := readDependencies(v)
+	enabled := ids{}
 	for _, r := range v.Resources() {
 		stopped := effective.TargetRole(v.Meta(r)) == effective.RoleStopped
 		if r.Kind == model.Primitive && !stopped && managed(v, r) {
-			all[r.ID] = true
+			enabled[r.ID] = true
 		}
 	}
-	return all
+	const anyNode = ""
+	return d.strands(enabled, d.movable(reach, anyNode))
 }

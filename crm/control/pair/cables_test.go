@@ -22,6 +22,7 @@ func TestExposure(t *testing.T) {
 		"one link on the LAN":       {[]string{"eth0"}, gateway, exposed},
 		"two links on one cable":    {[]string{"eth0", "eth0"}, gateway, exposed},
 		"the other is on a bond":    {[]string{"eth0"}, []Placement{on("wan", ""), on("lan", "eth0")}, exposed},
+		"the other is on a tunnel":  {[]string{"eth0"}, []Placement{{"vpn", Cabling{Private: true}}, on("lan", "eth0")}, Exposure{}},
 		"a link on each":            {[]string{"eth0", "eth1"}, gateway, Exposure{}},
 		"a cable of its own":        {[]string{"eth2"}, gateway, Exposure{}},
 		"the link is on a bond":     {[]string{""}, []Placement{on("wan", "eth1"), on("lan", "")}, Exposure{}},
@@ -64,6 +65,7 @@ func TestWhatMovesWhenAMachineGivesWay(t *testing.T) {
 		{"group g app vip", "vip app", Addresses, ""},
 		{"group g app vip", "vip app", Everything, "app lan vip"},
 		{"location only vip -inf: b", "vip", Addresses, ""},
+		{"group g vip lan\nlocation only g rule -inf: #uname eq b", "vip", Everything, ""},
 		{"group g vip lan", "vip", Nothing, ""},
 	} {
 		v := effective.Read(onPaper(t, "a", "primitive lan IPaddr2\n"+c.config).Root(), paperTime)

@@ -103,20 +103,31 @@ func (o Observation) asRacer(f Facts) Observation {
 	return o
 }
 
-// Movable returns the primitives that the taker gets if this machine gives way. running are those that run here.
-// There are none if one of those would stay although it is an address, or depends on one that runs.
+// Movable returns the primitives that the taker would start if this machine gave way. running are those that run here.
+// There are none if giving way would only do harm.
 func (t Taker) Movable(v *effective.View, running division.IDs) division.IDs {
 	d := readDependencies(v)
-	movable := d.movable(t.Reach, t.Name)
+	taker := []effective.Attributes{v.Node(t.Name)}
+	banned := d.Where(func(r effective.Resource) bool { return len(v.Bans(r, taker)) > 0 })
+	withBanned, within := d.Colocated.From(banned), d.movable(t.Reach, t.Name)
+	movable := d.Where(func(r effective.Resource) bool { return within[r.ID] && !banned[r.ID] && !withBanned[r.ID] })
+	if d.strands(running, movable) {
+		return nil
+	}
+	return movable
+}
+
+// strands says whether something runs that cannot move, although it is an address or depends on one that runs.
+func (d dependencies) strands(running, movable ids) bool {
 	addresses := d.Where(func(r effective.Resource) bool {
-		_, cloned := v.Cloned(r)
+		_, cloned := d.View.Cloned(r)
 		return running[r.ID] && !cloned && risk.Of(r.Agent()) == risk.Address
 	})
 	dependents := d.Dependents.From(addresses)
 	for id := range running {
 		if (addresses[id] || dependents[id]) && !movable[id] {
-			return nil
+			return true
 		}
 	}
-	return movable
+	return false
 }

@@ -47,6 +47,15 @@ func below(all []netlink.Link, link netlink.Link) (lower []netlink.Link) {
 	return lower
 }
 
+// Private says that a device leads to no Ethernet that other machines share.
+func Private(device string) bool {
+	link, err := netlink.LinkByName(device)
+	if err != nil {
+		return true
+	}
+	return len(link.Attrs().HardwareAddr) != macLength || link.Type() == "dummy" || link.Type() == "tuntap"
+}
+
 // Addresses returns those of a device that another machine could use as a link.
 func Addresses(device string) (own []netip.Prefix) {
 	link, err := netlink.LinkByName(device)

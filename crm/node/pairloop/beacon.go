@@ -57,9 +57,14 @@ func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 	return lacks, holds
 }
 
-// movable is [pair.Survey.Movable].
+// movable is [pair.Survey.Movable]. It reads the log, because a branch may have dropped the peer's attributes.
 func (p *Partner) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
-	v := effective.Read(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
+	c, _, err := p.cfg.Store.Tail()
+	if err != nil {
+		p.cfg.Log.Debug("cannot find out what the peer could take over", "err", err)
+		return 0
+	}
+	v := effective.Read(c.Root(), time.Now())
 	running := division.IDs{}
 	for _, a := range p.cfg.Executor.Active() {
 		if r, configured := v.Resource(a.ID); configured {
