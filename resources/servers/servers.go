@@ -79,7 +79,11 @@ type Listing struct {
 
 // Lookup finds a server by the name of a unit, an init script or a program. It allows for what packagers add to a name:
 // "postgresql@15-main.service", "php8.2-fpm", "rh-nginx118-nginx".
-func Lookup(name string) (Server, bool) {
+func Lookup(name string) (Server, bool) { return find(Matcher(name)) }
+
+// Matcher returns the test by which [Lookup] compares a name with each known one. Released editions of crm/control/risk
+// depend on it, so it must keep its answers.
+func Matcher(name string) func(known string) bool {
 	name = strings.TrimSuffix(strings.TrimSuffix(name, ".service"), ".socket")
 	name, _, _ = strings.Cut(name, "@")
 	name = withoutCollection(name)
@@ -87,7 +91,7 @@ func Lookup(name string) (Server, bool) {
 	for _, suffix := range []string{"-server", ".server", "-superserver", "-stack"} {
 		stem = strings.TrimSuffix(stem, suffix)
 	}
-	return find(func(known string) bool { return name == known || isRelease(stem, known) })
+	return func(known string) bool { return name == known || isRelease(stem, known) }
 }
 
 // Named finds a server by exactly one of its names, as the type of an OCF agent is.

@@ -1,6 +1,7 @@
 package servers
 
-// This file has the table, which docs/operating/servers.md repeats. If a name gets another Risk, crm/control/risk needs a new edition.
+// This file has the table, which docs/operating/servers.md repeats. If a name gains, loses or changes its Risk,
+// crm/control/risk needs a new edition; see its DESIGN.md.
 
 type list = []string
 

@@ -1,8 +1,6 @@
 package risk
 
 import (
-	"cmp"
-
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/effective"
@@ -17,16 +15,8 @@ type Edition int
 // The editions.
 const (
 	first  Edition = 0 // up to release 1.1.0, which records none
-	Newest Edition = 1
+	Newest Edition = 1 // raise it with the first change to the kinds after a release
 )
-
-// firstKinds are the servers of the first edition. They must never change.
-var firstKinds = map[string]Kind{
-	"nginx": None, "httpd": None, "apache": None,
-	"php-fpm": Clients, "haproxy": Clients, "apache2": Clients, "squid": Clients, "keepalived": Clients,
-	"mysql": Data, "mysqld": Data, "mysql.server": Data, "mariadb": Data, "pgsql": Data, "postgresql": Data, "oracle": Data, "db2": Data,
-	"redis": Data, "redis-server": Data, "mongod": Data, "slapd": Data, "nfsserver": Data, "nfs-server": Data, "nfs-kernel-server": Data,
-}
 
 // Common returns the newest edition that every node knows which has ever joined.
 func Common(root *cib.Element) Edition {
@@ -41,10 +31,19 @@ func Common(root *cib.Element) Edition {
 
 // Agreed is the kind of an agent in the [Common] edition. Whatever two nodes must decide alike goes by it.
 func Agreed(v *effective.View, id resources.AgentID) Kind {
-	newest := Of(id)
-	earlier := cmp.Or(ofAgent(id), firstKinds[plainName(id)])
-	if earlier != newest && Common(v.Config.Source) == first {
-		return earlier
+	kind := Newest.kindOf(id)
+	for e := first; e < Newest; e++ {
+		if e.kindOf(id) != kind { // only then is it worth reading the nodes' records
+			return Common(v.Config.Source).kindOf(id)
+		}
 	}
-	return newest
+	return kind
+}
+
+// kindOf answers for a released edition as that release did, whatever today's tables say.
+func (e Edition) kindOf(id resources.AgentID) Kind {
+	if int(e) >= len(released) {
+		return Of(id)
+	}
+	return released[max(e, first)].kindOf(id)
 }

@@ -121,9 +121,4 @@ func TestNewNamesCountOnceAllNodesKnowThem(t *testing.T) {
 			t.Errorf("beside the edition %q: got %v", edition, got)
 		}
 	}
-	for name, kind := range firstKinds {
-		if got := Of(resources.AgentID{Class: resources.ClassSystemd, Type: name}); got != kind && name != "apache2" {
-			t.Errorf("%s has changed from the kind %d to %d", name, kind, got)
-		}
-	}
 }

@@ -1,0 +1,79 @@
+package risk
+
+import (
+	"slices"
+	"strings"
+
+	"systole/resources"
+	"systole/resources/servers"
+)
+
+// This file has the kinds as each released edition knew them. Add to it, but never change it.
+
+// knowledge is all that one edition knows.
+type knowledge struct {
+	bearable []string // Systole's own agents of the kind [None]
+	exact    names    // by their plain names, in any class
+	servers  names    // units also with what packagers add to a name
+}
+
+// names lists the names of each kind.
+type names [Data + 1][]string
+
+var released = []knowledge{
+	first: {
+		bearable: strings.Fields("ipvs realserver script notify track vrrp"),
+		exact: names{
+			None:    strings.Fields("Dummy Delay Route IPsrcaddr ping pingd ClusterMon MailTo nginx httpd apache"),
+			Address: {"IPaddr2"},
+			Clients: strings.Fields(`IPaddr IPv6addr SendArp Stateful website wordpress exportfs
+				php-fpm haproxy apache2 squid keepalived`),
+			Data: strings.Fields(`Filesystem drbd LVM LVM-activate ZFS Raid1 mdraid iSCSITarget iSCSILogicalUnit
+				galera sybaseASE VirtualDomain Xen nfsserver nfs-server nfs-kernel-server
+				mysql mysqld mysql.server mariadb pgsql postgresql oracle db2 redis redis-server mongod slapd`),
+		},
+	},
+	1: { // release 1.2.0
+		bearable: strings.Fields("ipvs realserver script notify track vrrp relay"),
+		exact: names{
+			None:    strings.Fields("Dummy Delay Route IPsrcaddr ping pingd ClusterMon MailTo"),
+			Address: {"IPaddr2"},
+			Clients: strings.Fields("IPaddr IPv6addr SendArp Stateful website wordpress exportfs"),
+			Data: strings.Fields(`Filesystem drbd LVM LVM-activate ZFS Raid1 mdraid iSCSITarget iSCSILogicalUnit
+				galera sybaseASE VirtualDomain Xen`),
+		},
+		servers: names{
+			None:    strings.Fields("nginx openresty apache2 httpd apache apachectl apache2ctl"),
+			Clients: strings.Fields("haproxy php-fpm squid keepalived"),
+			Data: strings.Fields(`nfs-server nfs-kernel-server nfsserver mariadb mysql mysqld mariadbd percona
+				postgresql postgres postmaster pgsql edb-as postgrespro postgrespro-std postgrespro-ent postgrespro-1c
+				redis-server redis mongod mongodb slapd oracle oracle-xe oracle-free db2`),
+		},
+	},
+}
+
+func (k knowledge) kindOf(id resources.AgentID) Kind {
+	if id.Provider == "systole" && slices.Contains(k.bearable, id.Type) {
+		return None
+	}
+	if kind := k.exact.find(equals(plainName(id))); kind != Unknown {
+		return kind
+	}
+	if id.Class == resources.ClassOCF {
+		return k.servers.find(equals(id.Type))
+	}
+	return k.servers.find(servers.Matcher(id.Type))
+}
+
+func (n names) find(matches func(known string) bool) Kind {
+	for kind, known := range n {
+		if slices.ContainsFunc(known, matches) {
+			return Kind(kind)
+		}
+	}
+	return Unknown
+}
+
+func equals(name string) func(string) bool {
+	return func(known string) bool { return known == name }
+}
