@@ -239,6 +239,53 @@ func TestRepeatedUpdateCopiesNothing(t *testing.T) {
 	}
 }
 
+func TestUpdateComparesAnAddedDirectory(t *testing.T) {
+	const zone = "/var/lib/bind"
+	none, some, more := inspect.Dir{}, inspect.Dir{Files: 1, Bytes: 1 << 10}, inspect.Dir{Files: 2, Bytes: 9 << 10}
+	const add, copies = "dirs=" + pgData + "," + zone, "copy " + zone + " of a"
+	for _, story := range []struct {
+		onA, onB      inspect.Dir
+		changes, want string
+	}{
+		{some, none, add, copies},
+		{none, none, add, copies},
+		{more, some, add, copies},
+		{none, some, add, zone + " has 1 KiB on b, but no files on a; to use the files of b, run crm -w resource move pg b"},
+		{some, more, add, "to use those of a, add from=a"},
+		{more, inspect.Dir{Files: 1, Partial: true}, add, "has more than"},
+		{none, some, "clients=192.0.2.0/24 exports=" + zone, "no files on a"},
+		{none, some, add + ",/etc/postgresql", "no files on a"},
+		{none, some, add + " from=a", copies},
+		{some, none, add + " from=b", "copies only from the active machine"},
+		{some, none, add + " from=c", "not one of the machines"},
+		{some, none, "from=b", "cannot change from"},
+		{some, more, "dirs=" + pgData + "/15", "copy " + pgData + "/15 of a"},
+	} {
+		c := loadedPair(t)
+		for i, dir := range []inspect.Dir{story.onA, story.onB} {
+			c.Machines[i].Dirs[zone], c.Machines[i].Dirs[pgData+"/15"] = dir, dir
+		}
+		c.Machines[0].Dirs["/etc/postgresql"] = more
+		changes := map[string]string{}
+		for word := range strings.FieldsSeq(story.changes) {
+			name, value, _ := strings.Cut(word, "=")
+			changes[name] = value
+		}
+		var w Work
+		u, err := namedService(t, c).Update(*c, "a", changes, today)
+		if err == nil {
+			w, err = u.Plan(*c)
+		}
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = said(w.Before)
+		}
+		if !strings.Contains(got, story.want) {
+			t.Errorf("%+v: got %s", story, got)
+		}
+	}
+}
+
 func TestOnlyTheMachineWithTheDataStarts(t *testing.T) {
 	idle := func(c *Cluster, here string) *Cluster {
 		stopUnits(c)

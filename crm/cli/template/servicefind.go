@@ -86,17 +86,32 @@ func dataOn(m inspect.Machine, dirs []string) (sum inspect.Dir) {
 	return sum
 }
 
+// countOn is how many of some directories exist.
+func countOn(m inspect.Machine, dirs []string) (n int) {
+	for _, dir := range dirs {
+		if _, exists := m.Dirs[dir]; exists {
+			n++
+		}
+	}
+	return n
+}
+
 // findSource takes the machine on which the command was typed, unless the other has more data. A person must then choose, unless this one has none.
 func findSource(c Cluster, v values) string {
-	const noise = 256 // such as a PID file, in bytes
 	here, _ := c.machine(v["nodes_1"])
 	peer, _ := c.machine(v["nodes_2"])
 	if peer.Node == c.Here {
 		here, peer = peer, here
 	}
-	ours, theirs := dataOn(here, v.directories()), dataOn(peer, v.directories())
+	return likelySource(here, peer, v.directories())
+}
+
+// likelySource compares some directories. It returns "" if a person must choose.
+func likelySource(here, peer inspect.Machine, dirs []string) string {
+	const noise = 256 // such as a PID file, in bytes
+	ours, theirs := dataOn(here, dirs), dataOn(peer, dirs)
 	switch {
-	case ours.Files == 0 && (theirs.Files > 0 || len(here.Dirs) < len(peer.Dirs)):
+	case ours.Files == 0 && (theirs.Files > 0 || countOn(here, dirs) < countOn(peer, dirs)):
 		return peer.Node
 	case theirs.Partial || theirs.Bytes > ours.Bytes+noise:
 		return ""

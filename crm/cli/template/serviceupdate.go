@@ -1,6 +1,7 @@
 package template
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 
 func serviceUpdating() *updating {
 	changeable := []string{"units", "dirs", "exports", "clients", "export-options", "address", "interface", "address-first", "port", "check", "mount-options"}
-	return &updating{changeable: changeable, answers: serviceAnswers, plan: serviceWork}
+	return &updating{changeable: changeable, adding: []string{"dirs", "exports"}, answers: serviceAnswers, plan: serviceWork}
 }
 
 func serviceAnswers(t *Template, c Cluster, changes map[string]string) (map[string]string, error) {
@@ -72,6 +73,7 @@ func serviceWork(u Update, c Cluster) (w Work, err error) {
 	units := p.newUnits()
 	p.checkUpdate(u.From, units)
 	p.movable(added, dropped)
+	p.compareAdded(added, mounted, u.source)
 	if mounted == nil {
 		p.refuse("the group %s has none of the template's directories left; use crm configure edit", p.values["group"])
 		return w, p.err()
@@ -94,6 +96,33 @@ func serviceWork(u Update, c Cluster) (w Work, err error) {
 		w.Before = append(w.Before, here.step("copy "+strings.Join(added, ", ")+" of "+here.Node+" to the storage; the originals stay", "copyin.sh"))
 	}
 	return w, p.err()
+}
+
+// compareAdded refuses to copy a directory from this machine if its data seems to be on the other, unless the owner
+// has chosen this one.
+func (p *planner) compareAdded(added, mounted []string, chosen string) {
+	here, _ := p.cluster.machine(p.cluster.Here)
+	peer, _ := p.cluster.machine(p.peerOf(here.Node))
+	usePeers := fmt.Sprintf("to use the files of %s, run crm -w resource move %s %[1]s and crm resource clear %[2]s, "+
+		"and repeat this command there", peer.Node, p.values["group"])
+	switch chosen {
+	case here.Node:
+	case peer.Node:
+		if len(added) > 0 {
+			p.refuse("from: an update copies only from the active machine; %s", usePeers)
+		}
+	case "":
+		for _, dir := range added {
+			dirs := []string{dir}
+			isOnStorage := withinAny(dir, mounted) // the peer has only an outdated original
+			if !isOnStorage && likelySource(here, peer, dirs) != here.Node {
+				p.refuse("%s has %s on %s, but %s on %s; %s; to use those of %[5]s, add from=%[5]s",
+					dir, amount(dataOn(peer, dirs)), peer.Node, amount(dataOn(here, dirs)), here.Node, usePeers)
+			}
+		}
+	default:
+		p.refuse("from: %s is not one of the machines %s", chosen, p.values["nodes"])
+	}
 }
 
 // newUnits are those that the cluster does not run for this service yet.

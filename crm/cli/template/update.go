@@ -18,6 +18,8 @@ import (
 // updating is what a template adds to an update.
 type updating struct {
 	changeable []string // the variables that a running site can change
+	// adding are those that may add data. Beside one of them, from= says whose data is meant.
+	adding []string
 	// answers returns all answers of the updated site.
 	answers func(t *Template, c Cluster, changes map[string]string) (map[string]string, error)
 	// plan returns the work on this machine, or why the update is not possible.
@@ -47,10 +49,13 @@ type Update struct {
 	Next string
 	// follows says that the other machine has been updated.
 	follows bool
+	// source is the machine whose files the owner has chosen for the added directories, or "". It is not saved.
+	source string
 }
 
 // Update plans for a node. changes are the variables that the owner has given; the second machine learns them from the first.
 func (t *Template) Update(c Cluster, node string, changes map[string]string, today string) (Update, error) {
+	source, changes := t.takeSource(changes)
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		if !slices.Contains(t.Changeable(), name) {
 			return Update{}, exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest", name, strings.Join(t.Changeable(), ", "))
@@ -76,12 +81,22 @@ func (t *Template) Update(c Cluster, node string, changes map[string]string, tod
 		return Update{}, err
 	}
 	peer, _ := c.machine(from.peerOf(node))
-	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: t.isActive(here)}
+	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: t.isActive(here), source: source}
 	u.follows = peer.Answers == to.answers.Text
 	if !u.follows && peer.Answers != "" {
 		u.Next = peer.Node
 	}
 	return u, exit.With(exit.Unsatisfied, u.obstacle(peer))
+}
+
+// takeSource separates from= from the changes, if they may add data.
+func (t *Template) takeSource(changes map[string]string) (source string, rest map[string]string) {
+	if !slices.ContainsFunc(t.pair.update.adding, func(name string) bool { return changes[name] != "" }) {
+		return "", changes
+	}
+	rest = maps.Clone(changes)
+	delete(rest, "from")
+	return changes["from"], rest
 }
 
 // activeSign is a directory that exists only on the machine that has the site's storage mounted.
