@@ -62,7 +62,7 @@ func (e endpoint) listen() (net.Listener, error) {
 		config.SetMultipathTCP(false)
 		return config.Listen(context.Background(), "tcp", string(e))
 	}
-	if err := nofollow.MkdirAll(filepath.Dir(string(e)), 0o755); err != nil {
+	if err := makeDir(filepath.Dir(string(e))); err != nil {
 		return nil, err
 	}
 	e.removeIfStale()

@@ -121,6 +121,9 @@ func (i instance) stop(ctx context.Context, c config) error {
 	}
 	for _, e := range c.Listen {
 		e.removeIfStale()
+		if e.isFile() {
+			removeMadeDirs(filepath.Dir(string(e)))
+		}
 	}
 	os.Remove(string(i)) // a stale one does no harm
 	return process.ScopeOf(ctx).End(ctx)

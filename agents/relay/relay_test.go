@@ -80,6 +80,32 @@ func TestClientWaitsForItsServer(t *testing.T) {
 	expect(op, resources.ActionMonitor, resources.NotRunning)
 }
 
+func TestStopRemovesTheDirectoriesThatRelaysHaveMade(t *testing.T) {
+	a := Agent{t.TempDir()}
+	do := func(action resources.Action, name, listen string) {
+		t.Helper()
+		op := resources.Op{Resource: name, Action: action, Params: map[string]string{"listen": a.Dir + listen, "to": "/none"}}
+		if got := a.Execute(t.Context(), op); got.Code != resources.OK {
+			t.Errorf("%s of %s: %+v", action, name, got)
+		}
+	}
+	expect := func(path string, want bool) {
+		t.Helper()
+		if _, err := os.Stat(a.Dir + path); (err == nil) != want {
+			t.Errorf("%s: %v, want that it exists: %v", path, err, want)
+		}
+	}
+	os.Mkdir(a.Dir+"/r", 0o755)
+	do(resources.ActionStart, "one", "/r/a/b/1")
+	do(resources.ActionStart, "two", "/r/a/2")
+	do(resources.ActionStop, "one", "/r/a/b/1")
+	expect("/r/a/b", false)
+	expect("/r/a/2", true)
+	do(resources.ActionStop, "two", "/r/a/2")
+	expect("/r/a", false)
+	expect("/r", true)
+}
+
 func TestOnlyListedClientsAreAdmitted(t *testing.T) {
 	c := must(read(map[string]string{"listen": "/a", "to": "/b", "allow": "192.0.2.1 2001:db8::1"}))
 	for from, want := range map[string]bool{"192.0.2.1:1": true, "[::ffff:192.0.2.1]:1": true, "[2001:db8::1]:1": true, "127.0.0.1:1": true, "192.0.2.2:1": false} {
