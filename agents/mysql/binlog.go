@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"systole/agents/nofollow"
 )
@@ -87,12 +86,11 @@ func ignoreEnd(err error) error {
 
 // cutLog cuts what is not among the kept transactions off the newest binary log, and saves it in a file beside it.
 func (s server) cutLog(set settings, kept gtidSet) (saved string, err error) {
-	index, err := nofollow.ReadFile(s.inData(cmp.Or(set["log-bin-index"], set["log-bin"]+".index")))
+	newest, err := s.newestListed(set.logIndex(s.dialect))
 	if err != nil {
 		return "", err
 	}
-	names := strings.Split(strings.TrimSpace(string(index)), "\n")
-	log, err := nofollow.OpenFile(s.inData(names[len(names)-1]), os.O_RDWR, 0)
+	log, err := nofollow.OpenFile(s.inData(newest), os.O_RDWR, 0)
 	if err != nil {
 		return "", err
 	}

@@ -18,7 +18,7 @@ import (
 const backupTool, streamTool = "mariadb-backup", "mbstream"
 
 // placeOptions may put files that belong to the data outside the data directory, where a seeding would not replace them.
-var placeOptions = []string{"innodb-data-home-dir", "innodb-log-group-home-dir", "innodb-undo-directory", "aria-log-dir-path", "log-bin"}
+var placeOptions = []string{"innodb-data-home-dir", "innodb-log-group-home-dir", "innodb-undo-directory", "aria-log-dir-path"}
 
 // copyable returns the server's kind and release series, or why it can neither give nor take a copy.
 func (r *replica) copyable(ctx context.Context) (series string, err error) {
@@ -26,7 +26,6 @@ func (r *replica) copyable(ctx context.Context) (series string, err error) {
 	if err != nil {
 		return "", err
 	}
-	set["log-bin"] = filepath.Dir(set["log-bin"])
 	for _, name := range placeOptions {
 		if dir := filepath.Clean(set[name]); dir != "." && !same(dir, r.datadir) {
 			return "", fmt.Errorf("%s on %s names another directory than the data directory; remove that setting, or restore a backup of the primary by hand", name, r.op.Node)

@@ -116,9 +116,10 @@ const forever = "4294967295"
 
 // cloneOptions make an instance begin read-only, and confirm nothing for others. With AFTER_SYNC nobody reads what no replica
 // has. A replica hears from its primary every second, and says that it is not connected after eight silent ones, which outlast a hiccup.
+// A launch replaces the name of the binary log with that of the data directory's own.
 var cloneOptions = [...][]option{
 	mariaDB: {
-		{"log-bin", "mysql-bin", advised}, {"relay-log", "relay-bin", advised}, {"log-slave-updates", "ON", always}, {"gtid-strict-mode", "ON", always},
+		{"log-bin", defaultLog, advised}, {"relay-log", "relay-bin", advised}, {"log-slave-updates", "ON", always}, {"gtid-strict-mode", "ON", always},
 		{"sync-binlog", "1", advised}, {"innodb-flush-log-at-trx-commit", "1", advised},
 		{"read-only", "ON", atStart}, {"skip-slave-start", "ON", atStart}, {"slave-net-timeout", "8", advised},
 		{"rpl-semi-sync-master-enabled", "OFF", atStart}, {"rpl-semi-sync-slave-enabled", "OFF", atStart},
@@ -128,7 +129,7 @@ var cloneOptions = [...][]option{
 	},
 	mySQL: {
 		{"plugin-load-add", "semisync_source.so;semisync_replica.so;mysql_clone.so", advised},
-		{"log-bin", "mysql-bin", advised}, {"relay-log", "relay-bin", advised}, {"log-replica-updates", "ON", always},
+		{"log-bin", defaultLog, advised}, {"relay-log", "relay-bin", advised}, {"log-replica-updates", "ON", always},
 		{"gtid-mode", "ON", always}, {"enforce-gtid-consistency", "ON", always}, {"relay-log-recovery", "ON", always},
 		{"sync-binlog", "1", always}, {"innodb-flush-log-at-trx-commit", "1", always}, // what a replica has received, the primary has on its disk
 		{"read-only", "ON", atStart}, {"super-read-only", "ON", atStart}, {"skip-replica-start", "ON", atStart}, {"replica-net-timeout", "8", advised},

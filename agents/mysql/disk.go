@@ -1,7 +1,10 @@
 package mysql
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -16,9 +19,23 @@ import (
 // leastRoom is the free space, in bytes, below which a file system counts as full.
 const leastRoom = 1 << 20
 
-func (s server) full() bool {
-	free, known := room(s.datadir)
-	return known && free < leastRoom
+func (s server) full() bool { return s.fullDir() != "" }
+
+// fullDir is the data directory or that of the binary log, if its file system is full.
+func (s server) fullDir() string {
+	for _, dir := range s.writtenDirs() {
+		if free, known := room(dir); known && free < leastRoom {
+			return dir
+		}
+	}
+	return ""
+}
+
+func (s server) writtenDirs() []string {
+	if record, is := s.readRecord(); is && s.replicated {
+		return slices.Compact([]string{filepath.Clean(s.datadir), filepath.Dir(s.inData(record.Stem))})
+	}
+	return []string{s.datadir}
 }
 
 // room is the free space of a directory's file system, in bytes.
@@ -28,16 +45,21 @@ func room(dir string) (free int64, known bool) {
 	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
 }
 
-// withRoom adds to the result of an operation that the file system of the data directory is full, or nearly so.
+// withRoom adds to the result of an operation that the file system of the data or of the binary log is full, or nearly so.
 func (s server) withRoom(op resources.Op, res resources.Result) resources.Result {
 	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
 		return res
 	}
-	if !s.full() {
-		return ocferr.Warn(op, res, space.Check(s.datadir))
+	fullDir := s.fullDir()
+	if fullDir == "" {
+		var nearlyFull error
+		for _, dir := range s.writtenDirs() {
+			nearlyFull = cmp.Or(nearlyFull, space.Check(dir))
+		}
+		return ocferr.Warn(op, res, nearlyFull)
 	}
 	res.NeedsPerson = true
-	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", s.datadir)
+	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", fullDir)
 	if res.Reason != "" {
 		full += " (" + res.Reason + ")"
 	}

@@ -154,7 +154,7 @@ func (r *replica) mayInstallCopy(ctx context.Context) bool {
 }
 
 // installCopy runs before each launch, so that no server ever sees half of a copy.
-func (r *replica) installCopy(ctx context.Context, notes map[string]Note) error {
+func (r *replica) installCopy(ctx context.Context, set settings, notes map[string]Note) error {
 	w, err := r.workspace()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) { // no copy can be there
 		return nil
@@ -168,7 +168,13 @@ func (r *replica) installCopy(ctx context.Context, notes map[string]Note) error 
 		return err
 	}
 	finish := func() error {
-		old, err := w.swap(owner, time.Now())
+		now := time.Now()
+		if w.has(copyClearing) {
+			if err := r.retireLog(set, owner, now); err != nil {
+				return err
+			}
+		}
+		old, err := w.swap(owner, now)
 		if old != "" && r.daemon != nil {
 			r.log.Info("replaced the data with a copy of the primary's", "old", old)
 			r.daemon.seedings.installed(r.name(), old)

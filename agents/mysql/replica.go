@@ -159,11 +159,15 @@ func (r *replica) launch(ctx context.Context, after phase) (phase, error) {
 			return phaseWaiting, err
 		}
 	}
-	if err := r.installCopy(ctx, notes); err != nil {
+	if err := r.installCopy(ctx, set, notes); err != nil {
 		return phaseWaiting, fmt.Errorf("cannot install the copy of the primary's data: %w", err)
 	}
 	if err := r.endCustody(); err != nil {
 		return phaseWaiting, err
+	}
+	_, joined := notes[r.op.Node]
+	if set, err = r.settleLog(ctx, joined); err != nil {
+		return phaseWaiting, cmp.Or(r.resign(ctx, notes), err) // the data may be gone
 	}
 	r.forgetFollowing()
 	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
@@ -201,7 +205,7 @@ func (r *replica) arrangeCut(set settings, notes map[string]Note) phase {
 	case r.dialect == mariaDB:
 		r.clone = append(r.clone, "--init-rpl-role=SLAVE")
 		return phaseCutting
-	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
+	case notes[r.op.Node].Role == RolePrimary:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
 			r.log.Info("cannot remove unacknowledged transactions from the binary log; starting the server with the whole log", "reason", err)

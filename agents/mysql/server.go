@@ -36,13 +36,7 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 func (s server) start(ctx context.Context) error {
 	p, running := s.running()
 	if !running {
-		if err := s.stranger(); err != nil {
-			return ocferr.With(resources.ErrInstalled, err)
-		}
-		if err := s.prepare(ctx); err != nil {
-			return err
-		}
-		if err := s.tidy(); err != nil {
+		if err := s.makeReady(ctx); err != nil {
 			return err
 		}
 		said, err := process.NewTranscript()
@@ -80,6 +74,18 @@ func (s server) arguments() []string {
 	return args
 }
 
+// makeReady does all that comes before a launch. It can be repeated.
+func (s server) makeReady(ctx context.Context) error {
+	if err := s.stranger(); err != nil {
+		return ocferr.With(resources.ErrInstalled, err)
+	}
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	s.removeStaleSocket()
+	return s.tidy()
+}
+
 // prepare makes what the server does not make itself.
 func (s server) prepare(ctx context.Context) error {
 	if _, err := os.Stat(s.datadir); s.create && errors.Is(err, fs.ErrNotExist) { // never made here: an unmounted disk would get an empty database
@@ -93,12 +99,8 @@ func (s server) prepare(ctx context.Context) error {
 		return err
 	}
 	for _, path := range []string{s.log, s.pidfile, s.socket} {
-		dir := filepath.Dir(path)
-		if _, err := os.Stat(dir); err == nil {
-			continue
-		}
-		if err := errors.Join(nofollow.MkdirAll(dir, 0o755), nofollow.Chown(dir, owner.uid, owner.gid)); err != nil {
-			return fmt.Errorf("cannot create a directory for mysql: %w", err)
+		if err := owner.provide(filepath.Dir(path)); err != nil {
+			return err
 		}
 	}
 	if _, err := os.Stat(filepath.Join(s.datadir, "mysql")); err == nil {

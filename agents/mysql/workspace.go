@@ -123,7 +123,7 @@ func (w workspace) swap(owner ids, now time.Time) (old string, err error) {
 		return "", err
 	}
 	if w.has(oldFiles) {
-		name := "old-" + now.UTC().Format("20060102-150405")
+		name := oldName(now)
 		if err := w.rename(oldFiles, name); err != nil {
 			return "", err
 		}
@@ -131,6 +131,9 @@ func (w workspace) swap(owner ids, now time.Time) (old string, err error) {
 	}
 	return old, w.RemoveAll(w.prefix + copyFilling)
 }
+
+// oldName is that of a directory with the files that a copy has replaced.
+func oldName(now time.Time) string { return "old-" + now.UTC().Format("20060102-150405") }
 
 func (w workspace) moveFiles(from, to string) error {
 	entries, err := fs.ReadDir(w.FS(), from)

@@ -1,0 +1,57 @@
+package mysql
+
+import (
+	"net"
+	"os"
+	"testing"
+)
+
+func TestDirectoryOfARelayIsTakenOver(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs root, to give a directory away")
+	}
+	socket := func(mode os.FileMode) func(string) {
+		return func(dir string) {
+			l, err := net.Listen("unix", dir+"/s")
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { l.Close() })
+			os.Chmod(dir+"/s", mode)
+		}
+	}
+	for name, c := range map[string]struct {
+		fill  func(dir string)
+		taken bool
+	}{
+		"empty":            {func(string) {}, true},
+		"nested":           {func(dir string) { os.MkdirAll(dir+"/a/b", 0o755) }, true},
+		"a relay's socket": {socket(0o777), true},
+		"another socket":   {socket(0o666), false},
+		"a file":           {func(dir string) { os.Mkdir(dir+"/a", 0o755); os.WriteFile(dir+"/a/f", nil, 0o644) }, false},
+		"open to all":      {func(dir string) { os.Chmod(dir, 0o777) }, false},
+		"another user's":   {func(dir string) { os.Chown(dir, 7, 7) }, false},
+	} {
+		dir, mysql := socketDir(t), ids{65534, 65534}
+		c.fill(dir)
+		err := mysql.provide(dir)
+		if info, _ := os.Stat(dir); err != nil || (ownerOf(info) == mysql) != c.taken {
+			t.Errorf("%s: %v, and it belongs to %v", name, err, ownerOf(info))
+		}
+	}
+}
+
+func TestOnlyAStaleSocketIsRemoved(t *testing.T) {
+	s := server{socket: socketDir(t) + "/s"}
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: s.socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.SetUnlinkOnClose(false)
+	for _, stays := range []bool{true, false} {
+		if s.removeStaleSocket(); exists(s.socket) != stays {
+			t.Errorf("want that it stays: %v", stays)
+		}
+		l.Close()
+	}
+}
