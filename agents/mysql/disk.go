@@ -45,7 +45,7 @@ func room(dir string) (free int64, known bool) {
 	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
 }
 
-// withRoom adds to the result of an operation that the file system of the data or of the binary log is full, or nearly so.
+// withRoom adds to the result of an operation that the disk of the data or of the binary log is full, or nearly so.
 func (s server) withRoom(op resources.Op, res resources.Result) resources.Result {
 	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
 		return res

@@ -31,14 +31,10 @@ type binaryLog struct {
 var privateLog = binaryLog{Stem: defaultLog, Index: defaultLog + ".index"}
 
 func (l binaryLog) options() []string {
-	name := l.Stem
-	if strings.Contains(filepath.Base(name), ".") {
-		name += ".log" // which the server cuts off
-	}
 	if l.Index == "" {
-		return []string{"--log-bin=" + name}
+		return []string{"--log-bin=" + l.Stem}
 	}
-	return []string{"--log-bin=" + name, "--log-bin-index=" + l.Index}
+	return []string{"--log-bin=" + l.Stem, "--log-bin-index=" + l.Index}
 }
 
 // stem cuts the extension off a value of log-bin, as the server does.
@@ -51,6 +47,12 @@ func (d dialect) stem(name string) string {
 	return dir + base
 }
 
+// isUsableStem is false for a directory, and for a name with a dot, for which MySQL would overwrite a single file.
+func isUsableStem(stem string) bool {
+	_, base := filepath.Split(stem)
+	return base != "" && !strings.Contains(base, ".")
+}
+
 // indexFile completes a value of log-bin-index, as the server does.
 func indexFile(value string) string {
 	if value == "" || filepath.Ext(value) != "" {
@@ -61,13 +63,13 @@ func indexFile(value string) string {
 
 // logIndex is the file that lists the binary logs.
 func (s settings) logIndex(d dialect) string {
-	return cmp.Or(indexFile(s["log-bin-index"]), d.stem(d.stem(s["log-bin"]))+".index")
+	return cmp.Or(indexFile(s["log-bin-index"]), d.stem(s["log-bin"])+".index")
 }
 
 // namedLogs are the stems that settings spell out. If there are two, the server takes the later option.
 func (s settings) namedLogs(d dialect) (stems []string) {
 	name := s["log-bin"]
-	if _, file := filepath.Split(name); file != "" && name != "ON" && name != "OFF" {
+	if name != "ON" && name != "OFF" && isUsableStem(d.stem(name)) {
 		stems = append(stems, d.stem(name))
 	}
 	if base := s["log-basename"]; base != "" {
@@ -132,8 +134,8 @@ func (s server) parametersLog() string {
 func (s server) usersLog(users settings) string {
 	stems := users.namedLogs(s.dialect)
 	switch name, isSet := users["log-bin"]; {
-	case name == "OFF": // as a value, it is a name like any other
-		stems = append(stems, slices.DeleteFunc(s.listedLogs(users), func(stem string) bool { return stem != "./OFF" })...)
+	case name == "OFF" && s.logFiles(name) != nil: // as a value, it is a name like any other
+		stems = append(stems, name)
 	case name == "ON", name == "" && (isSet || s.dialect == mySQL):
 		stems = append(stems, s.listedLogs(users)...)
 	}
@@ -149,10 +151,10 @@ func (s server) listedLogs(users settings) (stems []string) {
 	}
 	for _, index := range indexes {
 		newest, err := s.newestListed(index)
-		stem := strings.TrimSuffix(newest, filepath.Ext(newest))
+		stem := strings.TrimPrefix(strings.TrimSuffix(newest, filepath.Ext(newest)), "./")
 		base := filepath.Base(stem)
 		isRelay := strings.Contains(base, "relay-bin") || base == filepath.Base(s.dialect.stem(users["relay-log"]))
-		if err == nil && !isRelay && !s.lastWritten(stem).IsZero() {
+		if err == nil && !isRelay && isUsableStem(stem) && !s.lastWritten(stem).IsZero() {
 			stems = append(stems, stem)
 		}
 	}

@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,7 +20,12 @@ type layout struct {
 }
 
 func newLayout(t *testing.T, d dialect) *layout {
-	l := &layout{server: server{dialect: d, datadir: t.TempDir() + "/data", user: "root"}, t: t, written: time.Unix(0, 0)}
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &layout{t: t, written: time.Unix(0, 0)}
+	l.server = server{dialect: d, datadir: t.TempDir() + "/data", user: me.Username}
 	os.Mkdir(l.datadir, 0o755)
 	os.Mkdir(l.expand("LOGS"), 0o755)
 	return l
@@ -77,17 +83,17 @@ func TestWhichLogIsKept(t *testing.T) {
 		"once switched on":    {files: "mysql/ ./a", want: "mysql-bin"},
 		"outside":             {config: debiansLog, files: "mysql/ LOGS/mysql-bin", want: "LOGS/mysql-bin"},
 		"relative":            {config: "--loose-log-bin=a.b.log", files: "mysql/ a", want: "a"},
-		"dots for MySQL":      {dialect: mySQL, config: "--log-bin=a.b.log", files: "mysql/ a.b", want: "a.b.log"},
-		"bare":                {config: "--log_bin", files: "mysql/ ./x-bin ./h-bin ./h-relay-bin", want: "./h-bin"},
-		"bare, named relay":   {config: "--log_bin= --relay-log=r.log", files: "mysql/ ./h-bin ./r", want: "./h-bin"},
+		"dots for MySQL":      {dialect: mySQL, config: "--log-bin=a.b.log", files: "mysql/", want: "mysql-bin"},
+		"bare":                {config: "--log_bin", files: "mysql/ ./x-bin ./h-bin ./h-relay-bin", want: "h-bin"},
+		"bare, named relay":   {config: "--log_bin= --relay-log=r.log", files: "mysql/ ./h-bin ./r", want: "h-bin"},
 		"bare, index outside": {config: "--log_bin --log_bin_index=LOGS/h", files: "mysql/ LOGS/h", want: "LOGS/h"},
-		"bare parameter":      {args: "--log-bin", files: "mysql/ ./h-bin", want: "./h-bin"},
-		"ON as a name":        {config: "--log_bin=ON", files: "mysql/ ./ON", want: "./ON"},
-		"OFF as a name":       {config: "--log_bin=OFF", files: "mysql/ ./OFF", want: "./OFF"},
+		"bare parameter":      {args: "--log-bin", files: "mysql/ ./h-bin", want: "h-bin"},
+		"ON as a name":        {config: "--log_bin=ON", files: "mysql/ ./ON", want: "ON"},
+		"OFF as a name":       {config: "--log_bin=OFF", files: "mysql/ ./OFF", want: "OFF"},
 		"a directory":         {config: "--log_bin=LOGS/", files: "mysql/", want: "mysql-bin"},
 		"base name":           {config: "--log-basename=db --log-bin", want: "db-bin"},
 		"base name came last": {config: "--log-bin=a --log-basename=db", files: "mysql/ db-bin", want: "db-bin"},
-		"MySQL's default":     {dialect: mySQL, files: "mysql/ ./binlog", want: "./binlog"},
+		"MySQL's default":     {dialect: mySQL, files: "mysql/ ./binlog", want: "binlog"},
 		"parameter":           {config: debiansLog, args: "--log-bin=p", files: "systole/ p mysql-bin", want: "p"},
 
 		"begun by a release":   {config: debiansLog, files: "mysql/ LOGS/mysql-bin mysql-bin", want: "mysql-bin"},
@@ -165,7 +171,7 @@ func TestPrimaryAndReplicaAreAdopted(t *testing.T) {
 	t.Run("outside", func(t *testing.T) { both(t, func(t *testing.T) { testAdoption(t, outside) }) })
 	t.Run("bare", func(t *testing.T) { longBoth(t, func(t *testing.T) { testAdoption(t, "log_bin") }) })
 	t.Run("index", func(t *testing.T) {
-		longBoth(t, func(t *testing.T) { testAdoption(t, "log_bin=LOGS/a.b.log\nlog_bin_index=LOGS/list") })
+		longBoth(t, func(t *testing.T) { testAdoption(t, "log_bin=LOGS/a.log\nlog_bin_index=LOGS/list") })
 	})
 }
 
@@ -192,7 +198,7 @@ func testAdoption(t *testing.T, config string) {
 	replica.awaitWord(shopRows, "1")
 	replica.do(resources.ActionStop, resources.OK)
 	primary.exec("INSERT INTO shop.t VALUES (2)")
-	const askName = "SELECT REPLACE(@@log_bin_basename, '/./', '/')"
+	const askName = "SELECT @@log_bin_basename"
 	name, position := primary.word(askName), primary.word(askLogged[a.dialect][a.dialect])
 	primary.do(resources.ActionStop, resources.OK)
 

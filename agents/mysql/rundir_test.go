@@ -28,7 +28,7 @@ func TestDirectoryOfARelayIsTakenOver(t *testing.T) {
 		"nested":           {func(dir string) { os.MkdirAll(dir+"/a/b", 0o755) }, true},
 		"a relay's socket": {socket(0o777), true},
 		"another socket":   {socket(0o666), false},
-		"a file":           {func(dir string) { os.Mkdir(dir+"/a", 0o755); os.WriteFile(dir+"/a/f", nil, 0o644) }, false},
+		"a file":           {func(dir string) { os.WriteFile(dir+"/f", nil, 0o644) }, false},
 		"open to all":      {func(dir string) { os.Chmod(dir, 0o777) }, false},
 		"another user's":   {func(dir string) { os.Chown(dir, 7, 7) }, false},
 	} {

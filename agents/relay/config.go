@@ -19,7 +19,8 @@ var Metadata = resources.Metadata{
 		"New connections wait while the target fails over, and connections to a dead machine are closed. The relay runs as the user nobody, and does not encrypt.",
 	Parameters: []resources.Parameter{
 		{Name: "listen", Type: resources.ParamString, Required: true, Short: "Where to accept connections",
-			Long: "Paths of Unix sockets or ADDRESS:PORT, separated by spaces. The node need not have an address yet. Every local user can connect to a Unix socket. " +
+			Long: "Paths of Unix sockets or ADDRESS:PORT, separated by spaces. The node need not have an address yet. " +
+				"Every local user can connect to a Unix socket. " +
 				"A missing directory is created, and removed again when the relay stops."},
 		{Name: "to", Type: resources.ParamString, Required: true, Short: "Where to pass them", Long: "One target for each entry of listen, in the same order and form."},
 		{Name: "allow", Type: resources.ParamString, Short: "Clients to admit",

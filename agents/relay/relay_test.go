@@ -84,7 +84,8 @@ func TestStopRemovesTheDirectoriesThatRelaysHaveMade(t *testing.T) {
 	a := Agent{t.TempDir()}
 	do := func(action resources.Action, name, listen string) {
 		t.Helper()
-		op := resources.Op{Resource: name, Action: action, Params: map[string]string{"listen": a.Dir + listen, "to": "/none"}}
+		params := map[string]string{"listen": a.Dir + listen, "to": "/none"}
+		op := resources.Op{Resource: name, Action: action, Params: params}
 		if got := a.Execute(t.Context(), op); got.Code != resources.OK {
 			t.Errorf("%s of %s: %+v", action, name, got)
 		}

@@ -12,7 +12,8 @@ import (
 
 func serviceUpdating() *updating {
 	changeable := []string{"units", "dirs", "exports", "clients", "export-options", "address", "interface", "address-first", "port", "check", "mount-options"}
-	return &updating{changeable: changeable, adding: []string{"dirs", "exports"}, answers: serviceAnswers, plan: serviceWork}
+	adding := []string{"dirs", "exports"}
+	return &updating{changeable: changeable, adding: adding, answers: serviceAnswers, plan: serviceWork}
 }
 
 func serviceAnswers(t *Template, c Cluster, changes map[string]string) (map[string]string, error) {
