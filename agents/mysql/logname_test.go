@@ -169,10 +169,12 @@ func (m *machine) alone(options string) *machine {
 func TestPrimaryAndReplicaAreAdopted(t *testing.T) {
 	const outside = "log_bin=LOGS/mysql-bin.log\nrelay_log=LOGS/relay\nrelay_log_index=LOGS/relay.index"
 	t.Run("outside", func(t *testing.T) { both(t, func(t *testing.T) { testAdoption(t, outside) }) })
-	t.Run("bare", func(t *testing.T) { longBoth(t, func(t *testing.T) { testAdoption(t, "log_bin") }) })
-	t.Run("index", func(t *testing.T) {
-		longBoth(t, func(t *testing.T) { testAdoption(t, "log_bin=LOGS/a.log\nlog_bin_index=LOGS/list") })
-	})
+	for name, config := range map[string]string{"bare": "log_bin", "index": "log_bin=LOGS/a.log\nlog_bin_index=LOGS/i"} {
+		t.Run(name, func(t *testing.T) { // not in parallel, because a process gives one clone at a time
+			long(t)
+			both(t, func(t *testing.T) { testAdoption(t, config) })
+		})
+	}
 }
 
 // The replica lags when both are given to the cluster. Then it is rebuilt, and takes over from a primary that dies.
