@@ -19,13 +19,26 @@ func WithBusyInstance(c *cib.CIB, b Ban) *cib.CIB { return withBans(c, "slow-ope
 // WithPins is like [WithBans], for resources that must first finish a live migration.
 func WithPins(c *cib.CIB, bans []Ban) *cib.CIB { return withBans(c, "unfinished-migration-", bans...) }
 
+// WithoutPromotions is like [WithBans], but only keeps clones from being promoted on the nodes.
+func WithoutPromotions(c *cib.CIB, bans []Ban) *cib.CIB {
+	var added []*cib.Element
+	for _, b := range bans {
+		added = append(added, b.location("promoted-elsewhere-").With("role", "Promoted"))
+	}
+	return withConstraints(c, added)
+}
+
+func (b Ban) location(prefix string) *cib.Element {
+	return cib.New("rsc_location", "id", prefix+b.Resource+"-on-"+b.Node, "rsc", b.Resource, "node", b.Node, "score", "-INFINITY")
+}
+
 func withBans(c *cib.CIB, prefix string, bans ...Ban) *cib.CIB {
 	if len(bans) == 0 {
 		return c
 	}
 	var added []*cib.Element
 	for _, b := range bans {
-		added = append(added, cib.New("rsc_location", "id", prefix+b.Resource+"-on-"+b.Node, "rsc", b.Resource, "node", b.Node, "score", "-INFINITY"))
+		added = append(added, b.location(prefix))
 	}
 	return withConstraints(c, added)
 }

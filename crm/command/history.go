@@ -88,7 +88,7 @@ func ChangedHistories(before, after NodeRecord) iter.Seq2[History, History] {
 // MayRun lists the resources that are recorded on the node, but not as stopped.
 func (r NodeRecord) MayRun() (ids []string) {
 	for h := range r.Histories() {
-		if last := h.Last(); last.Exists() && !last.Stopped() {
+		if !h.Empty() && h.Activity(false) > Stopped {
 			ids = append(ids, h.Resource())
 		}
 	}
@@ -118,6 +118,9 @@ func ForgetHistory(nodeID, resource string, stamp Entry) Entry {
 
 // Exists says whether the resource has a history on the node.
 func (h History) Exists() bool { return h.element != nil }
+
+// Empty says that no operation is recorded, as after a cleanup.
+func (h History) Empty() bool { return h.element.Child("lrm_rsc_op") == nil }
 
 // Resource is the id of the resource. The history must exist.
 func (h History) Resource() string { return h.element.ID() }

@@ -19,7 +19,7 @@ func IsIdleWitness(root *cib.Element, name string) bool {
 		return false
 	}
 	for r := range RecordsIn(root) {
-		busy := r.Name == name && (r.FenceRequest() != "" || !r.allStopped())
+		busy := r.Name == name && (r.FenceRequest() != "" || len(r.MayRun()) > 0)
 		if busy || r.migratesTo(name) {
 			return false
 		}
@@ -37,26 +37,6 @@ func onlyVotes(root *cib.Element, name string) bool {
 		}
 	}
 	return false
-}
-
-// allStopped says whether the newest operation of each resource has left or found it stopped.
-func (r NodeRecord) allStopped() bool {
-	for h := range r.Histories() {
-		var newest Operation
-		for op := range h.Operations() {
-			if op.Pending() {
-				return false
-			}
-			if !newest.Exists() || op.Call() > newest.Call() {
-				newest = op
-			}
-		}
-		// A recurring monitor that finds nothing has seen a crash, which may have left something behind.
-		if newest.Exists() && (!newest.Stopped() || newest.Interval() > 0) {
-			return false
-		}
-	}
-	return true
 }
 
 // migratesTo says whether a live migration from the node may have reached a target.

@@ -145,6 +145,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Result.Impact != "" {
 		out.Extra[command.AttrImpact] = string(r.Result.Impact)
 	}
+	if r.Unpromoted {
+		out.Extra[command.AttrUnpromoted] = "true"
+	}
 	if r.Result.NeedsPerson {
 		out.Extra[command.AttrNeedsPerson] = "true"
 	}

@@ -58,7 +58,7 @@ func (s sight) unreported(c *cib.CIB) command.Entry {
 			r.Call = max(r.Call, op.Call()+1)
 		}
 		switch role, active := roles[id]; {
-		case active && role == executor.RoleStarted && last.Promoted():
+		case active && role == executor.RoleStarted && record.History(id).Activity(false) == command.MayBePromoted:
 			r.Operation = string(resources.ActionDemote)
 		case active:
 			continue

@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -97,7 +98,7 @@ func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	rsc := &h.Resources[r]
 	missing := e.status == resources.StatusNotInstalled
-	absent := e.probe() && (findings[e.code].absent || missing) && !h.Bundled(r)
+	absent := command.ReadOperation(e.op).FoundAbsent() && !h.Bundled(r)
 	if !absent || !e.ordinary() {
 		h.report(r, n, e)
 	}
@@ -138,6 +139,9 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		}
 	}
 	b.role = max(b.role, RoleStarted, findings[e.code].role, findings[e.expected].role)
+	if !e.recurring() && command.ReadOperation(e.op).Unpromoted() { // it has replaced the record of a demote
+		b.role = min(b.role, RoleUnpromoted)
+	}
 	for _, m := range mishaps {
 		if m.task == e.task && (m.due == OnFailIgnore || m.due == due) {
 			h.suffer(r, n, b, m)

@@ -14,8 +14,6 @@ type finding struct {
 	role Role // RoleUnknown: it does not tell, so the resource may be active
 	// fact: a probe that ends so has found something out. It has not failed.
 	fact bool
-	// absent: a probe that ends so says that the resource cannot run there, and so does not.
-	absent bool
 }
 
 // findings are by exit code. Others are as ErrGeneric.
@@ -24,8 +22,6 @@ var findings = map[resources.Code]finding{
 	resources.RunningPromoted: {role: RolePromoted, fact: true},
 	resources.NotRunning:      {role: RoleStopped, fact: true},
 	resources.FailedPromoted:  {role: RolePromoted},
-	resources.ErrArgs:         {absent: true},
-	resources.ErrInstalled:    {absent: true},
 }
 
 // healthy are the codes that stand for the same with a word of warning.

@@ -94,6 +94,9 @@ type standing struct {
 	op   resources.Op // the operation that may have started it, with the agent and parameters that it runs with
 	role Role
 	seq  int
+	// unpromoted says that it has not been promoted since it was last started, demoted or probed. Unlike the role,
+	// that outlasts a failure.
+	unpromoted bool
 	// expected is until when a live migration may bring it here (see Expect); zero if none is announced.
 	expected time.Time
 }
@@ -300,7 +303,8 @@ func (m *machine) tick(now time.Time) {
 		}
 		if activatesHere(j.run.Action) {
 			m.seq++
-			j.res.standing = standing{op: j.runsWith(), role: RoleUnknown, seq: m.seq}
+			unpromoted := j.run.Action == resources.ActionStart && (j.before.role == RoleStopped || j.before.unpromoted)
+			j.res.standing = standing{op: j.runsWith(), role: RoleUnknown, seq: m.seq, unpromoted: unpromoted}
 		}
 		m.launch = append(m.launch, j)
 		return true
@@ -379,6 +383,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		r.standing = j.before // it was not run
 	default:
 		r.role = roleAfter(r.role, j.run, res)
+		r.unpromoted = unpromotedAfter(r.unpromoted, j.run, res)
 		r.sentTo = ""
 		if succeeded(res) {
 			r.sentTo = destination(j.run)
@@ -403,7 +408,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if j.monitor == nil {
 		r.watchAfter = time.Time{}
 	}
-	if r.role != was || j.monitor == nil {
+	if r.role != was || r.unpromoted != j.before.unpromoted || j.monitor == nil {
 		m.touch(r)
 	}
 	if r.role > RoleUnknown {
@@ -434,6 +439,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	}
 	hitByLapse := j.lapsed && j.run.Action != resources.ActionStop && m.spared(j.res.id)
 	rep.Interrupted = res.Failed(j.run) && (hitByLapse || j.cutShort != "")
+	rep.Unpromoted = j.res.unpromoted && res.Failed(j.run) && promotable(j.run)
 	if j.run.Action != j.order.Op.Action {
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason

@@ -66,8 +66,10 @@ type Report struct {
 	Cause string
 	// Interrupted says that a restart of the daemon or a gap in the lease has interrupted the operation, so the resource itself has not
 	// failed.
-	Interrupted bool      `json:",omitempty"`
-	Queued      time.Time // accepted
-	Began       time.Time // last-run; zero if never begun
-	Ended       time.Time // last-rc-change for a result that differs from the one before
+	Interrupted bool `json:",omitempty"`
+	// Unpromoted says of a failure in a promotable clone that the instance is known not to be promoted.
+	Unpromoted bool      `json:",omitempty"`
+	Queued     time.Time // accepted
+	Began      time.Time // last-run; zero if never begun
+	Ended      time.Time // last-rc-change for a result that differs from the one before
 }

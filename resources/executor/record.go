@@ -33,6 +33,7 @@ type resourceRecord struct {
 	Op          resources.Op
 	Role        Role
 	Seq         int
+	Unpromoted  bool      `json:",omitempty"`
 	Expected    time.Time `json:",omitzero"`
 	StopTimeout time.Duration
 	Last        resources.Result
@@ -108,7 +109,8 @@ func comma(b *bytes.Buffer, i int) {
 }
 
 func (m *machine) recordOf(r *resource) resourceRecord {
-	rr := resourceRecord{ID: r.id, Op: r.op, Role: r.role, Seq: r.seq, Expected: r.expected, StopTimeout: r.stopTimeout, Last: r.last}
+	rr := resourceRecord{ID: r.id, Op: r.op, Role: r.role, Seq: r.seq, Expected: r.expected, StopTimeout: r.stopTimeout, Last: r.last,
+		Unpromoted: r.unpromoted}
 	for _, mon := range r.monitors {
 		rr.Monitors = append(rr.Monitors, monitorRecord{Order: mon.order, Reported: mon.reported, Last: mon.last, Since: mon.since})
 	}
@@ -152,7 +154,7 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 	for _, rr := range rec.Resources {
 		r := m.resource(rr.ID, rr.Op)
 		rr.Op.Params = Order{Op: rr.Op}.lasting() // older releases have saved all parameters
-		r.standing = standing{op: rr.Op, role: rr.Role, seq: rr.Seq, expected: rr.Expected}
+		r.standing = standing{op: rr.Op, role: rr.Role, seq: rr.Seq, expected: rr.Expected, unpromoted: rr.Unpromoted}
 		r.stopTimeout, r.last = rr.StopTimeout, rr.Last
 		// Without a monitor a probe would be reported, and in the CIB it would take the place of a promotion that has just been ordered.
 		r.unvouched = m.vouches != nil && m.vouches(r.op.Agent) && (len(rr.Monitors) > 0 || !promotable(r.op))

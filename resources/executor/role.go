@@ -93,6 +93,17 @@ func roleAfter(was Role, op resources.Op, res resources.Result) Role {
 	}
 }
 
+// unpromotedAfter says whether an instance is known not to be promoted after an operation.
+func unpromotedAfter(was bool, op resources.Op, res resources.Result) bool {
+	code := res.Code.Plain()
+	if code == resources.RunningPromoted || code == resources.FailedPromoted {
+		return false
+	}
+	tellsRole := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe()
+	answered := res.Status == resources.StatusDone && (code == resources.OK || code == resources.NotRunning)
+	return was || tellsRole && answered
+}
+
 func roleAfterMonitor(was Role, op resources.Op, res resources.Result, done bool) Role {
 	switch {
 	case done && (res.Code == resources.OK || res.Code == resources.Degraded):

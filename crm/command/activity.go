@@ -1,0 +1,126 @@
+package command
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/resources"
+)
+
+// This file is the only reader of what a history says that its resource may be doing. It must never say less than what
+// is possible. crm/control/activity adds what has no history yet.
+
+// Activity is the most that a resource may be doing on a node. Each value includes those before it.
+type Activity uint8
+
+// The activities.
+const (
+	Stopped       Activity = iota // a stop or a probe has said so, and nothing has happened since
+	MayRun                        // it may be active, but is not promoted
+	MayBePromoted                 // it may be active in any role
+)
+
+// AttrUnpromoted is the key in [Result.Extra] with which a node says that an instance was not promoted when an
+// operation failed. The record of the failure replaces the one that had shown this. The value is "true".
+const AttrUnpromoted = "unpromoted"
+
+// Unknown is the activity of a resource about which nothing is known.
+func Unknown(promotable bool) Activity {
+	if promotable {
+		return MayBePromoted
+	}
+	return MayRun
+}
+
+// Activity reads the history. promotable is what the configuration says now; a recorded promotion counts without it.
+func (h History) Activity(promotable bool) Activity {
+	last, unknown := h.Last(), Unknown(promotable)
+	if presumed := last.Stopped() && last.Call() < 0; presumed { // a DC has recorded it, after all that the node did
+		return Stopped
+	}
+	found := h.found(last, unknown)
+	switch {
+	case last.Exists():
+		return max(last.leaves(unknown), found)
+	case found == Stopped:
+		return unknown
+	}
+	return found
+}
+
+// found is what monitors and failures add to the last operation; Stopped if nothing.
+func (h History) found(last Operation, unknown Activity) (found Activity) {
+	for _, op := range h.findings(last) {
+		switch {
+		case op.Interval() == 0 && op.Action() != resources.ActionMigrateTo:
+			found = op.leaves(unknown)
+		case op.showsPromotion():
+			found = MayBePromoted
+		case op.Code().Plain() == resources.OK, !last.Exists() && op.Stopped():
+			found = MayRun
+		case !last.Exists():
+			found = max(found, unknown)
+		case !op.Stopped():
+			found = max(found, MayRun)
+		}
+	}
+	return found
+}
+
+// findings are the results of monitors, and the last failure, that the last operation has not outdated; oldest first.
+func (h History) findings(last Operation) (all []Operation) {
+	mayBeReload := last.gave(resources.ActionStart, resources.OK) // which is recorded as a start, and keeps the role
+	for op := range h.Monitors() {
+		if !op.Pending() && (op.Call() > last.Call() || mayBeReload || !last.Exists()) {
+			all = append(all, op)
+		}
+	}
+	if failure := h.LastFailure(); failure.Exists() && !last.Pending() && failure.Call() > last.Call() {
+		all = append(all, failure)
+	}
+	slices.SortFunc(all, func(a, b Operation) int { return cmp.Compare(a.Call(), b.Call()) })
+	return all
+}
+
+// leaves is the activity after an operation that does not recur. unknown stands for a failure that says nothing.
+func (o Operation) leaves(unknown Activity) Activity {
+	action := o.Action()
+	succeeded := o.Status() == resources.StatusDone && o.Code().Plain() == resources.OK
+	switch {
+	case o.Stopped(), o.FoundAbsent():
+		return Stopped
+	case action == resources.ActionPromote, o.showsPromotion():
+		return MayBePromoted
+	case succeeded, o.gave(resources.ActionDemote, resources.NotRunning), o.Unpromoted():
+		return MayRun
+	case action == resources.ActionDemote:
+		return MayBePromoted
+	case action == resources.ActionStart && o.Pending():
+		return MayRun
+	}
+	return unknown
+}
+
+// Unpromoted says whether the record has [AttrUnpromoted].
+func (o Operation) Unpromoted() bool { return cib.True(o.get(AttrUnpromoted)) }
+
+func (o Operation) showsPromotion() bool {
+	code := o.Code().Plain()
+	return code == resources.RunningPromoted || code == resources.FailedPromoted
+}
+
+// FoundAbsent says that a probe has found that the resource cannot run on the node, and so does not: its programs
+// are not installed there, or its parameters do not fit that node.
+func (o Operation) FoundAbsent() bool {
+	if o.Action() != resources.ActionMonitor || o.Interval() > 0 {
+		return false
+	}
+	switch o.Status() {
+	case resources.StatusNotInstalled, resources.StatusErrorHard, resources.StatusNoFenceDevice, resources.StatusNoSecrets:
+		return true
+	case resources.StatusDone, resources.StatusError:
+		return o.Code() == resources.ErrInstalled || o.Code() == resources.ErrArgs
+	}
+	return false
+}
