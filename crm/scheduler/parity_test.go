@@ -84,7 +84,7 @@ func compare(t *testing.T, dir string, c parityCase, a *tally) {
 		return
 	}
 	r := scheduler.Schedule(root, moment(t, root, c.at), scheduler.Options{Sanitized: true, TransitionID: 1})
-	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+	if objections := audit.Faults(r.Status, r.Graph); len(objections) > 0 {
 		t.Errorf("%s: unsafe: %v", c.name, objections)
 	}
 	if same(planLines(read(t, filepath.Join(dir, "summary", c.name+".summary"))), changeLines(r)) {

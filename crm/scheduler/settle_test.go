@@ -35,7 +35,7 @@ func settles(root *cib.Element) string {
 	for range 10 {
 		r := scheduler.Schedule(root, at, scheduler.Options{})
 		all = append(all, lines(r))
-		if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+		if objections := audit.Faults(r.Status, r.Graph); len(objections) > 0 {
 			return "unsafe: " + objections[0].Text + "\n" + strings.Join(all, "---\n")
 		}
 		at = at.Add(time.Minute)

@@ -93,7 +93,7 @@ func lines(r *scheduler.Result) string {
 // safe fails if the second opinion objects to a plan.
 func safe(t fataler, what string, r *scheduler.Result) {
 	t.Helper()
-	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+	if objections := audit.Faults(r.Status, r.Graph); len(objections) > 0 {
 		t.Fatalf("%s\nunsafe: %v\n%s", what, objections, lines(r))
 	}
 }

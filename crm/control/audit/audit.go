@@ -7,7 +7,8 @@
 //   - No history is deleted of what may still run on that node.
 //   - Nothing is done to what is not managed, except that it is watched.
 //
-// It does not judge whether a plan is good or complete, and it believes the status. The package is pure.
+// It does not judge whether a plan is good or complete. It believes the status, except that it asks crm/control/activity
+// what may be promoted. The package is pure.
 package audit
 
 import (
@@ -25,17 +26,30 @@ type Objection struct {
 	Resource string
 	// Text names the action and what speaks against it.
 	Text string
+	// Unforeseen says that only a [Doubt] speaks against it, so the scheduler is not at fault.
+	Unforeseen bool
 }
 
 // Check returns the objections to a graph, in its order; none for a safe one.
 func Check(s *status.Status, g *transition.Graph) (objections []Objection) {
 	a := read(s, g)
 	for _, op := range a.operations {
-		if why := a.against(op); why != "" {
-			objections = append(objections, Objection{op.ID, op.rsc.ID, fmt.Sprintf("%s of %s on %s: %s", op.Task, op.rsc.ID, op.Node, why)})
+		why := a.against(op)
+		unforeseen := why == "" && op.is(resources.ActionPromote)
+		if unforeseen {
+			why = a.againstPromotion(op, a.doubts(op))
+		}
+		if why != "" {
+			text := fmt.Sprintf("%s of %s on %s: %s", op.Task, op.rsc.ID, op.Node, why)
+			objections = append(objections, Objection{op.ID, op.rsc.ID, text, unforeseen})
 		}
 	}
 	return objections
+}
+
+// Faults returns the objections for which the scheduler is to blame.
+func Faults(s *status.Status, g *transition.Graph) []Objection {
+	return slices.DeleteFunc(Check(s, g), func(o Objection) bool { return o.Unforeseen })
 }
 
 // against says what speaks against an operation, "" if nothing does.
@@ -51,7 +65,7 @@ func (a *auditor) against(op operation) string {
 	case op.is(resources.ActionStart, resources.ActionMigrateTo, resources.ActionMigrateFrom):
 		return a.againstStart(op)
 	case op.is(resources.ActionPromote):
-		return a.againstPromotion(op)
+		return a.againstPromotion(op, nil)
 	}
 	return ""
 }
@@ -83,30 +97,6 @@ func (a *auditor) againstStart(op operation) string {
 		}
 	}
 	return beyond(most, "active", held)
-}
-
-func (a *auditor) againstPromotion(op operation) string {
-	if op.rsc.Role == status.RolePromoted && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionDemote, resources.ActionStop) {
-		return "" // it is promoted already
-	}
-	clone := a.s.Resources[a.s.Top(op.rsc.Index)].Clone
-	if clone == nil {
-		return "it is not promotable"
-	}
-	var held []string
-	for _, c := range a.copies(op.rsc) {
-		for _, n := range c.Active {
-			if c.Role == status.RolePromoted && !a.ended(op, c, n, resources.ActionDemote, resources.ActionStop) {
-				held = append(held, c.ID+" on "+a.s.NameOf(n))
-			}
-		}
-		for _, other := range a.of[c.Index] {
-			if other.is(resources.ActionPromote) && other.ID != op.ID {
-				held = append(held, c.ID+" on "+other.Node)
-			}
-		}
-	}
-	return beyond(clone.PromotedMax, "promoted", held)
 }
 
 // beyond objects to one more copy if as many as are allowed are held already.

@@ -37,6 +37,9 @@ func graph(text string) *transition.Graph {
 			if f[0] != "fence" {
 				a.Kind, a.Task, a.Key, a.Node = transition.KindResource, f[0], transition.OpKey(f[1], f[0], 0), f[2]
 			}
+			if f[0] == "monitor" {
+				a.Attributes = []cib.Attr{{Name: "CRM_meta_op_target_rc", Value: "7"}}
+			}
 			if len(f) == 4 {
 				a.Attributes = []cib.Attr{{Name: "CRM_meta_migrate_source", Value: f[3]}}
 			}
@@ -51,7 +54,8 @@ func TestCheck(t *testing.T) {
 		a       = "@op n1 a start 0\n"
 		twice   = a + "@op n3 a start 0\n"
 		two     = "@op n1 k start 0\n@op n2 k start 0\n"
-		primary = "@op n1 s promote 0\n@op n2 s start 0\n"
+		replica = "@op n2 s start 0\n@op n3 s monitor 7\n"
+		primary = "@op n1 s promote 0\n" + replica
 	)
 	for _, c := range []struct{ history, plan, want string }{
 		{a, "stop a n1; start a n2", ""},
@@ -81,6 +85,12 @@ func TestCheck(t *testing.T) {
 		{primary, "fence n1; promote s:1 n2", ""},
 		{primary, "promote s:0 n1", ""},
 		{primary, "demote s:0 n1, promote s:1 n2", "the resource may already be promoted on other nodes [s:0 on n1]"},
+		{replica, "promote s:0 n2", "[s on n1]"},
+		{replica, "monitor s:1 n1, promote s:0 n2", "[s on n1]"},
+		{replica, "monitor s:1 n1; promote s:0 n2", ""},
+		{"@op n1 s demote 1\n" + replica, "promote s:1 n2", "[s on n1]"},
+		{"@op n1 s demote 1\n" + replica, "stop s:0 n1; promote s:1 n2", ""},
+		{"@op n1 s stop 1\n" + replica, "fence n1; promote s:1 n2", ""},
 		{"", "promote s:0 n1, promote s:1 n2", "promote of s:0 on n1"},
 		{a, "promote a n1", "not promotable"},
 

@@ -3,6 +3,7 @@ package audit
 import (
 	"slices"
 
+	"systole/crm/control/activity"
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
@@ -26,6 +27,8 @@ type auditor struct {
 	operations []operation
 	of         map[status.ResID][]operation
 	fencings   map[string]transition.ActionID // by the name of the node
+	// promoted are the instances that may be promoted, by primitive; nil until a promotion asks.
+	promoted map[string][]activity.Instance
 }
 
 func read(s *status.Status, g *transition.Graph) *auditor {

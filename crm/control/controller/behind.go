@@ -22,8 +22,10 @@ func (c *Controller) claim(g *transition.Graph) (node, resource string) {
 			if a.Resource == nil || a.Node == r.Name {
 				continue
 			}
-			last := r.History(a.Resource.ID).Last()
-			if a.Task == string(resources.ActionStart) && a.Meta("clone") == "" && last.Running() || a.Task == string(resources.ActionPromote) && last.Promoted() {
+			h := r.History(a.Resource.ID)
+			startsTwice := a.Is(resources.ActionStart) && a.Meta("clone") == "" && h.Activity(false) > command.Stopped
+			promotesTwice := a.Is(resources.ActionPromote) && h.Activity(true) == command.MayBePromoted
+			if !h.Empty() && (startsTwice || promotesTwice) {
 				c.member(r.Name).apply(isClaimed)
 				return r.Name, a.Resource.ID
 			}

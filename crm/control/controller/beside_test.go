@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -155,5 +156,27 @@ func TestSlowInstanceIsSetAside(t *testing.T) {
 		if done := s.succeedExcept(slow); !slices.Contains(done, "start web a") || !slices.Contains(done, "start vip a") {
 			t.Errorf("beside %s: only %v", slow, done)
 		}
+	}
+}
+
+func TestActionsEndWithTheirBoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		incarnation uint64
+		want        []string
+	}{
+		"another boot":   {2 << RestartBits, []string{"order start r a"}},
+		"another daemon": {1<<RestartBits + 1, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t, "a b", noFencing...)
+			s.next(chain("stop r b"))
+			s.elect("a", "b")
+			s.wantOrders("order stop r b")
+			s.next(chain("start r a"))
+			s.step(NodeReady{Node: "b", Incarnation: c.incarnation, Promise: lease.Record{Policy: lease.PolicyStop}})
+			s.commit()
+			s.pass(2 * time.Second)
+			s.wantOrders(c.want...)
+		})
 	}
 }

@@ -69,13 +69,17 @@ func (c *Controller) nodeReady(e NodeReady) {
 	}
 	c.noteReboot(e)
 	returns := m.life.ridesOut()
+	rebooted := m.life.present() && Boot(m.incarnation) != Boot(e.Incarnation)
+	if rebooted { // before it was missed, so nothing has ended the actions of its earlier boot
+		c.abandon(e.Node)
+	}
 	m.apply(joins)
 	m.suspect = false
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
 	c.forgetMisses(e.Node)
 	c.spare(e.Node)
-	c.inquire(e.Node, returns)
+	c.inquire(e.Node, returns || rebooted)
 	c.reprobeTaken(e.Node)
 	if returns {
 		c.delayFailback(e.Node)
@@ -161,7 +165,7 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
 	case m.life == fenced, m.life == excused:
 		s.Clear = true
-	case (orderly || cur.Behind) && cur.RunsAnything():
+	case (orderly || cur.Behind) && len(cur.MayRun()) > 0:
 		s.Behind = true
 		if m.life == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencing()

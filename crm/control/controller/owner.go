@@ -29,7 +29,7 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 		case r.Gone():
 			had = had || c.nodes[name] != nil && c.nodes[name].ran[op.Instance]
 		case !last.Exists() && command.IsWitness(n):
-		case !last.Stopped():
+		case r.History(op.Instance).Activity(false) > command.Stopped:
 			return false
 		default:
 			key, _ := transition.ParseKey(last.Key())

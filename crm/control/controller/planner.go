@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/audit"
+	"systole/crm/control/promotion"
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -16,16 +17,23 @@ import (
 
 // This file keeps a fault of the scheduler from doing harm: an unsafe action is left out, and a panic costs one plan.
 
-// Scheduler returns the planner of a running cluster: crm/scheduler, with the second opinion of crm/control/audit. It belongs to one goroutine.
+// Scheduler returns the planner of a running cluster: crm/scheduler under the rule of crm/control/promotion, with the
+// second opinion of crm/control/audit. It belongs to one goroutine.
 func Scheduler() Planner {
 	var known status.Memory
 	return func(c *cib.CIB, now time.Time) (Plan, error) {
 		memory := known
 		known = status.Memory{} // a run that panics leaves nothing half done for the next
-		r := scheduler.Schedule(c.Root(), now, scheduler.Options{Memory: &memory})
+		r, waits := promotion.Schedule(memory.Unpack(c.Root(), now), scheduler.Options{Memory: &memory})
 		known = memory
 		awaitProbes(r.Graph, r.Status)
-		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry()}, r.Status), nil
+		p := Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents(), MayRetry: r.Placement.Status().MayRetry()}
+		for _, w := range waits {
+			if w.Withheld {
+				p.Intents = append(p.Intents, transition.Intent{Text: w.String(), Resource: w.ID, Nodes: []string{w.Node.Name}, Blocked: true})
+			}
+		}
+		return audited(p, r.Status), nil
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/options"
+	"systole/crm/status"
 )
 
 // This file says what it takes until a lost node counts as stopped. That depends on what the node may be running.
@@ -75,10 +76,29 @@ func (c *Controller) isDispensable(r command.NodeRecord) bool {
 	if c.apart || WantsFencing(attributes) || r.FenceRequest() != "" {
 		return false
 	}
-	return !slices.ContainsFunc(c.holdings(r), func(h holding) bool {
+	return len(c.indispensable(r)) == 0
+}
+
+// indispensable returns the holdings that cannot start elsewhere before the node is known to be off.
+func (c *Controller) indispensable(r command.NodeRecord) []holding {
+	return slices.DeleteFunc(c.holdings(r), func(h holding) bool {
 		movesAnyway := c.fencing() && !h.sharesData && c.promisedQuick(r).Has(h.id)
-		return !movesAnyway && !h.mayRunTwice()
+		return movesAnyway || h.mayRunTwice()
 	})
+}
+
+// NeedsProofFor lists the primitives because of which a node's loss would take a fencing or a confirmation, whatever
+// [NeedsFencing] says. It leaves out those whose probe has yet to answer.
+func NeedsProofFor(doc *cib.CIB, node string, now time.Time) (ids []string) {
+	c := &Controller{cib: doc, now: now}
+	proof := c.findProof(node)
+	for _, h := range c.indispensable(c.record(node)) {
+		waits := proof == ByFencing || proof == ByConfirmation && h.writesData()
+		if id := status.BaseName(h.id); waits && !h.unprobed && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // excuse treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.

@@ -46,7 +46,7 @@ func (s *script) happened(agent, operations string) {
 		switch f[3] {
 		case "pending":
 			r.Call, r.Status, r.RC = -1, int(resources.StatusPending), 193
-		case "1", "9":
+		case "1", "5", "9":
 			r.Failure = command.Counted
 		}
 		s.commitResult(r)
@@ -66,6 +66,8 @@ var lossesOfC = map[string]struct {
 }{
 	"stopped":          {agent: "mysql", history: "c r stop 0", excused: true, timesOut: true},
 	"never looked for": {agent: "mysql", rest: "\nlocation l r resource-discovery=never -inf: c", excused: true, timesOut: true},
+	"not installed":    {agent: "mysql", history: "c r monitor 5", excused: true, timesOut: true},
+	"no probes":        {agent: "mysql", rest: "\nproperty p: enable-startup-probes=false", excused: true, timesOut: true},
 	"a web server":     {agent: "nginx", rest: cloned, history: "c r start 0", excused: true, timesOut: true},
 	"a stopped clone":  {agent: "mysql", rest: promotable, history: "a r promote 0, c r monitor 7", excused: true, timesOut: true},
 	"an address":       {agent: "IPaddr2", history: "c r start 0", timesOut: true},
@@ -86,6 +88,9 @@ var lossesOfC = map[string]struct {
 	"a failed migration": {agent: "VirtualDomain", history: "a r start 0, c r monitor 7, a r migrate_to 1, a r stop 0"},
 	"being promoted":     {agent: "mysql", rest: promotable + " clone-max=1", history: "c r start 0, c r promote pending"},
 	"a failed demotion":  {agent: "mysql", rest: promotable + " clone-max=1", history: "c r demote 1"},
+	"not stopped":        {agent: "mysql", rest: promotable + " clone-max=1", history: "c r demote 1, c r stop 1"},
+	"uninstalled":        {agent: "mysql", history: "c r start 0, c r recurring 5"},
+	"a failed probe":     {agent: "mysql", history: "c r monitor 1"},
 	"promoted by hand":   {agent: "mysql", rest: promotable + " clone-max=1", history: "c r start 0, c r recurring 8"},
 	"a failed primary":   {agent: "mysql", rest: promotable, history: "c r start 0, c r recurring 9"},
 	"a failed monitor":   {agent: "mysql", history: "c r stop 0, c r recurring 1"},
@@ -136,4 +141,21 @@ func TestNobodyIsExcusedByDefault(t *testing.T) {
 func TestWhoWaitsForConfirmation(t *testing.T) {
 	const settings = "property o: stonith-enabled=false unfenced-takeover=confirm"
 	playLosses(t, settings, func(name string) bool { return lossesOfC[name].timesOut }, NodeLost{Node: "c"}, NodeProven{Node: "c"})
+}
+
+// Only unmanaged resources stay behind like this. Deleting their history would let them start elsewhere later.
+func TestWhatANodeLeavesBehind(t *testing.T) {
+	for history, want := range map[string]bool{
+		"c r stop 0": false, "c r monitor 5": false,
+		"c r start 0": true, "c r promote 0, c r demote 1": true, "c r stop 1": true, "c r stop 0, c r recurring 0": true,
+	} {
+		s := newScript(t, "a b c", noFencing...)
+		s.elect("a", "b", "c")
+		s.happened("mysql", history)
+		s.step(NodeLeft{Node: "c"})
+		s.commit()
+		if got := command.RecordOf(s.cib, "c").Behind; got != want {
+			t.Errorf("after %q, something is left behind: %v", history, got)
+		}
+	}
 }

@@ -9,8 +9,6 @@ import (
 	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/lease"
-	"systole/crm/transition"
-	"systole/resources"
 )
 
 // This file is for a node that is silent, but not yet lost. The CIB still shows it online. Only its quick resources move,
@@ -49,15 +47,6 @@ func (c *Controller) withSuspectsFrozen() *cib.CIB {
 		input, _ = command.Apply(input, e) // whatever is planned, such a node gets no order
 	}
 	return input
-}
-
-// promotesBesideSuspect says whether an action would add a promoted instance while a silent node may have one.
-func (c *Controller) promotesBesideSuspect(a *transition.Action) bool {
-	return a.Task == string(resources.ActionPromote) && slices.ContainsFunc(c.suspectNodes(), func(node string) bool {
-		last := c.record(node).History(a.Resource.ID).Last()
-		unpromoted := last.Running() && !last.Promoted()
-		return last.Exists() && !last.Stopped() && !unpromoted
-	})
 }
 
 // quickSet is the quick resources of one configuration.

@@ -74,9 +74,6 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 		c.confirm(r, a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
 	case a.Task == transition.TaskCancel && c.lifeOf(a.Node).ridesOut():
 		c.confirm(r, a.ID, transition.Succeeded) // its monitors go on
-	case c.promotesBesideSuspect(a):
-		c.holdOff()
-		c.confirm(r, a.ID, transition.ActionFailed)
 	case c.hold(r, a):
 	case c.takesOrders(r, cmp.Or(a.Router, a.Node), a):
 		if o = c.order(r, a); o.Op.Action.MayActivate() {

@@ -60,9 +60,9 @@ func silencedOn(r command.NodeRecord) (out []string) {
 	if !r.Unproven || r.Behind {
 		return nil
 	}
-	for h := range r.Histories() {
-		if last := h.Last(); last.Exists() && !last.Stopped() && !last.Pending() && h.SilencedBy(r.Incarnation) {
-			out = append(out, h.Resource())
+	for _, id := range r.MayRun() {
+		if h := r.History(id); !h.Last().Pending() && h.SilencedBy(r.Incarnation) {
+			out = append(out, id)
 		}
 	}
 	return out

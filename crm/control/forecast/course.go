@@ -9,6 +9,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/controller"
 	"systole/crm/control/pair"
+	"systole/crm/control/promotion"
 	"systole/crm/lease"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
@@ -183,7 +184,7 @@ func (c *Cluster) play(doc *cib.CIB, st stage) *cib.CIB {
 		if input == nil {
 			return recorded
 		}
-		plan := scheduler.Schedule(input.Root(), c.s.Now, scheduler.Options{})
+		plan, _ := promotion.Schedule(status.Unpack(input.Root(), c.s.Now), scheduler.Options{})
 		c.expire(plan.RecheckBy)
 		round := simulate.Round{Execution: simulate.Execute(recorded.Root(), plan.Graph, simulate.ExecuteOptions{At: c.s.Now})}
 		if round.Idle() {

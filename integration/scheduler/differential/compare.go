@@ -189,7 +189,7 @@ func (j *judge) compare(s story) (difference, error) {
 		return difference{outcome: faulty, lines: []string{"none: " + instead}}, err
 	}
 	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
-	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+	if objections := audit.Faults(r.Status, r.Graph); len(objections) > 0 {
 		return difference{outcome: faulty, lines: []string{"unsafe: " + objections[0].Text}}, nil
 	}
 	want, _, err := j.reference.ask(file, s.now)

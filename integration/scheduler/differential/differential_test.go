@@ -45,7 +45,7 @@ func TestStoriesEndSafely(t *testing.T) {
 			name := fmt.Sprintf("%s.1.%d", c.name, i)
 			s := start.unfold(dice(name))
 			r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
-			if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+			if objections := audit.Faults(r.Status, r.Graph); len(objections) > 0 {
 				t.Errorf("%s: %q: %v", name, s.events, objections)
 			}
 			if !r.Graph.Empty() {

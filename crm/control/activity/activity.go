@@ -1,0 +1,131 @@
+// Package activity answers "what may this node be doing?", for the audit, the proof of a loss and health. A resource is
+// stopped there, may run, or may be promoted.
+//
+// [command.History.Activity] reads what the node has recorded. This package adds what is not recorded: a resource that
+// has yet to be probed may be doing anything, unless the configuration exempts the node from that probe. The answer is
+// an upper bound, where crm/status has the belief from which the scheduler plans. The package is pure.
+package activity
+
+import (
+	"slices"
+
+	"systole/crm/command"
+	"systole/crm/model"
+	"systole/crm/scheduler/placement"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// Instance is a primitive that is not known to be stopped on a node.
+type Instance struct {
+	// ID is the name that the node has for it. The instances of an anonymous clone share one.
+	ID string
+	// Resource is the primitive or, in an anonymous clone, any of its instances. It is nil if it was deleted.
+	Resource *status.Resource
+	Node     *status.Node
+	Activity command.Activity
+	// Unprobed says that the node has no history of it.
+	Unprobed bool
+}
+
+// Reader reads one status. It belongs to one goroutine.
+type Reader struct {
+	s        *status.Status
+	eligible *placement.Eligibility // nil until it is needed
+}
+
+// Read returns the reader of a status.
+func Read(s *status.Status) *Reader { return &Reader{s: s} }
+
+// On lists what a node may be running, whether or not the node is online. Fence devices do not count.
+func (r *Reader) On(node *status.Node) []Instance {
+	services := r.primitives(func(p *status.Resource) bool { return !p.FenceDevice })
+	return r.list(node, services, func(h command.History) bool { return h.Agent().Class != resources.ClassStonith })
+}
+
+// Promoted lists the instances of promotable clones that may be promoted, on all nodes that are not known to be off.
+func (r *Reader) Promoted() (all []Instance) {
+	promotable := r.primitives(func(p *status.Resource) bool { return p.Promotable })
+	if len(promotable) == 0 {
+		return nil
+	}
+	names := map[string]bool{}
+	for _, p := range promotable {
+		names[p.BaseID] = true
+	}
+	concerns := func(h command.History) bool { return names[status.BaseName(h.Resource())] }
+	for _, n := range r.s.NodesByName {
+		if node := &r.s.Nodes[n]; node.Online || node.Unclean || node.Unproven {
+			all = append(all, r.list(node, promotable, concerns)...)
+		}
+	}
+	return slices.DeleteFunc(all, func(i Instance) bool { return i.Activity < command.MayBePromoted || i.Resource == nil })
+}
+
+// primitives returns the configured primitives that pass a test; of an anonymous clone, those of one instance.
+func (r *Reader) primitives(wanted func(*status.Resource) bool) (all []*status.Resource) {
+	listed := map[string]bool{}
+	for i := range r.s.Resources {
+		p := &r.s.Resources[i]
+		if p.Kind == model.Primitive && !p.Orphan && wanted(p) && !listed[r.nameOf(p)] {
+			listed[r.nameOf(p)] = true
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// list reads some histories of a node, and adds those of some primitives that have none.
+func (r *Reader) list(node *status.Node, primitives []*status.Resource, concerns func(command.History) bool) []Instance {
+	var all []Instance
+	recorded := map[string]bool{}
+	for h := range command.ReadRecord(node.State).Histories() {
+		if h.Empty() || !concerns(h) {
+			continue
+		}
+		p := r.configured(h.Resource())
+		if p != nil {
+			recorded[r.nameOf(p)] = true
+		}
+		if activity := h.Activity(p != nil && p.Promotable); activity > command.Stopped {
+			all = append(all, Instance{ID: h.Resource(), Resource: p, Node: node, Activity: activity})
+		}
+	}
+	for _, p := range primitives {
+		if id := r.nameOf(p); !recorded[id] && r.probes(p, node) {
+			all = append(all, Instance{ID: id, Resource: p, Node: node, Activity: command.Unknown(p.Promotable), Unprobed: true})
+		}
+	}
+	return all
+}
+
+// configured is the primitive that a history is about; nil if there is none. It may have been cloned since, or uncloned.
+func (r *Reader) configured(id string) *status.Resource {
+	base := status.BaseName(id)
+	for _, name := range []string{id, base, base + ":0"} {
+		if p, known := r.s.Resource(name); known && p.Kind == model.Primitive && !p.Orphan {
+			return p
+		}
+	}
+	return nil
+}
+
+// nameOf is the name under which nodes record a primitive.
+func (r *Reader) nameOf(p *status.Resource) string {
+	if anonymous := r.s.Whole(p.Index) != p.Index; anonymous {
+		return p.BaseID
+	}
+	return p.ID
+}
+
+// probes says whether the cluster looks for a primitive on a node.
+func (r *Reader) probes(p *status.Resource, node *status.Node) bool {
+	inContainer := p.Container != status.NoRes
+	if !r.s.Options.Probes || node.DiscoveryOff || node.Kind != status.Member || inContainer {
+		return false
+	}
+	if r.eligible == nil {
+		r.eligible = new(placement.Eligible(r.s))
+	}
+	return r.eligible.Discovers(p.Index, node.Index)
+}

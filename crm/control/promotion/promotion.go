@@ -1,0 +1,150 @@
+// Package promotion plans for a running cluster, in which nothing is promoted beside an instance that may be promoted.
+//
+// The scheduler decides as Pacemaker does. It takes an instance for unpromoted after a failed demote, and for stopped
+// while it has no history. So [Schedule] makes each promotion wait for the probe, stop or fencing that ends such a
+// doubt. If the plan has none, it plans again without that promotion, so that nothing is demoted or notified in vain.
+//
+// The controller, health, explain and the forecast call it; crm_simulate does not. The package is pure.
+package promotion
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/activity"
+	"systole/crm/control/audit"
+	"systole/crm/scheduler"
+	"systole/crm/status"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// Wait is an instance that may be promoted, and that holds up the promotion of another one.
+type Wait struct {
+	activity.Instance
+	// Withheld says that the plan cannot end the doubt, and so lacks the promotion.
+	Withheld bool
+}
+
+// String is a sentence without its full stop.
+func (w Wait) String() string {
+	return fmt.Sprintf("%s may still be promoted on %s, so the cluster promotes no other instance", w.ID, w.Node.Name)
+}
+
+// Schedule is [scheduler.ScheduleStatus] under this package's rule. The result's status has the resources and nodes of s.
+func Schedule(s *status.Status, options scheduler.Options) (*scheduler.Result, []Wait) {
+	if !slices.ContainsFunc(s.Resources, func(r status.Resource) bool { return r.Promotable }) {
+		return scheduler.ScheduleStatus(s, options), nil
+	}
+	options.PlanOnly = false
+	var waits []Wait
+	input, err := cib.FromRoot(s.Source)
+	banned := map[command.Ban]bool{}
+	for {
+		plan := scheduler.ScheduleStatus(s, options)
+		awaited, open := awaitSettlers(plan)
+		withheld := withhold(plan, open, banned)
+		if withheld == nil || err != nil { // the controller's audit leaves out what is still unsafe
+			return plan, with(waits, awaited, false)
+		}
+		waits = with(waits, withheld, true)
+		s = status.Unpack(command.WithoutPromotions(input, slices.Collect(maps.Keys(banned))).Root(), s.Now)
+		options.Memory = nil
+	}
+}
+
+// with adds the instances that are not among the waits yet.
+func with(waits []Wait, doubts []audit.Doubt, withheld bool) []Wait {
+	for _, d := range doubts {
+		if !slices.ContainsFunc(waits, func(w Wait) bool { return w.ID == d.ID && w.Node.Index == d.Node.Index }) {
+			waits = append(waits, Wait{d.Instance, withheld})
+		}
+	}
+	return waits
+}
+
+// awaitSettlers makes each promotion, and the notifications that announce it, wait for what ends its doubts. It returns
+// the doubts that end in this way, and the others.
+func awaitSettlers(plan *scheduler.Result) (awaited, open []audit.Doubt) {
+	g := plan.Graph
+	if !slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool { return s.Action.Is(resources.ActionPromote) }) {
+		return nil, nil
+	}
+	for _, d := range audit.Doubts(plan.Status, g) {
+		i := slices.IndexFunc(d.Settlers, func(id transition.ActionID) bool { return !prerequisites(g, id)[d.Promotion.ID] })
+		if i < 0 {
+			open = append(open, d)
+			continue
+		}
+		awaited = append(awaited, d)
+		earlier := prerequisites(g, d.Settlers[i]) // these cannot wait for it
+		for k := range g.Synapses {
+			x := &g.Synapses[k]
+			if (x.Action == d.Promotion || announces(x.Action, d.Promotion)) && !earlier[x.Action.ID] {
+				x.Inputs = append(slices.Clip(x.Inputs), d.Settlers[i])
+			}
+		}
+	}
+	return awaited, open
+}
+
+func announces(a, promotion *transition.Action) bool {
+	before := a.Meta("notify_type") == "pre" && a.Meta("notify_operation") == promotion.Task
+	return a.Is(resources.ActionNotify) && before && a.Resource.ID == promotion.Resource.ID
+}
+
+// prerequisites are the actions that an action waits for, directly or not.
+func prerequisites(g *transition.Graph, id transition.ActionID) map[transition.ActionID]bool {
+	inputs := make(map[transition.ActionID][]transition.ActionID, len(g.Synapses))
+	for _, x := range g.Synapses {
+		inputs[x.Action.ID] = x.Inputs
+	}
+	all := map[transition.ActionID]bool{}
+	for queue := []transition.ActionID{id}; len(queue) > 0; queue = queue[1:] {
+		for _, input := range inputs[queue[0]] {
+			if !all[input] {
+				all[input] = true
+				queue = append(queue, input)
+			}
+		}
+	}
+	return all
+}
+
+// withhold adds to the bans of the next attempt, and returns the doubts that are the reason; nil if the plan is safe.
+// It bans one promotion of each clone, because promoted-max may leave room for the others. The instance in doubt is
+// banned too, or it would take that place. Each attempt has more bans than the last, so the attempts end.
+func withhold(plan *scheduler.Result, open []audit.Doubt, banned map[command.Ban]bool) []audit.Doubt {
+	if len(open) == 0 {
+		return nil
+	}
+	s := plan.Status
+	unsafe := map[transition.ActionID]bool{}
+	for _, o := range audit.Check(s, plan.Graph) {
+		unsafe[o.Action] = o.Unforeseen
+	}
+	var reasons []audit.Doubt
+	chosen := map[string]*transition.Action{} // by clone
+	for _, d := range slices.Backward(open) {
+		clone := outermost(s, d.Resource).ID
+		promotion, rival := command.Ban{Resource: clone, Node: d.Promotion.Node}, command.Ban{Resource: clone, Node: d.Node.Name}
+		if chosen[clone] == nil && unsafe[d.Promotion.ID] && !banned[promotion] {
+			chosen[clone] = d.Promotion
+		}
+		if chosen[clone] == d.Promotion {
+			banned[promotion], banned[rival] = true, true
+			reasons = slices.Insert(reasons, 0, d)
+		}
+	}
+	return reasons
+}
+
+func outermost(s *status.Status, r *status.Resource) *status.Resource {
+	for r.Parent != status.NoRes {
+		r = &s.Resources[r.Parent]
+	}
+	return r
+}
