@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/promotion"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/scheduler/placement"
@@ -26,6 +27,8 @@ type teller struct {
 	asked map[status.ResID]bool
 	// subject are the primitives asked about.
 	subject []status.ResID
+	// rivals are the instances that hold up promotions.
+	rivals []promotion.Wait
 }
 
 func newTeller(result *scheduler.Result, subject []status.ResID) *teller {

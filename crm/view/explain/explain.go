@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/promotion"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/scheduler"
@@ -126,7 +127,7 @@ func (s Suggestion) Apply(root *cib.Element) *cib.Element { return s.apply.make(
 
 // Ask answers a question. Its errors carry [exit.NoSuch] for an unknown resource or node.
 func Ask(q Question) (Answer, error) {
-	result := scheduler.Schedule(q.Root, q.Now, scheduler.Options{})
+	result, rivals := promotion.Schedule(status.Unpack(q.Root, q.Now), scheduler.Options{})
 	subject := find(result.Status, q.Resource)
 	if len(subject) == 0 {
 		if e := cib.FindID(q.Root.Path("configuration", "resources"), q.Resource); e != nil && cib.IsResource(e.Name()) {
@@ -139,6 +140,7 @@ func Ask(q Question) (Answer, error) {
 	}
 	a := Answer{Resource: q.Resource}
 	teller := newTeller(result, subject)
+	teller.rivals = rivals
 	for _, id := range subject {
 		for _, leaf := range leaves(teller.explained(id)) {
 			a.Accounts = append(a.Accounts, teller.account(leaf, q.Node))

@@ -267,6 +267,11 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	if !s.Quorum && s.Options.NoQuorum != status.NoQuorumIgnore {
 		return "this part of the cluster has no quorum"
 	}
+	for _, w := range t.rivals {
+		if w.Withheld && w.Resource.BaseID == r.BaseID && w.Node.Index != n {
+			return w.String()
+		}
+	}
 	for _, c := range s.Config.Constraints {
 		if k, is := c.(*model.Ticket); is && k.Resource == s.Resources[clone].BaseID && effective.ParseRole(k.Role) == status.RolePromoted && !t.granted(k.Ticket) {
 			return "ticket " + k.Ticket + " is not granted (" + k.ID + ")"

@@ -53,7 +53,9 @@ func (t *teller) needs(id status.ResID) status.ResID {
 // serves says whether a primitive is going to run, in a promotable clone as the promoted instance.
 func (t *teller) serves(id status.ResID) bool {
 	s := t.result.Status
-	return t.goes[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || t.result.Placement.Role[id] == status.RolePromoted)
+	r := &s.Resources[id]
+	promoted := t.result.Placement.Role[id] == status.RolePromoted && (!r.Blocked || r.Role == status.RolePromoted)
+	return t.goes[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || promoted)
 }
 
 // Causes says why a primitive runs nowhere, and which of these causes are failures. A cause that holds for some nodes begins with their names.

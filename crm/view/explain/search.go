@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/control/promotion"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
@@ -154,7 +155,7 @@ func (g aim) reachedBy(root *cib.Element, q Question) (node string, ok bool) {
 	if root == q.Root {
 		return "", false
 	}
-	plan := scheduler.Schedule(root, q.Now, scheduler.Options{})
+	plan, _ := promotion.Schedule(status.Unpack(root, q.Now), scheduler.Options{})
 	if g.placed(plan) == "" {
 		return "", false
 	}

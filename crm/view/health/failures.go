@@ -45,7 +45,11 @@ func (c *cluster) blocked() {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
 		p.Summary = v.title() + " is blocked on " + some(p.Nodes)
-		p.Cause = sentences(cmp.Or(p.Cause, v.name+" was found active on more than one node"), v.name+" may still be active on "+some(p.Nodes)+", so the cluster does not start it elsewhere")
+		effect := v.name + " may still be active on " + some(p.Nodes) + ", so the cluster does not start it elsewhere"
+		if promoted := c.mayBePromoted(v.name, p.Nodes); promoted != nil {
+			effect = v.name + " may still be promoted on " + some(promoted) + ", so the cluster promotes no other instance"
+		}
+		p.Cause = sentences(cmp.Or(p.Cause, v.name+" was found active on more than one node"), effect)
 		p.Remedy = "Stop the resource by hand or fix the cause, then run %s."
 		c.add(p)
 	}

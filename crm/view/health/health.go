@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/control/activity"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
@@ -68,6 +69,7 @@ func Find(f Facts) []problem.Problem {
 	if !c.cutOff {
 		c.failover()
 		c.sharedCable()
+		c.unexcused()
 		c.failedDrill()
 		c.outdatedSite()
 		c.siteBackup()
@@ -88,8 +90,9 @@ type cluster struct {
 	s        *status.Status
 	services []*service
 	found    []problem.Problem
-	stranded map[int][]string // the stopped services that wait for a fencing, by its place in found
-	run      *outage          // nil until the scheduler is asked
+	stranded map[int][]string     // the stopped services that wait for a fencing, by its place in found
+	run      *outage              // nil until the scheduler is asked
+	promoted *[]activity.Instance // nil until it is asked for
 	ev       *status.Evaluator
 	cutOff   bool // without quorum, or waiting for its peer
 }

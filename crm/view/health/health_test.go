@@ -29,7 +29,8 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	configure                more configuration, not acted on yet
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it; settle-later does so after a minute
-//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0
+//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0,
+//	                         forget a (its history), unproven a
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
 //	     [last-failed=(RESOURCE,ACTION,NODE)]
 //	calm                     the headline and the services of a cluster without problems
@@ -136,6 +137,11 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 	switch kind {
 	case "op":
 		return reported(t, root, value, resources.StatusDone)
+	case "forget":
+		return edited(t, root, command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Node: value}})
+	case "unproven":
+		lost := command.NodeUpdate{Node: value, Standing: command.Standing{Expected: true, Unproven: true}}
+		return edited(t, root, lost.Entries(command.Entry{})...)
 	case "pending":
 		op, progress, _ := strings.Cut(value, " ")
 		return reported(t, root, op+"=193 "+progress, resources.StatusPending)
@@ -146,6 +152,21 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 		t.Fatal(err)
 	}
 	return root
+}
+
+func edited(t *testing.T, root *cib.Element, entries ...command.Entry) *cib.Element {
+	t.Helper()
+	c, err := cib.FromRoot(root)
+	for _, e := range entries {
+		if err == nil {
+			next, reply := command.Apply(c, e)
+			c, err = next, reply.Err()
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c.Root()
 }
 
 // reported records an unexpected result as a node does, with the agent's words.

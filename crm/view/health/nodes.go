@@ -54,7 +54,7 @@ func (c *cluster) unfenced(n *status.Node) {
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
 	}
 	for _, r := range n.Active {
-		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) && !c.spare(r) {
+		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) && !c.spare(r, n) {
 			p.Resources = append(p.Resources, name)
 		}
 	}
@@ -68,9 +68,10 @@ func (c *cluster) unfenced(n *status.Node) {
 }
 
 // spare says whether a resource is an instance of a clone that nothing waits for, as other instances do the same work.
-func (c *cluster) spare(id status.ResID) bool {
+func (c *cluster) spare(id status.ResID, n *status.Node) bool {
 	r := &c.s.Resources[id]
-	return r.Instance != "" && !r.Unique && r.Role != status.RolePromoted && slices.ContainsFunc(c.leaves(&c.s.Resources[c.s.Top(id)]), func(other *status.Resource) bool {
+	replica := r.Instance != "" && !r.Unique && r.Role != status.RolePromoted && c.mayBePromoted(r.BaseID, []string{n.Name}) == nil
+	return replica && slices.ContainsFunc(c.leaves(&c.s.Resources[c.s.Top(id)]), func(other *status.Resource) bool {
 		return other != r && other.BaseID == r.BaseID && c.serving(other)
 	})
 }

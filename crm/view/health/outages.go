@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/command"
+	"systole/crm/control/promotion"
 	"systole/crm/problem"
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -22,15 +23,16 @@ const mostExplained = 100
 type outage struct {
 	*cluster
 	explain.Outages
-	plan *scheduler.Result
-	goes []status.NodeID
+	plan  *scheduler.Result
+	goes  []status.NodeID
+	waits []promotion.Wait
 }
 
 // scheduled runs the scheduler, at most once. A cluster in which everything runs does not need that.
 func (c *cluster) scheduled() outage {
 	if c.run == nil {
-		plan := scheduler.ScheduleStatus(c.s, scheduler.Options{PlanOnly: true})
-		c.run = &outage{c, explain.NewOutages(plan), plan, plan.Goes()}
+		plan, waits := promotion.Schedule(c.s, scheduler.Options{PlanOnly: true})
+		c.run = &outage{c, explain.NewOutages(plan), plan, plan.Goes(), waits}
 	}
 	return *c.run
 }
@@ -217,5 +219,6 @@ func (o outage) noPrimary(clone *status.Resource) {
 	}) {
 		p.Handling = problem.Recovering
 	}
+	o.explainWait(&p, clone)
 	o.add(p)
 }

@@ -1,0 +1,110 @@
+package health
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/control/activity"
+	"systole/crm/control/controller"
+	"systole/crm/control/promotion"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file finds what waits, or would wait, because of what a node may be doing (crm/control/activity).
+
+// promotedInstances are those that may be promoted.
+func (c *cluster) promotedInstances() []activity.Instance {
+	if c.promoted == nil {
+		c.promoted = new(activity.Read(c.s).Promoted())
+	}
+	return *c.promoted
+}
+
+// mayBePromoted lists those of some nodes on which a primitive may be promoted.
+func (c *cluster) mayBePromoted(primitive string, among []string) (nodes []string) {
+	for _, i := range c.promotedInstances() {
+		if i.Resource.BaseID == primitive && slices.Contains(among, i.Node.Name) {
+			nodes = append(nodes, i.Node.Name)
+		}
+	}
+	return slices.Compact(nodes)
+}
+
+// explainWait rewrites the problem of a clone without a promoted instance, if a promotion waits for another node.
+func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
+	waits := slices.Clone(o.waits)
+	for _, instance := range o.promotedInstances() {
+		if instance.Node.Unproven { // the scheduler itself plans no promotion then
+			waits = append(waits, promotion.Wait{Instance: instance, Withheld: true})
+		}
+	}
+	i := slices.IndexFunc(waits, func(w promotion.Wait) bool { return o.s.Top(w.Resource.Index) == clone.Index })
+	if i < 0 {
+		return
+	}
+	w := waits[i]
+	node, name := w.Node.Name, w.Resource.BaseID
+	failures := o.describeAll(o.failuresOf(name))
+	p.Nodes = []string{node}
+	p.Cause = sentences(failures, w.String())
+	recovering(p)
+	switch {
+	case !w.Node.Online:
+		p.Cause = sentences(p.Cause, "The wait ends when "+node+" is back or is known to be off")
+		if w.Withheld && w.Node.ProofBy.IsZero() {
+			p.Handling = problem.NeedsPerson
+			p.Fix = confirm(node)
+			p.Remedy = "Bring " + node + " back, or make sure that it is off and run %s."
+		}
+	case w.Withheld:
+		p.Handling = problem.NeedsPerson
+		p.Fix = cleanup(name)
+		p.Remedy = "Demote or stop " + name + " on " + node + " by hand or fix the cause, then run %s."
+	case w.Unprobed:
+		p.Cause = sentences(p.Cause, "The wait ends when the probe on "+node+" has answered or timed out")
+	default:
+		p.Cause = sentences(p.Cause, "The wait ends when the instance on "+node+" has stopped")
+	}
+}
+
+// unexcused are the nodes with needs-fencing=false that run something for which that attribute does not count.
+func (c *cluster) unexcused() {
+	for _, id := range c.s.NodesByName {
+		n := &c.s.Nodes[id]
+		if !n.Online || n.Unclean || controller.WantsFencing(n.Attributes) {
+			continue
+		}
+		doc, err := cib.FromRoot(c.s.Source)
+		if err != nil {
+			return
+		}
+		names := controller.NeedsProofFor(doc, n.Name, c.Now)
+		if names == nil {
+			continue
+		}
+		p := problem.Problem{Kind: problem.NoFailover, Subject: controller.NeedsFencing + "/" + n.Name,
+			Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{n.Name}, Resources: names}
+		p.Summary = "Node " + n.Name + " would need fencing despite needs-fencing=false, because it may run " + some(names)
+		p.Cause = "If " + n.Name + " fails, " + some(names) + " cannot start elsewhere until the node is known to be off"
+		if c.s.Options.Fencing {
+			p.Cause = sentences(p.Cause, "No other resource that requires fencing is recovered before that either")
+		}
+		c.adviseLocation(&p, n, names[0])
+		c.add(p)
+	}
+}
+
+// adviseLocation says how to keep a primitive off the nodes that are not fenced.
+func (c *cluster) adviseLocation(p *problem.Problem, n *status.Node, primitive string) {
+	i := slices.IndexFunc(n.Active, func(id status.ResID) bool { return c.s.Resources[id].BaseID == primitive })
+	if i < 0 || c.s.Resources[n.Active[i]].Orphan || c.s.Resources[n.Active[i]].Blocked {
+		p.Fix = cleanup(primitive)
+		p.Remedy = "Make sure that " + primitive + " is stopped on " + n.Name + ", then run %s."
+		return
+	}
+	whole := c.s.Resources[c.s.Top(n.Active[i])].ID
+	p.Command = "crm configure location " + whole + "-needs-fencing " + whole + " rule -inf: needs-fencing eq " +
+		n.Attributes[controller.NeedsFencing]
+	p.Remedy = "Run %s to keep " + whole + " off such nodes, or give " + n.Name + " a fence device and remove the attribute."
+}
