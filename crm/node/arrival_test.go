@@ -114,3 +114,17 @@ func TestCleanupAsksTheTargetOfAMigration(t *testing.T) {
 		}
 	})
 }
+
+func TestCleanupRightAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...).allOnline()
+		c.until("settled", c.settled)
+		n := c.nodes[map[string]string{"a": "b", "b": "c", "c": "a"}[c.dc().name]]
+		n.kill()
+		n.daemon(nil)
+		reply, err := n.Node.backend().Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup})
+		if err == nil && len(reply.Done) != 3 {
+			t.Errorf("the cleanup reports success, and has covered %v", reply.Done)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"systole/crm/api"
@@ -23,6 +24,11 @@ import (
 func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
 	if r.Node == "" && d.regime().Scope != nil { // the peer cannot be probed
 		r.Node = d.name
+	}
+	if starting := !slices.Contains(command.NodeNames(d.cib()), d.name); starting { // its copy has no nodes to clean up yet
+		if _, err := d.upToDate(ctx); err != nil {
+			return api.ResourceReply{}, err
+		}
 	}
 	c := d.cib()
 	nodes := []string{r.Node}
