@@ -44,6 +44,8 @@ var acts = []act{
 	{name: "change detect-within", weight: 3, do: retime},
 	{name: "change ride-out", weight: 3, do: changeRideOut},
 	{name: "tie or untie an address", weight: 3, do: toggleTie},
+	{name: "change unfenced-takeover", weight: 2, do: changeTakeover},
+	{name: "change needs-fencing", weight: 3, do: changeNeedsFencing},
 	{name: "confirm", weight: 6, do: confirm, pairs: true},
 }
 
@@ -81,10 +83,6 @@ func (a *admin) history(ctx context.Context, verb api.ResourceVerb) (string, err
 	if err != nil {
 		return "", err
 	}
-	d, err := a.at()
-	if err != nil {
-		return "", err
-	}
 	r := api.ResourceRequest{Verb: verb}
 	if a.rng.IntN(3) > 0 {
 		r.Resource = s.id
@@ -92,10 +90,7 @@ func (a *admin) history(ctx context.Context, verb api.ResourceVerb) (string, err
 	if a.rng.IntN(2) > 0 {
 		r.Node = some(a, a.c.names())
 	}
-	ctx, cancel := d.while(root(ctx))
-	defer cancel()
-	_, err = d.Backend().Resource(ctx, r)
-	return fmt.Sprintf("resource %q on node %q", r.Resource, r.Node), err
+	return fmt.Sprintf("resource %q on node %q", r.Resource, r.Node), a.ask(ctx, r)
 }
 
 // reloadAll restarts the daemons of all machines at once, as a package upgrade does.

@@ -195,13 +195,18 @@ func (a *admin) putInOrder(ctx context.Context) bool {
 
 // forget cleans up all resources: the cluster forgets their failures.
 func (a *admin) forget(ctx context.Context) error {
+	return a.ask(ctx, api.ResourceRequest{Verb: api.ResourceCleanup})
+}
+
+// ask sends a request about resources to any node.
+func (a *admin) ask(ctx context.Context, r api.ResourceRequest) error {
 	d, err := a.at()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := d.while(root(ctx))
 	defer cancel()
-	_, err = d.Backend().Resource(ctx, api.ResourceRequest{Verb: api.ResourceCleanup})
+	_, err = d.Backend().Resource(ctx, r)
 	return err
 }
 

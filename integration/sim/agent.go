@@ -108,6 +108,9 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 	}
 	here := w.uses[t][m.name].rsc != ""
 	copies := m.copies[t]
+	if copies && m.refuses(op.Action) {
+		return resources.ErrGeneric
+	}
 	switch op.Action {
 	case resources.ActionStart:
 		switch {

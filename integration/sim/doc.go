@@ -17,6 +17,9 @@
 // A silence within the ride-out must cause no fencing, no stop of data and no failure (hiccupstories.go).
 // Links also flap (flapping.go), and a machine may become a witness and die (witness.go).
 //
+// A database may fail to demote or stop in a planned move, while the administrator cleans up or refreshes (stubborn.go).
+// He also sets needs-fencing and unfenced-takeover.
+//
 // With some seeds half of the machines begin with the previous release (released.go).
 //
 // In the first phase, faults happen. These rules must hold at every step (check.go, world.go):

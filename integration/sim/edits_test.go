@@ -16,6 +16,7 @@ type edit struct {
 
 const (
 	hiccupStory = "integration/sim.TestHiccups/"
+	handovers   = "integration/sim.TestHandovers/"
 	slowStory   = "integration/sim.TestSlowServices"
 	withheld    = "crm/control/interlock.TestWithhold"
 	control     = "crm/control/controller."
@@ -42,10 +43,13 @@ var edits = []edit{
 	{"W7 a node is blamed for the switch", "lease/flapping.go", "h.cutOff = now", "", "crm/lease.TestSomeAbsencesAreNotTheFaultOfTheNode"},
 	{"W2 no patience after a boot", "node/hiccup.go", "return h.dc.Elected == 0", "return false", "crm/node.TestStallJustAfterABoot"},
 	{"a witness needs fencing", "command/witness.go", "if !onlyVotes(root, name) {", "if true {", "integration/sim.TestDeadWitness"},
-	{"a witness is taken for idle", "command/witness.go", " || !r.allStopped()", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
+	{"a witness is taken for idle", "command/witness.go", " || len(r.MayRun()) > 0", "", "crm/node.TestWitnessWithAResourceNeedsFencing"},
 	{"proof: a node with data is excused", "control/controller/holdings.go", "h.replica && !h.sharesData", "h.replica", control + "TestWhoIsExcused"},
 	{"proof: data needs no confirmation", "control/controller/proof.go", "return ByConfirmation", "return ByTimeout", control + "TestWhoWaitsForConfirmation"},
-	{"proof: a migration brings nothing", "control/controller/holdings.go", "c.sentTo(r.Name), ", "", control + "TestWhoIsExcused"},
+	{"proof: a migration brings nothing", "control/controller/holdings.go", "range c.sentTo(r.Name)", "range []string{}", control + "TestWhoIsExcused"},
+	{"a failed stop has demoted", "command/activity.go", "return unknown\n}", "return MayRun\n}", handovers + "blocked"},
+	{"what is not probed is stopped", "control/activity/activity.go", "!recorded[id] && ", "false && ", handovers + "cleaned_up"},
+	{"an action outlives its boot", "control/controller/nodes.go", "if rebooted {", "if false {", control + "TestActionsEndWithTheirBoot"},
 	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},

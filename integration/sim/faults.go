@@ -65,6 +65,7 @@ const (
 	falseStatus   fault = "fencing devices report a false status"
 	staysOff      fault = "a machine dies, and no device can switch it on"
 	hibernation   fault = "hibernated"
+	badHandover   fault = "a handover of the database"
 )
 
 var faultWeights = []struct {
@@ -77,7 +78,7 @@ var faultWeights = []struct {
 	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4}, {lanPulled, 6},
 	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
 	{hiccup, 12}, {hiccupOfAll, 3}, {flapping, 2}, {slowStops, 2}, {falseStatus, 2},
-	{staysOff, 2}, {hibernation, 3},
+	{staysOff, 2}, {hibernation, 3}, {badHandover, 8},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -292,6 +293,8 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		return c.lateOrder(ctx)
 	case lostMove:
 		return c.deletedMove(ctx)
+	case badHandover:
+		return c.handOver(ctx, c.drawHandover())
 	case lostSource:
 		return c.lostSource(ctx)
 	case lostSilence:

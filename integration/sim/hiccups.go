@@ -42,7 +42,7 @@ func (c *cluster) drawDeadlines() deadlines {
 		rideOut:  rideOuts[rng.IntN(len(rideOuts))],
 		tied:     rng.IntN(2) == 0 && !covers(c.takeover, address), // the stories expect a pair to take all addresses
 		unfenced: rng.IntN(2) == 0 && c.fencing && !c.paired(),
-		promotes: rng.IntN(3) == 0 && !c.fencing && !c.paired(),
+		promotes: rng.IntN(2) == 0 && !c.fencing && !covers(c.takeover, database),
 		takenAt:  takeoverDeadlines[rng.IntN(len(takeoverDeadlines))],
 	}
 }

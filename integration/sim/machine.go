@@ -50,6 +50,7 @@ type machine struct {
 	noCarrier bool
 	lan       lanPort
 	jammed    bool // its disks cannot be stopped
+	stubborn  stubbornness
 	shot      shot // the last one that has cut its power
 	hitAt     time.Time
 
@@ -173,6 +174,7 @@ func (m *machine) powerOff() {
 	m.on, m.guard.open = false, false
 	m.falls++
 	m.jammed = false
+	m.stubborn = stubbornness{}
 	m.excuse = excuse{}
 	m.guard.timer.Stop()
 	m.pdu, m.copies = false, make(map[thing]bool)

@@ -107,7 +107,7 @@ func TestSim(t *testing.T) {
 	for _, seed := range slices.Sorted(maps.Keys(failed)) { // the traces are far above
 		fmt.Printf("failed: seed %d, %s\n", seed, failed[seed])
 	}
-	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork), string(hiccup)} {
+	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork), string(hiccup), string(badHandover)} {
 		if n := totals["seeds"]; totals[k] == 0 && n >= 20 { // a single seed may lack some of them
 			t.Errorf("%d seeds had no %s: the simulation tests too little", n, k)
 		}
