@@ -3,26 +3,27 @@ package controller
 import (
 	"slices"
 
+	"systole/crm/control/division"
+	"systole/crm/effective"
 	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
 )
 
-// This file keeps a cleanup from disturbing healthy resources. A resource without history counts as stopped, so the plan starts it
-// and restarts its dependents. Its probe may find it running, which aborts that plan.
+// This file keeps a cleanup from disturbing healthy resources. A resource without history counts as stopped, so the plan starts it,
+// restarts its dependents, and may stop what it needs. Its probe may find it running, which aborts that plan.
 
 // awaitProbes makes the stop or demotion of a healthy resource wait for the probes of every resource whose start precedes its own
 // start or promotion. The scheduler's graph, like Pacemaker's, has such waits only for stops, and only along a chain of starts:
 // not through a promotion, and not inside a cloned group. The graph must not be shared yet.
 func awaitProbes(g *transition.Graph, s *status.Status) {
-	synapses := make(map[transition.ActionID]*transition.Synapse, len(g.Synapses))
+	synapses := indexed(g)
 	next := map[transition.ActionID][]transition.ActionID{}
 	var probes []*transition.Action
 	starts, held := map[string][]transition.ActionID{}, map[string][]*transition.Synapse{} // by resource
 	for i := range g.Synapses {
 		x := &g.Synapses[i]
 		a := x.Action
-		synapses[a.ID] = x
 		for _, input := range x.Inputs {
 			next[input] = append(next[input], a.ID)
 		}
@@ -46,13 +47,7 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 		return
 	}
 	for _, probe := range probes {
-		// What the probe itself waits for cannot wait for the probe.
-		earlier := reachable([]transition.ActionID{probe.ID}, func(id transition.ActionID) []transition.ActionID {
-			if x := synapses[id]; x != nil {
-				return x.Inputs
-			}
-			return nil
-		})
+		earlier := synapses.before(probe.ID)
 		for id := range reachable(starts[probe.Resource.ID], func(id transition.ActionID) []transition.ActionID { return next[id] }) {
 			a := synapses[id].Action
 			up := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
@@ -60,12 +55,69 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 				continue
 			}
 			for _, x := range held[a.Resource.ID] {
-				if !earlier[x.Action.ID] && !slices.Contains(x.Inputs, probe.ID) {
-					x.Inputs = append(slices.Clip(x.Inputs), probe.ID)
-				}
+				await(x, probe.ID, earlier)
 			}
 		}
 	}
+}
+
+// awaitDependentsProbes makes a stop or a demotion wait for the probes of the resource's dependents on the same node. The
+// scheduler's graph lacks that wait for a dependent in a group or a clone. The graph must not be shared yet.
+func awaitDependentsProbes(g *transition.Graph, s *status.Status) {
+	synapses := indexed(g)
+	type place struct{ resource, node string }
+	stops, stopping := map[place][]*transition.Synapse{}, map[string]bool{}
+	for i := range g.Synapses {
+		if a := g.Synapses[i].Action; a.Kind == transition.KindResource && a.Is(resources.ActionStop, resources.ActionDemote) {
+			at := place{status.BaseName(a.Resource.ID), a.Node}
+			stops[at] = append(stops[at], &g.Synapses[i])
+			stopping[a.Node] = true
+		}
+	}
+	var prerequisites division.Edges // read only if it is needed
+	for _, x := range g.Synapses {
+		probe := x.Action
+		if probe.Kind != transition.KindResource || !isProbe(probe) || !stopping[probe.Node] {
+			continue
+		}
+		if prerequisites == nil {
+			prerequisites = division.Read(effective.Read(s.Source, s.Now)).Prerequisites
+		}
+		earlier := synapses.before(probe.ID)
+		for id := range prerequisites.From(division.IDs{status.BaseName(probe.Resource.ID): true}) {
+			for _, stop := range stops[place{id, probe.Node}] {
+				await(stop, probe.ID, earlier)
+			}
+		}
+	}
+}
+
+// await makes an action wait for a probe, unless it is among those that the probe itself waits for.
+func await(x *transition.Synapse, probe transition.ActionID, earlier map[transition.ActionID]bool) {
+	if !earlier[x.Action.ID] && !slices.Contains(x.Inputs, probe) {
+		x.Inputs = append(slices.Clip(x.Inputs), probe)
+	}
+}
+
+// synapseIndex has the synapses of a graph by their actions.
+type synapseIndex map[transition.ActionID]*transition.Synapse
+
+func indexed(g *transition.Graph) synapseIndex {
+	all := make(synapseIndex, len(g.Synapses))
+	for i := range g.Synapses {
+		all[g.Synapses[i].Action.ID] = &g.Synapses[i]
+	}
+	return all
+}
+
+// before returns the actions that an action waits for, directly or not.
+func (all synapseIndex) before(id transition.ActionID) map[transition.ActionID]bool {
+	return reachable([]transition.ActionID{id}, func(id transition.ActionID) []transition.ActionID {
+		if x := all[id]; x != nil {
+			return x.Inputs
+		}
+		return nil
+	})
 }
 
 func isProbe(a *transition.Action) bool {

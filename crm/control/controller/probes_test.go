@@ -113,3 +113,34 @@ func TestAwaitProbesClosesNoCycle(t *testing.T) {
 		t.Errorf("the stop of web waits for %v, want the probe", got)
 	}
 }
+
+// The history of x and y on node a was cleared, so they may be running there. What they need is to leave that node.
+func TestPrerequisitesWaitForProbeAfterCleanup(t *testing.T) {
+	const (
+		xy = "primitive x ocf:pacemaker:Dummy\nprimitive y ocf:pacemaker:Dummy\n@op b x monitor 7\n@op b y monitor 7\n" +
+			"@attr a standby on\n"
+		p     = "primitive p ocf:pacemaker:Stateful\n@op a p start 0\n"
+		plain = p + "@op b p monitor 7\n"
+		roles = p + "clone ps p meta promotable=true\n@op a p promote 0\n@op b p start 0\n@attr b master-p 5\n"
+	)
+	for name, text := range map[string]string{
+		"primitive":            plain + "order o Mandatory: p x\n",
+		"through another":      plain + "@op a x stop 0\norder o Mandatory: p x y\n",
+		"member":               plain + "group g p x y\n",
+		"clone":                plain + "clone ps p meta interleave=true\norder o Mandatory: ps x\n",
+		"clone and group":      plain + "clone ps p meta interleave=true\ngroup g x y\norder o Mandatory: ps g\n",
+		"clones":               plain + "clone ps p meta interleave=true\nclone xs x meta interleave=true\norder o Mandatory: ps xs\n",
+		"promotable":           roles + "order o Mandatory: ps:promote x:start\n",
+		"promotable and group": roles + "group g x y\norder o Mandatory: ps:promote g:start\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := beforeProbes(t, xy+text)
+			if slices.Contains(got, "stop p a") || slices.Contains(got, "demote p a") {
+				t.Errorf("before the probes have answered: %q", got)
+			}
+		})
+	}
+	if got := beforeProbes(t, xy+plain); !slices.Contains(got, "stop p a") {
+		t.Errorf("before the probes of unrelated resources have answered: %q, want the stop of p too", got)
+	}
+}
