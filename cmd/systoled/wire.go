@@ -65,7 +65,9 @@ func (wire) Has(host string) bool {
 }
 
 func (wire) Cabling(device string) pair.Cabling {
-	return pair.Cabling{Cable: ethernet.Cable(device), Private: ethernet.Private(device), Own: ethernet.Addresses(device)}
+	return pair.Cabling{
+		Cable: ethernet.Cable(device), Private: ethernet.Private(device), Own: ethernet.Addresses(device),
+	}
 }
 
 func (wire) Broadcast(device string, beacon []byte) error { return ethernet.Broadcast(device, beacon) }

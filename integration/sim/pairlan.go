@@ -42,7 +42,7 @@ func (w *world) deviceOf(ip string) string {
 	return mainDevice
 }
 
-// passesFrames says whether the machine and its peer could exchange frames on a device. The caller holds the world's lock.
+// passesFrames says whether frames could reach the peer on a device. The caller holds the world's lock.
 func (m *machine) passesFrames(device string) bool {
 	pulled := device == lanDevice && m.lan.pulled
 	return !m.offside && !m.c.world.divided && !pulled

@@ -13,6 +13,7 @@ import (
 func TestExposure(t *testing.T) {
 	on := func(ip, cable string) Placement { return Placement{ip, Cabling{Cable: cable}} }
 	gateway := []Placement{on("wan", "eth1"), on("lan", "eth0")}
+	tunnel := Placement{"vpn", Cabling{Private: true}}
 	exposed := Exposure{Cable: "eth0", Lost: "lan", Kept: "wan"}
 	for name, c := range map[string]struct {
 		links      []string
@@ -22,7 +23,7 @@ func TestExposure(t *testing.T) {
 		"one link on the LAN":       {[]string{"eth0"}, gateway, exposed},
 		"two links on one cable":    {[]string{"eth0", "eth0"}, gateway, exposed},
 		"the other is on a bond":    {[]string{"eth0"}, []Placement{on("wan", ""), on("lan", "eth0")}, exposed},
-		"the other is on a tunnel":  {[]string{"eth0"}, []Placement{{"vpn", Cabling{Private: true}}, on("lan", "eth0")}, Exposure{}},
+		"the other is on a tunnel":  {[]string{"eth0"}, []Placement{tunnel, on("lan", "eth0")}, Exposure{}},
 		"a link on each":            {[]string{"eth0", "eth1"}, gateway, Exposure{}},
 		"a cable of its own":        {[]string{"eth2"}, gateway, Exposure{}},
 		"the link is on a bond":     {[]string{""}, []Placement{on("wan", "eth1"), on("lan", "")}, Exposure{}},

@@ -33,7 +33,7 @@ type comparison struct {
 }
 
 // judge fills in [Facts.Outdone] and [Facts.GivesWay]. dataWait is how long the machine waits before it takes data.
-func (c *comparison) judge(elapsed time.Duration, was State, dataWait time.Duration, o Observation, f *Facts, t lease.Timing) {
+func (c *comparison) judge(elapsed, dataWait time.Duration, was State, o Observation, f *Facts, t lease.Timing) {
 	s, its := o.Survey, o.Sighting
 	if !s.done() {
 		*c = comparison{}

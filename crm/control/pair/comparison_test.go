@@ -14,7 +14,12 @@ var onTwoNetworks = map[string]layout{
 	"addresses, fencing": {lan: true, links: 1, takeover: Addresses, fencing: true, deviceTime: tick},
 	"a device":           {lan: true, links: 1, fencing: true, deviceTime: 2 * tick},
 	"everything":         {lan: true, links: 1, takeover: Everything, tieBreaker: true},
+
+	"a device, riding out":   {lan: true, links: 1, fencing: true, deviceTime: 2 * tick, rideOut: alike(3 * tick)},
+	"everything, riding out": {lan: true, links: 1, takeover: Everything, tieBreaker: true, rideOut: alike(8 * tick)},
 }
+
+func alike(span time.Duration) [2]time.Duration { return [2]time.Duration{span, span} }
 
 func (s *site) pullLAN(i int) { s.hosts[i].noLAN = true }
 
@@ -30,7 +35,7 @@ func TestEveryStoryOnTwoNetworks(t *testing.T) {
 			s := newSite(l)
 			s.pullLAN(l.active)
 			s.events = 1
-			if os.Getenv("SYSTOLE_LONG") != "" || (l.takeover == Everything && l.active == 0) {
+			if os.Getenv("SYSTOLE_LONG") != "" || (name == "everything" && l.active == 0) {
 				s.events = 2
 			}
 			if _, story := exploreInTime(s, all); story != "" {
@@ -48,10 +53,18 @@ func TestWhoServesOnTwoNetworks(t *testing.T) {
 			s.pullLAN(1 - a ^ who)
 		}
 	}
-	switchReboots := func(s *site, a int) {
+	takerDies := func(s *site, a int) {
 		s.devicesFail = true
-		s.pullLAN(a)
-		s.play(1-a, (*site).pullLAN)
+		s.play(a, (*site).pullLAN)
+		s.powerOff(1 - a)
+	}
+	switchFails := func(s *site, _ int) {
+		s.devicesFail = true
+		s.pullLAN(0)
+		s.pullLAN(1)
+	}
+	switchReboots := func(s *site, a int) {
+		s.play(a, switchFails)
 		s.plugLAN(1 - a)
 		for range 3 {
 			s.tick()
@@ -64,11 +77,11 @@ func TestWhoServesOnTwoNetworks(t *testing.T) {
 	}{
 		"the active one loses its LAN":      {(*site).pullLAN, idle},
 		"the idle one does":                 {func(s *site, a int) { s.pullLAN(1 - a) }, active},
-		"both do":                           {func(s *site, _ int) { s.pullLAN(0); s.pullLAN(1); s.devicesFail = true }, active},
+		"both do":                           {switchFails, active},
 		"the idle one has it back first":    {switchReboots, active},
 		"the idle one dies on a crossover":  {dies(idle), active},
 		"the active one dies on crossover":  {dies(active), idle},
-		"the other one dies after it takes": {func(s *site, a int) { s.devicesFail = true; s.play(a, (*site).pullLAN); s.powerOff(1 - a) }, active},
+		"the other one dies after it takes": {takerDies, active},
 	} {
 		for layoutName, l := range onTwoNetworks {
 			for l.active = range 2 {
@@ -90,7 +103,7 @@ func judged(c *comparison, span time.Duration, o Observation) Facts {
 	var f Facts
 	for range span / tick {
 		f = Facts{Takeover: Addresses}
-		c.judge(tick, Waiting, 0, o, &f, coarse)
+		c.judge(tick, 0, Waiting, o, &f, coarse)
 	}
 	return f
 }
@@ -114,7 +127,8 @@ func TestWhoGivesWay(t *testing.T) {
 		"the peer holds the address": {lan, all, sees(Beacon{Ready: true, Holds: lan}), true, false},
 		"the address cannot move":    {lan, wan, sees(Beacon{Ready: true}), true, false},
 	} {
-		o := Observation{Survey: Survey{Addresses: Unanswered, Lacks: c.lacks, Holds: wan, Movable: c.movable}, Sighting: c.its}
+		survey := Survey{Addresses: Unanswered, Lacks: c.lacks, Holds: wan, Movable: c.movable}
+		o := Observation{Survey: survey, Sighting: c.its}
 		if f := judged(&comparison{}, time.Minute, o); f.Outdone != c.outdone || f.GivesWay != c.givesWay {
 			t.Errorf("%s: outdone %v, gives way %v", name, f.Outdone, f.GivesWay)
 		}
@@ -124,7 +138,8 @@ func TestWhoGivesWay(t *testing.T) {
 func TestAddressesThatThePeerDoesNotTakeComeBack(t *testing.T) {
 	for answer, want := range map[Answer]bool{Answered: true, Unanswered: false} {
 		var c comparison
-		o := Observation{Survey: Survey{Addresses: answer, Lacks: 1, Movable: 3}, Sighting: Sighting{true, 0, Beacon{Ready: true}}}
+		survey := Survey{Addresses: answer, Lacks: 1, Movable: 3}
+		o := Observation{Survey: survey, Sighting: Sighting{true, 0, Beacon{Ready: true}}}
 		if !judged(&c, coarse.Patience, o).GivesWay {
 			t.Error("the peer gets no time")
 		}

@@ -194,7 +194,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	m.soloRideOut.follow(elapsed, was, o, f, *m.timing)
 	f.Spared = (m.takeover.spared(o) || m.soloRideOut.holds) && !f.Withdrawn
 	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
-	m.comparison.judge(elapsed, was, m.takeover.bound(o, *m.timing), o, &f, *m.timing)
+	m.comparison.judge(elapsed, m.takeover.bound(o, *m.timing), was, o, &f, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))

@@ -29,6 +29,7 @@ const (
 	hanging     = "crm/control/pair.TestEveryStoryWithDevicesThatHang"
 	migrates    = "crm/node.TestPairPartsDuringALiveMigration"
 	holds       = "crm/control/pair.TestWhichHoldsABranchTakes"
+	yields      = "crm/control/pair.TestWhoGivesWay"
 	onTwo       = "crm/control/pair.TestWhoServesOnTwoNetworks"
 	twoNetworks = "crm/control/pair.TestEveryStoryOnTwoNetworks"
 	begins      = "crm/control/pair.TestAttemptBeginsOnlyWithTimeToFinish"
@@ -77,9 +78,9 @@ var mutants = []mutant{
 	{"an unplugged machine keeps its data", "takeover.go", " && o.Survey.Neighbour == Answered", "", inTime},
 
 	{"networks: nobody gives way", "state.go", "f.GivesWay, ", "", onTwo},
-	{"networks: the same loss counts", "beacon.go", " && b.Lacks != lacks", "", "crm/control/pair.TestWhoGivesWay"},
-	{"networks: any loss of the peer is better", "beacon.go", "b.Lacks&^lacks == 0 && ", "", "crm/control/pair.TestWhoGivesWay"},
-	{"networks: an old beacon counts", "comparison.go", "its.recent() && its.Ready", "its.Ready", "crm/control/pair.TestWhoGivesWay"},
+	{"networks: the same loss counts", "beacon.go", " && b.Lacks != lacks", "", yields},
+	{"networks: any loss of the peer is better", "beacon.go", "b.Lacks&^lacks == 0 && ", "", yields},
+	{"networks: an old beacon counts", "comparison.go", "its.recent() && its.Ready", "its.Ready", yields},
 	{"networks: a carrier counts at once", "comparison.go", " && c.mended.over()", "", onTwo},
 	{"networks: data comes back at once", "comparison.go", "&& f.Takeover == Everything:", "&& false:", twoNetworks},
 	{"networks: an outdone machine fences", "comparison.go", " || f.Outdone", "", onTwo},

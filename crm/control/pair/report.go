@@ -183,8 +183,8 @@ func (r Report) Sentence() string {
 	case r.whoStops() != "":
 		text = r.whoStops()
 	case s == Yielded && f.GivesWay:
-		text = "%[1]s has lost contact with %[2]s, and the network of a virtual IP. It has stopped " + takes[f.Takeover] +
-			", so that %[2]s can take over. Check the cables of %[1]s first. " + next
+		text = "%[1]s has lost contact with %[2]s, and the network of a virtual IP. It has stopped " +
+			takes[f.Takeover] + ", so that %[2]s can take over. Check the cables of %[1]s first. " + next
 	case r.TakesIn > 0:
 		if f.RidingOut {
 			text = "%[2]s may still return within ride-out. "

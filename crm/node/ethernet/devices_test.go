@@ -23,7 +23,8 @@ func TestCable(t *testing.T) {
 		all = append(all, &netlink.GenericLink{LinkAttrs: attrs, LinkType: d.kind})
 	}
 	for device, want := range map[string]string{
-		"eth0": "eth0", "eth0.7": "eth0", "br0": "eth0", "veth0": "veth0", "bond0": "", "br1": "", "bond1": "eth3", "gone": "",
+		"eth0": "eth0", "eth0.7": "eth0", "br0": "eth0", "veth0": "veth0",
+		"bond0": "", "br1": "", "bond1": "eth3", "gone": "",
 	} {
 		if got := cableAmong(all, device); got != want {
 			t.Errorf("%s: got %q, want %q", device, got, want)

@@ -13,7 +13,9 @@ import (
 func TestSharedCable(t *testing.T) {
 	const site = "primitive wan IPaddr2 params ip=198.51.100.10\nprimitive lan IPaddr2 params ip=192.0.2.10\nproperty "
 	const addresses = "stonith-enabled=false two-node-takeover=addresses"
-	exposed := pair.Exposure{Cable: "eth0", Lost: "192.0.2.10", Kept: "198.51.100.10", Own: "198.51.100.2", Peers: "198.51.100.1"}
+	const command = "crm cluster link add a=198.51.100.1 b=198.51.100.2"
+	exposed := pair.Exposure{Cable: "eth0", Lost: "192.0.2.10", Kept: "198.51.100.10"}
+	exposed.Own, exposed.Peers = "198.51.100.2", "198.51.100.1"
 	deaf := exposed
 	deaf.Deaf = true
 	for name, c := range map[string]struct {
@@ -25,7 +27,7 @@ func TestSharedCable(t *testing.T) {
 		"fencing saves it": {"stonith-enabled=true", exposed, ""},
 		"a second link":    {"stonith-enabled=false", pair.Exposure{}, ""},
 		"no takeover":      {"stonith-enabled=false", exposed, "allows nothing without proof"},
-		"tied to data":     {addresses + "\nprimitive app ocf:own:app\ngroup g app wan", exposed, "moves only with proof"},
+		"tied to data":     {addresses + "\nprimitive app ocf:own:app\ngroup g app wan", exposed, "only with proof"},
 		"no beacons":       {addresses, deaf, "a runs an older release"},
 	} {
 		report := pair.Report{Node: "b", Peer: "a", State: pair.Together, Exposure: c.exposure}
@@ -36,7 +38,7 @@ func TestSharedCable(t *testing.T) {
 		case (i >= 0) != (c.cause != ""):
 			t.Errorf("%s: %s", name, listed(found))
 		case i < 0:
-		case !strings.Contains(found[i].Cause, c.cause), found[i].Command != "crm cluster link add a=198.51.100.1 b=198.51.100.2":
+		case !strings.Contains(found[i].Cause, c.cause), found[i].Command != command:
 			t.Errorf("%s: %s", name, found[i])
 		}
 	}
