@@ -108,7 +108,7 @@ func TestSim(t *testing.T) {
 		fmt.Printf("failed: seed %d, %s\n", seed, failed[seed])
 	}
 	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork), string(hiccup), string(badHandover)} {
-		if n := totals["seeds"]; totals[k] == 0 && n >= 20 { // a single seed may lack some of them
+		if n := totals["seeds"]; totals[k] == 0 && n >= 20 && nodes == 0 { // a few seeds, or one size, may lack some
 			t.Errorf("%d seeds had no %s: the simulation tests too little", n, k)
 		}
 	}

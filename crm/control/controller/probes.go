@@ -61,33 +61,46 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 	}
 }
 
-// awaitDependentsProbes makes a stop or a demotion wait for the probes of the resource's dependents on the same node. The
-// scheduler's graph lacks that wait for a dependent in a group or a clone. The graph must not be shared yet.
-func awaitDependentsProbes(g *transition.Graph, s *status.Status) {
-	synapses := indexed(g)
+// awaitNeighbours makes an action wait for the probes on its node of what it could harm there: a stop or a demotion for
+// those of its dependents, and a start or a promotion for those of what must not run beside it. The scheduler's graph
+// has only some of these waits. The graph must not be shared yet.
+func awaitNeighbours(g *transition.Graph, s *status.Status) {
 	type place struct{ resource, node string }
-	stops, stopping := map[place][]*transition.Synapse{}, map[string]bool{}
+	downs, ups := map[place][]*transition.Synapse{}, map[place][]*transition.Synapse{}
+	changing := map[string]bool{} // by node
+	var probes []*transition.Action
 	for i := range g.Synapses {
-		if a := g.Synapses[i].Action; a.Kind == transition.KindResource && a.Is(resources.ActionStop, resources.ActionDemote) {
-			at := place{status.BaseName(a.Resource.ID), a.Node}
-			stops[at] = append(stops[at], &g.Synapses[i])
-			stopping[a.Node] = true
-		}
-	}
-	var prerequisites division.Edges // read only if it is needed
-	for _, x := range g.Synapses {
-		probe := x.Action
-		if probe.Kind != transition.KindResource || !isProbe(probe) || !stopping[probe.Node] {
+		x := &g.Synapses[i]
+		if x.Action.Kind != transition.KindResource {
 			continue
 		}
-		if prerequisites == nil {
-			prerequisites = division.Read(effective.Read(s.Source, s.Now)).Prerequisites
+		at := place{status.BaseName(x.Action.Resource.ID), x.Action.Node}
+		switch {
+		case isProbe(x.Action):
+			probes = append(probes, x.Action)
+		case x.Action.Is(resources.ActionStop, resources.ActionDemote):
+			downs[at], changing[at.node] = append(downs[at], x), true
+		case x.Action.Is(resources.ActionStart, resources.ActionPromote):
+			ups[at], changing[at.node] = append(ups[at], x), true
+		}
+	}
+	probes = slices.DeleteFunc(probes, func(probe *transition.Action) bool { return !changing[probe.Node] })
+	if len(probes) == 0 {
+		return
+	}
+	ties, synapses := division.Read(effective.Read(s.Source, s.Now)), indexed(g)
+	for _, probe := range probes {
+		id := status.BaseName(probe.Resource.ID)
+		var held []*transition.Synapse
+		for prerequisite := range ties.Prerequisites.From(division.IDs{id: true}) {
+			held = append(held, downs[place{prerequisite, probe.Node}]...)
+		}
+		for _, rival := range ties.Apart[id] {
+			held = append(held, ups[place{rival, probe.Node}]...)
 		}
 		earlier := synapses.before(probe.ID)
-		for id := range prerequisites.From(division.IDs{status.BaseName(probe.Resource.ID): true}) {
-			for _, stop := range stops[place{id, probe.Node}] {
-				await(stop, probe.ID, earlier)
-			}
+		for _, x := range held {
+			await(x, probe.ID, earlier)
 		}
 	}
 }

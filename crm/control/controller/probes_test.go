@@ -144,3 +144,14 @@ func TestPrerequisitesWaitForProbeAfterCleanup(t *testing.T) {
 		t.Errorf("before the probes of unrelated resources have answered: %q, want the stop of p too", got)
 	}
 }
+
+// The history of x on node a was cleared, and the scheduler has no other reason to keep p from there.
+func TestRivalsWaitForProbeAfterCleanup(t *testing.T) {
+	const both = "primitive x ocf:pacemaker:Dummy\n@op b x monitor 7\nlocation l x inf: b\n" +
+		"primitive p ocf:pacemaker:Dummy\n@op a p stop 0\n@op b p monitor 7\nlocation m p 100: a\n"
+	for constraint, waits := range map[string]bool{"colocation c -inf: p x": true, "colocation c -inf: x p": true, "": false} {
+		if got := beforeProbes(t, both+constraint); slices.Contains(got, "start p a") == waits {
+			t.Errorf("with %q, before the probe has answered: %q", constraint, got)
+		}
+	}
+}
