@@ -145,13 +145,14 @@ func TestPrerequisitesWaitForProbeAfterCleanup(t *testing.T) {
 	}
 }
 
-// The history of x on node a was cleared, and the scheduler has no other reason to keep p from there.
+// The history of x and y on node a was cleared, and the scheduler has no other reason to keep p from there.
 func TestRivalsWaitForProbeAfterCleanup(t *testing.T) {
-	const both = "primitive x ocf:pacemaker:Dummy\n@op b x monitor 7\nlocation l x inf: b\n" +
-		"primitive p ocf:pacemaker:Dummy\n@op a p stop 0\n@op b p monitor 7\nlocation m p 100: a\n"
-	for constraint, waits := range map[string]bool{"colocation c -inf: p x": true, "colocation c -inf: x p": true, "": false} {
-		if got := beforeProbes(t, both+constraint); slices.Contains(got, "start p a") == waits {
-			t.Errorf("with %q, before the probe has answered: %q", constraint, got)
+	const all = "primitive x ocf:pacemaker:Dummy\nprimitive y ocf:pacemaker:Dummy\ngroup g x y\nlocation l g inf: b\n" +
+		"primitive p ocf:pacemaker:Dummy\nprimitive q ocf:pacemaker:Dummy\ngroup h p q\nlocation m h 100: a\n" +
+		"@op b x monitor 7\n@op b y monitor 7\n@op a p stop 0\n@op b p monitor 7\n@op a q stop 0\n@op b q monitor 7\n"
+	for constraint, waits := range map[string]bool{"colocation c -inf: p g": true, "colocation c -inf: x h": true, "colocation c -inf: h g": true, "": false} {
+		if got := beforeProbes(t, all+constraint); slices.Contains(got, "start p a") == waits {
+			t.Errorf("with %q, before the probes have answered: %q", constraint, got)
 		}
 	}
 }
