@@ -103,6 +103,7 @@ func (n *nft) protected() (as []Address, err error) {
 				continue
 			}
 			n.addrs[a] = true
+			n.frames.add(a)
 			as = append(as, a)
 			if saved {
 				n.doubtful[a] = boottime() + linger
@@ -121,9 +122,11 @@ func (n *nft) protected() (as []Address, err error) {
 	return as, nil
 }
 
+// loopbackIndex is that of lo in every network namespace.
+const loopbackIndex = 1
+
 // configured returns the addresses of all devices except lo, where nothing is guarded.
 func configured() (map[netip.Addr]bool, error) {
-	const loopbackIndex = 1
 	all, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	present := map[netip.Addr]bool{}
 	for _, a := range all {

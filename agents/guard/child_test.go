@@ -150,17 +150,16 @@ func TestSlowKernel(t *testing.T) {
 	newer := boottime() + 2*time.Hour
 	s.do = func() {
 		if len(s.told) == 0 {
-			g.renewUntil(newer)
+			g.Renew(newer - boottime())
 		}
 	}
-	if end := g.renew(boottime() + time.Hour); end != newer {
-		t.Error("the newer end was not taken")
-	}
+	g.Renew(time.Hour)
+	g.renew()
 	last := s.told[len(s.told)-1]
 	if last > newer+lateness || last < newer-time.Minute {
 		t.Errorf("the kernel counts to %v after the end", last-newer)
 	}
-	if g.renew(newer); len(s.told) > 20 {
+	if g.renew(); len(s.told) > 20 {
 		t.Errorf("told %d times", len(s.told))
 	}
 }
@@ -170,21 +169,22 @@ func TestWhatIsLeftOutIsToldInTheEnd(t *testing.T) {
 	g := newGuard(Config{}, &slow{do: func() {}})
 	const lease = time.Minute
 	g.Renew(lease)
-	first := <-g.until
+	told := func() time.Duration { <-g.due; return g.lastTold() }
+	first := told()
 	<-time.After(2 * same)
 	end := boottime() + lease
 	g.Renew(end - boottime())
-	if len(g.until) > 0 {
+	if len(g.due) > 0 {
 		t.Error("a small addition was told at once")
 	}
-	for len(g.until) == 0 { // at the first attempt, unless this process is held up just there
+	for len(g.due) == 0 { // at the first attempt, unless this process is held up just there
 		g.Renew(end - boottime())
 	}
-	if second := <-g.until; second <= first || second < end {
+	if second := told(); second <= first || second < end {
 		t.Errorf("told %v more", second-first)
 	}
 	g.Renew(0)
-	if end := <-g.until; end > boottime() {
+	if end := told(); end > boottime() {
 		t.Errorf("the end of the lease was told as %v from now", end-boottime())
 	}
 }

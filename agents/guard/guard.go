@@ -7,11 +7,12 @@
 // its own remove the address, with the kernel's valid_lft behind that. See
 // DESIGN.md for what each holds against, and what neither does.
 //
-// [Guard.Run] owns the backend in one goroutine. Renew never blocks; Protect
+// [Guard.Run] owns the backend in one goroutine. Renew does not wait for it; Protect
 // and Release return when the kernel has it.
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,14 +70,19 @@ type Guard struct {
 	backend backend
 	lease   resources.Lease
 	log     *slog.Logger
-	until   chan time.Duration // the newest end of the lease, on CLOCK_BOOTTIME
+	due     chan struct{} // asks Run to renew, where frames could not
+	lapse   *time.Timer   // wakes Run at the end of the lease
 	calls   chan call
 	ended   chan struct{}
-	delay   time.Duration // what telling the kernel took last; Run's goroutine owns it
 
-	mu    sync.Mutex    // guards what follows
-	told  time.Duration // the end that was handed to Run last, 0 when the kernel may not have it
-	heard time.Duration // the end that Renew was called with last
+	// Run's goroutine owns these.
+	delay   time.Duration // what telling the backend took last
+	retryAt time.Duration // when the rules for frames are written again; 0 while frames work
+
+	mu    sync.Mutex    // guards what follows, and orders the renewals by frames
+	end   time.Duration // the end that Renew was called with last, on CLOCK_BOOTTIME; 0 before the first call
+	told  time.Duration // the end that the kernel has or is about to get, 0 when it may not have it
+	topUp *time.Timer   // adds what frames have rounded off
 }
 
 type call struct {
@@ -86,8 +92,8 @@ type call struct {
 
 // Config is what a guard is made of.
 type Config struct {
-	// Lease is asked again after each renewal, so that a pause between reading
-	// it and telling the kernel is noticed and undone. nil trusts Renew alone.
+	// Lease is asked again during each renewal, also from within Renew, so that a pause between reading
+	// it and telling the kernel cannot lengthen it. nil trusts Renew alone.
 	Lease resources.Lease
 	// Dir is where the process guard has its socket (/run/systole).
 	Dir string
@@ -123,10 +129,13 @@ func Open(cfg Config) (*Guard, error) {
 }
 
 func newGuard(cfg Config, b backend) *Guard {
-	return &Guard{
+	g := &Guard{
 		backend: b, lease: cfg.Lease, log: cfg.logger(),
-		until: make(chan time.Duration, 1), calls: make(chan call), ended: make(chan struct{}),
+		due: make(chan struct{}, 1), lapse: time.NewTimer(endless), calls: make(chan call), ended: make(chan struct{}),
 	}
+	g.topUp = time.AfterFunc(endless, g.addRest)
+	g.topUp.Stop()
+	return g
 }
 
 // Kind says how addresses are silenced.
@@ -145,13 +154,63 @@ func (g *Guard) Renew(remaining time.Duration) {
 	until := boottime() + remaining
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	newer := until-g.heard > same
-	g.heard = until
+	newer := until-g.end > same
+	g.end = until
+	g.lapse.Reset(remaining)
 	if more := until - g.told; more >= 0 && more < remaining/little && newer {
 		return
 	}
-	g.told = until
-	g.renewUntil(until)
+	g.tell()
+}
+
+// tell gives the end to the kernel by frames, or leaves that to Run. The caller holds mu.
+func (g *Guard) tell() {
+	if g.sendFrames() == nil {
+		return
+	}
+	g.told = g.end
+	select {
+	case g.due <- struct{}{}:
+	default:
+	}
+}
+
+var errNoFrames = errors.New("this guard is not renewed by frames")
+
+// sendFrames renews without waiting for anything. The caller holds mu.
+func (g *Guard) sendFrames() error {
+	n, ok := g.backend.(*nft)
+	if !ok {
+		return errNoFrames
+	}
+	g.topUp.Stop()
+	given, err := n.frames.renew(func() time.Duration { return g.remaining(g.end) })
+	if err != nil {
+		return err
+	}
+	g.told = g.end - given.short
+	if given.short > finestStep && given.timeout < endless {
+		g.topUp.Reset(given.timeout / 2)
+	}
+	return nil
+}
+
+// addRest renews once more, because the last timeout was rounded down and no later end has come.
+func (g *Guard) addRest() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.end-boottime() >= minLive+finestStep {
+		g.tell()
+	}
+}
+
+// remaining is how long the addresses may answer from now.
+func (g *Guard) remaining(until time.Duration) time.Duration {
+	remaining := until - boottime()
+	if g.lease != nil && remaining < endless {
+		return min(remaining, g.lease.Remaining())
+	}
+	return remaining
 }
 
 const (
@@ -161,25 +220,17 @@ const (
 	same = time.Millisecond
 )
 
-// unsure makes sure that the next end is told, whatever it is.
-func (g *Guard) unsure() {
+// toldAtMost notes that the kernel may have no later end than this.
+func (g *Guard) toldAtMost(until time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.told = 0
+	g.told = min(g.told, until)
 }
 
-func (g *Guard) renewUntil(until time.Duration) {
-	for {
-		select {
-		case g.until <- until:
-			return
-		default:
-		}
-		select {
-		case <-g.until: // an older value nobody has taken yet
-		default:
-		}
-	}
+func (g *Guard) newestEnd() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.end
 }
 
 // Protect makes the address answer only while the lease is valid. It is called
@@ -246,53 +297,49 @@ func (g *Guard) ask(ctx context.Context, do func() error) error {
 func (g *Guard) Run(ctx context.Context) error {
 	defer close(g.ended)
 	defer g.backend.close()
-	var until time.Duration
 	if !g.adopt(ctx) {
 		return nil
 	}
+	g.tellAdopted()
 	inspection := time.NewTimer(0)
 	defer inspection.Stop()
 	committed := make(chan struct{}, 1)
 	defer g.watchFirewall(committed)()
 	var inspected time.Duration
 	changed := false // the firewall, since the last inspection
-	told := false    // until then, adopted addresses live on the previous daemon's lease
 	for {
-		newer := g.until
+		due, lapse := g.due, g.lapse.C
 		if !g.backend.guards() {
-			newer = nil // renew takes it when there is an address
+			due, lapse = nil, nil // the first address is followed by a renewal anyway
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case until = <-newer:
-			until = g.renew(until)
-			told = true
+		case <-due:
+			g.renew()
+		case <-lapse:
 		case c := <-g.calls:
 			err := c.do()
 			if err == nil {
-				until = g.renew(until)
-				told = true
+				g.renew()
 			}
 			c.done <- err
 		case <-committed:
 			changed = true
 		case <-inspection.C:
 			mended := g.mend()
-			if told && (mended || changed) { // a saved firewall also brings back an old lease
-				until = g.renew(until)
+			hasLease := g.newestEnd() != 0       // until then, adopted addresses live on the previous daemon's lease
+			if hasLease && (mended || changed) { // a saved firewall also brings back an old lease
+				g.renew()
 			}
 			inspected = boottime()
 			changed = false
 		}
 		next := inspected + inspectRarely
-		switch {
-		case changed:
-			next = inspected
-		case g.backend.guards():
-			next = min(next, until)
+		if silencing := g.backend.guards() && g.newestEnd() <= boottime(); changed || silencing {
+			next = inspected + inspectOften
 		}
-		inspection.Reset(max(next, inspected+inspectOften) - boottime())
+		inspection.Reset(next - boottime())
 	}
 }
 
@@ -327,6 +374,7 @@ func (g *Guard) mend() bool {
 		g.log.Debug("the address guard, which blocks virtual IPs when the node lease expires, could not be restored", "err", err)
 	}
 	if mended {
+		g.retryAt = min(g.retryAt, boottime()) // the rules for frames may have gone too
 		g.log.Warn("the nftables rules that guard the virtual IPs were missing or outdated, and have been rewritten")
 	}
 	return mended
@@ -355,35 +403,87 @@ func (g *Guard) adopt(ctx context.Context) bool {
 	}
 }
 
+// tellAdopted gives the adopted addresses a lease that came before they were known.
+func (g *Guard) tellAdopted() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.end != 0 {
+		g.tell()
+	}
+}
+
 // lateness is how much longer than expected telling the kernel may take before the
 // remaining lease it was told counts as stale.
 const lateness = 2 * time.Millisecond
 
-// renew tells the kernel what remains, and returns the end that it told: the newest.
-// The kernel counts from when it is told, so what telling took the last time is taken
+// renew tells the kernel what remains: by frames if possible, and else through the backend.
+// There the kernel counts from when it is told, so what telling took the last time is taken
 // off. If it took longer now, because this process was paused between reading the clock
 // and the kernel's commit, what the kernel has is too long: it is told again at once.
-func (g *Guard) renew(until time.Duration) time.Duration {
-	for {
+func (g *Guard) renew() {
+	for !g.renewByFrames() {
 		select {
-		case until = <-g.until:
+		case <-g.due: // this renewal answers it
 		default:
 		}
-		read := boottime()
-		remaining := until - read
-		if g.lease != nil && remaining < endless {
-			remaining = min(remaining, g.lease.Remaining())
-		}
+		until, read := g.newestEnd(), boottime()
+		remaining := g.remaining(until)
 		if err := g.backend.renew(remaining - g.delay); err != nil {
-			g.unsure()
+			g.toldAtMost(0)
 			g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
-			return until
+			return
 		}
+		g.toldAtMost(until)
 		took, expected := boottime()-read, g.delay
 		g.delay = took
-		if remaining <= 0 || took <= expected+lateness {
-			return until
+		stale := took > expected+lateness || g.newestEnd() < until-same
+		if remaining <= 0 || !stale {
+			return
 		}
+	}
+}
+
+// retryFrames is the pause before rules for frames that did not help are written again.
+const retryFrames = time.Minute
+
+// renewByFrames says whether frames have renewed all addresses. It writes the rules that they need.
+func (g *Guard) renewByFrames() bool {
+	n, ok := g.backend.(*nft)
+	if !ok {
+		return false
+	}
+	send := func() error {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return g.sendFrames()
+	}
+	rewrite := func() error {
+		unwritten := n.writeFrameRules()
+		if err := send(); err != nil {
+			return cmp.Or(unwritten, err)
+		}
+		return nil
+	}
+	err := send()
+	if err != nil && boottime() >= g.retryAt {
+		if err = rewrite(); err != nil && g.mend() {
+			err = rewrite()
+		}
+		if err != nil {
+			g.warnOfTransactions(err)
+			g.retryAt = boottime() + retryFrames
+		}
+	}
+	if err == nil {
+		g.retryAt, g.delay = 0, 0
+	}
+	return err == nil
+}
+
+func (g *Guard) warnOfTransactions(cause error) {
+	if g.retryAt == 0 {
+		g.log.Warn("the lease on the virtual IPs is renewed by firewall transactions, so loading a large ruleset may "+
+			"interrupt them; check that lo is up and that no netdev egress chain on lo drops packets first", "err", cause)
 	}
 }
 

@@ -28,7 +28,7 @@ func (n *nft) mend() (mended bool, err error) {
 		name := table(device).Name
 		have := found[name]
 		delete(found, name)
-		if have != nil && n.hasRules(have, want) && n.hasElements(have, want) {
+		if have != nil && !n.hasDynamicSets(have) && n.hasRules(have, want) && n.hasElements(have, want) {
 			continue
 		}
 		err := n.rewrite(device, want)
@@ -93,6 +93,15 @@ func (n *nft) hasRules(t *nftables.Table, want contents) bool {
 	return t.Flags == 0 && complete && out[0] == n.stamp.String()
 }
 
+// hasDynamicSets says whether nft has loaded the table from a file, and so changed the flags of a live set.
+// The kernel would refuse our definition of that set from then on.
+func (n *nft) hasDynamicSets(t *nftables.Table) bool {
+	return slices.ContainsFunc([]string{setLive4, setLive6}, func(name string) bool {
+		s, err := n.conn.GetSetByName(t, name)
+		return err == nil && s.Dynamic
+	})
+}
+
 // hasElements says whether exactly the wanted addresses are guarded, and no released one is live.
 func (n *nft) hasElements(t *nftables.Table, want contents) bool {
 	guarded, err := n.elements(t, setGuarded4, setGuarded6)
@@ -145,8 +154,8 @@ func (n *nft) rewrite(device string, want contents) error {
 		n.addTargets(t, first)
 		return errors.Join(n.fill(t, want, true), n.fill(t, want, false))
 	}
-	err := n.transaction(write)
-	if err != nil {
+	var err error
+	if n.hasDynamicSets(t) || n.transaction(write) != nil {
 		err = n.transaction(func() error {
 			n.conn.DelTable(t)
 			return write()

@@ -29,11 +29,12 @@ const minLive = 20 * time.Millisecond
 // nft is the nftables guard: one netdev table for each device with guarded
 // addresses. Its goroutine owns it.
 type nft struct {
-	conn  *nftables.Conn
-	quick *netfilter // for renewals
-	addrs map[Address]bool
-	grain time.Duration
-	stamp stamp
+	conn   *nftables.Conn
+	quick  *netfilter // for transactions that the watch need not report
+	frames *frames
+	addrs  map[Address]bool
+	grain  time.Duration
+	stamp  stamp
 	// lingering are the released addresses, and doubtful the adopted ones that may come from a saved firewall.
 	// Each has the time on CLOCK_BOOTTIME at which it is forgotten.
 	lingering, doubtful map[Address]time.Duration
@@ -51,7 +52,8 @@ func openNftables() (*nft, error) {
 		conn.CloseLasting()
 		return nil, err
 	}
-	n := &nft{conn: conn, quick: quick, addrs: map[Address]bool{}, lingering: map[Address]time.Duration{}, doubtful: map[Address]time.Duration{}}
+	n := &nft{conn: conn, quick: quick, frames: newFrames(),
+		addrs: map[Address]bool{}, lingering: map[Address]time.Duration{}, doubtful: map[Address]time.Duration{}}
 	if err := n.measure(); err != nil {
 		n.close()
 		return nil, err
@@ -62,7 +64,10 @@ func openNftables() (*nft, error) {
 func (n *nft) kind() Kind           { return KindNftables }
 func (n *nft) bound() time.Duration { return n.grain }
 func (n *nft) guards() bool         { return len(n.addrs) > 0 }
-func (n *nft) close() error         { return errors.Join(n.conn.CloseLasting(), n.quick.close()) }
+
+func (n *nft) close() error {
+	return errors.Join(n.frames.close(), n.conn.CloseLasting(), n.quick.close())
+}
 
 func table(device string) *nftables.Table {
 	return &nftables.Table{Family: nftables.TableFamilyNetdev, Name: tablePrefix + ruleset.Escape(device)}
@@ -80,8 +85,8 @@ func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 // protect writes the whole table in one transaction: it is right whatever was
 // there, also when the device was recreated and took the chains with it.
 func (n *nft) protect(a Address) error {
-	lacksTarget := a.Addr.Is6() && !slices.Contains(n.comments(table(a.Device), chainTargets), a.Addr.String())
-	if err := n.transaction(func() error {
+	if err := n.change(func() error {
+		lacksTarget := a.Addr.Is6() && !slices.Contains(n.comments(table(a.Device), chainTargets), a.Addr.String())
 		t, err := n.addTable(a.Device)
 		if err != nil {
 			return err
@@ -95,6 +100,7 @@ func (n *nft) protect(a Address) error {
 		return fmt.Errorf("cannot guard %v on %s: %w", a.Addr, a.Device, err)
 	}
 	n.addrs[a] = true
+	n.frames.add(a)
 	delete(n.lingering, a)
 	delete(n.doubtful, a)
 	return nil
@@ -119,7 +125,8 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 	if !n.addrs[a] {
 		return nil
 	}
-	if err := n.transaction(func() error {
+	n.frames.remove(a) // first, or a frame could revive it
+	if err := n.change(func() error {
 		t, err := n.addTable(a.Device)
 		if err != nil {
 			return err
@@ -133,6 +140,7 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		}
 		return n.set(guarded, a.Addr, silent)
 	}); err != nil {
+		n.frames.add(a)
 		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
@@ -176,7 +184,7 @@ func (n *nft) unset(s *nftables.Set, addr netip.Addr) error {
 	return errors.Join(n.conn.SetAddElements(s, e), n.conn.SetDeleteElements(s, []nftables.SetElement{{Key: addr.AsSlice()}}))
 }
 
-// renew replaces the live elements of all devices. A table that is gone (a
+// renew replaces the live elements of all devices by a transaction. A table that is gone (a
 // firewall that was reloaded has flushed everything) is written again.
 func (n *nft) renew(remaining time.Duration) error {
 	err := n.relive(remaining)
@@ -199,7 +207,36 @@ func (n *nft) relive(remaining time.Duration) error {
 	if err != nil {
 		return err
 	}
+	defer n.frames.doubt()
 	return n.quick.do(batch)
+}
+
+// writeFrameRules writes the rules, with a new secret, for each live set that frames have failed to renew.
+func (n *nft) writeFrameRules() (err error) {
+	for _, l := range n.frames.failing() {
+		key := newSecret()
+		batch, failed := frameRules(l, key, n.frames.jiffy)
+		if failed == nil {
+			failed = n.quick.do(batch)
+		}
+		if failed == nil {
+			n.frames.use(l, key)
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// change is a transaction on a table that a saved firewall may just have replaced with one of other flags.
+func (n *nft) change(f func() error) error {
+	err := n.transaction(f)
+	if !errors.Is(err, syscall.EEXIST) {
+		return err
+	}
+	if _, unmended := n.mend(); unmended != nil {
+		return errors.Join(err, unmended)
+	}
+	return n.transaction(f)
 }
 
 // transaction sends what f queues as one batch; nothing of it stays queued

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -16,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A renewal comes ten times a second for as long as an address is here, so it is one message
-// to the kernel and one answer, on a socket of its own. The library's connection
+// This file renews by a transaction, where frames do not work. That happens many times a second, so it is one
+// message to the kernel and one answer, on a socket of its own. The library's connection
 // waits for an answer to every part, each time in another goroutine.
 
 // set is where elements of one device and family live.
@@ -53,10 +52,7 @@ func renewal(live map[set][]netip.Addr, remaining time.Duration) ([]byte, error)
 			body.Nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(list *netlink.AttributeEncoder) error {
 				for _, a := range addrs {
 					list.Nested(unix.NFTA_LIST_ELEM, func(e *netlink.AttributeEncoder) error {
-						e.Nested(unix.NFTA_SET_ELEM_KEY, func(k *netlink.AttributeEncoder) error {
-							k.Bytes(unix.NFTA_DATA_VALUE, a.AsSlice())
-							return nil
-						})
+						encodeKey(e, a)
 						e.Uint64(unix.NFTA_SET_ELEM_TIMEOUT, uint64(remaining.Milliseconds()))
 						return nil
 					})
@@ -81,6 +77,11 @@ func renewal(live map[set][]netip.Addr, remaining time.Duration) ([]byte, error)
 			}
 		}
 	}
+	return batchOf(changes)
+}
+
+// batchOf makes one transaction of the changes. Only the last one is acknowledged.
+func batchOf(changes []netlink.Message) ([]byte, error) {
 	changes[len(changes)-1].Header.Flags |= netlink.Acknowledge
 	batch := slices.Concat(
 		[]netlink.Message{message(unix.NFNL_MSG_BATCH_BEGIN, 0, 0, unix.NFNL_SUBSYS_NFTABLES, nil)}, changes,
@@ -107,12 +108,8 @@ func message(kind netlink.HeaderType, flags netlink.HeaderFlags, family byte, re
 
 // netfilter is a socket for batches that the kernel carries out while they are sent.
 type netfilter struct {
-	fd int
-	// alone is set where this process has one processor: only there is the Go scheduler told
-	// that a call may wait, for who else changes nf_tables just now. Being told wakes its
-	// supervisor, which then looks again every 20 µs: a third of what the holder of an address cost.
-	alone bool
-	buf   [128]byte // of an answer, which is 36 bytes
+	fd  int
+	buf [512]byte // of an answer, the longest of which describes one element
 }
 
 func openNetfilter() (*netfilter, error) {
@@ -127,7 +124,7 @@ func openNetfilter() (*netfilter, error) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("cannot set up netlink: %w", err)
 	}
-	return &netfilter{fd: fd, alone: runtime.GOMAXPROCS(0) == 1}, nil
+	return &netfilter{fd: fd}, nil
 }
 
 func (f *netfilter) close() error { return unix.Close(f.fd) }
@@ -135,12 +132,12 @@ func (f *netfilter) close() error { return unix.Close(f.fd) }
 // do sends a batch and reads what the kernel said of it: it is there when the sending
 // returns, errors first. Nothing stays unread for the next batch.
 func (f *netfilter) do(batch []byte) error {
-	if err := f.send(batch); err != nil {
+	if _, err := unix.Write(f.fd, batch); err != nil { // it may wait for the commit lock, so Go's scheduler must know
 		return fmt.Errorf("cannot send to nf_tables: %w", err)
 	}
 	var failed error
 	for answered := false; ; {
-		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(f.fd), uintptr(unsafe.Pointer(&f.buf)), uintptr(len(f.buf)), unix.MSG_DONTWAIT, 0, 0)
+		answer, errno := f.receive()
 		switch {
 		case errno == unix.EAGAIN && answered:
 			return failed
@@ -150,21 +147,20 @@ func (f *netfilter) do(batch []byte) error {
 			return fmt.Errorf("cannot read the reply from nf_tables: %w", errno)
 		}
 		answered = true
-		if err := refused(f.buf[:n]); err != nil && failed == nil {
+		if err := refused(answer); err != nil && failed == nil {
 			failed = fmt.Errorf("nf_tables rejected the request: %w", err)
 		}
 	}
 }
 
-func (f *netfilter) send(batch []byte) error {
-	if f.alone {
-		_, err := unix.Write(f.fd, batch)
-		return err
+// receive returns the next answer, which is valid until the next call. It never waits.
+func (f *netfilter) receive() ([]byte, syscall.Errno) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(f.fd),
+		uintptr(unsafe.Pointer(&f.buf)), uintptr(len(f.buf)), unix.MSG_DONTWAIT, 0, 0)
+	if errno != 0 {
+		return nil, errno
 	}
-	if _, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(f.fd), uintptr(unsafe.Pointer(unsafe.SliceData(batch))), uintptr(len(batch))); errno != 0 {
-		return errno
-	}
-	return nil
+	return f.buf[:n], 0
 }
 
 // refused is the error that an answer tells, nil for an acknowledgement.

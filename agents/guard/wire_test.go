@@ -73,7 +73,7 @@ func renewer(device string) {
 	for tick := time.NewTicker(lease / 3); ; <-tick.C {
 		now := boottime()
 		fmt.Println(int64(now))
-		g.renewUntil(now + lease)
+		g.Renew(now + lease - boottime())
 	}
 }
 

@@ -1,0 +1,272 @@
+package guard
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file renews the live elements by frames. Nothing here waits for the commit lock of nf_tables.
+
+var (
+	errNoRules  = errors.New("the rules for renewal frames are missing")
+	errNoEffect = errors.New("renewal frames have no effect")
+)
+
+// frames sends the renewals. It is safe for concurrent use.
+type frames struct {
+	jiffy time.Duration
+
+	mu      sync.Mutex
+	lanes   map[lane]*traffic
+	sockets *frameSockets // nil until the first frame
+	ticket  uint32        // the last one
+}
+
+// traffic is what is renewed on one lane.
+type traffic struct {
+	set set
+	key secret // zero while no rules are known to work
+	// The elements of the doubtful addresses may be missing, or come from a transaction. Each is read back.
+	settled, doubtful []netip.Addr
+	failed            bool // in the last renewal
+}
+
+func newFrames() *frames {
+	resolution := unix.NsecToTimespec(int64(leastGrain))
+	_ = unix.ClockGetres(unix.CLOCK_MONOTONIC_COARSE, &resolution) // every kernel has this clock
+	return &frames{jiffy: time.Duration(resolution.Nano()), lanes: map[lane]*traffic{}}
+}
+
+func (f *frames) add(a Address) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l := laneOf(a)
+	if f.lanes[l] == nil {
+		live := l.live()
+		f.lanes[l] = &traffic{set: set{live.Table.Name, live.Name}}
+	}
+	t := f.lanes[l]
+	t.remove(a.Addr)
+	t.doubtful = append(t.doubtful, a.Addr)
+}
+
+// remove returns when no frame can renew the address any more.
+func (f *frames) remove(a Address) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := f.lanes[laneOf(a)]
+	if t == nil {
+		return
+	}
+	t.remove(a.Addr)
+	if len(t.settled)+len(t.doubtful) == 0 {
+		delete(f.lanes, laneOf(a))
+	}
+}
+
+func (t *traffic) remove(addr netip.Addr) {
+	same := func(other netip.Addr) bool { return other == addr }
+	t.settled = slices.DeleteFunc(t.settled, same)
+	t.doubtful = slices.DeleteFunc(t.doubtful, same)
+}
+
+// doubt is called when a transaction may have written the elements.
+func (f *frames) doubt() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, t := range f.lanes {
+		t.doubt()
+	}
+}
+
+func (t *traffic) doubt() {
+	t.doubtful = append(t.doubtful, t.settled...)
+	t.settled = nil
+}
+
+// failing returns the lanes on which the last renewal failed.
+func (f *frames) failing() (lanes []lane) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for l, t := range f.lanes {
+		if t.failed {
+			lanes = append(lanes, l)
+		}
+	}
+	return lanes
+}
+
+// use is called when the rules of a lane have been written.
+func (f *frames) use(l lane, key secret) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if t := f.lanes[l]; t != nil {
+		t.key = key
+		t.doubt()
+	}
+}
+
+// close ends all renewals.
+func (f *frames) close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	clear(f.lanes)
+	sockets := f.sockets
+	f.sockets = nil
+	if sockets == nil {
+		return nil
+	}
+	return errors.Join(unix.Close(sockets.packet), sockets.reader.close())
+}
+
+// grant is what the kernel got: a timeout, and by how much that falls short of the remaining lease.
+type grant struct{ timeout, short time.Duration }
+
+// renew lets all addresses answer for at most the remaining time, and returns the grant that falls shortest.
+func (f *frames) renew(remaining func() time.Duration) (least grant, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for l, t := range f.lanes {
+		r := round{frames: f, family: l.family, traffic: t, remaining: remaining, least: &least}
+		failure := r.renewAll()
+		t.failed = failure != nil
+		err = cmp.Or(err, failure)
+	}
+	return least, err
+}
+
+// round is one renewal on one lane.
+type round struct {
+	frames    *frames
+	family    family
+	traffic   *traffic
+	remaining func() time.Duration
+	least     *grant
+}
+
+const (
+	// framesPerTicket take a small part of the shortest jiffy.
+	framesPerTicket = 16
+	// attempts: about one in a hundred fails, because a jiffy ends between the ticket and the frames.
+	attempts = 8
+)
+
+func (r round) renewAll() (err error) {
+	t := r.traffic
+	if t.key == (secret{}) {
+		return errNoRules
+	}
+	if r.frames.sockets == nil {
+		if r.frames.sockets, err = openFrameSockets(); err != nil {
+			return err
+		}
+	}
+	for some := range slices.Chunk(t.settled, framesPerTicket) {
+		if err := r.renew(some); err != nil {
+			return err
+		}
+	}
+	for len(t.doubtful) > 0 {
+		if err := r.renew(t.doubtful[:1]); err != nil {
+			return err
+		}
+		t.settled = append(t.settled, t.doubtful[0])
+		t.doubtful = t.doubtful[1:]
+	}
+	return nil
+}
+
+// renew tries until the element of the last address is right. Its ticket was then valid for the others too.
+func (r round) renew(addrs []netip.Addr) error {
+	how := orderRenew
+	for range attempts {
+		r.frames.ticket++
+		ticket := r.frames.ticket
+		if err := r.send(request{order: orderTicket, ticket: ticket}); err != nil {
+			return err
+		}
+		now := boottime()
+		remaining := r.remaining() // only after the ticket
+		asked, given := request{order: orderSilence}, grant{}
+		if step, ok := stepWithin(remaining); ok {
+			asked = request{order: how, ticket: ticket, step: step}
+			given = grant{timeouts[step], remaining - timeouts[step]}
+		}
+		for _, asked.addr = range addrs {
+			if err := r.send(asked); err != nil {
+				return err
+			}
+		}
+		e, err := r.frames.sockets.reader.element(r.traffic.set, asked.addr)
+		if err != nil {
+			return err
+		}
+		if !e.shows(given.timeout, boottime()-now, r.frames.jiffy) {
+			continue
+		}
+		if e.present && e.timeout < longest-time.Second {
+			how = orderReplace
+			continue
+		}
+		if given.short >= r.least.short {
+			*r.least = given
+		}
+		return nil
+	}
+	return errNoEffect
+}
+
+// shows says whether the element got this timeout at the start of the elapsed time. With the timeout 0 it must be gone.
+func (e element) shows(timeout, elapsed, jiffy time.Duration) bool {
+	if timeout == 0 || !e.present {
+		return timeout == 0 && !e.present
+	}
+	longEnough := e.expires >= timeout-2*jiffy-time.Millisecond // it is rounded down, and a jiffy may have passed
+	return e.expires > 0 && longEnough && elapsed+e.expires <= timeout+jiffy
+}
+
+// send returns when the kernel has acted on the frame.
+func (r round) send(asked request) error {
+	frame := asked.frame(r.family, r.traffic.key)
+	to := unix.RawSockaddrLinklayer{Family: unix.AF_PACKET, Ifindex: loopbackIndex, Halen: 6}
+	to.Protocol = binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, r.family.ethertype))
+	// It never waits, and telling Go's scheduler would wake its supervisor.
+	_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(r.frames.sockets.packet), uintptr(unsafe.Pointer(&frame)),
+		frameLength, unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(&to)), unix.SizeofSockaddrLinklayer)
+	switch errno {
+	case unix.ENOBUFS: // a rule has dropped it
+		return nil
+	case 0:
+		r.traffic.key = secret{} // a capture may have seen it
+		return errNoRules
+	}
+	return fmt.Errorf("cannot send a renewal frame to lo: %w", errno)
+}
+
+// frameSockets send the frames and read their effect. The packet socket has no protocol, so it receives nothing.
+type frameSockets struct {
+	packet int
+	reader *netfilter
+}
+
+func openFrameSockets() (*frameSockets, error) {
+	packet, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open a packet socket: %w", err)
+	}
+	reader, err := openNetfilter()
+	if err != nil {
+		unix.Close(packet)
+		return nil, err
+	}
+	return &frameSockets{packet, reader}, nil
+}
