@@ -54,9 +54,11 @@ func encodeKey(e *netlink.AttributeEncoder, addr netip.Addr) {
 	})
 }
 
+const elementAnswer = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSETELEM
+
 func parseElement(answer []byte) (e element, err error) {
 	const head = unix.NLMSG_HDRLEN + 4 // and struct nfgenmsg
-	if len(answer) < head || binary.NativeEndian.Uint16(answer[4:]) != unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWSETELEM {
+	if len(answer) < head || binary.NativeEndian.Uint16(answer[4:]) != elementAnswer {
 		if err := refused(answer); !errors.Is(err, unix.ENOENT) {
 			return e, errors.Join(errors.New("cannot read an element of a live set"), err)
 		}

@@ -57,6 +57,8 @@ var (
 	family6 = family{"6", unix.ETH_P_IPV6, ip6Source, ip6Dest, 16}
 )
 
+func (f family) tickets() string { return "tickets" + f.suffix }
+
 // lane is the way to one live set.
 type lane struct {
 	device string
@@ -120,7 +122,7 @@ const dynsetDelete = 2
 // frameRules is the transaction that writes the chains of a lane, whatever was in them before.
 func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 	f, live := l.family, l.live()
-	entry, lease, tickets := "renew"+f.suffix, "lease"+f.suffix, "tickets"+f.suffix
+	entry, lease, tickets := "renew"+f.suffix, "lease"+f.suffix, f.tickets()
 	b := changes{table: live.Table.Name}
 	b.addDynamicSet(tickets, live.KeyType)
 	b.emptyChain(lease, nil)
@@ -131,7 +133,8 @@ func frameRules(l lane, key secret, jiffy time.Duration) ([]byte, error) {
 	rule := func(parts ...[]expr.Any) { b.addRule(lease, protocol(f.ethertype), slices.Concat(parts...)) }
 	ordered := func(o order) []expr.Any { return equals(frameOrder, byte(o)) }
 	change := func(set string, offset, operation uint32, timeout time.Duration) []expr.Any {
-		return []expr.Any{load(offset, f.length), &expr.Dynset{SrcRegKey: 1, SetName: set, Operation: operation, Timeout: timeout}}
+		dynset := &expr.Dynset{SrcRegKey: 1, SetName: set, Operation: operation, Timeout: timeout}
+		return []expr.Any{load(offset, f.length), dynset}
 	}
 	drop := []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
 	remove := change(live.Name, f.dest, dynsetDelete, 0)

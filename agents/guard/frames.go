@@ -185,7 +185,7 @@ func (r round) renewAll() (err error) {
 	return nil
 }
 
-// renew tries until the element of the last address is right. Its ticket was then valid for the others too.
+// renew tries until the ticket has lasted for all frames, and the element of the last address is right.
 func (r round) renew(addrs []netip.Addr) error {
 	how := orderRenew
 	for range attempts {
@@ -206,23 +206,32 @@ func (r round) renew(addrs []netip.Addr) error {
 				return err
 			}
 		}
+		if len(addrs) > 1 && !r.lasts(ticket) { // the last element could be right by chance
+			continue
+		}
 		e, err := r.frames.sockets.reader.element(r.traffic.set, asked.addr)
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
-		}
-		if !e.shows(given.timeout, boottime()-now, r.frames.jiffy) {
-			continue
-		}
-		if e.present && e.timeout < longest-time.Second {
+		case !e.shows(given.timeout, boottime()-now, r.frames.jiffy):
+		case e.present && e.timeout < longest-time.Second:
 			how = orderReplace
-			continue
+		default:
+			if given.short >= r.least.short {
+				*r.least = given
+			}
+			return nil
 		}
-		if given.short >= r.least.short {
-			*r.least = given
-		}
-		return nil
 	}
 	return errNoEffect
+}
+
+// lasts says whether a ticket is known to be still valid.
+func (r round) lasts(ticket uint32) bool {
+	frame := request{ticket: ticket}.frame(r.family, secret{})
+	key, _ := netip.AddrFromSlice(frame[r.family.source:][:r.family.length])
+	e, err := r.frames.sockets.reader.element(set{r.traffic.set.table, r.family.tickets()}, key)
+	return err == nil && e.present
 }
 
 // shows says whether the element got this timeout at the start of the elapsed time. With the timeout 0 it must be gone.

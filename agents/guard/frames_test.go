@@ -209,7 +209,8 @@ func TestTransactionsWhereFramesFail(t *testing.T) {
 	}
 	b := newBench(t)
 	lo := &vnetlink.Device{LinkAttrs: vnetlink.LinkAttrs{Index: loopbackIndex}}
-	const first = "table netdev first { chain out { type filter hook egress device lo priority -2147483648; policy drop; }; }"
+	const first = `table netdev first {
+		chain out { type filter hook egress device lo priority -2147483648; policy drop; }; }`
 	for _, c := range []struct{ spoil, repair func() }{
 		{func() { must(t, vnetlink.LinkSetDown(lo)) }, func() { must(t, vnetlink.LinkSetUp(lo)) }},
 		{func() { runNft(t, first) }, func() { runNft(t, "delete table netdev first") }},
@@ -237,7 +238,8 @@ func TestFramesAfterAFirewallReload(t *testing.T) {
 	saved := runNft(t, "list ruleset")
 	name := table(b.wire.Near).Name
 	for _, script := range []string{
-		"flush ruleset", saved, "flush ruleset\n" + saved, "flush table netdev " + name, "flush chain netdev " + name + " lease6",
+		"flush ruleset", saved, "flush ruleset\n" + saved, "flush table netdev " + name,
+		"flush chain netdev " + name + " lease6",
 		"add table netdev " + name + " { flags dormant; }",
 	} {
 		runNft(t, script)
@@ -299,8 +301,7 @@ func TestTimeoutsAreRoundedDownALittle(t *testing.T) {
 }
 
 func FuzzParseElement(f *testing.F) {
-	header := append(binary.NativeEndian.AppendUint16(make([]byte, 4), unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWSETELEM),
-		make([]byte, 14)...)
+	header := append(binary.NativeEndian.AppendUint16(make([]byte, 4), elementAnswer), make([]byte, 14)...)
 	f.Add(header)
 	f.Add(append(header, 20, 0, 3, 0, 16, 0, 1, 0, 12, 0, 5, 0, 0, 0, 0, 0, 0, 0, 1, 0))
 	f.Fuzz(func(t *testing.T, answer []byte) {

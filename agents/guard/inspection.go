@@ -19,6 +19,7 @@ const expirySlack = time.Second
 
 // mend rewrites the tables that are wrong, and says whether there were any. It deletes those that guard nothing.
 func (n *nft) mend() (mended bool, err error) {
+	n.frames.doubt() // somebody else may have written their elements
 	errs := []error{n.forgetExpired()}
 	found, err := n.tables()
 	if err != nil {
