@@ -43,6 +43,7 @@ export SYSTOLE_CASES ?= $(abspath $(CASES))
 export SYSTOLE_SPEC  ?= $(abspath $(RECORDED)/spec)
 export SYSTOLE_SCORE ?= $(abspath $(RECORDED)/tools/sched_score.py)
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+YEAR_ROOT   = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)
 UPGRADE_ROOT = integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages)
 SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
@@ -309,7 +310,7 @@ vuln: ## known vulnerabilities in what we link
 ##@ Measuring it
 
 .PHONY: bench-all measurements
-bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (75 minutes; root)
+bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (85 minutes; root)
 	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
 
 # "load" comes last: on a slow machine it fails for its targets, which must not cost the other figures.
@@ -318,6 +319,7 @@ measurements:
 	bin/systole-demo failover --trials 10
 	bin/systole-demo failover --trials 8 --peers
 	$(MAKE) bench-year
+	$(MAKE) bench-host
 	SYSTOLE_LONG=1 go test -count=1 -v -run TestSite ./integration/namespaces/website | grep -E '^(ok|FAIL)|--- |after the proof'
 	$(MAKE) bench-quiet IDLE=1m BUSY=1m
 	$(MAKE) bench-scheduler ROWS=small,steady,fresh,lost32
@@ -348,11 +350,30 @@ bench-failover: build demo-tool ## client outages by cause, with their phases (T
 bench-year: export DPKG_DEB_COMPRESSOR_TYPE = none
 bench-year: PACKAGE_DIR = build/uncompressed
 bench-year: package ## a year's kinds of event on pairs with systemd, beside keepalived and Pacemaker (EVENTS='pauses|typo' PAIRS=systole; root)
-	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)); sites=$$($(DEBIAN_ROOT)); \
+	root=$$($(YEAR_ROOT)); sites=$$($(DEBIAN_ROOT)); \
 	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
-	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_YEAR=1 SYSTOLE_YEAR_EVENTS='$(EVENTS)' SYSTOLE_YEAR_PAIRS='$(PAIRS)' \
+	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_YEAR=1 SYSTOLE_BENCH_EVENTS='$(EVENTS)' SYSTOLE_BENCH_PAIRS='$(PAIRS)' \
 		go test -C integration/lab/systemd -count=1 -timeout 90m -run '^TestYear$$' $(TESTFLAGS) | tee build/bench-year.log
 	$(if $(EVENTS)$(PAIRS),,SYSTOLE_YEAR=1 $(MAKE) lab RUN=pair TESTFLAGS='-run TestYearOfDirectors' | tee -a build/bench-year.log)
+
+# Two large hosts have more processes than a kernel allows by default, so the limit is raised until the run ends.
+HOST_PIDS = 131072
+HOST_DEB  = $(filter %.deb,$(FROM))
+.PHONY: bench-host
+bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
+bench-host: $(if $(FROM),,build) ## outages and idle cost on an empty host and on a large one, beside keepalived (ROWS='move|idle' PAIRS=vip SCALE=100 TRIALS=3; FROM=another .deb or bin directory; root)
+	@mkdir -p build
+ifeq ($(HOST_DEB),)
+	rm -rf build/bench-host
+	$(MAKE) --silent tree PREFIX=/usr DESTDIR=$(CURDIR)/build/bench-host/root PROGRAMS=$(or $(FROM),bin)
+	conf/packaging/deb.sh build/bench-host/root $(VERSION) $(TARGET_ARCH) build/bench-host
+endif
+	root=$$($(YEAR_ROOT)); sites=$$($(DEBIAN_ROOT)); deb=$$(realpath -e $(or $(HOST_DEB),build/bench-host/*.deb)); \
+	limit=/proc/sys/kernel/pid_max; pids=$$(cat $$limit); \
+	if ((pids < $(HOST_PIDS) && $(or $(SCALE),100) > 25)); then trap "echo $$pids >$$limit" EXIT; echo $(HOST_PIDS) >$$limit; fi; \
+	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$$deb SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_HOST=1 \
+	SYSTOLE_BENCH_ROWS='$(ROWS)' SYSTOLE_BENCH_PAIRS='$(PAIRS)' SYSTOLE_BENCH_SCALE=$(or $(SCALE),100) SYSTOLE_BENCH_TRIALS=$(or $(TRIALS),3) \
+		go test -C integration/lab/systemd -count=1 -timeout 60m -run '^TestHost$$' $(TESTFLAGS) | tee build/bench-host.log
 
 bench-quiet: build demo-tool ## false alarms while the machine is idle, and while it is busy (IDLE=10m BUSY=2m D=350ms)
 	@bin/systole-demo quiet --time $(or $(IDLE),10m) $(if $(D),--detect-within $(D))

@@ -26,6 +26,8 @@ const rebootStatus = 133
 // root directory survives a boot. Safe for concurrent use.
 type machine struct {
 	name, root, cgroup string
+	// initPID is systemd's process id in the node. If it is empty, each command searches all processes for it.
+	initPID string
 
 	mu    sync.Mutex
 	node  *netlab.Node
@@ -112,8 +114,9 @@ func (m *machine) switchOff() {
 
 // Shell runs a script as root, until its first command that fails.
 func (m *machine) Shell(ctx context.Context, script string) (string, error) {
-	const enter = `exec nsenter --all --target "$(pgrep --oldest --exact systemd)" env -i HOME=/root PATH=/usr/sbin:/usr/bin bash -eo pipefail -c "$1"`
-	out, err := m.node.Run(ctx, nil, "sh", "-c", enter, "-", script)
+	const enter = `exec nsenter --all --target "${2:-$(pgrep --oldest --exact systemd)}" \
+		env -i HOME=/root PATH=/usr/sbin:/usr/bin bash -eo pipefail -c "$1"`
+	out, err := m.node.Run(ctx, nil, "sh", "-c", enter, "-", script, m.initPID)
 	if exit, ok := errors.AsType[*netlab.ExitError](err); ok {
 		exit.Command = script
 	}

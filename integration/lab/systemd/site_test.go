@@ -21,6 +21,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if order := os.Getenv(holderVariable); order != "" {
+		os.Exit(holderMain(order))
+	}
 	if !benchmarking() {
 		lab.Main(m)
 	}

@@ -81,9 +81,11 @@ func (p *pair) onServers(t *testing.T, script string) {
 }
 
 // freeze stops a machine's processes. Its kernel is shared and would go on answering, so its packets are dropped too.
-func freeze(t *testing.T, m *machine) {
+func freeze(t *testing.T, m *machine) { freezeGroup(t, m, m.cgroup) }
+
+func freezeGroup(t *testing.T, m *machine, cgroup string) {
 	must(t, m.node.Cut(netlab.Receiving))
-	must(t, os.WriteFile(filepath.Join(m.cgroup, "cgroup.freeze"), []byte("1"), 0))
+	must(t, os.WriteFile(filepath.Join(cgroup, "cgroup.freeze"), []byte("1"), 0))
 	must(t, m.node.Cut(netlab.Sending))
 }
 

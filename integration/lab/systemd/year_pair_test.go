@@ -26,6 +26,7 @@ type pair struct {
 	address  string
 	storage  string // the file system that holds the images of its disks
 	visitors visitors
+	dismiss  func() // ends the visits
 
 	active, idle *machine // at the beginning of the current event
 	remark       string   // on the current event, for its cell
@@ -40,8 +41,6 @@ const networkFile = "[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=10.77
 // newPairs makes machines that are off, and starts their visitors.
 func newPairs(t *testing.T, chosen []contestant, debian string) []*pair {
 	network, cgroups := newNetwork(t)
-	var visiting sync.WaitGroup
-	t.Cleanup(visiting.Wait)
 	var pairs []*pair
 	for i, c := range chosen {
 		p := &pair{contestant: c, address: fmt.Sprint("10.77.0.", 201+i), storage: filepath.Join(network.Dir, c.name)}
@@ -62,10 +61,22 @@ func newPairs(t *testing.T, chosen []contestant, debian string) []*pair {
 				p.bmcs = append(p.bmcs, startBMC(t, m, bmcAddress(m)))
 			}
 		}
-		visiting.Go(func() { p.visitors.run(t.Context(), p.service.visitEvery, p.visit) })
+		p.invite(t)
 		pairs = append(pairs, p)
 	}
 	return pairs
+}
+
+// invite starts the visitors. They come until the test ends, or until dismiss is called.
+func (p *pair) invite(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var visiting sync.WaitGroup
+	visiting.Go(func() { p.visitors.run(ctx, p.service.visitEvery, p.visit) })
+	p.dismiss = func() {
+		cancel()
+		visiting.Wait()
+	}
+	t.Cleanup(p.dismiss)
 }
 
 func bmcAddress(m *machine) string { return fmt.Sprint("10.77.0.", 100+m.node.Addr.As4()[3]) }

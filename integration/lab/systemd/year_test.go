@@ -47,7 +47,7 @@ func (c cost) String() string {
 	return text
 }
 
-func benchmarking() bool { return os.Getenv("SYSTOLE_YEAR") != "" }
+func benchmarking() bool { return os.Getenv("SYSTOLE_YEAR") != "" || os.Getenv("SYSTOLE_HOST") != "" }
 
 // league is one table. root is the variable that has the Debian of its machines.
 type league struct {
@@ -57,7 +57,7 @@ type league struct {
 }
 
 func TestYear(t *testing.T) {
-	if !benchmarking() {
+	if os.Getenv("SYSTOLE_YEAR") == "" {
 		t.Skip("a benchmark: make bench-year")
 	}
 	played := false
@@ -95,7 +95,7 @@ func (l league) play(t *testing.T) {
 
 // choose returns the items whose names match the regular expression in a variable of the Makefile.
 func choose[T any](t *testing.T, variable string, all []T, name func(T) string) []T {
-	pattern, err := regexp.Compile(os.Getenv("SYSTOLE_YEAR_" + variable))
+	pattern, err := regexp.Compile(os.Getenv("SYSTOLE_BENCH_" + variable))
 	if err != nil {
 		t.Fatalf("%s: %v", variable, err)
 	}
@@ -125,10 +125,14 @@ func playRow(t *testing.T, e event, pairs []*pair) string {
 		cells[slices.Index(pairs, p)] = cell + p.remark
 	})
 	row := "| " + e.name + " | " + strings.Join(cells, " | ") + " |"
+	fmt.Printf("%s, load %s: %s\n", began.Format(time.TimeOnly), loadAverage(t), row)
+	return row
+}
+
+func loadAverage(t *testing.T) string {
 	load, err := os.ReadFile("/proc/loadavg")
 	must(t, err)
-	fmt.Printf("%s, load %s: %s\n", began.Format(time.TimeOnly), strings.Fields(string(load))[0], row)
-	return row
+	return strings.Fields(string(load))[0]
 }
 
 // measure plays an event, and counts until the pair could take the next one.
@@ -188,7 +192,8 @@ func (p *pair) unattended() time.Duration {
 }
 
 func (p *pair) saveJournals(t *testing.T) {
-	dir := filepath.Join(os.Getenv("SYSTOLE_LAB_DIR"), "TestYear")
+	benchmark, _, _ := strings.Cut(t.Name(), "/")
+	dir := filepath.Join(os.Getenv("SYSTOLE_LAB_DIR"), benchmark)
 	must(t, os.MkdirAll(dir, 0o755))
 	for _, m := range p.machines {
 		must(t, os.WriteFile(filepath.Join(dir, m.name+".journal"), m.journal(), 0o644))
