@@ -10,10 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-
 	"systole/agents/process"
+	"systole/internal/netquery"
 )
 
 // This file looks at programs, kernel modules, routes and the owners of files.
@@ -99,16 +97,7 @@ func owners(ctx context.Context, dir, test, format string) map[string]string {
 
 // HasDefaultRoute says whether any routing table has one for the family of an address. If in doubt, there is one.
 func HasDefaultRoute(address netip.Addr) bool {
-	family := netlink.FAMILY_V6
-	if address.Is4() {
-		family = netlink.FAMILY_V4
-	}
-	found := false
-	err := netlink.RouteListFilteredIter(family, &netlink.Route{Type: unix.RTN_UNICAST}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_TYPE, func(r netlink.Route) bool {
-		found = found || r.Dst == nil || r.Dst.IP.IsUnspecified()
-		return !found
-	})
-	return found || err != nil
+	return netquery.MayHaveDefault(netquery.FamilyOf(address))
 }
 
 // Renews says whether certbot is installed, and has a certificate to renew in a configuration directory.

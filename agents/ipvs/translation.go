@@ -3,7 +3,6 @@ package ipvs
 import (
 	"errors"
 	"maps"
-	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/table"
+	"systole/internal/netquery"
 )
 
 // This file keeps the source translation of forward=fullnat, as part of the keeper's round. It must never touch the
@@ -23,7 +23,8 @@ type firewall interface {
 	Choose(resource string, family table.Family) (fullnat.Backend, error)
 	Read(fullnat.Firewall) ([]string, error)
 	Write(fullnat.Firewall, []fullnat.Rule) error
-	Addresses() ([]netip.Addr, error)
+	// Assigned returns those of some addresses that the machine has.
+	Assigned([]netip.Addr) ([]netip.Addr, error)
 }
 
 // translation is what this process has written for one family.
@@ -35,12 +36,14 @@ type translation struct {
 // keepTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
 // them too: a promotion does not wait for them, and a machine that cannot translate fails before it is needed.
 func (k *keeper) keepTranslation(entries []table.Entry, now time.Time) error {
-	var own []netip.Addr
-	if slices.ContainsFunc(k.cfg.Virtuals, func(v config.Virtual) bool { return len(v.Local) > 0 }) {
-		var err error
-		if own, err = k.firewall.Addresses(); err != nil {
-			return err
-		}
+	var pools []netip.Addr
+	for _, v := range k.cfg.Virtuals {
+		pools = append(pools, v.Local...)
+	}
+	slices.SortFunc(pools, netip.Addr.Compare)
+	own, err := k.firewall.Assigned(slices.Compact(pools))
+	if err != nil {
+		return err
 	}
 	var errs []error
 	for _, f := range []table.Family{table.IPv4, table.IPv6} {
@@ -171,12 +174,15 @@ func (machine) Choose(resource string, f table.Family) (fullnat.Backend, error) 
 func (machine) Read(f fullnat.Firewall) ([]string, error)            { return f.Read() }
 func (machine) Write(f fullnat.Firewall, rules []fullnat.Rule) error { return f.Write(rules) }
 
-func (machine) Addresses() (own []netip.Addr, err error) {
-	all, err := net.InterfaceAddrs()
-	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			own = append(own, p.Addr())
+func (machine) Assigned(all []netip.Addr) (own []netip.Addr, err error) {
+	for _, ip := range all {
+		there, err := netquery.Assigned(ip)
+		if err != nil {
+			return nil, err
+		}
+		if there {
+			own = append(own, ip)
 		}
 	}
-	return own, err
+	return own, nil
 }

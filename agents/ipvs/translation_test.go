@@ -50,7 +50,7 @@ func (f *fakeFirewall) Write(place fullnat.Firewall, rules []fullnat.Rule) error
 	return nil
 }
 
-func (f *fakeFirewall) Addresses() ([]netip.Addr, error) {
+func (f *fakeFirewall) Assigned([]netip.Addr) ([]netip.Addr, error) {
 	f.Lock()
 	defer f.Unlock()
 	return f.own, nil

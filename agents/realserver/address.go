@@ -8,9 +8,10 @@ import (
 	"syscall"
 
 	"github.com/vishvananda/netlink"
-
 	"golang.org/x/sys/unix"
+
 	"systole/agents/internal/addrs"
+	"systole/internal/netquery"
 )
 
 const loopback = "lo"
@@ -20,19 +21,13 @@ const lifetimeForever = 1<<32 - 1
 
 // holders are the devices that have the address.
 func holders(ip netip.Addr) (devices []string, err error) {
-	held, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, addrs.Family(ip)) })
-	if err != nil {
-		return nil, fmt.Errorf("cannot list addresses: %w", err)
-	}
+	held, err := netquery.Holders(ip)
 	for _, a := range held {
-		if have, ok := netip.AddrFromSlice(a.IP); !ok || have.Unmap() != ip {
-			continue
-		}
-		if link, err := netlink.LinkByIndex(a.LinkIndex); err == nil {
+		if link, err := netlink.LinkByIndex(a.Device); err == nil {
 			devices = append(devices, link.Attrs().Name)
 		}
 	}
-	return devices, nil
+	return devices, err
 }
 
 // hostAddr is the address as a real server holds it: for this host alone, and

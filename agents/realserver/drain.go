@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
-	"systole/agents/internal/addrs"
+	"systole/internal/netquery"
 )
 
 // settle is how long nothing must be left before the address goes: until then the
@@ -71,29 +69,45 @@ const (
 // busy tells whether data may still go over a connection, or it has been there
 // within the time settle: short ones fall between two looks, and yet say that the
 // director goes on sending. Behind NAT that cannot be told from its own checks.
-func (c config) busy(s *netlink.Socket) bool {
+func (c config) busy(s netquery.Socket) bool {
 	if s.State == stateTimeWait && s.Timer == timerRemembers && c.mode != nat {
-		return time.Duration(s.Expires)*time.Millisecond > timeWait-settle
+		return s.Expires > timeWait-settle
 	}
 	return slices.Contains(busyStates, s.State)
 }
 
-// connections counts the local ends of TCP connections to the service.
+// mostCounted bounds the work of one look. The number is only reported.
+const mostCounted = 1000
+
+// connections counts the local ends of TCP connections to the service, up to [mostCounted].
 func (c config) connections() (int, error) {
 	n := 0
-	for _, f := range []uint8{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		sockets, err := addrs.Dump(func() ([]*netlink.Socket, error) { return netlink.SocketDiagTCP(f) })
+	for _, sockets := range c.sockets() {
+		err := sockets.Each(func(s netquery.Socket) bool {
+			if c.busy(s) && c.serves(s.Local.Addr(), s.Local.Port()) {
+				n++
+			}
+			return n < mostCounted
+		})
 		if err != nil {
 			return 0, fmt.Errorf("cannot list TCP connections: %w", err)
 		}
-		for _, s := range sockets {
-			ip, ok := netip.AddrFromSlice(s.ID.Source)
-			if ok && c.busy(s) && c.serves(ip.Unmap(), s.ID.SourcePort) {
-				n++
-			}
-		}
 	}
-	return n, nil
+	return min(n, mostCounted), nil
+}
+
+// sockets selects those that may belong to the service.
+func (c config) sockets() (all []netquery.Sockets) {
+	if c.mode == nat {
+		for _, port := range c.ports {
+			all = append(all, netquery.Sockets{States: netquery.Connected, Port: port})
+		}
+		return all
+	}
+	for _, vip := range c.vips {
+		all = append(all, netquery.Sockets{States: netquery.Connected, Addr: vip})
+	}
+	return all
 }
 
 // serves tells whether a connection with this local end belongs to the service.

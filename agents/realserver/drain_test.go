@@ -11,8 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -96,15 +95,15 @@ func TestSlowWordIsPartOfTheLimit(t *testing.T) {
 func TestBusy(t *testing.T) {
 	for _, tt := range []struct {
 		what    string
-		s       netlink.Socket
+		s       netquery.Socket
 		dr, nat bool
 	}{
-		{"established", netlink.Socket{State: 1}, true, true},
-		{"listening", netlink.Socket{State: 10}, false, false},
-		{"closed just now", netlink.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 59_900}, true, false},
-		{"closed two seconds ago", netlink.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 58_000}, false, false},
+		{"established", netquery.Socket{State: 1}, true, true},
+		{"listening", netquery.Socket{State: 10}, false, false},
+		{"closed just now", netquery.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 59_900 * time.Millisecond}, true, false},
+		{"closed two seconds ago", netquery.Socket{State: stateTimeWait, Timer: timerRemembers, Expires: 58_000 * time.Millisecond}, false, false},
 	} {
-		if dr, nat := (config{}).busy(&tt.s), (config{mode: nat}).busy(&tt.s); dr != tt.dr || nat != tt.nat {
+		if dr, nat := (config{}).busy(tt.s), (config{mode: nat}).busy(tt.s); dr != tt.dr || nat != tt.nat {
 			t.Errorf("%s: busy %v, behind NAT %v; want %v, %v", tt.what, dr, nat, tt.dr, tt.nat)
 		}
 	}

@@ -19,12 +19,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
+	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -332,7 +333,11 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("waited %v for connections to close; connections still open: %d", took, left)
+	outcome := fmt.Sprintf("waited %v for connections to close; connections still open: %d", took, left)
+	if left == mostCounted {
+		outcome += " or more"
+	}
+	return outcome
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
@@ -403,33 +408,11 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
-	updates, done := make(chan netlink.AddrUpdate, 16), make(chan struct{})
-	defer func() {
-		close(done)
-		go func() { // the library's goroutine must not hang on a full channel; it closes it
-			for range updates {
-			}
-		}()
-	}()
-	if err := netlink.AddrSubscribe(updates, done); err != nil {
-		close(updates)
-		a.cfg.Log.Warn("cannot watch for address changes; a lost address will not be noticed until the next monitor operation", "rsc", op.Resource, "err", err)
-		<-ctx.Done()
-		return false
+	gone := func(vip netip.Addr) bool {
+		there, err := netquery.Assigned(vip)
+		return err == nil && !there
 	}
-	for {
-		for _, vip := range c.local() {
-			if have, err := holders(vip); err == nil && len(have) == 0 {
-				return true
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case _, ok := <-updates:
-			if !ok {
-				return true // overrun: better look
-			}
-		}
-	}
+	lost := func() bool { return slices.ContainsFunc(c.local(), gone) }
+	concerns := func(m syscall.NetlinkMessage) bool { return m.Header.Type == syscall.RTM_DELADDR }
+	return links.Await(ctx, lost, concerns, links.Addresses4, links.Addresses6)
 }

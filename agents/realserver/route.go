@@ -10,9 +10,10 @@ import (
 	"syscall"
 
 	"github.com/vishvananda/netlink"
-
 	"golang.org/x/sys/unix"
+
 	"systole/agents/internal/addrs"
+	"systole/internal/netquery"
 )
 
 // Behind a masquerading director every reply must pass it again. Two ways:
@@ -182,22 +183,19 @@ func (c config) missing() (string, error) {
 }
 
 // routesThere are our routes through the gateway in the table the configuration uses.
-func (c config) routesThere() ([]netlink.Route, error) {
+func (c config) routesThere() ([]netquery.Route, error) {
 	in := unix.RT_TABLE_MAIN
 	if len(c.ports) > 0 {
 		in = table(c.gateway)
 	}
-	filter := &netlink.Route{Table: in, Protocol: ownProtocol, Gw: c.gateway.AsSlice()}
-	routes, err := addrs.Dump(func() ([]netlink.Route, error) {
-		return netlink.RouteListFiltered(addrs.Family(c.gateway), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_GW)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot list routes: %w", err)
-	}
-	return routes, nil
+	routes, err := netquery.Routes{Family: netquery.FamilyOf(c.gateway), Table: in, Protocol: ownProtocol}.All()
+	return slices.DeleteFunc(routes, func(r netquery.Route) bool { return r.Gateway != c.gateway.WithZone("") }), err
 }
 
 func (c config) rulesThere() ([]netlink.Rule, error) {
+	if len(c.ports) == 0 {
+		return nil, nil
+	}
 	rules, err := addrs.Dump(func() ([]netlink.Rule, error) { return netlink.RuleList(addrs.Family(c.gateway)) })
 	if err != nil {
 		return nil, fmt.Errorf("cannot list routing rules: %w", err)
@@ -234,7 +232,7 @@ func (c config) removeRoutes(alone func(thing string) bool) error {
 		return err
 	}
 	for _, r := range routes {
-		if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, syscall.ESRCH) {
+		if err := r.Delete(); err != nil {
 			return fmt.Errorf("cannot remove the route through %v: %w", c.gateway, err)
 		}
 	}

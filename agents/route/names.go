@@ -97,23 +97,12 @@ func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// prefixOf reads a route's destination; nil is the default route's.
-func prefixOf(n *net.IPNet, v6 bool) netip.Prefix {
-	if n == nil {
-		return anywhere(v6)
+// sameIP compares an address of a route with a configured one.
+func sameIP(have, want netip.Addr) bool {
+	if want.IsUnspecified() { // the kernel leaves it out
+		return !have.IsValid()
 	}
-	a, _ := netip.AddrFromSlice(n.IP)
-	ones, _ := n.Mask.Size()
-	return netip.PrefixFrom(a.Unmap(), ones).Masked()
-}
-
-// sameIP compares an address of netlink with one of ours; nil means no address.
-func sameIP(ip net.IP, a netip.Addr) bool {
-	b, ok := netip.AddrFromSlice(ip)
-	if a.IsUnspecified() { // the kernel leaves it out
-		return !ok
-	}
-	return ok == a.IsValid() && (!ok || b.Unmap() == a)
+	return have == want
 }
 
 // words joins what is set, for messages.

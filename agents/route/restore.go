@@ -19,11 +19,11 @@ func (Route) Restorer(op resources.Op) func(context.Context) error {
 	if err != nil || r.skip {
 		return nil
 	}
-	mine, _, _ := r.find()
+	mine, _ := r.find()
 	if mine == nil {
 		return nil
 	}
-	return whileUp(mine.LinkIndex, r.start)
+	return whileUp(mine.Device, r.start)
 }
 
 // Restorer returns a function that sets the source address again.
@@ -32,11 +32,11 @@ func (Source) Restorer(op resources.Op) func(context.Context) error {
 	if err != nil {
 		return nil
 	}
-	f, err := s.find()
+	f, err := s.glance()
 	if err != nil || len(f.routes) == 0 {
 		return nil
 	}
-	return whileUp(f.routes[0].LinkIndex, s.start)
+	return whileUp(f.routes[0].Device, s.start)
 }
 
 // whileUp tries a start, which may have to wait for an address. A device that is down must not delay the failover.
@@ -61,9 +61,6 @@ func (Source) Watch(ctx context.Context, op resources.Op) bool {
 		return false
 	}
 	lost := func() bool { return s.monitor() != nil }
-	concerns := func(m syscall.NetlinkMessage) bool {
-		samePrefixLength := len(m.Data) > 1 && int(m.Data[1]) == s.to.Bits()
-		return samePrefixLength || m.Header.Type == syscall.RTM_DELADDR
-	}
-	return links.Await(ctx, lost, concerns, links.Addresses4, links.Addresses6, links.Routes4, links.Routes6)
+	concerns := func(m syscall.NetlinkMessage) bool { return m.Header.Type != syscall.RTM_NEWADDR }
+	return links.AwaitRoute(ctx, s.to, lost, concerns, links.Addresses4, links.Addresses6)
 }

@@ -6,13 +6,13 @@
 package route
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -20,6 +20,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -103,15 +104,9 @@ func (Route) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	gone := func() bool { return ocferr.Is(r.monitor(), resources.NotRunning) }
 	concerns := func(m syscall.NetlinkMessage) bool {
-		switch m.Header.Type {
-		case unix.RTM_DELROUTE: // a router's tables change all the time
-			return len(m.Data) > 1 && int(m.Data[1]) == r.to.Bits() && (r.to.Bits() == 0 || bytes.Contains(m.Data, r.to.Addr().AsSlice()))
-		case unix.RTM_DELADDR:
-			return true
-		}
-		return links.Fails(m)
+		return m.Header.Type == unix.RTM_DELROUTE || m.Header.Type == unix.RTM_DELADDR || links.Fails(m)
 	}
-	return links.Await(ctx, gone, concerns, links.Devices, links.Addresses4, links.Addresses6, links.Routes4, links.Routes6)
+	return links.AwaitRoute(ctx, r.to, gone, concerns, links.Devices, links.Addresses4, links.Addresses6)
 }
 
 func readRoute(params map[string]string) (route, error) {
@@ -182,18 +177,10 @@ func (r route) String() string {
 	return words("route to", r.to.String(), "via", gateway, "dev", r.device, "src", source)
 }
 
-func (r route) family() int { return familyOf(r.to.Addr()) }
-
-func familyOf(a netip.Addr) int {
-	if a.Is6() {
-		return unix.AF_INET6
-	}
-	return unix.AF_INET
-}
-
 // make is the route for the kernel.
 func (r route) make() (netlink.Route, error) {
-	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: r.family(), Protocol: unix.RTPROT_STATIC, Priority: r.metric}
+	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: int(netquery.FamilyOf(r.to.Addr())),
+		Protocol: unix.RTPROT_STATIC, Priority: r.metric}
 	if r.onlink {
 		n.SetFlag(netlink.FLAG_ONLINK)
 	}
@@ -215,71 +202,68 @@ func (r route) make() (netlink.Route, error) {
 	return n, nil
 }
 
-// find is the route in the kernel, and all to the same destination.
-func (r route) find() (mine *netlink.Route, others []netlink.Route, err error) {
-	all, err := routes(r.table, r.family())
+// candidates selects the routes that may be this one. There are none if its device is missing.
+func (r route) candidates() (q netquery.Routes, some bool, err error) {
+	q = netquery.Routes{Family: netquery.FamilyOf(r.to.Addr()), Table: r.table}
+	if r.device == "" {
+		return q, true, nil
+	}
+	link, err := links.Find(r.device)
+	if errors.Is(err, links.ErrUnusable) {
+		return q, false, nil // a route leaves with its device
+	}
 	if err != nil {
-		return nil, nil, err
+		return q, false, err
 	}
-	index := 0
-	if r.device != "" {
-		link, err := links.Find(r.device)
-		if errors.Is(err, links.ErrUnusable) {
-			return nil, nil, nil // a route leaves with its device
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		index = link.Attrs().Index
-	}
-	for _, have := range all {
-		switch {
-		case prefixOf(have.Dst, r.family() == unix.AF_INET6) != r.to || have.Type != unix.RTN_UNICAST || r.metric != 0 && have.Priority != r.metric:
-		case sameIP(have.Gw, r.gateway) && (index == 0 || have.LinkIndex == index) && (!r.source.IsValid() || sameIP(have.Src, r.source)):
-			mine = &have
-		default:
-			others = append(others, have)
-		}
-	}
-	return mine, others, nil
+	q.Device = link.Attrs().Index
+	return q, true, nil
 }
 
-// retries bounds how often a table is read that changes while it is read.
-const retries = 5
+// find returns the route in the kernel, or nil.
+func (r route) find() (*netquery.Route, error) {
+	q, some, err := r.candidates()
+	if !some {
+		return nil, err
+	}
+	isMine := func(have netquery.Route) bool {
+		sameHop := sameIP(have.Gateway, r.gateway) && have.Multipath == nil
+		return r.competesWith(have) && sameHop && (!r.source.IsValid() || sameIP(have.Source, r.source))
+	}
+	if used, ok := q.Used(r.to); ok && isMine(used) {
+		return &used, nil
+	}
+	all, err := q.To(r.to)
+	if i := slices.IndexFunc(all, isMine); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, err
+}
 
-// routes is a table.
-func routes(table, family int) (rs []netlink.Route, err error) {
-	for range retries {
-		rs, err = netlink.RouteListFiltered(family, &netlink.Route{Table: table}, netlink.RT_FILTER_TABLE)
-		if !errors.Is(err, netlink.ErrDumpInterrupted) {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot list the routes in table %d: %w", table, err)
-	}
-	for i := range rs { // the kernel does not take a route back with the flags that it has set itself, such as linkdown
-		rs[i].Flags &= unix.RTNH_F_ONLINK
-		for _, hop := range rs[i].MultiPath {
-			hop.Flags &= unix.RTNH_F_ONLINK
-		}
-	}
-	return rs, nil
+// competesWith says whether a route to the same destination is of this one's kind and metric.
+func (r route) competesWith(have netquery.Route) bool {
+	return have.Type == unix.RTN_UNICAST && (r.metric == 0 || have.Metric == r.metric)
 }
 
 func (r route) start() error {
-	mine, others, err := r.find()
-	if err != nil || mine != nil {
-		return err
-	}
 	n, err := r.make()
 	if err != nil {
 		return err
 	}
+	table := netquery.Routes{Family: netquery.FamilyOf(r.to.Addr()), Table: r.table}
+	if table.Unused(r.to) && netlink.RouteAdd(&n) == nil { // a takeover does not wait for a large table to be read
+		return nil
+	}
+	if mine, err := r.find(); err != nil || mine != nil {
+		return err
+	}
 	err = netlink.RouteAdd(&n)
+	if errors.Is(err, unix.EEXIST) {
+		others, _ := table.To(r.to) // then the kernel's message has to do
+		if i := slices.IndexFunc(others, r.competesWith); i >= 0 {
+			return fmt.Errorf("%v: a conflicting route exists: %v; remove that route", r, describe(others[i]))
+		}
+	}
 	switch {
-	case errors.Is(err, unix.EEXIST) && len(others) > 0:
-		return fmt.Errorf("%v: a conflicting route exists: %v; remove that route", r, others[0])
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
 		return ocferr.Errorf(resources.ErrInstalled, "%v: the gateway is not reachable through any device that is up", r)
 	case err != nil:
@@ -288,15 +272,24 @@ func (r route) start() error {
 	return nil
 }
 
+// describe turns a route of the kernel into one that can be named in a message.
+func describe(have netquery.Route) route {
+	r := route{to: have.To, gateway: have.Gateway, source: have.Source}
+	if link, err := netlink.LinkByIndex(have.Device); err == nil {
+		r.device = link.Attrs().Name
+	}
+	return r
+}
+
 // stop removes all that a monitor would take for the route: without a metric, there may be several.
 func (r route) stop() error {
 	const mostCopies = 16
 	for range mostCopies {
-		mine, _, err := r.find()
+		mine, err := r.find()
 		if err != nil || mine == nil {
 			return err
 		}
-		if err := netlink.RouteDel(mine); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := mine.Delete(); err != nil {
 			return fmt.Errorf("%v: %w", r, err)
 		}
 	}
@@ -304,7 +297,7 @@ func (r route) stop() error {
 }
 
 func (r route) monitor() error {
-	mine, _, err := r.find()
+	mine, err := r.find()
 	if err == nil && mine == nil {
 		err = ocferr.Errorf(resources.NotRunning, "no %v", r)
 	}

@@ -149,7 +149,7 @@ func TestSource(t *testing.T) {
 	}
 	sources := func() (of []string) {
 		t.Helper()
-		all, err := routes(tables["main"], netlink.FAMILY_V4)
+		all, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -97,52 +97,67 @@ func readSource(params map[string]string) (source, error) {
 
 // found is what the kernel has of it.
 type found struct {
-	here   bool            // the address is on this node
-	routes []netlink.Route // to the destination; one, where metric or proto choose
-	subnet *netlink.Route  // of the address itself; nil without one
-	addrs  []netlink.Addr
+	here   bool             // the address is on this node
+	routes []netquery.Route // to the destination; one, where metric or proto choose
+	subnet *netquery.Route  // of the address itself; nil without one
 }
 
-func (s source) find() (f found, err error) {
-	family := familyOf(s.ip)
-	if f.addrs, err = netlink.AddrList(nil, family); err != nil {
-		return f, fmt.Errorf("cannot list addresses: %w", err)
-	}
-	device := 0
-	for _, a := range f.addrs {
-		if sameIP(a.IP, s.ip) {
-			f.here, device = true, a.LinkIndex
-		}
-	}
-	all, err := routes(s.table, family)
+func (s source) routes() netquery.Routes {
+	return netquery.Routes{Family: netquery.FamilyOf(s.ip), Table: s.table}
+}
+
+// find returns all that the kernel has.
+func (s source) find() (found, error) {
+	all, err := s.routes().To(s.to)
 	if err != nil {
+		return found{}, err
+	}
+	return s.among(all)
+}
+
+// glance is like find, but settles for the route in use if that has the address.
+func (s source) glance() (found, error) {
+	if used, ok := s.routes().Used(s.to); ok && s.selects(used) && used.Source == s.ip {
+		return s.among([]netquery.Route{used})
+	}
+	return s.find()
+}
+
+func (s source) selects(r netquery.Route) bool {
+	single := r.Type == unix.RTN_UNICAST && r.Multipath == nil
+	return single && (s.proto < 0 || int(r.Protocol) == s.proto) && (s.metric < 0 || r.Metric == s.metric)
+}
+
+// among chooses from routes to the destination, and adds the address and its subnet.
+func (s source) among(all []netquery.Route) (f found, err error) {
+	f.routes = slices.DeleteFunc(all, func(r netquery.Route) bool { return !s.selects(r) })
+	held, here, err := netquery.Locate(s.ip, func(link netlink.Link) bool { return link.Attrs().Name != "lo" })
+	if err == nil && !here {
+		held, here, err = netquery.Locate(s.ip, func(netlink.Link) bool { return true })
+	}
+	if f.here = here; !here {
 		return f, err
 	}
-	for _, r := range all {
-		if r.Type != unix.RTN_UNICAST || r.MultiPath != nil {
-			continue
-		}
-		to := prefixOf(r.Dst, s.ip.Is6())
-		if to == s.to && (s.proto < 0 || int(r.Protocol) == s.proto) && (s.metric < 0 || r.Priority == s.metric) {
-			f.routes = append(f.routes, r)
-		}
-		own := to.Contains(s.ip) && to.Bits() > 0 && to.Bits() < s.ip.BitLen() && r.Gw == nil && device != 0 && r.LinkIndex == device
-		if own && (s.bits < 0 || to.Bits() == s.bits) && (f.subnet == nil || to.Bits() > prefixOf(f.subnet.Dst, s.ip.Is6()).Bits()) {
-			f.subnet = &r
-		}
+	onDevice := s.routes()
+	onDevice.Device = held.Device
+	subnet, exists, err := onDevice.Direct(s.ip, func(r netquery.Route) bool {
+		return !r.To.IsSingleIP() && (s.bits < 0 || r.To.Bits() == s.bits)
+	})
+	if exists {
+		f.subnet = &subnet
 	}
-	return f, nil
+	return f, err
 }
 
-// usual is the address the kernel prefers on a device without this agent, nil if there
-// is none but ours.
-func (s source) usual(f found, device int) net.IP {
-	for _, a := range f.addrs {
-		if a.LinkIndex == device && a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE && !sameIP(a.IP, s.ip) {
-			return a.IP
+// usual is the address the kernel prefers on a device without this agent. It is zero if there is none but ours.
+func (s source) usual(device int) (netip.Addr, error) {
+	all, err := netquery.Addresses(device, netquery.FamilyOf(s.ip))
+	for _, a := range all {
+		if a.Flags&unix.IFA_F_SECONDARY == 0 && a.Scope == unix.RT_SCOPE_UNIVERSE && a.IP != s.ip {
+			return a.IP, nil
 		}
 	}
-	return nil
+	return netip.Addr{}, err
 }
 
 func (s source) start() error {
@@ -158,38 +173,37 @@ func (s source) start() error {
 		return fmt.Errorf("there are several routes to %v: choose one with the metric or proto parameter", s.to)
 	}
 	if f.subnet != nil {
-		if err := prefer(*f.subnet, s.ip.AsSlice()); err != nil {
+		if err := prefer(*f.subnet, s.ip); err != nil {
 			return err
 		}
 	}
-	return prefer(f.routes[0], s.ip.AsSlice())
+	return prefer(f.routes[0], s.ip)
 }
 
-// prefer sets a route's source address; nil leaves it to the kernel.
-func prefer(r netlink.Route, src net.IP) error {
-	if r.Src.Equal(src) {
+// prefer sets a route's source address; the zero value leaves it to the kernel.
+func prefer(r netquery.Route, src netip.Addr) error {
+	if r.Source == src {
 		return nil
 	}
-	r.Src = src
-	if err := netlink.RouteReplace(&r); err != nil {
-		return fmt.Errorf("route to %v: cannot set source address %v: %w", r.Dst, src, err)
+	if err := r.SetSource(src); err != nil {
+		return fmt.Errorf("route to %v: cannot set source address %v: %w", r.To, src, err)
 	}
 	return nil
 }
 
 func (s source) monitor() error {
-	f, err := s.find()
+	f, err := s.glance()
 	if err != nil {
 		return err
 	}
-	prefers := slices.ContainsFunc(f.routes, func(r netlink.Route) bool { return sameIP(r.Src, s.ip) })
+	prefers := slices.ContainsFunc(f.routes, func(r netquery.Route) bool { return r.Source == s.ip })
 	switch {
 	case !prefers:
 		return ocferr.Errorf(resources.NotRunning, "none of the routes to %v has the source address %v", s.to, s.ip)
 	case !f.here:
 		return fmt.Errorf("the route to %v has the source address %v, which is not on this node", s.to, s.ip)
-	case f.subnet != nil && !sameIP(f.subnet.Src, s.ip):
-		return fmt.Errorf("the route to the subnet %v does not use the source address %v; only the route to %v does", f.subnet.Dst, s.ip, s.to)
+	case f.subnet != nil && f.subnet.Source != s.ip:
+		return fmt.Errorf("the route to the subnet %v does not use the source address %v; only the route to %v does", f.subnet.To, s.ip, s.to)
 	}
 	return nil
 }
@@ -204,10 +218,14 @@ func (s source) stop() error {
 		f.routes = append(f.routes, *f.subnet)
 	}
 	for _, r := range f.routes {
-		if !sameIP(r.Src, s.ip) {
+		if r.Source != s.ip {
 			continue
 		}
-		if err := prefer(r, s.usual(f, r.LinkIndex)); err != nil {
+		usual, err := s.usual(r.Device)
+		if err != nil {
+			return err
+		}
+		if err := prefer(r, usual); err != nil {
 			return err
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"syscall"
 
 	"github.com/vishvananda/netlink"
-
 	"golang.org/x/sys/unix"
-	"systole/agents/internal/addrs"
+
 	"systole/agents/internal/links"
+	"systole/internal/netquery"
 )
 
 const loopback = "lo"
@@ -31,77 +31,63 @@ func (p place) ethernet() bool       { return len(p.hw()) == 6 && p.device() != 
 // locate finds the address on the machine: on the nic if one is configured,
 // else on any device but lo.
 func (c config) locate() (place, bool, error) {
-	held, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, addrs.Family(c.ip)) })
+	if c.nic == "" {
+		held, there, err := netquery.Locate(c.ip, notLoopback)
+		return place{held.Link, held.Prefix().Bits()}, there, err
+	}
+	link, err := links.Find(c.nic)
+	if errors.Is(err, links.ErrUnusable) {
+		return place{}, false, nil // an address leaves with its device
+	}
 	if err != nil {
-		return place{}, false, fmt.Errorf("cannot list addresses: %w", err)
+		return place{}, false, err
 	}
-	for _, a := range held {
-		if ip, ok := netip.AddrFromSlice(a.IP); !ok || ip.Unmap() != c.ip {
-			continue
-		}
-		link, err := netlink.LinkByIndex(a.LinkIndex)
-		if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
-			continue // it went away in between, and the address with it
-		}
-		if err != nil {
-			return place{}, false, fmt.Errorf("cannot look up the device of %v: %w", c.ip, err)
-		}
-		if !c.mayUse(link) {
-			continue
-		}
-		ones, _ := a.Mask.Size()
-		return place{link, ones}, true, nil
+	held, err := netquery.On(link.Attrs().Index, c.ip)
+	if len(held) == 0 {
+		return place{}, false, err
 	}
-	return place{}, false, nil
+	return place{link, held[0].Prefix().Bits()}, true, nil
 }
 
-func (c config) mayUse(link netlink.Link) bool {
-	if c.nic == "" {
-		return link.Attrs().Name != loopback
-	}
-	return links.IsNamed(link, c.nic)
-}
+func notLoopback(link netlink.Link) bool { return link.Attrs().Name != loopback }
+
+// loopbackIndex is the same in every network namespace.
+const loopbackIndex = 1
 
 // destine says where the address is to be added: the configured device, or the
 // one with the longest direct route to it.
 func (c config) destine() (place, error) {
 	var p place
+	routes := mainTable(netquery.FamilyOf(c.ip))
 	if c.nic != "" {
 		link, err := links.Find(c.nic)
 		if err != nil {
 			return p, err
 		}
-		p.link = link
+		p.link, routes.Device = link, link.Attrs().Index
 	}
-	routes, err := addrs.Dump(func() ([]netlink.Route, error) { return netlink.RouteList(p.link, addrs.Family(c.ip)) })
+	usable := func(r netquery.Route) bool { return c.nic != "" || r.Device != loopbackIndex }
+	route, found, err := routes.Direct(c.ip, usable)
 	if err != nil {
-		return p, fmt.Errorf("cannot list routes: %w", err)
+		return p, err
 	}
-	best := -1
-	for _, r := range routes {
-		if r.Gw != nil || r.Dst == nil || len(r.MultiPath) > 0 || r.Table != unix.RT_TABLE_MAIN || !r.Dst.Contains(c.ip.AsSlice()) {
-			continue
-		}
-		ones, _ := r.Dst.Mask.Size()
-		if ones <= best || ones == 0 {
-			continue
-		}
-		link, err := netlink.LinkByIndex(r.LinkIndex)
-		if err != nil || !c.mayUse(link) {
-			continue
-		}
-		best, p.link = ones, link
+	if found && p.link == nil {
+		p.link, _ = netlink.LinkByIndex(route.Device) // nil if it has just gone
 	}
-	p.bits = best
+	p.bits = route.To.Bits()
 	switch {
 	case p.link == nil:
 		return p, links.Unusable("no device has a direct route to %v: set the nic parameter, and cidr_netmask if needed", c.ip)
 	case c.bits >= 0:
 		p.bits = c.bits
-	case best < 0:
+	case !found:
 		p.bits = c.ip.BitLen()
 	}
 	return p, nil
+}
+
+func mainTable(family netquery.Family) netquery.Routes {
+	return netquery.Routes{Family: family, Table: unix.RT_TABLE_MAIN}
 }
 
 // add puts the address on the device; one that is there already is fine.

@@ -15,6 +15,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/retry"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -104,8 +105,8 @@ func served(link netlink.Link) bool {
 	if link.Type() != "bridge" {
 		return link.Type() == "tuntap"
 	}
-	all, err := netlink.LinkList()
-	return err == nil && !slices.ContainsFunc(all, func(port netlink.Link) bool { return port.Attrs().MasterIndex == link.Attrs().Index && !served(port) })
+	ports, err := netquery.Ports(link.Attrs().Index)
+	return err == nil && !slices.ContainsFunc(ports, func(port netlink.Link) bool { return !served(port) })
 }
 
 // Ready returns nil if this node has a device on which the address can be started.

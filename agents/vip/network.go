@@ -3,6 +3,7 @@ package vip
 import (
 	"context"
 	"errors"
+	"iter"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,9 +12,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"systole/agents/internal/addrs"
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
+	"systole/internal/netquery"
 )
 
 // This file lets a machine of a pair test its own connection to the network of an address.
@@ -65,38 +66,42 @@ func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
 		link, _ = links.Find(name.(string)) // nil if it has gone
 		return link
 	}
-	if own, ok := addressNear(nil, ip); ok {
-		link, _ = netlink.LinkByIndex(own.LinkIndex) // likewise
+	if !ip.IsValid() {
+		return nil
+	}
+	if own, _ := netquery.Around(ip); len(own) > 0 {
+		link, _ = netlink.LinkByIndex(own[0].Device) // likewise
 	}
 	return link
 }
 
-// addressNear returns an address of the device, or of any if that is nil, whose subnet contains ip.
-func addressNear(link netlink.Link, ip netip.Addr) (netlink.Addr, bool) {
-	all, _ := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, addrs.Family(ip)) }) // then there is none
-	for _, a := range all {
-		if a.Contains(ip.AsSlice()) {
-			return a, true
-		}
-	}
-	return netlink.Addr{}, false
+// addressNear returns an address of the device whose subnet contains ip.
+func (p place) addressNear(ip netip.Addr) (netquery.Address, bool) {
+	all, _ := netquery.Addresses(p.index(), netquery.FamilyOf(ip)) // then there is none
+	return netquery.Near(all, ip)
 }
 
-// defaultRoutes lists their next hops in the kernel's order: IPv4 first, and then by metric.
-func defaultRoutes() (hops []*netlink.NexthopInfo) {
-	routes, _ := addrs.Dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) }) // then there is none
-	for _, r := range routes {
-		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-			hops = append(hops, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw})
-			hops = append(hops, r.MultiPath...)
+// defaultHops yields the next hops of the default routes, on one device unless that is 0: IPv4 first, then by metric.
+func defaultHops(device int) iter.Seq[netquery.Hop] {
+	return func(yield func(netquery.Hop) bool) {
+		for _, family := range []netquery.Family{netquery.IPv4, netquery.IPv6} {
+			table := mainTable(family)
+			table.Device = device
+			routes, _ := table.Defaults() // then there is none
+			for _, r := range routes {
+				for _, hop := range r.Hops() {
+					if (device == 0 || hop.Device == device) && !yield(hop) {
+						return
+					}
+				}
+			}
 		}
 	}
-	return hops
 }
 
 func defaultDevice() netlink.Link {
-	for _, hop := range defaultRoutes() {
-		if link, err := netlink.LinkByIndex(hop.LinkIndex); err == nil {
+	for hop := range defaultHops(0) {
+		if link, err := netlink.LinkByIndex(hop.Device); err == nil {
 			return link
 		}
 	}
@@ -109,13 +114,13 @@ func (p place) neighbours(hosts []string) (near []string) {
 	}
 	for _, host := range hosts {
 		ip, _ := netip.ParseAddr(host) // no subnet contains an invalid one
-		if _, ok := addressNear(p.link, ip); ok {
+		if _, ok := p.addressNear(ip); ok {
 			near = append(near, host)
 		}
 	}
-	for _, hop := range defaultRoutes() {
-		if hop.LinkIndex == p.index() && hop.Gw != nil && !slices.Contains(near, hop.Gw.String()) {
-			near = append(near, hop.Gw.String())
+	for hop := range defaultHops(p.index()) {
+		if hop.Gateway.IsValid() && !slices.Contains(near, hop.Gateway.String()) {
+			near = append(near, hop.Gateway.String())
 		}
 	}
 	return near
@@ -171,14 +176,12 @@ func (c config) protocol() uint16 {
 
 // request asks for a neighbour from the device's own address if possible, because a router may take a probe for a conflict.
 func (p place) request(ip netip.Addr) []byte {
-	var from netip.Addr
-	if own, ok := addressNear(p.link, ip); ok {
-		from, _ = netip.AddrFromSlice(own.IP)
-	}
+	own, _ := p.addressNear(ip)
+	from := own.IP
 	if ip.Is4() {
 		request := frame.Probe(p.hw(), ip)
 		if from.IsValid() {
-			request.Sender = from.Unmap()
+			request.Sender = from
 		}
 		return request.Marshal()
 	}

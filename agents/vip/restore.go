@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/addrs"
 	"systole/agents/internal/links"
 	"systole/agents/internal/retry"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -58,11 +56,10 @@ func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
 
 // followsOwnAddress says whether the device has a primary IPv4 address in the subnet that is not a virtual IP.
 func (a *Agent) followsOwnAddress(c config, p place) bool {
-	all, _ := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(p.link, netlink.FAMILY_V4) }) // then there is none
-	return slices.ContainsFunc(all, func(other netlink.Addr) bool {
-		ip, _ := netip.AddrFromSlice(other.IP.To4())
-		_, virtual := a.guarded.Load(ip)
+	all, _ := netquery.Addresses(p.index(), netquery.IPv4) // then there is none
+	return slices.ContainsFunc(all, func(other netquery.Address) bool {
+		_, virtual := a.guarded.Load(other.IP)
 		primary := other.Flags&unix.IFA_F_SECONDARY == 0
-		return primary && !virtual && ip != c.ip && other.Contains(c.ip.AsSlice())
+		return primary && !virtual && other.IP != c.ip && other.Prefix().Contains(c.ip)
 	})
 }

@@ -2,13 +2,9 @@ package vip
 
 import (
 	"context"
-	"net"
-	"slices"
 
-	"github.com/vishvananda/netlink"
-
-	"systole/agents/internal/addrs"
 	"systole/agents/internal/links"
+	"systole/internal/netquery"
 )
 
 // This file lets a machine of a pair ask who has an address, whichever agent runs it.
@@ -53,24 +49,11 @@ func Stations(ctx context.Context, params map[string]string, verify bool) ([]Sta
 
 // MACs lists those that this machine may answer with, also after a bond has changed its port. It is empty if they cannot be read.
 func MACs() (all []string) {
-	devices, err := addrs.Dump(netlink.LinkList)
-	if err != nil {
-		return nil
-	}
-	for _, d := range devices {
-		macs := []net.HardwareAddr{d.Attrs().HardwareAddr}
-		if port, ok := d.Attrs().Slave.(*netlink.BondSlave); ok {
-			macs = append(macs, port.PermHardwareAddr)
-		}
-		for _, mac := range macs {
-			if len(mac) == len(decoy) {
-				all = append(all, mac.String())
-			}
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	all, _ = macs.All()
+	return all
 }
+
+var macs netquery.MACs
 
 // Announce tells the link once that the address is on this machine, if it is.
 func Announce(params map[string]string) error {

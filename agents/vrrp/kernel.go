@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/guard"
-	"systole/agents/internal/addrs"
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
+	"systole/internal/netquery"
 )
 
 // This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.
@@ -23,48 +23,36 @@ import (
 type sight struct {
 	facts
 	index int // of the device for advertisements
-	held  []held
-}
-
-// held is one of the addresses on its device.
-type held struct {
-	ip   netip.Addr
-	addr netlink.Addr
-	link netlink.Link
+	held  []netquery.Held
 }
 
 // look returns an error if the kernel has not answered. That says nothing about the addresses.
 func (c config) look(guards *guard.View) (s sight, err error) {
-	devices, err := addrs.Dump(netlink.LinkList)
-	if err != nil {
-		return s, fmt.Errorf("cannot list devices: %w", err)
+	var own []netquery.Address
+	up := false
+	link, err := links.Find(c.nic)
+	if err == nil {
+		s.index, up = link.Attrs().Index, link.Attrs().RawFlags&unix.IFF_RUNNING != 0
+		own, err = netquery.Addresses(s.index, netquery.Both)
 	}
-	all, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
-	if err != nil {
-		return s, fmt.Errorf("cannot list addresses: %w", err)
+	if err != nil && !errors.Is(err, links.ErrUnusable) {
+		return s, err
 	}
-	byIndex, up := map[int]netlink.Link{}, false
-	for _, l := range devices {
-		byIndex[l.Attrs().Index] = l
-		if links.IsNamed(l, c.nic) {
-			s.index, up = l.Attrs().Index, l.Attrs().RawFlags&unix.IFF_RUNNING != 0
+	for _, ip := range c.all {
+		h, there, err := netquery.Locate(ip, answersARP)
+		if err != nil {
+			return s, err
+		}
+		if there {
+			s.held = append(s.held, h)
 		}
 	}
-	for _, a := range all {
-		ip, link := addrOf(a.IP), byIndex[a.LinkIndex]
-		switch {
-		case link == nil:
-		case slices.Contains(c.all, ip):
-			if link.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0 { // there a real server of a director has it
-				s.held = append(s.held, held{ip, a, link})
-			}
-		case a.Flags&unix.IFA_F_TENTATIVE == 0 && c.sendsFrom(ip, a.LinkIndex == s.index) && (!s.source.IsValid() || ip.Is6()):
-			s.source = ip // the kernel lists the oldest IPv4 address first, and the oldest IPv6 address last
-		}
+	if s.source, err = c.sourceAmong(own); err != nil {
+		return s, err
 	}
 	s.present = len(s.held) > 0
-	s.silenced = s.present && !slices.ContainsFunc(s.held, func(h held) bool {
-		return !guards.Silenced(guard.Address{Device: h.link.Attrs().Name, Addr: h.ip})
+	s.silenced = s.present && !slices.ContainsFunc(s.held, func(h netquery.Held) bool {
+		return !guards.Silenced(guard.Address{Device: h.Link.Attrs().Name, Addr: h.IP})
 	})
 	switch {
 	case s.index == 0:
@@ -79,19 +67,42 @@ func (c config) look(guards *guard.View) (s sight, err error) {
 	return s, nil
 }
 
-// sendsFrom says whether an address of this machine can be the source.
-func (c config) sendsFrom(ip netip.Addr, onDevice bool) bool {
+// answersARP is false for the devices on which a real server of a director has an address.
+func answersARP(link netlink.Link) bool {
+	return link.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0
+}
+
+// sourceAmong returns the configured source if the machine has it, or else chooses from the addresses of the device.
+func (c config) sourceAmong(own []netquery.Address) (source netip.Addr, err error) {
+	if c.source.IsValid() && !slices.ContainsFunc(own, func(a netquery.Address) bool { return a.IP == c.source }) {
+		elsewhere, there, err := netquery.Locate(c.source, func(netlink.Link) bool { return true })
+		if !there {
+			return source, err
+		}
+		own = []netquery.Address{elsewhere.Address}
+	}
+	for _, a := range own {
+		usable := a.Flags&unix.IFA_F_TENTATIVE == 0 && !slices.Contains(c.all, a.IP) && c.sendsFrom(a.IP)
+		if usable && (!source.IsValid() || a.IP.Is6()) {
+			source = a.IP // the kernel lists the oldest IPv4 address first, and the oldest IPv6 address last
+		}
+	}
+	return source, nil
+}
+
+// sendsFrom says whether an address of the device can be the source.
+func (c config) sendsFrom(ip netip.Addr) bool {
 	if c.source.IsValid() {
 		return ip == c.source
 	}
 	to := c.peers[0]
-	return onDevice && ip.Is6() == to.Is6() && (ip.Is4() || ip.IsLinkLocalUnicast() == (to.IsMulticast() || to.IsLinkLocalUnicast()))
+	return ip.Is6() == to.Is6() && (ip.Is4() || ip.IsLinkLocalUnicast() == (to.IsMulticast() || to.IsLinkLocalUnicast()))
 }
 
 // remove takes the addresses away. One that stays is seen by the next look.
 func (s sight) remove() {
 	for _, h := range s.held {
-		_ = netlink.AddrDel(h.link, &netlink.Addr{IPNet: h.addr.IPNet})
+		_ = h.Delete()
 	}
 }
 
@@ -103,11 +114,11 @@ func (s sight) announce() {
 	}
 	defer func() { go unix.Close(fd) }() // that takes the kernel 10 ms and more
 	for _, h := range s.held {
-		hw := h.link.Attrs().HardwareAddr
+		hw := h.Link.Attrs().HardwareAddr
 		if len(hw) != ethernetSize {
 			continue
 		}
-		_ = unix.Sendto(fd, announcement(hw, h.ip), 0, &unix.SockaddrLinklayer{Ifindex: h.link.Attrs().Index})
+		_ = unix.Sendto(fd, announcement(hw, h.IP), 0, &unix.SockaddrLinklayer{Ifindex: h.Link.Attrs().Index})
 	}
 }
 

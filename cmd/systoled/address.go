@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 
 	"systole/crm/consensus/transport"
+	"systole/internal/netquery"
 )
 
 // advertised is the address that the other nodes dial.
@@ -33,11 +33,8 @@ func (d *daemon) reachable() error {
 }
 
 func onInterface(ip netip.Addr) bool {
-	all, err := net.InterfaceAddrs()
-	return err != nil || ip.IsLoopback() || slices.ContainsFunc(all, func(a net.Addr) bool {
-		n, ok := a.(*net.IPNet)
-		return ok && n.IP.Equal(ip.AsSlice())
-	})
+	there, err := netquery.Assigned(ip)
+	return err != nil || ip.IsLoopback() || there
 }
 
 // overlap says whether two listeners cannot both be open.

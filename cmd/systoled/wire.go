@@ -3,15 +3,14 @@ package main
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
-	"slices"
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
 	"systole/agents/vip"
 	"systole/crm/control/pair"
 	"systole/crm/node/ethernet"
+	"systole/internal/netquery"
 )
 
 // wire is how a machine of a pair asks its real networks (pairloop.Wire).
@@ -57,11 +56,9 @@ func (wire) Ping(ctx context.Context, host string) bool {
 }
 
 func (wire) Has(host string) bool {
-	all, _ := net.InterfaceAddrs() // without them there is only no warning
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		subnet, ok := a.(*net.IPNet)
-		return ok && subnet.IP.Equal(net.ParseIP(host))
-	})
+	ip, _ := netip.ParseAddr(host)    // nobody has an invalid one
+	there, _ := netquery.Assigned(ip) // then there is only no warning
+	return there
 }
 
 func (wire) Cabling(device string) pair.Cabling {

@@ -44,7 +44,7 @@ func layerOf(pkg string) layer {
 		return contract
 	case under(pkg, "resources/executor"):
 		return executor
-	case under(pkg, "agents"):
+	case under(pkg, "agents"), under(pkg, "internal"):
 		return agents
 	case under(pkg, "cmd"), under(pkg, "integration"), under(pkg, "conf/internal"):
 		return programs

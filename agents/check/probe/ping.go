@@ -16,6 +16,8 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/links"
 )
 
 // ping sends one ICMP echo request, by an unprivileged socket where the
@@ -115,8 +117,10 @@ func sockaddr(a netip.Addr) unix.Sockaddr {
 		return &unix.SockaddrInet4{Addr: a.As4()}
 	}
 	zone := 0
-	if link, err := net.InterfaceByName(a.Zone()); err == nil {
-		zone = link.Index
+	if a.Zone() != "" {
+		if link, err := links.Find(a.Zone()); err == nil {
+			zone = link.Attrs().Index
+		}
 	}
 	return &unix.SockaddrInet6{Addr: a.As16(), ZoneId: uint32(zone)}
 }

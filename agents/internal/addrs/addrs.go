@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/vishvananda/netlink"
+
+	"systole/internal/netquery"
 )
 
 // Family is the netlink family of an address.
@@ -36,15 +37,11 @@ func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 func Remove(link netlink.Link, ip netip.Addr) error {
 	var refusal error
 	for range mostTries {
-		all, err := Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, Family(ip)) })
-		if err != nil {
-			return fmt.Errorf("cannot list addresses: %w", err)
+		held, err := netquery.On(link.Attrs().Index, ip)
+		if len(held) == 0 {
+			return err
 		}
-		i := slices.IndexFunc(all, func(a netlink.Addr) bool { return a.IP.Equal(ip.AsSlice()) })
-		if i < 0 {
-			return nil
-		}
-		refusal = netlink.AddrDel(link, &netlink.Addr{IPNet: all[i].IPNet, Peer: all[i].Peer})
+		refusal = held[0].Delete()
 	}
 	if refusal == nil {
 		refusal = errors.New("another program keeps adding it")

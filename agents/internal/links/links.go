@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
@@ -86,20 +87,41 @@ const (
 	Devices    = unix.RTNLGRP_LINK
 	Addresses4 = unix.RTNLGRP_IPV4_IFADDR
 	Addresses6 = unix.RTNLGRP_IPV6_IFADDR
-	Routes4    = unix.RTNLGRP_IPV4_ROUTE
-	Routes6    = unix.RTNLGRP_IPV6_ROUTE
 )
 
 // Await returns true as soon as changed does, and false when ctx is done. It calls changed at once, and
 // again after each announcement of the groups that concerns accepts; a nil concerns accepts all.
 // If the kernel cannot be listened to, it only waits for ctx: the caller's monitor has to find the change.
 func Await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
+	return await(ctx, changed, concerns, nil, groups)
+}
+
+// AwaitRoute is [Await] with the announcements about the routes to one prefix too. The kernel withholds those about
+// other routes, because a router's tables change all the time.
+func AwaitRoute(ctx context.Context, to netip.Prefix, changed func() bool,
+	concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
+	routes := uint(unix.RTNLGRP_IPV6_ROUTE)
+	if to.Addr().Is4() {
+		routes = unix.RTNLGRP_IPV4_ROUTE
+	}
+	return await(ctx, changed, concerns, onlyRoutesTo(to), append(groups, routes))
+}
+
+func await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool,
+	filter []unix.SockFilter, groups []uint) bool {
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
 		<-ctx.Done()
 		return false
 	}
 	defer s.Close()
+	if filter != nil {
+		program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+		if unix.SetsockoptSockFprog(s.GetFd(), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program) != nil {
+			<-ctx.Done()
+			return false
+		}
+	}
 	defer context.AfterFunc(ctx, s.Close)()
 	for look := true; ctx.Err() == nil; {
 		if look && changed() {

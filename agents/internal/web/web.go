@@ -13,13 +13,13 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/internal/netquery"
 	"systole/resources"
 )
 
@@ -139,11 +139,8 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 func Reachable(ip netip.Addr) bool { return ip.IsUnspecified() || ip.IsLoopback() || assigned(ip) }
 
 func assigned(ip netip.Addr) bool {
-	all, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		n, ok := a.(*net.IPNet)
-		return ok && n.IP.Equal(ip.AsSlice())
-	})
+	there, _ := netquery.Assigned(ip) // then nobody is asked there
+	return there
 }
 
 // Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do. A port

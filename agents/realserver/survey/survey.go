@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
+	"systole/internal/netquery"
 )
 
 // Questions are what can only be answered once the site is known.
@@ -196,13 +197,11 @@ func replies() (rs []Reply) {
 			if r.Sport == nil || r.IPProto == unix.IPPROTO_UDP {
 				continue
 			}
-			routes, err := netlink.RouteListFiltered(family, &netlink.Route{Table: r.Table}, netlink.RT_FILTER_TABLE)
-			if err != nil {
-				continue
-			}
+			table := netquery.Routes{Family: netquery.Family(family), Table: r.Table}
+			routes, _ := table.Defaults() // then there are none
 			for _, t := range routes {
-				if gw, ok := netip.AddrFromSlice(t.Gw); ok {
-					rs = append(rs, Reply{r.Sport.Start, gw.Unmap()})
+				if t.Gateway.IsValid() {
+					rs = append(rs, Reply{r.Sport.Start, t.Gateway})
 				}
 			}
 		}

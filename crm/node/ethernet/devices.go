@@ -6,13 +6,38 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"systole/internal/netquery"
 )
 
 // Cable returns the device with the one cable that a device depends on, through any VLANs, bridges and bonds.
 // It is "" if there are several, or if the device is unknown.
 func Cable(device string) string {
-	all, _ := netlink.LinkList() // then the device is unknown
-	return cableAmong(all, device)
+	link, err := netlink.LinkByName(device)
+	if err != nil {
+		return ""
+	}
+	return cableAmong(stack(link), device)
+}
+
+// stack returns a device and all those that may be below it.
+func stack(link netlink.Link) []netlink.Link {
+	all := []netlink.Link{link}
+	lower, _ := netquery.Ports(link.Attrs().Index) // then it counts as a cable
+	if isStacked(link) {
+		if parent, err := netlink.LinkByIndex(link.Attrs().ParentIndex); err == nil {
+			lower = append(lower, parent)
+		}
+	}
+	if lower = below(lower, link); len(lower) == 1 {
+		return append(all, stack(lower[0])...)
+	}
+	return append(all, lower...)
+}
+
+// isStacked says that a device sends through a parent in the same network namespace.
+func isStacked(link netlink.Link) bool {
+	return slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) && link.Attrs().NetNsID < 0
 }
 
 func cableAmong(all []netlink.Link, device string) string {
@@ -32,7 +57,7 @@ func cableAmong(all []netlink.Link, device string) string {
 // below returns the devices that carry a device's traffic. A bridge's ports for guests do not.
 func below(all []netlink.Link, link netlink.Link) (lower []netlink.Link) {
 	a := link.Attrs()
-	stacked := slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) && a.NetNsID < 0
+	stacked := isStacked(link)
 	for _, l := range all {
 		isParent := stacked && l.Attrs().Index == a.ParentIndex
 		isPort := l.Attrs().MasterIndex == a.Index && l.Type() != "tuntap"
@@ -62,13 +87,11 @@ func Addresses(device string) (own []netip.Prefix) {
 	if err != nil {
 		return nil
 	}
-	all, _ := netlink.AddrList(link, netlink.FAMILY_ALL) // then there are none
+	all, _ := netquery.Addresses(link.Attrs().Index, netquery.Both) // then there are none
 	for _, a := range all {
-		ip, _ := netip.AddrFromSlice(a.IP)
-		bits, _ := a.Mask.Size()
-		temporary := ip.Unmap().Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0
-		if ip.Unmap().IsGlobalUnicast() && !temporary {
-			own = append(own, netip.PrefixFrom(ip.Unmap(), bits))
+		temporary := a.IP.Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0
+		if a.IP.IsGlobalUnicast() && !temporary {
+			own = append(own, a.Prefix())
 		}
 	}
 	return own

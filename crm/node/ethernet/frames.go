@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -27,11 +28,11 @@ func open(protocol uint16) (int, error) {
 
 // Broadcast sends one frame.
 func Broadcast(device string, payload []byte) error {
-	link, err := net.InterfaceByName(device)
+	link, err := netlink.LinkByName(device)
 	if err != nil {
 		return fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
-	if len(link.HardwareAddr) != macLength {
+	if len(link.Attrs().HardwareAddr) != macLength {
 		return fmt.Errorf("%s is not an Ethernet device", device)
 	}
 	fd, err := open(0)
@@ -40,7 +41,7 @@ func Broadcast(device string, payload []byte) error {
 	}
 	defer unix.Close(fd)
 	everybody := [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
-	to := unix.SockaddrLinklayer{Protocol: etherType, Ifindex: link.Index, Halen: macLength, Addr: everybody}
+	to := unix.SockaddrLinklayer{Protocol: etherType, Ifindex: link.Attrs().Index, Halen: macLength, Addr: everybody}
 	return unix.Sendto(fd, payload, 0, &to)
 }
 

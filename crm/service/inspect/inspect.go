@@ -19,12 +19,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"systole/agents/process"
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
 	"systole/crm/api"
+	"systole/internal/netquery"
 )
 
 // AnswersDir has a file for each template that was applied on this machine.
@@ -233,10 +234,10 @@ func (l Local) silent(ctx context.Context, hosts []string) []string {
 func nets() (all []Net, err error) {
 	devices, err := net.Interfaces()
 	for _, d := range devices {
-		addrs, _ := d.Addrs() // the device has just gone
-		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
-				all = append(all, Net{d.Name, p})
+		own, _ := netquery.Addresses(d.Index, netquery.Both) // the device has just gone
+		for _, a := range own {
+			if a.IP.IsGlobalUnicast() {
+				all = append(all, Net{d.Name, netip.PrefixFrom(a.IP, a.Bits)})
 			}
 		}
 	}
@@ -245,10 +246,12 @@ func nets() (all []Net, err error) {
 
 // gateways are the routers of the default routes.
 func gateways() (all []string) {
-	routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // they are only a suggestion
-	for _, r := range routes {
-		if gw, _ := netip.AddrFromSlice(r.Gw); gw.Unmap().IsGlobalUnicast() && (r.Dst == nil || r.Dst.IP.IsUnspecified()) {
-			all = append(all, gw.Unmap().String())
+	for _, family := range []netquery.Family{netquery.IPv4, netquery.IPv6} {
+		routes, _ := netquery.Routes{Family: family, Table: unix.RT_TABLE_MAIN}.Defaults() // they are only a suggestion
+		for _, r := range routes {
+			if r.Gateway.IsGlobalUnicast() {
+				all = append(all, r.Gateway.String())
+			}
 		}
 	}
 	return all

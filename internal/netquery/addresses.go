@@ -1,0 +1,199 @@
+package netquery
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// Address is an address on a device.
+type Address struct {
+	IP netip.Addr
+	// Peer is the other end of a point-to-point address, if it is one. Bits then belongs to that.
+	Peer         netip.Addr
+	Bits, Device int
+	Flags        int // IFA_F_*
+	Scope        uint8
+}
+
+// Prefix returns the address with the length of its own subnet.
+func (a Address) Prefix() netip.Prefix {
+	if a.Peer.IsValid() {
+		return netip.PrefixFrom(a.IP, a.IP.BitLen())
+	}
+	return netip.PrefixFrom(a.IP, a.Bits)
+}
+
+// Delete removes the address from its device.
+func (a Address) Delete() error {
+	far := a.IP
+	if a.Peer.IsValid() {
+		far = a.Peer
+	}
+	header := addressHeader(FamilyOf(a.IP), a.Device)
+	header[1] = uint8(a.Bits)
+	ask := get(unix.RTM_DELADDR, header,
+		attribute(unix.IFA_LOCAL, a.IP.AsSlice()), attribute(unix.IFA_ADDRESS, far.AsSlice()))
+	ask.flags = unix.NLM_F_ACK
+	return ask.each(func([]byte) bool { return true })
+}
+
+// Addresses returns those of one device, in the kernel's order.
+func Addresses(device int, family Family) ([]Address, error) {
+	return addresses(device, family, func(a Address) bool { return a.Device == device })
+}
+
+// On returns an address as often as a device has it, which may be with several prefix lengths.
+func On(device int, ip netip.Addr) ([]Address, error) {
+	return addresses(device, FamilyOf(ip), func(a Address) bool { return a.Device == device && a.IP == ip })
+}
+
+// Holders returns an address as often as the machine has it. If it has it at all, that takes reading all addresses.
+func Holders(ip netip.Addr) ([]Address, error) {
+	if absent(ip) {
+		return nil, nil
+	}
+	return addresses(anyDevice, FamilyOf(ip), func(a Address) bool { return a.IP == ip })
+}
+
+// Around returns the addresses whose subnet contains ip. That takes reading all addresses.
+func Around(ip netip.Addr) ([]Address, error) {
+	return addresses(anyDevice, FamilyOf(ip), func(a Address) bool { return a.Prefix().Contains(ip) })
+}
+
+// Held is an address with its device.
+type Held struct {
+	Address
+	Link netlink.Link
+}
+
+// Locate finds an address on a device that accept takes. Without an error, not found means that it is on none.
+func Locate(ip netip.Addr, accept func(netlink.Link) bool) (h Held, found bool, err error) {
+	if h, found, _ = firstAccepted(likelyHolders(ip), accept); found {
+		return h, true, nil
+	}
+	all, err := Holders(ip)
+	if err != nil {
+		return Held{}, false, err
+	}
+	return firstAccepted(all, accept)
+}
+
+// Assigned says whether any device has the address.
+func Assigned(ip netip.Addr) (bool, error) {
+	ip = ip.Unmap().WithZone("")
+	if !ip.IsValid() {
+		return false, nil
+	}
+	if len(likelyHolders(ip)) > 0 {
+		return true, nil
+	}
+	all, err := Holders(ip)
+	return len(all) > 0, err
+}
+
+func firstAccepted(all []Address, accept func(netlink.Link) bool) (Held, bool, error) {
+	for _, a := range all {
+		link, err := netlink.LinkByIndex(a.Device)
+		if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
+			continue // it went away in between, and the address with it
+		}
+		if err != nil {
+			return Held{}, false, fmt.Errorf("cannot look up the device of %v: %w", a.IP, err)
+		}
+		if accept(link) {
+			return Held{a, link}, true, nil
+		}
+	}
+	return Held{}, false, nil
+}
+
+// likelyHolders returns an address on one of its devices, if a lookup leads there. It proves nothing by returning none.
+func likelyHolders(ip netip.Addr) (some []Address) {
+	if ip.Is6() {
+		some, _ = lookUp6(ip)
+	} else if r, ok := (Routes{Family: IPv4}).lookUp(ip); ok && r.Type == unix.RTN_LOCAL {
+		some, _ = On(r.Device, ip)
+	}
+	return some
+}
+
+// absent says that the kernel's hash table of addresses lacks this one. Unlike a route lookup or a bind, that does not
+// depend on rules, VRFs, ip_nonlocal_bind or the state of the device.
+func absent(ip netip.Addr) bool {
+	if ip.Is6() {
+		_, err := lookUp6(ip)
+		return errors.Is(err, unix.EADDRNOTAVAIL)
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	// Netlink cannot look up an IPv4 address, but this option names a device by one.
+	err = unix.SetsockoptInet4Addr(fd, unix.IPPROTO_IP, unix.IP_MULTICAST_IF, ip.As4())
+	return errors.Is(err, unix.EADDRNOTAVAIL)
+}
+
+func lookUp6(ip netip.Addr) ([]Address, error) {
+	ask := get(unix.RTM_GETADDR, addressHeader(IPv6, anyDevice), attribute(unix.IFA_ADDRESS, ip.AsSlice()))
+	return collect(ask, parseAddress)
+}
+
+const anyDevice = 0
+
+func addresses(device int, family Family, keep func(Address) bool) ([]Address, error) {
+	if family == Both { // for which the kernel would ask other families, too
+		v4, err4 := addresses(device, IPv4, keep)
+		v6, err6 := addresses(device, IPv6, keep)
+		return append(v4, v6...), errors.Join(err4, err6)
+	}
+	all, err := collect(dump(unix.RTM_GETADDR, addressHeader(family, device)), func(reply []byte) (Address, bool) {
+		a, ok := parseAddress(reply)
+		return a, ok && FamilyOf(a.IP) == family && keep(a)
+	})
+	if err != nil && !errors.Is(err, unix.ENODEV) {
+		return nil, fmt.Errorf("cannot list addresses: %w", err)
+	}
+	return all, nil
+}
+
+// addressHeader is a struct ifaddrmsg.
+func addressHeader(family Family, device int) []byte {
+	return native.AppendUint32([]byte{uint8(family), 0, 0, 0}, uint32(device))
+}
+
+// parseAddress reads a struct ifaddrmsg and its attributes.
+func parseAddress(b []byte) (a Address, ok bool) {
+	if len(b) < unix.SizeofIfAddrmsg {
+		return a, false
+	}
+	a = Address{Bits: int(b[1]), Flags: int(b[2]), Scope: b[3], Device: number(b[4:])}
+	for kind, value := range attributes(b[unix.SizeofIfAddrmsg:]) {
+		switch kind {
+		case unix.IFA_LOCAL:
+			a.IP = address(value)
+		case unix.IFA_ADDRESS:
+			a.Peer = address(value)
+		case unix.IFA_FLAGS:
+			a.Flags = number(value)
+		}
+	}
+	if !a.IP.IsValid() || a.IP == a.Peer {
+		a.IP, a.Peer = a.Peer, netip.Addr{}
+	}
+	return a, a.Prefix().IsValid()
+}
+
+// Near returns the first of some addresses whose subnet contains ip.
+func Near(all []Address, ip netip.Addr) (Address, bool) {
+	i := slices.IndexFunc(all, func(a Address) bool { return a.Prefix().Contains(ip.Unmap().WithZone("")) })
+	if i < 0 {
+		return Address{}, false
+	}
+	return all[i], true
+}

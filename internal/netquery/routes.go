@@ -1,0 +1,281 @@
+package netquery
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// Route is an entry of a routing table.
+type Route struct {
+	To             netip.Prefix
+	Table, Metric  int
+	Type, Protocol uint8
+	Source         netip.Addr // the preferred one, if any
+	// Hop is empty if the route has several. They are in Multipath then.
+	Hop
+	Multipath []Hop
+
+	raw []byte // as the kernel has described it
+}
+
+// Hop is where a route leads.
+type Hop struct {
+	Device  int
+	Gateway netip.Addr
+	foreign bool // the gateway is of the other family, and not in Gateway
+}
+
+// Direct says that the destinations are neighbours on the route's device.
+func (r Route) Direct() bool {
+	return r.Type == unix.RTN_UNICAST && r.Device != 0 && !r.Gateway.IsValid() && !r.foreign
+}
+
+// Hops returns the one or more hops of the route.
+func (r Route) Hops() []Hop {
+	if r.Multipath != nil {
+		return r.Multipath
+	}
+	return []Hop{r.Hop}
+}
+
+// Routes selects routes of one family. Any other field that is zero selects all.
+type Routes struct {
+	Family        Family
+	Table, Device int
+	Protocol      uint8
+}
+
+// smallTable is how many routes are worth reading for a complete answer. That takes less than a millisecond.
+const smallTable = 500
+
+// errLargeTable says that a list was left after [smallTable] routes.
+var errLargeTable = errors.New("the routing table is large")
+
+// All returns the routes. Use it only with a table or a protocol that is ours.
+func (q Routes) All() ([]Route, error) {
+	return q.scan(netip.Addr{}, unlimited, func(Route) bool { return true })
+}
+
+// To returns all routes to exactly this prefix. It may have to read the whole table, so try [Routes.Used] first.
+func (q Routes) To(prefix netip.Prefix) ([]Route, error) {
+	return q.scan(prefix.Addr(), unlimited, func(r Route) bool { return r.To == prefix })
+}
+
+// Used returns the route to exactly this prefix that the machine's own packets take. If there is none, the table may
+// still have such a route, behind a rule, a longer prefix or a lower metric.
+func (q Routes) Used(prefix netip.Prefix) (Route, bool) {
+	for _, ip := range []netip.Addr{prefix.Addr(), middleOf(prefix)} {
+		if r, ok := q.lookUp(ip); ok && r.To == prefix && q.selects(r) {
+			return r, true
+		}
+	}
+	return Route{}, false
+}
+
+// Unused says that the table has no working route to exactly this prefix, because a shorter one of it is used instead.
+func (q Routes) Unused(prefix netip.Prefix) bool {
+	r, ok := q.lookUp(prefix.Addr())
+	return ok && q.selects(r) && r.To.Bits() < prefix.Bits()
+}
+
+// middleOf returns the first address of a prefix's upper half.
+func middleOf(prefix netip.Prefix) netip.Addr {
+	if prefix.IsSingleIP() {
+		return prefix.Addr()
+	}
+	b := prefix.Addr().AsSlice()
+	b[prefix.Bits()/8] |= 0x80 >> (prefix.Bits() % 8)
+	return address(b)
+}
+
+// Direct returns the longest of the direct routes to an address that accept takes. A default route does not count.
+// In a large table it finds only the route in use, and those that belong to the subnets of the machine's addresses.
+func (q Routes) Direct(ip netip.Addr, accept func(Route) bool) (best Route, found bool, err error) {
+	fits := func(r Route) bool { return r.To.Contains(ip) && r.To.Bits() > 0 && r.Direct() && accept(r) }
+	if r, ok := q.lookUp(ip); ok && q.selects(r) && fits(r) {
+		return r, true, nil
+	}
+	all, err := q.scan(ip, smallTable, fits)
+	if errors.Is(err, errLargeTable) {
+		q.Protocol = unix.RTPROT_KERNEL
+		all, err = q.scan(ip, unlimited, fits)
+	}
+	if len(all) == 0 {
+		return Route{}, false, err
+	}
+	return slices.MaxFunc(all, func(a, b Route) int { return a.To.Bits() - b.To.Bits() }), true, nil
+}
+
+// Defaults returns the default routes by metric, after any that stand in for one, such as 0.0.0.0/1. The kernel lists
+// them first for IPv4, but last for IPv6. So of a large IPv6 table, it returns only the default route in use.
+func (q Routes) Defaults() ([]Route, error) {
+	anywhere := q.Family.unspecified()
+	isDefault := func(r Route) bool { return r.To.Addr() == anywhere }
+	all, err := q.scan(anywhere, smallTable, isDefault)
+	if !errors.Is(err, errLargeTable) {
+		return all, err
+	}
+	if r, ok := q.lookUp(anywhere); ok && isDefault(r) {
+		return []Route{r}, nil
+	}
+	return nil, nil
+}
+
+// MayHaveDefault says whether any table has a unicast default route, or the tables are too large to rule that out.
+func MayHaveDefault(family Family) bool {
+	isDefault := func(r Route) bool { return r.Type == unix.RTN_UNICAST && r.To.Addr().IsUnspecified() }
+	all, err := Routes{Family: family}.scan(netip.Addr{}, smallTable, isDefault)
+	return len(all) > 0 || err != nil
+}
+
+// lookUp returns the route that the kernel chooses for an address, on the device if there is one, from any table.
+func (q Routes) lookUp(ip netip.Addr) (Route, bool) {
+	header := make([]byte, unix.SizeofRtMsg)
+	header[0], header[1] = uint8(q.Family), uint8(ip.BitLen())
+	flags := uint32(unix.RTM_F_FIB_MATCH)
+	if q.Family == IPv4 {
+		flags |= unix.RTM_F_LOOKUP_TABLE
+	}
+	native.PutUint32(header[8:], flags)
+	ask := get(unix.RTM_GETROUTE, header, attribute(unix.RTA_DST, ip.AsSlice()), optional(unix.RTA_OIF, q.Device))
+	found, _ := collect(ask, func(reply []byte) (Route, bool) { return parseRoute(slices.Clone(reply)) })
+	if len(found) == 0 { // the kernel reports an unreachable address as an error
+		return Route{}, false
+	}
+	return found[0], true
+}
+
+const unlimited = -1
+
+// scan returns the routes that keep takes, in the kernel's order. It reads at most limit routes. If last is valid, no
+// wanted route begins after that address, which ends the scan of an IPv4 table early: it is listed in ascending order.
+func (q Routes) scan(last netip.Addr, limit int, keep func(Route) bool) (all []Route, err error) {
+	header := make([]byte, unix.SizeofRtMsg)
+	header[0], header[5] = uint8(q.Family), q.Protocol
+	ask := dump(unix.RTM_GETROUTE, header, optional(unix.RTA_TABLE, q.Table), optional(unix.RTA_OIF, q.Device))
+	ordered := last.Is4() && q.Table != 0
+	read := 0
+	for range mostTries {
+		all, read = nil, 0
+		err = ask.each(func(reply []byte) bool {
+			r, ok := parseRoute(reply)
+			if !ok || !q.selects(r) {
+				return true
+			}
+			if keep(r) {
+				r.raw = slices.Clone(reply)
+				all = append(all, r)
+			}
+			read++
+			return read != limit && !(ordered && last.Less(r.To.Addr()))
+		})
+		if !errors.Is(err, ErrInterrupted) {
+			break
+		}
+	}
+	switch {
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENODEV): // no such table or device
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("cannot list routes: %w", err)
+	case read == limit:
+		return nil, errLargeTable
+	}
+	return all, nil
+}
+
+func (q Routes) selects(r Route) bool {
+	onDevice := func(h Hop) bool { return h.Device == q.Device }
+	return FamilyOf(r.To.Addr()) == q.Family &&
+		(q.Table == 0 || r.Table == q.Table) &&
+		(q.Protocol == 0 || r.Protocol == q.Protocol) &&
+		(q.Device == 0 || onDevice(r.Hop) || slices.ContainsFunc(r.Multipath, onDevice))
+}
+
+// parseRoute reads a struct rtmsg and its attributes. The route refers to b.
+func parseRoute(b []byte) (r Route, ok bool) {
+	if len(b) < unix.SizeofRtMsg || Family(b[0]) != IPv4 && Family(b[0]) != IPv6 {
+		return r, false
+	}
+	r = Route{Table: int(b[4]), Protocol: b[5], Type: b[7], raw: b}
+	to := Family(b[0]).unspecified()
+	for kind, value := range attributes(b[unix.SizeofRtMsg:]) {
+		switch kind {
+		case unix.RTA_DST:
+			to = address(value)
+		case unix.RTA_TABLE:
+			r.Table = number(value)
+		case unix.RTA_PRIORITY:
+			r.Metric = number(value)
+		case unix.RTA_PREFSRC:
+			r.Source = address(value)
+		case unix.RTA_MULTIPATH:
+			r.Multipath = parseHops(value)
+		default:
+			r.Hop.read(kind, value)
+		}
+	}
+	r.To = netip.PrefixFrom(to, int(b[1]))
+	return r, r.To.IsValid() && native.Uint32(b[8:])&unix.RTM_F_CLONED == 0
+}
+
+// parseHops reads a list of struct rtnexthop.
+func parseHops(b []byte) (all []Hop) {
+	for len(b) >= unix.SizeofRtNexthop {
+		size := int(native.Uint16(b))
+		if size < unix.SizeofRtNexthop || size > len(b) {
+			break
+		}
+		h := Hop{Device: number(b[4:])}
+		for kind, value := range attributes(b[unix.SizeofRtNexthop:size]) {
+			h.read(kind, value)
+		}
+		all, b = append(all, h), after(b, size)
+	}
+	return all
+}
+
+func (h *Hop) read(kind uint16, value []byte) {
+	switch kind {
+	case unix.RTA_OIF:
+		h.Device = number(value)
+	case unix.RTA_GATEWAY:
+		h.Gateway = address(value)
+	case unix.RTA_VIA:
+		h.foreign = true
+	}
+}
+
+// Delete removes a route with one hop that this package has returned. One that has gone is fine.
+func (r Route) Delete() error {
+	if err := r.change(unix.RTM_DELROUTE, 0); !errors.Is(err, unix.ESRCH) {
+		return err
+	}
+	return nil
+}
+
+// SetSource changes only the preferred source address of such a route. The zero value leaves the choice to the kernel.
+func (r Route) SetSource(source netip.Addr) error {
+	r.Source = source
+	return r.change(unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE)
+}
+
+// change hands the kernel's description back to it, without what it refuses to take, such as the flag linkdown.
+func (r Route) change(kind, flags uint16) error {
+	const nexthopID = 30 // RTA_NH_ID, which excludes the hop that the kernel lists beside it
+	body := slices.Clone(r.raw[:unix.SizeofRtMsg])
+	native.PutUint32(body[8:], native.Uint32(body[8:])&unix.RTNH_F_ONLINK)
+	for kind, value := range attributes(r.raw[unix.SizeofRtMsg:]) {
+		if kind != unix.RTA_PREFSRC && kind != unix.RTA_CACHEINFO && kind != nexthopID {
+			body = append(body, attribute(kind, value)...)
+		}
+	}
+	if r.Source.IsValid() {
+		body = append(body, attribute(unix.RTA_PREFSRC, r.Source.AsSlice())...)
+	}
+	return request{unix.NETLINK_ROUTE, kind, flags | unix.NLM_F_ACK, body}.each(func([]byte) bool { return true })
+}
