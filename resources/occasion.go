@@ -26,3 +26,16 @@ func OccasionOf(ctx context.Context) Occasion {
 	}
 	return Urgent
 }
+
+type transitionKey struct{}
+
+// WithTransition returns the context for a stop that belongs to the transition with this name.
+func WithTransition(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, transitionKey{}, name)
+}
+
+// TransitionOf returns a name that is the same for all stops that were planned together. It is "" if that is unknown.
+func TransitionOf(ctx context.Context) string {
+	name, _ := ctx.Value(transitionKey{}).(string)
+	return name
+}

@@ -10,13 +10,12 @@ import (
 
 // This file decides what a stop does for the clients of the address. agents/internal/drain/DESIGN.md has the rule.
 
-// drainEnd is until when a stop that begins now may wait for clients.
-func (c config) drainEnd(ctx context.Context) time.Time {
-	within := c.drainTimeout
+// drainLimit is for how long a stop that begins now may wait for clients.
+func (c config) drainLimit(ctx context.Context) time.Duration {
 	if deadline, bounded := ctx.Deadline(); bounded {
-		within = min(within, time.Until(deadline)/4)
+		return min(c.drainTimeout, time.Until(deadline)/4)
 	}
-	return time.Now().Add(within)
+	return c.drainTimeout
 }
 
 // contested says that another router may have the address already.
@@ -33,14 +32,14 @@ func (a *Agent) urgentAfter(ctx context.Context, c config, end time.Time) contex
 }
 
 // drain ends the connections of an address that is about to be removed. Call release when it is gone.
-func (a *Agent) drain(ctx context.Context, c config, end time.Time) (release func()) {
+func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release func()) {
 	d := drain.Drain{Addr: c.ip, Log: a.cfg.Log, Urgent: func() bool { return resources.OccasionOf(ctx) == resources.Urgent || !a.leased() }}
 	switch {
 	case c.drainTimeout <= 0, d.Urgent(), c.staysOnLoopback():
 	case resources.OccasionOf(ctx) == resources.Recovery, a.contested(c):
 		d.Abort(ctx)
 	default:
-		return d.Finish(ctx, time.Until(end))
+		return d.Finish(ctx, turn)
 	}
 	return func() {}
 }

@@ -25,6 +25,7 @@ type site struct {
 	*rig
 	params        []string
 	address       string
+	transition    string
 	asked, answer chan struct{}
 	occasion      atomic.Int32
 }
@@ -78,7 +79,7 @@ func (s *site) stop(timeout time.Duration) (wait func()) {
 		ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 		defer cancel()
 		ctx = resources.WithOccasion(ctx, func() resources.Occasion { return resources.Occasion(s.occasion.Load()) })
-		done <- s.a.Execute(ctx, op(resources.ActionStop, s.params...))
+		done <- s.a.Execute(resources.WithTransition(ctx, s.transition), op(resources.ActionStop, s.params...))
 	}()
 	return func() {
 		s.t.Helper()
@@ -194,5 +195,45 @@ func TestDrainSparesWhatSurvives(t *testing.T) {
 		conn := s.ask("/slow")
 		s.stop(time.Hour)()
 		s.wantOpen(conn)
+	}
+}
+
+func TestOneMoveDrainsOnce(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	const limit = time.Second
+	r := newRig(t)
+	var group []*site
+	var streams []net.Conn
+	for i, ip := range []string{"192.0.2.10", "2001:db8::10", "192.0.2.11", "192.0.2.12"} {
+		s := newSite(r, ip, fmt.Sprint(80+i), "drain_timeout=1s")
+		s.transition = "move"
+		group, streams = append(group, s), append(streams, s.ask("/slow"))
+	}
+	last := newSite(r, "192.0.2.13", "90", "drain_timeout=1s")
+	last.transition = "move"
+	last.wantOpen(streams[len(streams)-1]) // which also makes it older than the move by more than a jiffy
+	began := time.Now()
+	wait := group[0].stop(time.Hour)
+	group[0].wantOpen(streams[0])
+	group[0].wantOpen(streams[0])
+	young := last.ask("/slow")
+	wait()
+	for _, s := range group[1:] {
+		s.stop(time.Hour)()
+	}
+	if took := time.Since(began); took < limit*3/4 || took > 3*limit {
+		t.Errorf("the addresses have left after %v", took)
+	}
+	wait = last.stop(time.Hour)
+	last.wantOpen(young)
+	young.SetDeadline(time.Now().Add(8 * time.Second))
+	close(last.answer)
+	last.wantPage(young)
+	wait()
+	for i, s := range group {
+		streams[i].SetDeadline(time.Now().Add(8 * time.Second))
+		s.wantReset(streams[i])
 	}
 }

@@ -41,6 +41,7 @@ var Metadata = resources.Metadata{
 			Long: "If true, a start brings up the device that nic names, unless the device was taken down after it had carried a virtual IP."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "5s", Short: "Time for requests to finish in a planned stop",
 			Long: "A planned stop holds back new TCP connections, waits up to this long for the requests under way, and resets the remaining connections before it removes the address. " +
+				"Addresses that leave a node together share this time. " +
 				"It never waits for more than a quarter of the stop's timeout. With 0, the address is removed at once and no connection is reset."},
 		{Name: "flush_routes", Type: resources.ParamBoolean, Default: "false", Short: "Flush the routing cache after a stop",
 			Long: "If true, a stop flushes the kernel's routing cache."},

@@ -22,6 +22,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"systole/agents/internal/addrs"
+	"systole/agents/internal/drain"
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/resources"
@@ -55,6 +56,7 @@ type Agent struct {
 	used       sync.Map // the indexes of the devices on which this process has seen an address
 	placed     sync.Map // the index of the device on which this process last saw each [binding]
 	outages    outages
+	moves      drain.Moves
 }
 
 // New makes the agent.
@@ -242,10 +244,11 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		}
 	}
 	if there {
-		end := c.drainEnd(ctx)
-		release := a.drain(ctx, c, end)
+		turn, done := a.moves.Join(c.ip, resources.TransitionOf(ctx), c.drainLimit(ctx))
+		defer done()
+		release := a.drain(ctx, c, turn)
 		defer release()
-		ctx = a.urgentAfter(ctx, c, end)
+		ctx = a.urgentAfter(ctx, c, turn.End)
 	}
 	for there { // without nic it may be on several devices
 		if err := a.takeDown(ctx, c, p); err != nil {

@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/resources"
@@ -21,12 +22,22 @@ func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
 	if l.m.recovering(j.began) {
 		occasion = resources.Recovery
 	}
+	ctx = resources.WithTransition(ctx, transitionIn(j.order.Key))
 	return resources.WithOccasion(ctx, func() resources.Occasion {
 		if l.givingUp.Load() || !l.leased() {
 			return resources.Urgent
 		}
 		return occasion
 	})
+}
+
+// transitionIn returns what the keys of one transition have in common. A key is "action:transition:result:UUID".
+func transitionIn(key string) string {
+	parts := strings.Split(key, ":")
+	if len(parts) != 4 {
+		return ""
+	}
+	return parts[1] + ":" + parts[3]
 }
 
 // unorderedStop says that a job is a stop that no DC has asked for.

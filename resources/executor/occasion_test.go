@@ -42,7 +42,12 @@ func TestOccasionOfAStop(t *testing.T) {
 			return ctx
 		}
 		n.order("start web", "monitor web 1s")
-		stop("move", resources.Planned)
+		transition := func(key string) string { return resources.TransitionOf(stop(key, resources.Planned)) }
+		first, second := transition("1:7:0:a"), transition("2:7:0:a")
+		later, ofNextDC := transition("1:8:0:a"), transition("1:7:0:b")
+		if first != second || first == later || first == ofNextDC {
+			t.Errorf("the transitions are called %q, %q, %q and %q", first, second, later, ofNextDC)
+		}
 		stop("", resources.Urgent)
 		w.set(func() { delete(w.up, "web") })
 		stop("after a crash", resources.Recovery)

@@ -1,5 +1,5 @@
 // Package drain ends the TCP connections of an address that is about to leave this machine, so that no client is left
-// waiting. It keeps no state between calls, and never touches the address itself. See DESIGN.md.
+// waiting. It never touches the address itself. See DESIGN.md.
 package drain
 
 import (
@@ -9,10 +9,22 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"systole/internal/netquery"
 )
 
-// lookEvery is the pause between two looks at the connections.
-const lookEvery = 10 * time.Millisecond
+const (
+	// lookEvery is the shortest pause between two looks at the connections.
+	lookEvery = 10 * time.Millisecond
+	// oneReset is a generous estimate of the kernel's work.
+	oneReset = 20 * time.Microsecond
+	// oneRound is the time for the resets between two looks. A step that begins after the deadline gets as much.
+	oneRound = 100 * time.Millisecond
+	// idleWithin is how long new clients wait for the last look and the resets of idle connections.
+	idleWithin = 600 * time.Millisecond
+	// abortWithin bounds the delay of a recovery.
+	abortWithin = time.Second
+)
 
 // Drain ends the connections of one address on this machine. Before removing the address, call [Drain.Finish] for a planned stop, or
 // [Drain.Abort] after a failure. Neither can fail the stop. It belongs to one goroutine.
@@ -25,60 +37,59 @@ type Drain struct {
 
 // kernel is what a drain asks of the machine. Each method fails on a kernel that lacks its feature.
 type kernel interface {
-	connections(netip.Addr) ([]connection, error)
+	connections(addr netip.Addr, take func(connection) (more bool)) error
 	listening(netip.Addr) (ports map[uint16]bool, err error)
-	reset(connection) error
+	reset(batch []connection) error
 	hold(netip.Addr) (release func(), err error)
+	has(netip.Addr) bool
 }
 
-// Finish holds back new connections, gives the requests under way some time, and resets the rest. Call release once the address is gone.
-func (d Drain) Finish(ctx context.Context, within time.Duration) (release func()) {
-	var k linux
-	defer k.close()
-	return d.finish(ctx, &k, within)
-}
+// Finish holds back new connections, gives the requests under way some time, and resets the rest. Call release once
+// the address is gone. That closes any connections that are left over in the background.
+func (d Drain) Finish(ctx context.Context, t Turn) (release func()) { return d.finish(ctx, linux{}, t) }
 
 // Abort resets the connections whose clients wait for an answer.
 func (d Drain) Abort(ctx context.Context) {
-	var k linux
-	defer k.close()
-	if r, used := d.begin(&k); used {
-		r.reset(ctx, slices.DeleteFunc(r.look(), func(c connection) bool { return !c.owesAnswer() }))
+	end := time.Now().Add(abortWithin)
+	if r, used := d.begin(linux{}); used {
+		waiting, _ := byDebt(r.look(ctx, end))
+		r.reset(ctx, waiting, orOneRound(end))
 		r.report()
 	}
 }
 
-func (d Drain) finish(ctx context.Context, k kernel, within time.Duration) (release func()) {
+func (d Drain) finish(ctx context.Context, k kernel, t Turn) (release func()) {
 	r, used := d.begin(k)
 	if !used {
 		return func() {}
 	}
 	defer r.report()
-	release, r.holdErr = k.hold(d.Addr)
-	if r.holdErr != nil {
-		release = func() {}
+	letIn, err := k.hold(d.Addr)
+	if r.holdErr = err; err != nil {
+		letIn = func() {}
 	}
-	for began := time.Now(); !r.interrupted(ctx); time.Sleep(lookEvery) {
-		busy, doubtful, idle := r.judge.divide(r.look(), time.Since(began))
-		if len(busy) == 0 || time.Since(began) >= within {
-			r.unfinished = len(busy)
-			r.reset(ctx, slices.Concat(busy, doubtful, idle))
-			break
-		}
-		if r.holdErr == nil { // otherwise their clients would only come back
-			r.reset(ctx, idle)
+	inUse, idle := r.wait(ctx, t)
+	longPolls, idle := byDebt(idle)
+	end := orOneRound(t.End)
+	left := r.reset(ctx, append(inUse, longPolls...), end)
+	forIdle := time.Until(orOneRound(r.looked.Add(idleWithin)))
+	left = append(left, r.reset(ctx, idle, soonest(end, forIdle))...)
+	return func() {
+		letIn()
+		if len(left) > 0 && r.resetErr == nil {
+			go r.closeAll(left)
 		}
 	}
-	return release
 }
 
 // run is a drain in progress.
 type run struct {
 	Drain
-	kernel  kernel
-	judge   judge
-	ports   map[uint16]bool   // on which a server listens
-	earlier map[socketID]bool // the connections from before the drain
+	kernel kernel
+	judge  judge
+	ports  map[uint16]bool   // on which a server listens
+	own    map[socketID]bool // this machine's connections at the first look; nil before that
+	looked time.Time         // when the latest look began
 
 	unfinished                 int
 	lookErr, holdErr, resetErr error
@@ -86,43 +97,111 @@ type run struct {
 
 // begin says whether the address has clients, or has had some in the last minute, so that another may come at any moment.
 func (d Drain) begin(k kernel) (r *run, used bool) {
-	r = &run{Drain: d, kernel: k, earlier: map[socketID]bool{}}
-	all, err := k.connections(d.Addr)
-	all = slices.DeleteFunc(all, connection.spared)
-	if len(all) > 0 {
-		r.ports, err = k.listening(d.Addr)
+	r = &run{Drain: d, kernel: k}
+	r.lookErr = k.connections(d.Addr, func(c connection) bool {
+		used = !c.spared()
+		return !used
+	})
+	if used {
+		r.ports, r.lookErr = k.listening(d.Addr)
 	}
-	if err != nil {
-		r.lookErr = err
+	if r.lookErr != nil {
 		r.report()
 		return r, false
 	}
-	for _, c := range all {
-		r.earlier[c.id] = true
-	}
-	return r, len(all) > 0
+	return r, used
 }
 
-// look returns the open connections that the drain has to end.
-func (r *run) look() (open []connection) {
-	open, r.lookErr = r.kernel.connections(r.Addr)
-	return slices.DeleteFunc(open, func(c connection) bool {
+// wait resets idle connections until no request is worth waiting for, and returns the connections that are open then.
+func (r *run) wait(ctx context.Context, t Turn) (inUse, idle []connection) {
+	for began := time.Now(); !r.interrupted(ctx); {
+		r.looked = time.Now()
+		open := r.look(ctx, orOneRound(t.End))
+		now := time.Now()
+		busy, doubtful, idle := r.judge.divide(open, now.Sub(began))
+		took := now.Sub(r.looked)
+		pause := min(max(took, lookEvery), oneRound) // which leaves the server some processor time
+		// When the drain would end if it went on for one more look.
+		done := now.Add(pause + took + time.Duration(len(busy))*oneReset)
+		if !slices.ContainsFunc(busy, func(c connection) bool { return done.Before(t.endFor(c, now)) }) {
+			r.unfinished = len(busy)
+			return append(busy, doubtful...), idle
+		}
+		if r.holdErr == nil { // otherwise their clients would only come back
+			r.reset(ctx, idle, soonest(t.End, max(took, oneRound)))
+		}
+		time.Sleep(time.Until(now.Add(pause)))
+	}
+	return nil, nil
+}
+
+// look returns the open connections that the drain has to end, or as many as it finds until the end.
+func (r *run) look(ctx context.Context, end time.Time) (open []connection) {
+	const checkEvery = 1024
+	first, seen := r.own == nil, 0
+	if first {
+		r.own = map[socketID]bool{}
+	}
+	r.lookErr = r.kernel.connections(r.Addr, func(c connection) bool {
+		own := c.peer.Addr() == r.Addr
+		if own && first {
+			r.own[c.id] = true
+		}
 		outgoing := !r.ports[c.local.Port()] && c.phase != flushing // a server that has stopped leaves its last answers to the kernel
-		ownAndNew := c.peer.Addr() == r.Addr && !r.earlier[c.id]
-		return c.phase == over || c.spared() || outgoing || ownAndNew
+		if c.phase != over && !c.spared() && !outgoing && (!own || r.own[c.id]) {
+			open = append(open, c)
+		}
+		if len(open) == cap(open) {
+			open = slices.Grow(open, 3*len(open)) // append would copy a long list too often
+		}
+		seen++
+		return seen%checkEvery != 0 || time.Now().Before(end) && !r.interrupted(ctx)
 	})
+	return open
 }
 
 func (r *run) interrupted(ctx context.Context) bool { return ctx.Err() != nil || r.Urgent() }
 
-func (r *run) reset(ctx context.Context, all []connection) {
-	for _, c := range all {
-		if r.resetErr != nil || r.interrupted(ctx) {
+// reset returns the connections that it has not got to.
+func (r *run) reset(ctx context.Context, all []connection, end time.Time) (left []connection) {
+	for len(all) > 0 && r.resetErr == nil && time.Now().Before(end) && !r.interrupted(ctx) {
+		n := min(len(all), netquery.ResetBatch)
+		r.resetErr = r.kernel.reset(all[:n])
+		all = all[n:]
+	}
+	return all
+}
+
+// closeAll ends the connections of an address that has gone. If it comes back, they work again, and are left alone.
+func (r *run) closeAll(all []connection) {
+	for batch := range slices.Chunk(all, netquery.ResetBatch) {
+		time.Sleep(lookEvery) // nobody waits for this, and the server has to keep up
+		if r.kernel.has(r.Addr) || r.kernel.reset(batch) != nil {
 			return
 		}
-		r.resetErr = r.kernel.reset(c)
 	}
 }
+
+// byDebt divides connections into those whose clients wait for an answer, and the others. It reuses the slice.
+func byDebt(all []connection) (waiting, others []connection) {
+	others = all[:0]
+	for _, c := range all {
+		if c.owesAnswer() {
+			waiting = append(waiting, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return waiting, others
+}
+
+// soonest returns the end, or the time after d if that comes first.
+func soonest(end time.Time, d time.Duration) time.Time {
+	return time.Now().Add(min(time.Until(end), d))
+}
+
+// orOneRound returns the end, or the time after one round if that comes later.
+func orOneRound(end time.Time) time.Time { return time.Now().Add(max(time.Until(end), oneRound)) }
 
 func (r *run) report() {
 	if err := errors.Join(r.lookErr, r.holdErr, r.resetErr); err != nil {

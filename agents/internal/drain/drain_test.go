@@ -1,12 +1,14 @@
 package drain
 
 import (
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net/netip"
 	"os"
 	"os/exec"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -15,11 +17,14 @@ import (
 	"github.com/google/nftables"
 
 	"systole/agents/internal/nstest"
+	"systole/internal/netquery"
 )
 
 const ms = time.Millisecond
 
 var address = netip.MustParseAddr("192.0.2.10")
+
+var unhurried = Drain{address, func() bool { return false }, slog.New(slog.DiscardHandler)}
 
 func TestInUse(t *testing.T) {
 	spoke := func(client, server time.Duration, in, out uint32) connection {
@@ -55,13 +60,13 @@ func TestInUse(t *testing.T) {
 func TestOneResumedAnswerSparesTheOthers(t *testing.T) {
 	begun := connection{phase: open, sinceReceived: 500 * ms, sinceSent: 500 * ms, segmentsIn: 1, segmentsOut: 1}
 	other := begun
-	other.id.raw[0] = 1
+	other.id.Raw[0] = 1
 	resumed, askedAgain := other, other
 	resumed.segmentsOut++
 	askedAgain.segmentsIn, askedAgain.segmentsOut = 2, 2
 	for next, wantSpared := range map[connection]bool{other: false, resumed: true, askedAgain: false} {
 		var j judge
-		if busy, _, idle := j.divide([]connection{begun, other}, 0); busy != nil || idle != nil {
+		if busy, _, idle := j.divide([]connection{begun, other}, 0); len(busy)+len(idle) > 0 {
 			t.Fatalf("at first, %v are waited for and %v are reset", busy, idle)
 		}
 		if busy, _, _ := j.divide([]connection{begun, next}, 300*ms); slices.Contains(busy, begun) != wantSpared {
@@ -77,24 +82,29 @@ type oldKernel struct {
 	resets                     int
 }
 
-func (k *oldKernel) connections(netip.Addr) ([]connection, error) {
+func (k *oldKernel) connections(_ netip.Addr, take func(connection) bool) error {
 	if k.listErr != nil {
-		return nil, k.listErr
+		return k.listErr
 	}
 	client := connection{phase: open, local: netip.AddrPortFrom(address, 80), sinceReceived: time.Second, sinceSent: time.Second}
 	if time.Now().Before(k.answered) {
 		client.unread = 1
 	}
-	return []connection{client, {phase: open, local: netip.AddrPortFrom(address, 40000), unread: 1}}, nil
+	if take(client) {
+		take(connection{phase: open, local: netip.AddrPortFrom(address, 40000), unread: 1})
+	}
+	return nil
 }
+
+func (*oldKernel) has(netip.Addr) bool { return false }
 
 func (*oldKernel) listening(netip.Addr) (map[uint16]bool, error) {
 	return map[uint16]bool{80: true}, nil
 }
 func (k *oldKernel) hold(netip.Addr) (func(), error) { return func() {}, k.holdErr }
-func (k *oldKernel) reset(connection) error {
+func (k *oldKernel) reset(batch []connection) error {
 	if k.resetErr == nil {
-		k.resets++
+		k.resets += len(batch)
 	}
 	return k.resetErr
 }
@@ -113,7 +123,7 @@ func TestWaitsNoLongerThanItHelps(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			c.answered = began.Add(c.request)
-			Drain{address, func() bool { return false }, slog.New(slog.DiscardHandler)}.finish(t.Context(), &c.oldKernel, time.Minute)()
+			unhurried.finish(t.Context(), &c.oldKernel, new(move).turn(time.Minute, began))()
 			if took := time.Since(began); took != c.wantTook || c.resets != c.wantResets {
 				t.Errorf("%s: %d resets after %v", name, c.resets, took)
 			}
@@ -147,11 +157,66 @@ func TestHoldEndsWithItsProcess(t *testing.T) {
 	wantTables(0)
 }
 
-func FuzzParseSocket(f *testing.F) {
-	f.Add(append(make([]byte, sizeofMessage), attribute(attrInfo, make([]byte, 400))...))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if c, ok := parseSocket(b); ok && !c.local.IsValid() {
-			t.Error("a socket without an address")
+// crowd is a kernel that takes its time with many connections. The last ones wait for an answer that never comes.
+type crowd struct {
+	oldKernel
+	idle, waiting int
+	waitingReset  int
+	reached       map[socketID]bool
+	gone          atomic.Bool
+}
+
+func (k *crowd) connections(_ netip.Addr, take func(connection) bool) error {
+	for i := range k.idle + k.waiting {
+		c := connection{phase: open, local: netip.AddrPortFrom(address, 80)}
+		c.sinceReceived, c.sinceSent = 2*time.Second, 2*time.Second
+		binary.BigEndian.PutUint32(c.id.Raw[:], uint32(i))
+		if i >= k.idle {
+			c.id.Family, c.unread = 1, 1
 		}
-	})
+		if !k.reached[c.id] && !take(c) {
+			break
+		}
+	}
+	return nil
+}
+
+func (k *crowd) has(netip.Addr) bool { return !k.gone.Load() }
+
+func (k *crowd) reset(batch []connection) error {
+	time.Sleep(time.Duration(len(batch)) * 10 * time.Millisecond / netquery.ResetBatch)
+	for _, c := range batch {
+		k.reached[c.id] = true
+		k.waitingReset += int(c.id.Family)
+	}
+	return nil
+}
+
+func TestTheLimitIncludesTheResets(t *testing.T) {
+	const limit = 200 * ms
+	for name, c := range map[string]struct {
+		idle, waiting   int
+		limit, wantTook time.Duration
+		comesBack       bool
+	}{
+		"idle":       {idle: 20000, limit: time.Minute, wantTook: idleWithin},
+		"waiting":    {idle: 20000, waiting: 100, limit: limit, wantTook: limit + oneRound},
+		"comes back": {idle: 20000, limit: limit, wantTook: limit, comesBack: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			k := &crowd{idle: c.idle, waiting: c.waiting, reached: map[socketID]bool{}}
+			began := time.Now()
+			release := unhurried.finish(t.Context(), k, new(move).turn(c.limit, began))
+			if took := time.Since(began); took > c.wantTook+3*lookEvery || k.waitingReset != c.waiting {
+				t.Errorf("%s: %d waiting clients are reset after %v", name, k.waitingReset, took)
+			}
+			k.gone.Store(!c.comesBack)
+			release()
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if all := len(k.reached) == c.idle+c.waiting; all == c.comesBack {
+				t.Errorf("%s: %d connections are closed in the end", name, len(k.reached))
+			}
+		})
+	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"systole/internal/netquery"
 )
 
 // This file holds back new connections. It writes its own messages, because google/nftables cannot give a table an owner.
@@ -24,7 +26,7 @@ const (
 	replyWithin = time.Second
 )
 
-func (*linux) hold(addr netip.Addr) (release func(), err error) {
+func (linux) hold(addr netip.Addr) (release func(), err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("hold back new connections (needs nftables and Linux 5.12): %w", err)
@@ -67,7 +69,7 @@ func dropSYNs(addr netip.Addr) ([]byte, error) {
 	is := func(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
 	var list []byte
 	for _, e := range []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, is(familyOf(addr)),
+		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, is(byte(netquery.FamilyOf(addr))),
 		destination, is(addr.AsSlice()...),
 		&expr.Meta{Key: expr.MetaKeyIIF, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: binary.NativeEndian.AppendUint32(nil, loopbackIndex)},

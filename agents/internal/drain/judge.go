@@ -60,8 +60,10 @@ type judge struct {
 }
 
 // divide sorts the connections of a drain that has lasted for some time. Nobody waits for a doubtful one, but it is not reset early.
+// It reuses the slice.
 func (j *judge) divide(all []connection, lasted time.Duration) (busy, doubtful, idle []connection) {
 	j.learn(all)
+	idle = all[:0]
 	for _, c := range all {
 		switch {
 		case c.inUse(lasted), c.pauses() && j.streams && !c.askedLate(lasted):

@@ -1,0 +1,93 @@
+package drain
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file shares one time limit among the addresses that leave a node together.
+
+const (
+	// overtime is what a move may add to its limit, for the new requests to addresses whose turn comes late.
+	overtime = 1500 * time.Millisecond
+	// replanWithin is how soon the next stop follows if the DC has had to plan a move again. A person's takes longer.
+	replanWithin = 200 * time.Millisecond
+)
+
+// Turn is the time that one address has for its drain.
+type Turn struct {
+	// End is the deadline, which includes the resets. It may have passed for the requests that are older than the move.
+	End time.Time
+	// oldEnd is the deadline for those, and moveBegan is when the move began, without its pauses.
+	oldEnd, moveBegan time.Time
+}
+
+// endFor returns until when a connection is waited for, if it is in use now.
+func (t Turn) endFor(c connection, now time.Time) time.Time {
+	if c.sinceReceived < now.Sub(t.moveBegan) {
+		return t.End
+	}
+	return t.oldEnd
+}
+
+// Moves keeps the time of a node's latest move. The zero value is ready, and safe for concurrent use.
+type Moves struct {
+	mu     sync.Mutex
+	latest *move
+}
+
+// move counts the time during which any of its addresses was draining.
+type move struct {
+	transition string
+	addresses  []netip.Addr
+	draining   int
+	longest    time.Duration // of their limits
+	spent      time.Duration // up to changed
+	changed    time.Time
+}
+
+// Join gives an address its turn, which lasts no longer than limit. Call done when the address is gone.
+// transition names the plan that has ordered the stop, if that is known.
+func (m *Moves) Join(addr netip.Addr, transition string, limit time.Duration) (t Turn, done func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	if m.latest == nil || !m.latest.includes(addr, transition, now) {
+		m.latest = &move{}
+	}
+	current := m.latest
+	current.transition = transition
+	current.addresses = append(current.addresses, addr)
+	current.longest = max(current.longest, limit)
+	current.count(+1, now)
+	return current.turn(limit, now), func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		current.count(-1, time.Now())
+	}
+}
+
+func (m *move) includes(addr netip.Addr, transition string, now time.Time) bool {
+	cameBack := slices.Contains(m.addresses, addr)
+	samePlan := transition != "" && transition == m.transition
+	follows := m.draining > 0 || now.Sub(m.changed) < replanWithin
+	return !cameBack && (samePlan || follows)
+}
+
+// count changes the number of addresses that are draining.
+func (m *move) count(change int, now time.Time) {
+	if m.draining > 0 {
+		m.spent += now.Sub(m.changed)
+	}
+	m.draining += change
+	m.changed = now
+}
+
+// turn gives a late address only half of the remaining overtime, so that some is left for each of the others.
+func (m *move) turn(limit time.Duration, now time.Time) Turn {
+	left := max(limit-m.spent, 0)
+	share := min((m.longest+overtime-m.spent)/2, limit)
+	return Turn{End: now.Add(max(left, share)), oldEnd: now.Add(left), moveBegan: now.Add(-m.spent)}
+}
