@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -46,11 +45,6 @@ const longestName = 127
 // ValidName says whether a device could have the name.
 func ValidName(name string) bool {
 	return len(name) <= longestName && !strings.ContainsAny(name, "/ :")
-}
-
-// IsNamed says whether [Find] would return this device: udev gives many devices alternative names.
-func IsNamed(link netlink.Link, name string) bool {
-	return link.Attrs().Name == name || slices.Contains(link.Attrs().AltNames, name)
 }
 
 // MainName returns the name that a device has in /proc and /sys; that of a missing device stays as it is.
