@@ -71,7 +71,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if s.proxyProtocol {
 		ctx = web.ExpectProxy(ctx)
 	}
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Has: d.Processes(ctx)}
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })

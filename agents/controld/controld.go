@@ -116,10 +116,9 @@ func (a Agent) start(ctx context.Context) error {
 
 // alone returns an error if Corosync's daemon has the lock manager.
 func alone() error {
-	for _, p := range proc.Select(func(int) bool { return true }) {
-		if p.Name == foreignDaemon {
-			return fmt.Errorf("dlm_controld is running (process %d): unmount all GFS2 file systems, then stop and disable dlm.service", p.PID)
-		}
+	if found := proc.Named(foreignDaemon); len(found) > 0 {
+		const remedy = "unmount all GFS2 file systems, then stop and disable dlm.service"
+		return fmt.Errorf("dlm_controld is running (process %d): %s", found[0].PID, remedy)
 	}
 	return nil
 }

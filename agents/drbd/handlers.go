@@ -19,9 +19,11 @@ const handlerGrace = 2 * time.Second
 // helpers are the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
 func (m mirror) helpers() []proc.Process {
 	isHelper := func(p proc.Process) bool {
-		return strings.HasPrefix(p.Name, "drbdadm") && strings.HasSuffix(strings.TrimSpace(p.Command), " fence-peer "+m.name)
+		return strings.HasSuffix(strings.TrimSpace(p.Command), " fence-peer "+m.name)
 	}
-	return proc.Select(func(pid int) bool { return proc.Is(pid, isHelper) })
+	return proc.Select(func(pid int) bool {
+		return strings.HasPrefix(proc.Name(pid), "drbdadm") && proc.Is(pid, isHelper)
+	})
 }
 
 // awaitHandlers waits for the end of all handlers, and tells whether it came in time.
@@ -42,7 +44,7 @@ func (m mirror) endHandlers(ctx context.Context) error {
 	if m.awaitHandlers(ctx) {
 		return nil
 	}
-	all := proc.Select(func(int) bool { return true })
+	all := proc.Living(proc.PIDs())
 	family := m.helpers()
 	for i := 0; i < len(family); i++ {
 		for _, p := range all {
@@ -51,8 +53,8 @@ func (m mirror) endHandlers(ctx context.Context) error {
 			}
 		}
 	}
-	inFamily := func(p proc.Process) bool {
-		return slices.ContainsFunc(family, func(f proc.Process) bool { return f.PID == p.PID && f.Session == p.Session })
-	}
-	return process.EndAll(ctx, "the fence-peer handler of "+m.name, func(pid int) bool { return proc.Is(pid, inFamily) })
+	return process.EndAll(ctx, "the fence-peer handler of "+m.name, func(pid int) bool {
+		isIt := func(f proc.Process) bool { return f.PID == pid && f.Session == proc.SessionOf(pid) }
+		return slices.ContainsFunc(family, isIt)
+	})
 }

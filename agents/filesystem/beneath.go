@@ -1,6 +1,7 @@
 package filesystem
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,52 +30,73 @@ type Beneath struct {
 	found   []proc.Process
 }
 
-// lookWithin bounds a look, which may hang in a file system whose server is gone.
-const lookWithin = 2 * time.Second
+// resolveWithin bounds the lookup of a path, which may hang in a file system whose server is gone.
+const resolveWithin = 2 * time.Second
 
-// LookBeneath looks for servers beneath a directory, whether or not something is mounted on it.
-func LookBeneath(ctx context.Context, dir string, servers Servers) (Beneath, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
-	defer cancel()
+// LookBeneath looks for servers beneath a directory, whether or not something is mounted on it. After an error, there
+// may be some.
+func LookBeneath(ctx context.Context, dir string, servers Servers) (b Beneath, err error) {
 	table, err := mounts.Read()
 	if err != nil {
-		return Beneath{}, err
+		return b, err
 	}
-	answer := make(chan Beneath, 1)
-	go func() { answer <- servers.beneath(table, dir) }()
+	real := dir
+	if _, mounted := table.At(dir); !mounted {
+		real, err = resolve(ctx, dir)
+	}
+	if real != "" {
+		_, b.Mounted = table.At(real)
+		b.found, err = unlessDone(ctx, func() []proc.Process { return servers.beneath(ctx, table, real) })
+	}
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return Beneath{}, fmt.Errorf("cannot list the processes that use %s: %w", dir, err)
+	}
+	return b, nil
+}
+
+// resolve returns "" for a directory that does not exist.
+func resolve(ctx context.Context, dir string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	defer cancel()
+	return unlessDone(ctx, func() string {
+		real, _ := filepath.EvalSymlinks(dir)
+		return real
+	})
+}
+
+// unlessDone leaves a look behind if it hangs in the kernel.
+func unlessDone[T any](ctx context.Context, look func() T) (found T, err error) {
+	answer := make(chan T, 1)
+	go func() { answer <- look() }()
 	select {
-	case b := <-answer:
-		return b, nil
+	case found = <-answer:
+		return found, nil
 	case <-ctx.Done():
-		return Beneath{}, fmt.Errorf("cannot list the processes that use %s: %w", dir, ctx.Err())
+		return found, ctx.Err()
 	}
 }
 
-func (s Servers) beneath(table mounts.Table, dir string) (b Beneath) {
-	if _, b.Mounted = table.At(dir); !b.Mounted {
-		real, err := filepath.EvalSymlinks(dir)
-		if err != nil {
-			return b
-		}
-		dir = real
-		_, b.Mounted = table.At(dir)
-	}
+// beneath reads no further process once ctx has ended.
+func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []proc.Process {
 	units, _ := proc.Systemd()
-	inUnit := func(pid int, names []string) bool { return len(names) > 0 && slices.Contains(names, units.Of(pid)) }
-	b.found = proc.Select(func(pid int) bool {
-		isServer := inUnit(pid, s.Units) || s.Program(proc.Name(pid)) && proc.Beside(pid)
-		return isServer && table.Beneath(pid, dir)
-	})
 	var whole []string // the rest of a unit would shut down in good order, and write
-	for _, p := range b.found {
-		if inUnit(p.PID, s.Units) {
-			whole = append(whole, units.Of(p.PID))
+	var found []int
+	members := units.Members(s.Units...)
+	for _, pid := range proc.PIDs() {
+		if ctx.Err() != nil {
+			return nil
+		}
+		_, inUnit := slices.BinarySearch(members, pid)
+		isServer := inUnit || s.Program(proc.Name(pid)) && proc.Beside(pid)
+		if !isServer || !table.Beneath(pid, dir) {
+			continue
+		}
+		found = append(found, pid)
+		if inUnit {
+			whole = append(whole, units.Of(pid))
 		}
 	}
-	if whole != nil {
-		b.found = append(proc.Select(func(pid int) bool { return inUnit(pid, whole) }), b.found...)
-	}
-	return b
+	return proc.Living(append(units.Members(whole...), found...))
 }
 
 // Server names one of the processes; "" if there are none.

@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -253,12 +252,11 @@ func (c config) sound(m mounts.Mount) error {
 // unfinished finds a mount of the directory that an earlier start could not end: it
 // may still succeed, so nothing may be said of it.
 func (c config) unfinished() error {
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		p, ok := proc.Find(atoi(filepath.Base(d)))
-		if !ok || p.Name != "mount" && !strings.HasPrefix(p.Name, "mount.") {
-			continue
-		}
+	mounting := func(pid int) bool {
+		name := proc.Name(pid)
+		return name == "mount" || strings.HasPrefix(name, "mount.")
+	}
+	for _, p := range proc.Select(mounting) {
 		if strings.HasSuffix(p.Command, " "+c.dir) || strings.Contains(p.Command, " "+c.dir+" ") {
 			return fmt.Errorf("process %d is still trying to mount %s (%s) and cannot be killed", p.PID, c.dir, p.Command)
 		}

@@ -56,12 +56,13 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	if c.kind() != onNetwork || !c.force { // otherwise it is unmounted lazily
 		all = slices.Concat(all, loopDevices(c.dir, unmounted), swapFiles(c.dir))
 	}
-	for _, u := range mounts.Users(c.dir) {
+	users, err := mounts.LikelyUsers(ctx, c.dir)
+	for _, u := range users {
 		if u.PID != os.Getpid() && u.Parent != os.Getpid() { // a check or a monitor
 			all = append(all, Holder{Text: proc.Describe(u.Process) + " uses it", Blocks: !c.force, PIDs: []int{u.PID}, Container: contained(u.PID)})
 		}
 	}
-	return all, nil
+	return all, err
 }
 
 // otherMounts are those that [Agent.released] would find.

@@ -63,6 +63,13 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	if others := t.Of(d.dev); d.dev != "" && len(others) > 0 {
 		return fmt.Errorf("%s is not mounted on its configured directory %s, but it is still mounted on %s: unmount it there", c.device, c.dir, others[0].Point)
 	}
+	wasBusy := false
+	if unmounted {
+		if _, err = a.try(ctx, "claim", d.path); err == nil {
+			return nil // which rules out a mount in any namespace, without a search
+		}
+		wasBusy = errors.Is(err, unix.EBUSY)
+	}
 	if who := inNamespaces(d.dev); who != "" {
 		return fmt.Errorf("%s is not mounted on %s, but it is still mounted in another mount namespace%s: unmount it there, or kill those processes", c.device, c.dir, who)
 	}
@@ -71,7 +78,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	}
 	tick := time.NewTicker(releasePoll)
 	defer tick.Stop()
-	for wasBusy := false; ; wasBusy = true {
+	for ; ; wasBusy = true {
 		_, err = a.try(ctx, "claim", d.path)
 		_, refused := errors.AsType[unix.Errno](err)
 		unanswered := err != nil && !refused // as when the stop's time ends during the question
@@ -98,6 +105,7 @@ type ladder struct {
 	kill   time.Time
 	force  time.Time // a server that does not answer by then is given up
 	giveUp time.Time
+	last   time.Time // no search puts off giveUp beyond this
 }
 
 // Times of the ladder. Without fast_stop they are shares of the stop's timeout.
@@ -121,6 +129,7 @@ func (a *Agent) ladder(ctx context.Context, c config) ladder {
 	whole := deadline.Sub(now)
 	l := ladder{agent: a, dir: c.dir, end: c.force, lazy: c.kind() == onNetwork,
 		kill: now.Add(min(whole/3, longest)), force: now.Add(whole / 2), giveUp: deadline.Add(-min(lastWords, whole/4))}
+	l.last = l.giveUp
 	if c.fast {
 		l.kill, l.force = now.Add(min(fastGrace, whole/3)), now.Add(min(2*fastGrace, whole/2))
 		l.giveUp = now.Add(min(fastGiveUp, 3*whole/4))
@@ -142,7 +151,7 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, errHangs) {
 			return err
 		}
-		users := mounts.Users(l.dir)
+		users := l.users(ctx)
 		now := time.Now()
 		switch {
 		case !l.end:
@@ -162,6 +171,32 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 		}
 		await(ctx, users, until)
 	}
+}
+
+// users finds the processes in the way. The search may be long on a large machine, so its time is not taken from
+// theirs.
+func (l *ladder) users(ctx context.Context) []mounts.User {
+	began := time.Now()
+	overdue := !began.Before(l.kill)
+	users, _ := mounts.LikelyUsers(ctx, l.dir) // the ladder ends with ctx too
+	if len(users) == 0 && overdue && !l.lazy && ctx.Err() == nil {
+		users = mounts.Users(l.dir)
+	}
+	took := time.Since(began)
+	if !overdue {
+		l.kill = earliest(l.kill.Add(took), l.last)
+	}
+	if len(users) > 0 {
+		l.giveUp = earliest(l.giveUp.Add(took), l.last)
+	}
+	return users
+}
+
+func earliest(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
 }
 
 // unmount unmounts what is on a mount, then the mount. It reads the table before each step: an unmount may take others with
@@ -298,10 +333,4 @@ func (l ladder) held(m mounts.Mount, users []mounts.User) error {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	return fmt.Errorf("%s on %s is in use: %s", m.Source, l.dir, strings.Join(names, "; "))
-}
-
-// atoi is for the names of directories in /proc.
-func atoi(s string) int {
-	n, _ := strconv.Atoi(s)
-	return n
 }

@@ -29,7 +29,7 @@ type Code struct {
 
 // CodeOf reads only /proc.
 func CodeOf(resource string, agent resources.AgentID) (c Code) {
-	all := proc.Select(func(pid int) bool { return OriginOf(pid).Is(resource, agent) })
+	all := processesOf(resource, agent)
 	for _, p := range all {
 		if program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); err == nil {
 			c.Programs = append(c.Programs, strings.TrimSuffix(program, " (deleted)"))
@@ -48,6 +48,25 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 	c.Programs = slices.Compact(slices.Sorted(slices.Values(c.Programs)))
 	c.Modules = slices.Compact(slices.Sorted(slices.Values(c.Modules)))
 	return c
+}
+
+// origins may be out of date for a process that was moved to another control group in its sleep.
+var origins proc.Memo[Origin]
+
+// processesOf searches the machine only for a resource that has no process in its unit or in its scope.
+func processesOf(resource string, agent resources.AgentID) []proc.Process {
+	units, _ := proc.Systemd()
+	members := units.MembersOfAny(func(unit string) bool {
+		return Origin{unit: unit}.Is(resource, agent) || strings.HasPrefix(unit, "systole-"+resource)
+	})
+	members = slices.DeleteFunc(members, func(pid int) bool { return !OriginOf(pid).Is(resource, agent) })
+	if len(members) > 0 {
+		return proc.Living(members)
+	}
+	return proc.Select(func(pid int) bool {
+		origin, _ := origins.Of(pid, func() (Origin, bool) { return OriginOf(pid), true })
+		return origin.Is(resource, agent)
+	})
 }
 
 // modulesOf leaves out the libraries, which come with the program's package, and their own plug-ins.

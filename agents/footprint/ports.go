@@ -3,9 +3,7 @@ package footprint
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,16 +20,13 @@ type Listener struct {
 	origin Origin
 }
 
-// maxDescriptors spares the connections of a busy server. Listening sockets are opened first.
-const maxDescriptors = 256
-
 // Listeners returns those of this machine, by address. It leaves out process 1, whose sockets are for the units that it starts.
 func Listeners() (all []Listener) {
 	sockets := daemon.TCPSockets()
-	for _, p := range proc.Select(func(pid int) bool { return pid != 1 }) {
-		for _, name := range firstDescriptors(p.PID) {
-			if addr, ok := sockets[name]; ok {
-				all = append(all, Listener{Addr: addr, Program: p.Name, origin: OriginOf(p.PID)})
+	for _, pid := range proc.PIDs() {
+		for _, name := range proc.EarlySockets(pid) {
+			if addr, ok := sockets[name]; ok && pid != 1 {
+				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: OriginOf(pid)})
 			}
 		}
 	}
@@ -48,21 +43,6 @@ func Sockets() []Listener {
 		}
 	}
 	return all
-}
-
-// firstDescriptors ignores errors, which mean that a process or a descriptor has just gone.
-func firstDescriptors(pid int) (targets []string) {
-	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(maxDescriptors)
-	for _, name := range names {
-		target, _ := os.Readlink(dir.Name() + "/" + name)
-		targets = append(targets, target)
-	}
-	return targets
 }
 
 // Of says whether the process belongs to a resource.

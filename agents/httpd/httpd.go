@@ -136,9 +136,8 @@ func (s server) running() (pid int, ok bool) {
 	if pid = proc.ReadPIDFile(s.pidfile); proc.Began(pid, mine) {
 		return pid, true
 	}
-	named := func(p proc.Process) bool { return p.Name == Metadata.Name }
 	found := proc.Select(func(pid int) bool {
-		return proc.SessionOf(pid) == pid && proc.Is(pid, named) && proc.Beside(pid) && proc.Began(pid, mine)
+		return proc.SessionOf(pid) == pid && proc.Name(pid) == Metadata.Name && proc.Beside(pid) && proc.Began(pid, mine)
 	})
 	if len(found) == 0 {
 		return 0, false

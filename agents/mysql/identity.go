@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,10 +27,8 @@ func (s server) running() (proc.Process, bool) {
 	if p, ok := s.named(); ok && s.owns(p) {
 		return p, true
 	}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := proc.Find(pid); ok && s.isServer(p) && (given(p, "pid-file", s.pidfile) && s.owns(p) || s.occupies(p)) {
+	for _, p := range proc.Select(func(pid int) bool { return s.isServer(proc.Process{Name: proc.Name(pid)}) }) {
+		if given(p, "pid-file", s.pidfile) && s.owns(p) || s.occupies(p) {
 			return p, true
 		}
 	}

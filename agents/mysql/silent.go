@@ -19,8 +19,8 @@ func (a Agent) diagnosis(s server, op resources.Op) silence.Server {
 	})
 	return silence.Server{
 		Dir: a.Dir, Op: op, Kind: silence.Database,
-		Has:   func(pid int) bool { return pid == process() },
-		Spare: func(context.Context) bool { return promotable(op) },
+		Processes: func() []int { return []int{process()} },
+		Spare:     func(context.Context) bool { return promotable(op) },
 	}
 }
 

@@ -23,11 +23,11 @@ import (
 
 // daemons are the living processes of a name, outside of containers.
 func daemons(name string) []proc.Process {
-	return proc.Select(func(pid int) bool { return proc.Is(pid, named(name)) && proc.Beside(pid) })
+	return proc.Select(func(pid int) bool { return isNamed(pid, name) && proc.Beside(pid) })
 }
 
-func named(name string) func(proc.Process) bool {
-	return func(p proc.Process) bool { return daemon.IsNamed(p, name) }
+func isNamed(pid int, name string) bool {
+	return daemon.IsNamed(proc.Process{Name: proc.Name(pid)}, name)
 }
 
 // serves is an error unless a daemon of the name runs for this server.
@@ -133,7 +133,7 @@ func end(ctx context.Context, spareRivals bool, names ...string) error {
 		}
 	}
 	// Other programs may have registered with rpcbind.
-	return process.EndAll(ctx, "the NFS server", func(pid int) bool { return scope.Has(pid) && !proc.Is(pid, named("rpcbind")) })
+	return scope.EndExcept(ctx, func(pid int) bool { return isNamed(pid, "rpcbind") })
 }
 
 func endProcess(ctx context.Context, pid int) (ended bool) {

@@ -162,7 +162,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	care := s.upkeep(ctx, a.Dir, op)
 	care.Unreadable = err
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Has: s.daemon(ctx).Processes(ctx)}
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Processes: s.daemon(ctx).Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.answers) })

@@ -164,7 +164,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
 		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
 	}
-	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Has: d.Processes(ctx)}
+	diagnosis := silence.Server{Dir: a.Dir, Op: op, Kind: silence.Pool, Processes: d.Processes(ctx)}
 	switch op.Action {
 	case resources.ActionStart:
 		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })

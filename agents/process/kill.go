@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,25 +25,38 @@ func Kill(ctx context.Context) error {
 		return errors.New("cannot kill processes: no operation was specified")
 	}
 	scope := ScopeOf(ctx)
-	return killAll(ctx, name, func(pid int) bool {
-		if scope.Has(pid) {
-			return true
-		}
-		value, _ := proc.Variable(pid, markName)
-		_, _, its, ok := parseMark(value)
+	marked := func(pid int) bool {
+		_, _, its, ok := parseMark(markOf(pid))
 		return ok && its == name
-	})
+	}
+	// The scope comes first, so that the service does not outlive the search for the rest.
+	signalAll(ctx, targets{scope.members, scope.Has}, unix.SIGKILL, 0)
+	both := func() []int {
+		return append(scope.members(), slices.DeleteFunc(proc.PIDs(), func(pid int) bool { return !marked(pid) })...)
+	}
+	return killAll(ctx, name, targets{both, func(pid int) bool { return scope.Has(pid) || marked(pid) }})
+}
+
+// targets are processes to be ended. list finds the candidates, and has tells whether a pid belongs to a target.
+type targets struct {
+	list func() []int
+	has  func(pid int) bool
 }
 
 // EndAll ends the processes that are chosen, with TERM and then KILL. The name is for its error, which is [ErrStuck].
+// chosen is asked about every process of the machine; [Scope.End] is not.
 func EndAll(ctx context.Context, name string, chosen func(pid int) bool) error {
+	return endAll(ctx, name, targets{proc.PIDs, chosen})
+}
+
+func endAll(ctx context.Context, name string, chosen targets) error {
 	if !signalAll(ctx, chosen, unix.SIGTERM, TermGrace) {
 		return nil
 	}
 	return killAll(ctx, name, chosen)
 }
 
-func killAll(ctx context.Context, name string, chosen func(pid int) bool) error {
+func killAll(ctx context.Context, name string, chosen targets) error {
 	for range killRounds {
 		if !signalAll(ctx, chosen, unix.SIGKILL, killGrace) {
 			return nil
@@ -52,8 +66,8 @@ func killAll(ctx context.Context, name string, chosen func(pid int) bool) error 
 }
 
 // signalAll sends a signal to the chosen processes and waits for their end, at most for grace. False: there were none.
-func signalAll(ctx context.Context, chosen func(pid int) bool, sig unix.Signal, grace time.Duration) bool {
-	found := proc.Select(chosen)
+func signalAll(ctx context.Context, chosen targets, sig unix.Signal, grace time.Duration) bool {
+	found := proc.Living(slices.DeleteFunc(chosen.list(), func(pid int) bool { return !chosen.has(pid) }))
 	var signalled []*proc.Handle
 	for _, p := range found {
 		h, err := proc.Open(p.PID)
@@ -61,7 +75,7 @@ func signalAll(ctx context.Context, chosen func(pid int) bool, sig unix.Signal, 
 			continue // it has ended, or the next round finds it
 		}
 		defer h.Close()
-		if chosen(p.PID) { // another may have got its pid
+		if chosen.has(p.PID) { // another may have got its pid
 			_ = h.Signal(sig) // an error says that it has just ended
 			signalled = append(signalled, h)
 		}

@@ -12,8 +12,7 @@ import (
 func Origin(pid int) (unit, resource string) {
 	units, _ := proc.Systemd()
 	unit = units.Of(pid)
-	value, _ := proc.Variable(pid, markName)
-	if _, _, mark, ok := parseMark(value); ok {
+	if _, _, mark, ok := parseMark(markOf(pid)); ok {
 		return unit, mark[strings.LastIndexByte(mark, '/')+1:]
 	}
 	// A server may overwrite its environment, as nginx does.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -38,6 +37,17 @@ func mark(ctx context.Context) []string {
 	return []string{fmt.Sprintf("%s=%d:%d:%s", markName, session, (boottime() + left).Milliseconds(), name)}
 }
 
+var marks proc.Memo[string]
+
+// markOf is the variable's value in a process; "" if it has none.
+func markOf(pid int) string {
+	value, _ := marks.Of(pid, func() (string, bool) {
+		env, readable := proc.Environment(pid)
+		return env.Get(markName), readable
+	})
+	return value
+}
+
 // parseMark reads the variable's value.
 func parseMark(value string) (session int, end time.Duration, name string, ok bool) {
 	f := strings.SplitN(value, ":", 3)
@@ -62,10 +72,9 @@ func boottime() time.Duration {
 // A [Command.Lasting] process is waited for just as long, and then left running.
 func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	found := map[string][]outlived{}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, alive := proc.Find(pid); !alive || !mayBeOperation(p, owner(d)) {
+	for _, p := range proc.Select(leadsOnlyGroup) {
+		pid := p.PID
+		if !mayBeOperation(p, owner(pid)) {
 			continue
 		}
 		value, _ := proc.Variable(pid, markName)
@@ -89,6 +98,12 @@ func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	return waits
 }
 
+// leadsOnlyGroup is the part of [mayBeOperation] that needs no file.
+func leadsOnlyGroup(pid int) bool {
+	group, _ := unix.Getpgid(pid)
+	return group == pid && proc.SessionOf(pid) != pid
+}
+
 // mayBeOperation tells by its looks whether a process may have been begun by [Run] of another daemon. One of another
 // user cannot: a service that runs as that user knows the mark, and could hold its resource up for ever.
 func mayBeOperation(p proc.Process, owner int) bool {
@@ -96,8 +111,8 @@ func mayBeOperation(p proc.Process, owner int) bool {
 }
 
 // owner is the user of a process; -1 when it has gone.
-func owner(dir string) int {
-	info, err := os.Stat(dir)
+func owner(pid int) int {
+	info, err := os.Stat(fmt.Sprint("/proc/", pid))
 	if err != nil {
 		return -1
 	}

@@ -75,8 +75,15 @@ func (s Scope) Rival(pid int) string {
 }
 
 // Processes are the living processes of the scope.
-func (s Scope) Processes() []proc.Process { return proc.Select(s.Has) }
+func (s Scope) Processes() []proc.Process { return proc.Living(s.members()) }
+
+func (s Scope) members() []int { return s.units.Members(s.name) }
 
 // End ends what is left in the scope, with TERM and then KILL; systemd removes the empty scope. An agent calls it at the end
 // of a stop, and before it restarts a service. Its error is [ErrStuck].
-func (s Scope) End(ctx context.Context) error { return EndAll(ctx, s.name, s.Has) }
+func (s Scope) End(ctx context.Context) error { return endAll(ctx, s.name, targets{s.members, s.Has}) }
+
+// EndExcept is like [Scope.End], but leaves some processes running.
+func (s Scope) EndExcept(ctx context.Context, spared func(pid int) bool) error {
+	return endAll(ctx, s.name, targets{s.members, func(pid int) bool { return s.Has(pid) && !spared(pid) }})
+}

@@ -29,7 +29,7 @@ func (a *Agent) server(op resources.Op, st State, c serverCheck) silence.Server 
 	units, _ := proc.Systemd()
 	server := silence.Server{
 		Dir: a.cfg.StateDir, Op: op, Address: c.address.String(), Firm: op.Params[silence.Parameter] != "",
-		Has: func(pid int) bool { return units.Of(pid) == cmp.Or(st.ID, a.unit) },
+		Processes: func() []int { return units.Members(cmp.Or(st.ID, a.unit)) },
 	}
 	if a.hasCopies(op) {
 		server.Announce = func(ctx context.Context, silent bool) error { return a.cfg.Copies.Silent(ctx, op, silent) }

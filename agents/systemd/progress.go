@@ -29,13 +29,7 @@ func (st State) reportExtension(ctx context.Context) {
 }
 
 // members returns the processes that are in the unit now.
-func (st State) members() (pids []int) {
-	units, known := proc.Systemd()
-	if !known {
-		return nil
-	}
-	for _, p := range proc.Select(func(pid int) bool { return units.Of(pid) == st.ID }) {
-		pids = append(pids, p.PID)
-	}
-	return pids
+func (st State) members() []int {
+	units, _ := proc.Systemd()
+	return units.Members(st.ID)
 }

@@ -2,7 +2,9 @@ package structure
 
 import (
 	"go/ast"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -74,6 +76,31 @@ func TestFailuresAndMembershipHaveOneReader(t *testing.T) {
 				}
 				if owners := spellings[word.Value]; owners != nil && !underAny(s.path, owners) {
 					t.Errorf("%s spells %s: ask %s", s.position(n), word.Value, owners[0])
+				}
+			}
+		}
+	}
+}
+
+// processListers are the files that may list /proc. The two besides the reader look for the holder of one device or
+// socket.
+var processListers = []string{"agents/internal/proc/census.go", "agents/guard/process.go", "crm/node/watchdog/try.go"}
+
+func TestProcessesHaveOneReader(t *testing.T) {
+	listing := regexp.MustCompile(`^./proc(/?.$|/[[*])`)
+	for pkg, files := range parse(t) {
+		for _, s := range files {
+			if under(pkg, "integration") || strings.HasSuffix(s.path, "_test.go") || underAny(s.path, processListers) {
+				continue
+			}
+			for n := range ast.Preorder(s.file) {
+				call, ok := n.(*ast.CallExpr)
+				if !ok || len(call.Args) != 1 {
+					continue
+				}
+				word, ok := call.Args[0].(*ast.BasicLit)
+				if ok && listing.MatchString(word.Value) {
+					t.Errorf("%s lists all processes: ask agents/internal/proc", s.position(n))
 				}
 			}
 		}

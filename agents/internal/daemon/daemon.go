@@ -32,7 +32,7 @@ type Daemon struct {
 	// Log is where the server says why it has ended; "" if that is not known.
 	Log string
 	// Kind tells the processes of this program from a stranger that got the pid of one after a
-	// crash; Master tells a master from workers.
+	// crash, by their name and the beginning of their command. Master tells a master from workers.
 	Kind, Master func(proc.Process) bool
 	// Match compares what a process shows of its configuration with this server's.
 	Match func(proc.Process) Match
@@ -55,7 +55,8 @@ func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
 	}
 	master := func(p proc.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
 	found := proc.Select(func(pid int) bool {
-		return proc.SessionOf(pid) == pid && proc.Is(pid, master) && proc.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
+		isMaster := proc.SessionOf(pid) == pid && proc.Resembles(pid, d.Kind) && proc.Is(pid, master)
+		return isMaster && proc.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
 	})
 	if len(found) == 0 {
 		return proc.Process{}, false
@@ -84,17 +85,26 @@ func (d Daemon) taken() error {
 	return nil
 }
 
-// left chooses what is left of a server without its master: all that is in its scope, and, where it has none, the workers in the
-// session that the master led.
-func (d Daemon) left(ctx context.Context, session int) func(pid int) bool {
-	scope := process.ScopeOf(ctx)
-	if _, alive := proc.Find(session); alive {
-		session = 0 // that pid is another's
+// strays chooses what is left of a server outside of its scope: the workers in the session that its master led. It is
+// nil if there can be none.
+func (d Daemon) strays(ctx context.Context, session int) func(pid int) bool {
+	if _, reused := proc.Find(session); reused || session == 0 {
+		return nil
 	}
+	scope := process.ScopeOf(ctx)
 	worker := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
 	return func(pid int) bool {
-		return scope.Has(pid) || session != 0 && proc.SessionOf(pid) == session && proc.Is(pid, worker) && scope.Rival(pid) == ""
+		return proc.SessionOf(pid) == session && proc.Is(pid, worker) && !scope.Has(pid) && scope.Rival(pid) == ""
 	}
+}
+
+// left lists what is left of a server without its master.
+func (d Daemon) left(ctx context.Context, session int) []proc.Process {
+	left := process.ScopeOf(ctx).Processes()
+	if strays := d.strays(ctx, session); strays != nil {
+		left = append(left, proc.Select(strays)...)
+	}
+	return left
 }
 
 // Monitor returns the living master. Its error has the code NotRunning if nothing at all is left of the server.
@@ -102,7 +112,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if master, running := d.Running(ctx); running {
 		return master, nil
 	}
-	if n := len(proc.Select(d.left(ctx, proc.ReadPIDFile(d.PIDFile)))); n > 0 {
+	if n := len(d.left(ctx, proc.ReadPIDFile(d.PIDFile))); n > 0 {
 		return proc.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
 	}
 	if err := d.taken(); err != nil {
@@ -157,7 +167,11 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 
 // clear ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.
 func (d Daemon) clear(ctx context.Context, session int) error {
-	if err := process.EndAll(ctx, d.Name, d.left(ctx, session)); err != nil {
+	err := process.ScopeOf(ctx).End(ctx)
+	if strays := d.strays(ctx, session); strays != nil {
+		err = errors.Join(err, process.EndAll(ctx, d.Name, strays))
+	}
+	if err != nil {
 		return err
 	}
 	if _, inUse := d.named(); inUse {

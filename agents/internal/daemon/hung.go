@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"systole/agents/internal/proc"
@@ -9,18 +10,25 @@ import (
 	"systole/agents/process"
 )
 
-// Processes chooses the master that runs when it is first asked, and that master's workers.
-func (d Daemon) Processes(ctx context.Context) func(pid int) bool {
+// Processes lists the master that runs when it is first asked, and that master's workers.
+func (d Daemon) Processes(ctx context.Context) func() []int {
 	master := sync.OnceValue(func() int { return d.PID(ctx) })
-	return func(pid int) bool {
-		return master() != 0 && (pid == master() || proc.SessionOf(pid) == master() || proc.ParentOf(pid) == master())
-	}
+	return func() []int { return proc.Family(master()) }
 }
 
 // EndIfHung precedes [Daemon.Stop]. It does not wait for the requests of a server that a monitor has found hung.
 func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
-	if server.Hung() {
-		_ = process.EndAll(ctx, d.Name, d.Processes(ctx)) // the stop reports what is left
-		server.ClearHung()
+	if !server.Hung() {
+		return
 	}
+	defer server.ClearHung()
+	master := d.PID(ctx)
+	if master == 0 {
+		return
+	}
+	family := proc.Family(master)
+	_ = process.EndAll(ctx, d.Name, func(pid int) bool { // the stop reports what is left
+		isChild := slices.Contains(family, pid) && proc.ParentOf(pid) == master
+		return pid == master || proc.SessionOf(pid) == master || isChild
+	})
 }

@@ -38,9 +38,7 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 	if len(sockets) == 0 || len(held) == 0 { // it has just ended
 		return nil
 	}
-	others := proc.Select(func(pid int) bool {
-		return proc.SessionOf(pid) != master.PID && slices.ContainsFunc(proc.Files(pid), func(f string) bool { return slices.Contains(sockets, f) })
-	})
+	others := slices.DeleteFunc(proc.Holders(sockets), func(p proc.Process) bool { return p.Session == master.PID })
 	if len(others) == 0 {
 		return nil // workers of before a reload
 	}
@@ -90,11 +88,13 @@ func CanListen(master int, host, port string) error {
 
 // Listeners names the programs that listen on a TCP port, at any address.
 func Listeners(port uint16) (names []string) {
-	sockets := slices.DeleteFunc(tcpListeners(), func(l listener) bool { return l.addr.Port() != port })
-	holds := func(pid int) bool {
-		return slices.ContainsFunc(sockets, func(l listener) bool { return slices.Contains(proc.Files(pid), l.name) })
+	var sockets []string
+	for _, l := range tcpListeners() {
+		if l.addr.Port() == port {
+			sockets = append(sockets, l.name)
+		}
 	}
-	for _, p := range proc.Select(holds) {
+	for _, p := range proc.Holders(sockets) {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)

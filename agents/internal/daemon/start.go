@@ -62,9 +62,8 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Context) error, accepting func(proc.Process) bool) error {
 	master := d.PID(ctx)
 	workers := func() []proc.Process {
-		return proc.Select(func(pid int) bool {
-			return proc.Is(pid, func(p proc.Process) bool { return p.Parent == master && accepting(p) })
-		})
+		isOther := func(p proc.Process) bool { return p.Parent != master || !accepting(p) }
+		return slices.DeleteFunc(proc.Living(proc.Family(master)), isOther)
 	}
 	from := d.logged()
 	before := workers()
@@ -111,11 +110,14 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// goneAfter is how often in a row a server must be missed. One look may miss a process that forks and exits, or begins a program.
 	goneAfter = 6
+	// searchAfter is how many polls pass before a server is searched for. Most servers have written their pid file by
+	// then.
+	searchAfter = 4
 )
 
 // await waits until the server works, has ended, or ctx is done.
 func (d Daemon) await(ctx context.Context, works Check) error {
-	missed, begun := 0, func(p proc.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile }
+	missed := 0
 	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
 		if master, running := d.Running(ctx); running {
 			missed = 0
@@ -124,13 +126,22 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 			}
 			return nil
 		}
-		if len(proc.Select(func(pid int) bool { return proc.Is(pid, begun) && proc.Beside(pid) })) > 0 {
-			missed = 0 // it is on its way into the background
-		} else if missed++; missed >= goneAfter {
+		if missed++; missed > searchAfter && d.begun(ctx) {
+			missed = searchAfter // it is on its way into the background
+		} else if missed >= searchAfter+goneAfter {
 			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
 		}
 		return fmt.Errorf("%s was started but the pid file %s does not contain the PID of a running master process", d.Name, d.PIDFile)
 	})
+}
+
+// begun tells whether any process has the server's configuration file.
+func (d Daemon) begun(ctx context.Context) bool {
+	ours := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile && proc.Beside(p.PID) }
+	if slices.ContainsFunc(process.ScopeOf(ctx).Processes(), ours) {
+		return true
+	}
+	return slices.ContainsFunc(proc.Select(func(pid int) bool { return proc.Resembles(pid, d.Kind) }), ours)
 }
 
 // logged is the size of the log.

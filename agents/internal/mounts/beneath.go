@@ -6,8 +6,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/proc"
 )
 
 // Beneath says whether a process has its working directory or an open file among the files that a mount on dir hides, or would
@@ -18,14 +21,20 @@ func (t Table) Beneath(pid int, dir string) bool {
 		target, err := os.Readlink(link)
 		return err == nil && Under(strings.TrimSuffix(target, " (deleted)"), dir)
 	}
-	its, _ := read(filepath.Join(process, "mountinfo"))
+	its := sync.OnceValue(func() Table {
+		table, _ := read(filepath.Join(process, "mountinfo"))
+		return table
+	})
 	onMountAbove := func(fdinfo string) bool {
 		id, known := mountID(fdinfo)
-		return known && slices.ContainsFunc(its, func(m Mount) bool { return m.ID == id && !Under(m.Point, dir) })
+		m, found := t.byID(id)
+		if known && !found { // it has a namespace of its own
+			m, found = its().byID(id)
+		}
+		return known && found && !Under(m.Point, dir)
 	}
-	files, _ := os.ReadDir(filepath.Join(process, "fd"))
-	for _, f := range files[:min(len(files), mostFiles)] {
-		if within(filepath.Join(process, "fd", f.Name())) && onMountAbove(filepath.Join(process, "fdinfo", f.Name())) {
+	for _, fd := range proc.Descriptors(pid, mostFiles) {
+		if within(fmt.Sprint(process, "/fd/", fd)) && onMountAbove(fmt.Sprint(process, "/fdinfo/", fd)) {
 			return true
 		}
 	}
@@ -39,6 +48,13 @@ func (t Table) Beneath(pid int, dir string) bool {
 	}
 	defer unix.Close(fd)
 	return onMountAbove(fmt.Sprint("/proc/self/fdinfo/", fd))
+}
+
+func (t Table) byID(id int) (Mount, bool) {
+	if i := slices.IndexFunc(t, func(m Mount) bool { return m.ID == id }); i >= 0 {
+		return t[i], true
+	}
+	return Mount{}, false
 }
 
 // mostFiles keeps a busy server from delaying its own stop. One that no client reaches has far fewer.

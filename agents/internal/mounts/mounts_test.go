@@ -122,7 +122,7 @@ func TestUsersAreFound(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if users := Users(dir); len(users) != 0 {
+	if users, _ := LikelyUsers(t.Context(), dir); len(users)+len(Users(dir)) != 0 {
 		t.Fatalf("nobody uses it, found %v", users)
 	}
 	start := func(cmd *exec.Cmd) int {
@@ -143,6 +143,9 @@ func TestUsersAreFound(t *testing.T) {
 	defer f.Close()
 	holding.ExtraFiles = []*os.File{f}
 	want := map[int]string{start(inside): "working directory", start(holding): "open file", os.Getpid(): "open file"}
+	if likely, err := LikelyUsers(t.Context(), dir); err != nil || len(likely) != len(Users(dir)) {
+		t.Errorf("after a look that found nobody: %v, %v", likely, err)
+	}
 	for _, u := range Users(dir) {
 		if how, ok := want[u.PID]; !ok || !strings.Contains(u.String(), how) {
 			t.Errorf("found %v", u)

@@ -1,11 +1,14 @@
 package mounts
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"systole/agents/internal/proc"
 )
 
 // This file foresees what an unmount does to other mount namespaces (mount_namespaces(7), "Shared subtrees").
@@ -16,25 +19,28 @@ type Namespace struct {
 	table Table
 }
 
+var namespaceOf proc.Memo[string]
+
 // otherNamespaces returns those that have a process.
 func otherNamespaces() (all []*Namespace) {
 	own, _ := os.Readlink("/proc/self/ns/mnt")
 	byName := map[string]*Namespace{}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		name, _ := os.Readlink(filepath.Join(d, "ns", "mnt"))
+	for _, pid := range proc.PIDs() {
+		name, _ := namespaceOf.Of(pid, func() (string, bool) {
+			name, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid))
+			return name, err == nil
+		})
 		if name == own || name == "" {
 			continue
 		}
 		if byName[name] == nil {
-			t, err := read(filepath.Join(d, "mountinfo"))
+			t, err := read(fmt.Sprintf("/proc/%d/mountinfo", pid))
 			if err != nil {
 				continue
 			}
 			byName[name] = &Namespace{table: t}
 			all = append(all, byName[name])
 		}
-		pid, _ := strconv.Atoi(filepath.Base(d))
 		byName[name].PIDs = append(byName[name].PIDs, pid)
 	}
 	return all

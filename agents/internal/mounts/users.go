@@ -1,12 +1,14 @@
 package mounts
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -34,12 +36,33 @@ const maxCommand = 60
 // Users are the processes that use something at or below a directory, by what
 // their links in /proc say. Reading those links does not touch the files. What has the same
 // path in a covered mount, or in another namespace's own file system, does not count.
-func Users(dir string) (users []User) {
-	sockets, s := boundSockets(dir), scopeOf(dir)
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		how := usedBy(d, dir, sockets, s)
+// It reads all descriptors and mappings of the machine.
+func Users(dir string) []User {
+	users, _ := scopeOf(dir).users(context.Background(), dir, new(proc.Memo[string])) // it is never cancelled
+	return users
+}
+
+// LikelyUsers is like [Users], but does not read a process again that has not run since an earlier call. So it
+// overlooks one whose mount was moved there, or that shares its descriptors with another process. Its error is that of
+// ctx.
+func LikelyUsers(ctx context.Context, dir string) ([]User, error) {
+	known, _ := uses.LoadOrStore(dir, new(proc.Memo[string]))
+	return scopeOf(dir).users(ctx, dir, known.(*proc.Memo[string]))
+}
+
+// uses has a memo for each directory.
+var uses sync.Map
+
+func (s scope) users(ctx context.Context, dir string, known *proc.Memo[string]) (users []User, _ error) {
+	sockets := boundSockets(dir)
+	for _, pid := range proc.PIDs() {
+		if ctx.Err() != nil {
+			return users, fmt.Errorf("cannot list the processes that use %s: %w", dir, ctx.Err())
+		}
+		how, _ := known.Of(pid, func() (string, bool) {
+			how := usedBy(fmt.Sprint("/proc/", pid), dir, sockets, s)
+			return how, how == "" // a user is read again, since its file may be renamed
+		})
 		if how == "" {
 			continue
 		}
@@ -47,8 +70,7 @@ func Users(dir string) (users []User) {
 			users = append(users, User{p, how})
 		}
 	}
-	slices.SortFunc(users, func(a, b User) int { return a.PID - b.PID })
-	return users
+	return users, nil
 }
 
 // usedBy says how a process uses what lies under dir; "" if it does not. What

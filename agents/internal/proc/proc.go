@@ -1,5 +1,5 @@
-// Package proc looks at processes: whether a pid is what a pid file says it is,
-// and when it ends.
+// Package proc looks at processes: which ones a service has, whether a pid is what a pid file says it is, and when it
+// ends. See DESIGN.md.
 package proc
 
 import (
@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,7 +46,7 @@ func Find(pid int) (Process, bool) {
 	if err != nil {
 		return Process{}, false
 	}
-	p.Command = string(bytes.TrimSpace(bytes.ReplaceAll(cmdline, []byte{0}, []byte{' '})))
+	p.Command = command(cmdline)
 	return p, true
 }
 
@@ -63,10 +62,29 @@ func Began(pid int, variables ...string) bool {
 
 // Variable is a variable of the environment that a living process was begun with.
 func Variable(pid int, name string) (value string, ok bool) {
-	env, _ := environ(pid)
-	_, rest, ok := bytes.Cut(env, []byte("\x00"+name+"="))
-	v, _, _ := bytes.Cut(rest, []byte{0})
-	return string(v), ok
+	env, _ := Environment(pid)
+	return env.lookup(name)
+}
+
+// Variables are an environment.
+type Variables struct{ text []byte }
+
+// Environment is what a living process was begun with; false if that cannot be read.
+func Environment(pid int) (Variables, bool) {
+	env, alive := environ(pid)
+	return Variables{env}, alive
+}
+
+// Get is "" for a variable that is not set.
+func (v Variables) Get(name string) string {
+	value, _ := v.lookup(name)
+	return value
+}
+
+func (v Variables) lookup(name string) (string, bool) {
+	_, rest, ok := bytes.Cut(v.text, []byte("\x00"+name+"="))
+	value, _, _ := bytes.Cut(rest, []byte{0})
+	return string(value), ok
 }
 
 // environ is a living process's environment, a zero byte before and after each variable. In the
@@ -74,16 +92,17 @@ func Variable(pid int, name string) (value string, ok bool) {
 // succeeded, the kernel shows no environment and no arguments: that is not an answer, so it is asked again.
 func environ(pid int) (env []byte, alive bool) {
 	for end := time.Now().Add(execTime); ; time.Sleep(time.Millisecond) {
+		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+		if len(env) > 0 {
+			return append([]byte{0}, env...), true
+		}
 		p, alive := Find(pid)
 		if !alive || p.kernel {
 			return nil, alive
 		}
-		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-		if err != nil {
-			return nil, false
-		}
-		if len(env) > 0 || p.Command != "" || time.Now().After(end) {
-			return append([]byte{0}, env...), true
+		if p.Command != "" || err != nil || time.Now().After(end) { // it may have completed since the first reading
+			env, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+			return append([]byte{0}, env...), err == nil
 		}
 	}
 }
@@ -111,30 +130,10 @@ func parseStat(stat string) (p Process, alive bool) {
 	return p, true
 }
 
-// Select lists the living processes that are chosen. Reading all of them would cost a failover some milliseconds, so they are
-// chosen by their pid.
-func Select(chosen func(pid int) bool) (ps []Process) {
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		if pid, _ := strconv.Atoi(filepath.Base(d)); chosen(pid) {
-			if p, ok := Find(pid); ok {
-				ps = append(ps, p)
-			}
-		}
-	}
-	return ps
-}
-
 // Is tells whether a process lives and is of a kind.
 func Is(pid int, kind func(Process) bool) bool {
 	p, alive := Find(pid)
 	return alive && kind(p)
-}
-
-// Name is [Process.Name], for less than it costs to [Find] the process.
-func Name(pid int) string {
-	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-	return string(bytes.TrimSpace(name))
 }
 
 // SessionOf is the session of a process; -1 if there is no such process.
@@ -171,18 +170,6 @@ func Beside(pid int) bool {
 		}
 	}
 	return true
-}
-
-// Files is what the descriptors of a process are: paths, or names such as socket:[INODE].
-func Files(pid int) (files []string) {
-	dir := fmt.Sprintf("/proc/%d/fd", pid)
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if target, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil {
-			files = append(files, target)
-		}
-	}
-	return files
 }
 
 // Describe names a process in a message, with the service that it is part of. Its arguments may hold secrets, and are left out.

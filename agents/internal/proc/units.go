@@ -17,7 +17,7 @@ func Systemd() (Units, bool) {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
 		return Units{}, false
 	}
-	if self, _ := os.Readlink("/proc/self"); self != fmt.Sprint(os.Getpid()) {
+	if !samePIDs() {
 		return Units{}, false
 	}
 	groups, _ := os.ReadFile("/proc/1/cgroup")
@@ -59,7 +59,7 @@ func (u Units) in(groups string) string {
 		return ""
 	}
 	for name := range strings.SplitSeq(path, "/") {
-		if strings.HasSuffix(name, ".service") || strings.HasSuffix(name, ".scope") {
+		if isUnit(name) {
 			return name
 		}
 		if !strings.HasSuffix(name, ".slice") {
@@ -67,4 +67,8 @@ func (u Units) in(groups string) string {
 		}
 	}
 	return ""
+}
+
+func isUnit(name string) bool {
+	return strings.HasSuffix(name, ".service") || strings.HasSuffix(name, ".scope")
 }

@@ -2,12 +2,14 @@ package silence
 
 import (
 	"fmt"
+	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/proc"
 )
@@ -49,30 +51,147 @@ const (
 	inLock
 )
 
-func (s Server) sample() sample {
-	table := readSockets()
-	held := socketsOf(s.Has)
-	if len(table.listeners(held)) == 0 && s.Address != "" {
-		for pid, inodes := range socketsOf(func(pid int) bool { return pid != 1 && pid != os.Getpid() }) {
-			if table.listensAt(inodes, s.Address) {
-				held[pid] = inodes
-			}
+// sampler takes the samples of one round. It reads the threads every time. The sockets cost more, and there may be tens
+// of thousands, so it reads them only if they can tell something, and within a share of the time.
+type sampler struct {
+	Server
+	last reading
+	// units are those of the processes that were found to listen at the address.
+	units []string
+}
+
+// reading is what the sockets have shown.
+type reading struct {
+	table socketTable
+	held  holdings
+	ran   map[int]time.Duration // the processor time of each process, before its sockets were read
+	cost  time.Duration
+	due   time.Time // of the next one
+}
+
+const (
+	// cheapReading is what a reading may cost in every sample.
+	cheapReading = 30 * time.Millisecond
+	// restFactor keeps costlier readings to a fifth of the time.
+	restFactor = 4
+)
+
+// hurry ends the rest after a costly reading, so that no round ends with an outdated one.
+func (s *sampler) hurry() { s.last.due = time.Time{} }
+
+func (s *sampler) sample() sample {
+	pids := s.processes()
+	threads := map[int][]thread{}
+	var awake []int
+	for _, pid := range pids {
+		threads[pid] = threadsOf(pid)
+		if p := (process{threads: threads[pid]}); p.count(suspended) < len(p.threads) {
+			awake = append(awake, pid)
 		}
 	}
-	listeners := table.listeners(held)
-	locks, _ := os.ReadFile("/proc/locks")
-	now := sample{closed: table.closed, blind: table.blind, lockedOut: lockedOut(string(locks), held)}
-	for pid, inodes := range held {
-		p := process{threads: threadsOf(pid)}
-		for _, inode := range inodes {
-			switch sock, known := table.byInode[inode]; {
+	frozen := len(pids) > 0 && len(awake) == 0 // it serves nobody, whatever its sockets say
+	if !frozen && s.last.isOutdated(awake) {
+		s.last = read(awake, pids)
+	}
+	now := s.last.describe(threads)
+	if now.has(inLock) || now.has(asleep) {
+		locks, _ := os.ReadFile("/proc/locks")
+		now.lockedOut = lockedOut(string(locks), pids)
+	}
+	return now
+}
+
+// processes returns the server's own, and those that listen at its address if none of its own listens.
+func (s *sampler) processes() (pids []int) {
+	if s.Processes != nil {
+		pids = slices.DeleteFunc(s.Processes(), func(pid int) bool { return pid <= 0 })
+	}
+	if s.Address == "" {
+		return pids
+	}
+	listeners := readListeners()
+	listens := func(pid int) bool { return len(listeners.listeners(inodes(proc.EarlySockets(pid)))) > 0 }
+	listensLate := func(pid int) bool { return len(listeners.listeners(inodes(proc.Files(pid)))) > 0 }
+	if slices.ContainsFunc(pids, listens) || slices.ContainsFunc(pids, listensLate) {
+		return pids
+	}
+	for _, p := range s.holders(listeners.at(s.Address)) {
+		if p.PID != 1 && p.PID != os.Getpid() && !slices.Contains(pids, p.PID) {
+			pids = append(pids, p.PID)
+		}
+	}
+	return pids
+}
+
+// holders searches the machine only once in a round, if what it finds is in units.
+func (s *sampler) holders(sockets []string) []proc.Process {
+	units, _ := proc.Systemd()
+	isWanted := func(held string) bool { return slices.Contains(sockets, held) }
+	members := slices.DeleteFunc(units.Members(s.units...), func(pid int) bool {
+		return !slices.ContainsFunc(proc.EarlySockets(pid), isWanted)
+	})
+	if len(members) > 0 {
+		return proc.Living(members)
+	}
+	found := proc.Holders(sockets)
+	s.units = nil
+	for _, p := range found {
+		if p.PID != 1 {
+			s.units = append(s.units, units.Of(p.PID))
+		}
+	}
+	return found
+}
+
+func (r reading) isOutdated(awake []int) bool {
+	if r.cost <= cheapReading {
+		return true
+	}
+	hasRun := func(pid int) bool {
+		ran, known := proc.RunTime(pid)
+		return !known || ran != r.ran[pid]
+	}
+	return time.Now().After(r.due) && slices.ContainsFunc(awake, hasRun)
+}
+
+// read takes only the first sockets of a suspended process, which are enough to tell that it has clients.
+func read(awake, all []int) reading {
+	began := processorTime()
+	r := reading{held: holdings{}, ran: map[int]time.Duration{}}
+	for _, pid := range all {
+		r.ran[pid], _ = proc.RunTime(pid)
+		if slices.Contains(awake, pid) {
+			r.held[pid] = inodes(proc.Files(pid))
+		} else {
+			r.held[pid] = inodes(proc.EarlySockets(pid))
+		}
+	}
+	r.table = readSockets(slices.Concat(slices.Collect(maps.Values(r.held))...))
+	r.cost = processorTime() - began
+	r.due = time.Now().Add(restFactor * r.cost)
+	return r
+}
+
+// processorTime is that of this whole program.
+func processorTime() time.Duration {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts) // it fails only for an unknown clock
+	return time.Duration(ts.Nano())
+}
+
+func (r reading) describe(threads map[int][]thread) sample {
+	now := sample{closed: r.table.closed, blind: r.table.blind}
+	for pid := range threads {
+		p := process{threads: threads[pid]}
+		for _, inode := range r.held[pid] {
+			switch sock, known := r.table.byInode[inode]; {
 			case !known:
 			case sock.listens:
 				now.queue = now.queue || sock.queue
 				if now.program == "" {
 					now.program = proc.Name(pid)
 				}
-			case listeners[sock.local]:
+			case r.table.own[sock.local]:
 				p.clients = append(p.clients, sock)
 			case sock.dialled:
 				p.backends = append(p.backends, sock)
@@ -86,28 +205,20 @@ func (s Server) sample() sample {
 // holdings are the inodes of sockets, by process.
 type holdings map[int][]uint32
 
-func socketsOf(chosen func(pid int) bool) holdings {
-	held := holdings{}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(dir))
-		if chosen == nil || !chosen(pid) {
-			continue
-		}
-		held[pid] = nil
-		for _, file := range proc.Files(pid) {
-			if number, ok := strings.CutPrefix(file, "socket:["); ok {
-				inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32)
-				held[pid] = append(held[pid], uint32(inode))
-			}
+// inodes picks the sockets from the files of a process.
+func inodes(files []string) (all []uint32) {
+	for _, file := range files {
+		if number, ok := strings.CutPrefix(file, "socket:["); ok {
+			inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32)
+			all = append(all, uint32(inode))
 		}
 	}
-	return held
+	return all
 }
 
 func threadsOf(pid int) (threads []thread) {
-	dirs, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
-	for _, dir := range dirs {
+	for _, id := range proc.Threads(pid) {
+		dir := fmt.Sprintf("/proc/%d/task/%d", pid, id)
 		stat, _ := os.ReadFile(dir + "/stat")
 		wchan, _ := os.ReadFile(dir + "/wchan")
 		if t, alive := parseThread(string(stat), string(wchan)); alive {
@@ -157,7 +268,7 @@ func activityOf(state, wchan string) activity {
 }
 
 // lockedOut reads proc_locks(5), in which the waiters for a lock follow its holder.
-func lockedOut(locks string, server holdings) bool {
+func lockedOut(locks string, server []int) bool {
 	const pidField = 4
 	heldOutside := false
 	for line := range strings.Lines(locks) {
@@ -166,7 +277,7 @@ func lockedOut(locks string, server holdings) bool {
 			continue
 		}
 		pid, _ := strconv.Atoi(fields[pidField])
-		_, inside := server[pid]
+		inside := slices.Contains(server, pid)
 		if !strings.Contains(line, "->") {
 			heldOutside = !inside
 		} else if inside && heldOutside {

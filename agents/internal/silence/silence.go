@@ -22,8 +22,8 @@ type Server struct {
 	Dir  string
 	Op   resources.Op
 	Kind Kind
-	// Has chooses the server's processes, and may be nil. If none of them listens, those that listen at Address count.
-	Has func(pid int) bool
+	// Processes lists the server's, and may be nil. If none of them listens, those that listen at Address count.
+	Processes func() []int
 	// Address is a local HOST:PORT or the path of a socket; it may be "".
 	Address string
 	// Firm says that the administrator has limited the silence to one round, unless the server is clearly busy.
@@ -101,6 +101,7 @@ func (s Server) examine(ctx context.Context, about topic, length time.Duration, 
 	past := s.recall(about, began)
 	r := round{Server: s, about: about, length: min(length, remaining(ctx)*11/12), episode: past}
 	r.seen = past.nextRound()
+	r.sampler.Server = s
 	answer := r.await(ctx, ask)
 	defer func() { s.remember(about, past, r.episode) }()
 	refusal, refused := errors.AsType[turnedAway](answer)
@@ -140,6 +141,7 @@ type round struct {
 	length  time.Duration
 	episode episode
 	seen    evidence
+	sampler sampler
 }
 
 var errSilent = errors.New("the server does not answer")
@@ -166,8 +168,14 @@ func (r *round) await(ctx context.Context, ask Question) error {
 			return fmt.Errorf("the server has not answered: %w", context.Cause(ctx))
 		case <-time.After(min(sampleEvery, r.length-waited)):
 		}
-		r.seen.add(r.sample(), r.Kind)
-		waited += min(time.Since(began), 2*sampleEvery) // more is a pause of the machine, in which the server could not answer
+		if waited+time.Since(began) >= r.length {
+			r.sampler.hurry()
+		}
+		working := processorTime()
+		r.seen.add(r.sampler.sample(), r.Kind)
+		working = processorTime() - working
+		// More than this is a pause of the machine, in which the server could not answer.
+		waited += min(time.Since(began), 2*sampleEvery+working)
 		if waited >= r.length/2 {
 			r.announce(ctx, true)
 		}
@@ -205,9 +213,10 @@ func Unanswered(err error) bool {
 
 // glance looks for progress in a server that has turned the question away.
 func (r *round) glance(ctx context.Context) {
-	r.seen.add(r.sample(), r.Kind)
+	r.seen.add(r.sampler.sample(), r.Kind)
 	retry.Sleep(ctx, sampleEvery)
-	r.seen.add(r.sample(), r.Kind)
+	r.sampler.hurry()
+	r.seen.add(r.sampler.sample(), r.Kind)
 }
 
 func (r *round) announce(ctx context.Context, silent bool) {

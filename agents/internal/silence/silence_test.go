@@ -54,6 +54,8 @@ func occupy(t *testing.T, code string) (address string, pid int) {
 	return address, cmd.Process.Pid
 }
 
+func just(pids ...int) func() []int { return func() []int { return slices.Clone(pids) } }
+
 func TestRealProcesses(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	backend, err := net.Listen("unix", path)
@@ -75,7 +77,7 @@ func TestRealProcesses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			address, pid := occupy(t, c.code)
-			s := Server{Dir: t.TempDir(), Op: resources.Op{Resource: "web"}, Has: func(p int) bool { return p == pid }}
+			s := Server{Dir: t.TempDir(), Op: resources.Op{Resource: "web"}, Processes: just(pid)}
 			err := s.Ping(t.Context(), 2*time.Second, func(ctx context.Context) error { return Knock(ctx, "tcp", address) })
 			busy := ocferr.Busy(err) == resources.BusySlow
 			if errors.Is(err, ErrHung) != c.hung || s.Hung() != c.hung || busy == c.hung || !strings.Contains(err.Error(), c.says) {
@@ -122,7 +124,7 @@ func TestUnixConnections(t *testing.T) {
 			}
 			defer conn.Close()
 		}
-		self := Server{Has: func(pid int) bool { return pid == os.Getpid() }}.sample().processes[0]
+		self := (&sampler{Server: Server{Processes: just(os.Getpid())}}).sample().processes[0]
 		accepted := slices.ContainsFunc(self.clients, func(s socket) bool { return s.local == path })
 		dialled := slices.ContainsFunc(self.backends, func(s socket) bool { return s.remote == path })
 		if !accepted || !dialled {
@@ -142,7 +144,7 @@ func FuzzParseUnix(f *testing.F) {
 
 func TestEndlessLoopIsHung(t *testing.T) {
 	address, pid := occupy(t, "while True: pass")
-	s := Server{Dir: t.TempDir(), Has: func(p int) bool { return p == pid }}
+	s := Server{Dir: t.TempDir(), Processes: just(pid)}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var err error
@@ -152,4 +154,45 @@ func TestEndlessLoopIsHung(t *testing.T) {
 	if !errors.Is(err, ErrHung) || !strings.Contains(err.Error(), "without serving anyone") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestSocketsAreReadOnlyWhileTheyCanTellSomething(t *testing.T) {
+	settles := func(what string, holds func() bool) {
+		t.Helper()
+		for end := time.Now().Add(20 * time.Second); !holds(); <-time.After(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal(what)
+			}
+		}
+	}
+	isRead := func(s *sampler) bool {
+		s.last.held = nil
+		s.sample()
+		return s.last.held != nil
+	}
+	samplerOf := func(code string) *sampler {
+		_, pid := occupy(t, code)
+		return &sampler{Server: Server{Processes: just(pid)}}
+	}
+	costly := func(s *sampler) *sampler {
+		s.last.cost = time.Second
+		return s
+	}
+
+	frozen := samplerOf("os.kill(os.getpid(), signal.SIGSTOP)")
+	settles("the sockets of a frozen server are read", func() bool { return !isRead(frozen) })
+
+	deadlocked := samplerOf("l = threading.Lock(); l.acquire(); l.acquire()")
+	settles("a costly reading is repeated although the server has not run", func() bool {
+		deadlocked.hurry()
+		return !isRead(costly(deadlocked))
+	})
+
+	working := samplerOf("while True: time.sleep(0.01)")
+	working.last.due = time.Now().Add(time.Hour)
+	if isRead(costly(working)) {
+		t.Error("a costly reading is repeated without a rest")
+	}
+	working.hurry()
+	settles("the last sample of a round has old sockets", func() bool { return isRead(costly(working)) })
 }

@@ -1,18 +1,18 @@
 package silence
 
 import (
-	"errors"
-	"net"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/sockdiag"
 )
 
-// This file reads the machine's stream sockets through sock_diag(7).
+// This file reads a server's stream sockets through sock_diag(7).
 
 type socket struct {
 	cookie  uint64 // unique until the next boot
@@ -39,51 +39,74 @@ const (
 
 type socketTable struct {
 	byInode map[uint32]socket
+	own     map[string]bool // the ports and paths at which the server listens
 	closed  map[uint64]bool
 	blind   bool
 }
 
-func readSockets() socketTable {
+// readListeners returns those of the whole machine. The kernel finds TCP's without looking at any connection.
+func readListeners() socketTable {
 	t := socketTable{byInode: map[uint32]socket{}, closed: map[uint64]bool{}}
-	failed := func(err error) bool { return err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) }
-	v4, tcpErr := netlink.SocketDiagTCPInfo(unix.AF_INET)
-	v6, _ := netlink.SocketDiagTCPInfo(unix.AF_INET6) // IPv6 may be turned off
-	local, unixErr := unixSockets()
-	t.blind = failed(tcpErr) || failed(unixErr)
-	for _, entry := range slices.Concat(v4, v6) {
-		t.addTCP(entry.InetDiagMsg, entry.TCPInfo)
-	}
+	tcpErr := sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, t.addTCP)
+	local, unixErr := unixSockets(sockdiag.Listening)
 	t.addUnix(local)
+	t.blind = tcpErr != nil || unixErr != nil
+	return t
+}
+
+// readSockets returns the sockets with some inodes. The kernel leaves out the connections that other servers have
+// accepted.
+func readSockets(inodes []uint32) socketTable {
+	t := readListeners()
+	t.own = t.listeners(inodes)
+	query := sockdiag.Query{States: sockdiag.Connected, Info: true}
+	for _, l := range t.byInode {
+		if port, err := strconv.ParseUint(l.local, 10, 16); err == nil && !t.own[l.local] {
+			query.NotPorts = append(query.NotPorts, uint16(port))
+		}
+	}
+	held := make(map[uint32]bool, len(inodes))
+	for _, inode := range inodes {
+		held[inode] = true
+	}
+	tcpErr := sockdiag.TCP(query, func(s sockdiag.Socket) {
+		if held[s.Inode] || s.Inode == 0 && t.own[strconv.Itoa(int(s.Local.Port()))] {
+			t.addTCP(s)
+		}
+	})
+	local, unixErr := unixSockets(sockdiag.Established)
+	t.addUnix(local)
+	t.blind = t.blind || tcpErr != nil || unixErr != nil
 	return t
 }
 
 func cookie(halves [2]uint32) uint64 { return uint64(halves[1])<<32 | uint64(halves[0]) }
 
-func (t socketTable) addTCP(m *netlink.Socket, info *netlink.TCPInfo) {
+func (t socketTable) addTCP(m sockdiag.Socket) {
 	s := socket{
-		cookie:  cookie(m.ID.Cookie),
-		local:   strconv.Itoa(int(m.ID.SourcePort)),
-		remote:  net.JoinHostPort(m.ID.Destination.String(), strconv.Itoa(int(m.ID.DestinationPort))),
+		cookie:  m.Cookie,
+		local:   strconv.Itoa(int(m.Local.Port())),
+		remote:  m.Remote.String(),
 		listens: m.State == netlink.TCP_LISTEN,
-		queue:   m.RQueue > 0,
+		queue:   m.ReceiveQueue > 0,
 		dialled: m.State != netlink.TCP_CLOSE_WAIT,
 	}
 	if m.State == netlink.TCP_FIN_WAIT1 || m.State == netlink.TCP_FIN_WAIT2 || m.State == netlink.TCP_TIME_WAIT {
 		t.closed[s.cookie] = true
 	}
-	if info == nil {
+	if m.Inode == 0 { // no process has it
 		return
 	}
-	s.written = info.Bytes_acked + uint64(m.WQueue) // this sum stands still while only the kernel sends
-	s.received = info.Bytes_received
-	s.idle = time.Duration(info.Last_data_sent) * time.Millisecond
+	s.written = m.Acked + uint64(m.SendQueue) // this sum stands still while only the kernel sends
+	s.received = m.Received
+	s.idle = m.SinceSent
 	switch {
-	case m.State == netlink.TCP_SYN_SENT, s.received == 0, info.Last_data_sent < info.Last_data_recv:
+	case m.State == netlink.TCP_SYN_SENT, s.received == 0, m.SinceSent < m.SinceReceived:
 		s.turn = otherEnd
-	case s.written == 0, info.Last_data_sent > info.Last_data_recv:
+	case s.written == 0, m.SinceSent > m.SinceReceived:
 		s.turn = thisEnd
 	}
-	t.byInode[m.INode] = s
+	t.byInode[m.Inode] = s
 }
 
 func (t socketTable) addUnix(all []unixSocket) {
@@ -103,20 +126,24 @@ func isBackend(path string) bool {
 	return path != "" && !slices.ContainsFunc([]string{"/systemd/", "/dbus/", "/sss/"}, func(dir string) bool { return strings.Contains(path, dir) })
 }
 
-// listeners are the ports and paths at which some processes listen.
-func (t socketTable) listeners(held holdings) map[string]bool {
+// listeners are the ports and paths at which some of the sockets listen.
+func (t socketTable) listeners(inodes []uint32) map[string]bool {
 	found := map[string]bool{}
-	for _, inodes := range held {
-		for _, inode := range inodes {
-			if s := t.byInode[inode]; s.listens {
-				found[s.local] = true
-			}
+	for _, inode := range inodes {
+		if s := t.byInode[inode]; s.listens {
+			found[s.local] = true
 		}
 	}
 	return found
 }
 
-func (t socketTable) listensAt(inodes []uint32, address string) bool {
+// at names the sockets that listen at an address, as descriptors do.
+func (t socketTable) at(address string) (names []string) {
 	local := address[strings.LastIndexByte(address, ':')+1:]
-	return slices.ContainsFunc(inodes, func(inode uint32) bool { return t.byInode[inode].listens && t.byInode[inode].local == local })
+	for inode, s := range t.byInode {
+		if s.listens && s.local == local {
+			names = append(names, fmt.Sprintf("socket:[%d]", inode))
+		}
+	}
+	return names
 }

@@ -2,11 +2,14 @@ package silence
 
 import (
 	"encoding/binary"
+	"errors"
 	"strings"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/sockdiag"
 )
 
 // This file lists Unix stream sockets. netlink.UnixSocketDiagInfo would stop at the first datagram socket, and garbles names.
@@ -24,10 +27,10 @@ const (
 	showName, showPeer, showQueue = 0x01, 0x04, 0x10
 )
 
-func unixSockets() (all []unixSocket, err error) {
+func unixSockets(states sockdiag.States) (all []unixSocket, err error) {
 	body := make([]byte, requestSize)
 	body[0] = unix.AF_UNIX
-	binary.NativeEndian.PutUint32(body[4:], 1<<netlink.TCP_ESTABLISHED|1<<netlink.TCP_LISTEN)
+	binary.NativeEndian.PutUint32(body[4:], uint32(states))
 	binary.NativeEndian.PutUint32(body[12:], showName|showPeer|showQueue)
 	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
 	request.AddRawData(body)
@@ -36,6 +39,9 @@ func unixSockets() (all []unixSocket, err error) {
 		if s, ok := parseUnix(message); ok {
 			all = append(all, s)
 		}
+	}
+	if errors.Is(err, netlink.ErrDumpInterrupted) {
+		return all, nil
 	}
 	return all, err
 }

@@ -55,7 +55,9 @@ func (m *machine) Execute(_ context.Context, op resources.Op) resources.Result {
 }
 
 // mount starts the file system, and returns what the agents have done.
-func (m *machine) mount(t *testing.T, dir string) string {
+func (m *machine) mount(t *testing.T, dir string) string { return m.mountWithin(t.Context(), t, dir) }
+
+func (m *machine) mountWithin(ctx context.Context, t *testing.T, dir string) string {
 	var err error
 	if m.doc, err = cib.ParseCIB(fmt.Appendf(nil, site, dir)); err != nil {
 		t.Fatal(err)
@@ -64,7 +66,7 @@ func (m *machine) mount(t *testing.T, dir string) string {
 		Systemd: systemd.Config{GuardDir: t.TempDir(), Dial: func(context.Context) (systemd.Bus, error) { return nil, systemd.ErrNoSystemd }}})
 	op := resources.Op{Resource: "fs", Agent: resources.AgentID{Type: "Filesystem"}, Action: resources.ActionStart, Params: map[string]string{"directory": dir}}
 	agent, _ := g.Lookup(op.Agent)
-	agent.Execute(t.Context(), op)
+	agent.Execute(ctx, op)
 	return strings.Join(m.done, ", ")
 }
 
@@ -127,5 +129,14 @@ func TestOnlyADatabaseBeneathIsKilled(t *testing.T) {
 				t.Errorf("unmanaged %v: got %q, want %q; survivors: %v", unmanaged, done, want, alive)
 			}
 		})
+	}
+}
+
+func TestAnUnfinishedLookPreventsTheMount(t *testing.T) {
+	m := &machine{probe: resources.NotRunning}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if done := m.mountWithin(ctx, t, t.TempDir()); done != "" {
+		t.Errorf("got %q", done)
 	}
 }

@@ -2,6 +2,7 @@ package mountguard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -83,7 +84,10 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	patience, cancel := share(ctx, 2)
 	defer cancel()
 	g.write(patience, "")
-	before := g.look(ctx, dir, dependents...)
+	before, err := g.look(ctx, dir, dependents...)
+	if err != nil {
+		return fmt.Errorf("%s was not mounted: %w", dir, err)
+	}
 	if before.Mounted { // by hand, so it is too late for a clean shutdown
 		if err := g.kill(ctx, before, dir, dependents...); err != nil {
 			return err
@@ -103,7 +107,11 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 			return fmt.Errorf("%s was not mounted: %w", dir, err)
 		}
 	}
-	return g.kill(ctx, g.look(ctx, dir, dependents...), dir, dependents...)
+	after, err := g.look(ctx, dir, dependents...)
+	if err != nil {
+		return fmt.Errorf("%s was not mounted: %w", dir, err)
+	}
+	return g.kill(ctx, after, dir, dependents...)
 }
 
 // beforeStart keeps the agent from adopting a server that is older than its mount.
@@ -139,37 +147,34 @@ func (g *Guard) beforeStop(ctx context.Context, op resources.Op) {
 	ctx, cancel := share(ctx, 4)
 	defer cancel()
 	if _, err := g.killCovered(ctx, g.known.Load().find(op.Resource)); err != nil {
-		g.cfg.Log.Warn("a server is still running beneath a mount point", "rsc", op.Resource, "err", err)
+		g.cfg.Log.Warn("a server may still be running beneath a mount point", "rsc", op.Resource, "err", err)
 	}
 }
 
-func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bool, err error) {
+// killCovered looks beneath every mount, even if it cannot finish with one.
+func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bool, failed error) {
 	for _, m := range s.Mounts {
 		if !g.mountsHere(m) {
 			continue
 		}
-		if found := g.look(ctx, m.Dir, s); found.Mounted && found.Server() != "" {
+		found, err := g.look(ctx, m.Dir, s)
+		if found.Mounted && found.Server() != "" {
 			killed = true
-			if err := g.kill(ctx, found, m.Dir, s); err != nil {
-				return false, err
-			}
+			err = g.kill(ctx, found, m.Dir, s)
 		}
+		failed = errors.Join(failed, err)
 	}
-	return killed, nil
+	return killed, failed
 }
 
 // look finds the processes of the services' units, and of any database, that use the local files beneath a mount point.
-func (g *Guard) look(ctx context.Context, dir string, of ...readiness.Service) filesystem.Beneath {
+func (g *Guard) look(ctx context.Context, dir string, of ...readiness.Service) (filesystem.Beneath, error) {
 	servers := filesystem.Servers{Program: risk.IsDatabase}
 	for _, s := range of {
 		units, _ := g.runningUnits(ctx, s) // the operation itself reports a systemd that does not answer
 		servers.Units = append(servers.Units, units...)
 	}
-	found, err := filesystem.LookBeneath(ctx, dir, servers)
-	if err != nil {
-		g.cfg.Log.Warn("cannot look for servers beneath a mount point", "err", err)
-	}
-	return found
+	return filesystem.LookBeneath(ctx, dir, servers)
 }
 
 func (g *Guard) kill(ctx context.Context, found filesystem.Beneath, dir string, of ...readiness.Service) error {
