@@ -221,6 +221,9 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 	status := func(ctx context.Context) error { return s.askStatus(ctx, master, base) }
 	thorough := diagnosis.Op.CheckLevel >= 10
 	if s.status == "" && !thorough {
+		if !diagnosis.Op.IsProbe() {
+			status = func(ctx context.Context) error { return knock(ctx, master, web.Address(base)) }
+		}
 		return diagnosis.Ping(ctx, silence.Most(ctx), status)
 	}
 	return diagnosis.KnockAndAsk(ctx, "tcp", web.Address(base), func(ctx context.Context) error {
@@ -229,6 +232,17 @@ func (s server) monitor(ctx context.Context, diagnosis silence.Server) error {
 		}
 		return ocferr.Worst(func() error { return status(ctx) }, func() error { return s.askPage(ctx, base) })
 	})
+}
+
+// knock needs a worker, as a request does, but adds no line to the access log.
+func knock(ctx context.Context, master proc.Process, addr string) error {
+	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
+		return err
+	}
+	if err := silence.Knock(ctx, "tcp", addr); err != nil {
+		return fmt.Errorf("cannot query %s: %w", addr, err)
+	}
+	return nil
 }
 
 func (s server) askStatus(ctx context.Context, master proc.Process, base string) error {

@@ -298,3 +298,18 @@ func TestOnlyTLS(t *testing.T) {
 	s.params["testregex"] = "Server Status"
 	s.run(resources.ActionMonitor, resources.OK, "")
 }
+
+func TestMonitorsStayOutOfTheAccessLog(t *testing.T) {
+	s := newSite(t)
+	s.write("conf.d/log", `CustomLog ${DIR}/access "%r"`)
+	s.run(resources.ActionStart, resources.OK, "")
+	for range 5 {
+		s.execute(resources.Op{Resource: "web", Action: resources.ActionMonitor, Interval: time.Second, Params: s.params}, resources.OK, "")
+	}
+	s.get("/page")
+	s.run(resources.ActionStop, resources.OK, "")
+	log, err := os.ReadFile(s.dir + "/access")
+	if strings.Count(string(log), "\n") != 2+strings.Count(string(log), "HTTP/1.0") || !strings.Contains(string(log), "GET /page") {
+		t.Errorf("want the start, the visitor, and what Apache asks itself in HTTP/1.0; got %q, %v", log, err)
+	}
+}

@@ -17,7 +17,9 @@ var Metadata = resources.Metadata{
 			Long: "The port that start and monitor operations check; by default, the first Listen port that the server has opened."},
 		{Name: "statusurl", Type: resources.ParamString, Short: "URL to check",
 			Long: "If this parameter is set, the start and monitor operations request this URL (or path on the server), and the request must succeed. " +
-				"If neither statusurl nor testregex is set, these operations send \"OPTIONS *\", which needs neither mod_status nor a working application."},
+				"If neither statusurl nor testregex is set, a start sends \"OPTIONS *\", " +
+				"which needs neither mod_status nor a working application. " +
+				"A recurring monitor then opens an empty connection, which Apache does not log."},
 		{Name: "testregex", Type: resources.ParamString, Short: "Pattern that the response must match",
 			Long: "A case-insensitive regular expression that the response from statusurl must match. If statusurl is not set, the expression is matched against the mod_status page named in the configuration."},
 		{Name: "client", Type: resources.ParamString, Short: "HTTP client",
