@@ -123,7 +123,7 @@ func (s *setup) updateShared(ctx context.Context, u template.Update) (err error)
 	}
 	if lamp := u.To.Lamp(); lamp.OwnApp {
 		files := site.Site{Lamp: lamp, Dir: site.Dir}
-		err = files.HidePasswords()
+		err = files.HidePasswords(ctx)
 	}
 	if err == nil {
 		err = s.commitConfiguration(ctx, u)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -104,11 +103,21 @@ func (c *call) databasePassword(ctx context.Context, user string) (string, error
 		typed, err := cli.Password(ctx, c.io.In.(*os.File))
 		return string(typed), err
 	}
-	line, err := bufio.NewReader(c.io.In).ReadString('\n')
-	if line == "" || (err != nil && err != io.EOF) {
-		return "", exit.Errorf(exit.NoInput, "the database password of %s is missing; pass it on standard input", user)
+	typed := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(c.io.In).ReadString('\n') // the last line may lack its end
+		typed <- line
+	}()
+	select {
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	case line := <-typed:
+		if line == "" {
+			const missing = "the database password of %s is missing; pass it on standard input"
+			return "", exit.Errorf(exit.NoInput, missing, user)
+		}
+		return strings.TrimRight(line, "\r\n"), nil
 	}
-	return strings.TrimRight(line, "\r\n"), nil
 }
 
 func siteBackup(ctx context.Context, c *call, s site.Site) error {
@@ -155,7 +164,7 @@ func siteRestore(ctx context.Context, c *call, s site.Site) error {
 
 // reportSite says what the first monitor has made of the new content.
 func (c *call) reportSite(ctx context.Context, done string) error {
-	doc, err := c.src.Read(ctx)
+	doc, err := c.src.Read(context.WithoutCancel(ctx)) // the work is done, even after a signal
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 				return err
 			}
 		}
-		if err := checkOthers(incoming); err != nil {
+		if err := checkOthers(ctx, incoming); err != nil {
 			return err
 		}
 		if tree := filepath.Join(incoming, ownDir); s.OwnApp && exists(tree) {

@@ -136,6 +136,19 @@ func (db server) create(ctx context.Context, a Account) error {
 		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
 }
 
+// dropScratch first ends the statements of an interrupted trial, which the server would finish while it holds their
+// locks.
+func (db server) dropScratch(ctx context.Context) error {
+	const sessions = "SELECT id FROM information_schema.processlist WHERE user = ? OR info LIKE ?"
+	ids, err := db.column(ctx, sessions, scratch, "ALTER TABLE "+quoted(scratch)+"%")
+	for _, id := range ids {
+		_ = db.exec(ctx, "KILL "+id) // it may have ended
+	}
+	return errors.Join(err,
+		db.exec(ctx, "DROP DATABASE IF EXISTS "+scratch),
+		db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
+}
+
 // makeDurable converts the tables that would lose acknowledged writes in a crash.
 func (db server) makeDurable(ctx context.Context, database string) (converted int, err error) {
 	tables, err := db.column(ctx, selectTables+" AND engine <> 'InnoDB'", database)
@@ -220,7 +233,7 @@ func (s Site) load(ctx context.Context, db server, a Account, path, qualifier st
 	collations := db.collations(ctx)
 	statements, feed := io.Pipe()
 	defer statements.Close()
-	go func() { feed.CloseWithError(adaptDump(feed, file, qualifier, collations...)) }()
+	go func() { feed.CloseWithError(adaptDump(feed, cancellableReader{ctx, file}, qualifier, collations...)) }()
 	if err := s.execute(ctx, db, a, statements, "--database="+a.Database); err != nil {
 		return 0, err
 	}
@@ -235,7 +248,7 @@ func (s Site) execute(ctx context.Context, db server, as Account, statements io.
 	if err != nil {
 		return err
 	}
-	if err := db.exec(ctx, setLimit+longest); err != nil {
+	if err := db.exec(context.WithoutCancel(ctx), setLimit+longest); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.exec(context.WithoutCancel(ctx), setLimit+before[0])) }()

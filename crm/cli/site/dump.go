@@ -18,7 +18,7 @@ import (
 
 // dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
 type dumpPatterns struct {
-	header, footer, charset, sandbox, use, serverWide, definer, collation, chatter, insert *regexp.Regexp
+	header, footer, charset, sandbox, use, serverWide, definer, collation, chatter, insert, rows *regexp.Regexp
 }
 
 var patterns = sync.OnceValue(func() dumpPatterns {
@@ -34,6 +34,7 @@ var patterns = sync.OnceValue(func() dumpPatterns {
 		// What a dump program says on its terminal, without having failed.
 		chatter: regexp.MustCompile(`^(Enter password: ?)?((Warning: |WARNING: |\S*(mysqldump|mariadb-dump): (\[Warning\]|Deprecated program name|Error: .* dump tablespaces)).*)?`),
 		insert:  regexp.MustCompile(`^(INSERT|REPLACE) `),
+		rows:    regexp.MustCompile(`(?i)^\s*(INSERT\s|REPLACE\s|VALUES|[(,])`),
 	}
 })
 
@@ -52,21 +53,19 @@ func adaptDump(to io.Writer, from io.Reader, qualifier string, collations ...str
 		name := regexp.QuoteMeta(strings.ToValidUTF8(qualifier, ""))
 		a.qualifier = regexp.MustCompile("(`" + name + "`|\\b" + name + `)\.`)
 	}
-	for number := 1; ; number++ {
-		line, readErr := in.ReadBytes('\n')
-		if readErr != nil && readErr != io.EOF {
-			return fmt.Errorf("line %d: %w; copy the dump again", number, readErr)
+	return a.copy(to, newLineReader(in))
+}
+
+func (a *adapter) copy(to io.Writer, lines *lineReader) error {
+	err := lines.each(func(p piece) error {
+		adapted, err := a.piece(p)
+		if err == nil {
+			_, err = to.Write(adapted)
 		}
-		line, err := a.line(line)
-		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
-		}
-		if _, err := to.Write(line); err != nil {
-			return err
-		}
-		if readErr == io.EOF {
-			break
-		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	if len(a.awaited) > 0 {
 		return errors.New("the dump is incomplete: its last lines are missing; make it again")
@@ -131,6 +130,20 @@ type adapter struct {
 	quote      byte // that began a string which is still open
 }
 
+func (a *adapter) piece(p piece) ([]byte, error) {
+	switch {
+	case !p.first:
+		return a.text(p.text)
+	case !p.last && !a.hasRows(p.text):
+		return nil, errEndlessLine
+	}
+	return a.line(p.text)
+}
+
+func (a *adapter) hasRows(line []byte) bool {
+	return !a.skipping && (a.quote != 0 || a.awaited[endOfRows] || patterns().rows.Match(line))
+}
+
 func (a *adapter) line(line []byte) ([]byte, error) {
 	p := patterns()
 	if a.quote == 0 {
@@ -146,6 +159,12 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 	default:
 		a.noteFrame(line)
 	}
+	return a.text(line)
+}
+
+// text adapts a line that is kept, or any piece of one.
+func (a *adapter) text(line []byte) ([]byte, error) {
+	p := patterns()
 	if !a.hasCharset && !bytes.HasPrefix(line, []byte("--")) && !utf8.Valid(line) {
 		return nil, errors.New(`the dump is not in UTF-8, and does not name its character set; add a first line such as "SET NAMES latin1;"`)
 	}

@@ -52,7 +52,7 @@ func TestPasswordsAreHidden(t *testing.T) {
 	}
 	dir := treeOf(t, accountFile+`={"password": "canary"}`, "outside", "www/wp-config.php~", "www/config/db.yml=pass: canary", "www/index.php")
 	s := Site{Dir: dir, Lamp: template.Lamp{OwnApp: true, WebUser: me.Username}}
-	if err := errors.Join(os.Symlink("../outside", dir+"/www/.env"), s.HidePasswords()); err != nil {
+	if err := errors.Join(os.Symlink("../outside", dir+"/www/.env"), s.HidePasswords(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]fs.FileMode{"outside": 0o644, "www/index.php": 0o644, "www/wp-config.php~": 0o640, "www/config/db.yml": 0o640} {

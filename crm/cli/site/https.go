@@ -102,6 +102,11 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	if err != nil {
 		return errors.Join(exit.Errorf(exit.DataErr, "the certificate cannot be used, and nothing was changed: %w", err), os.RemoveAll(dir))
 	}
+	if ctx.Err() != nil {
+		return errors.Join(fmt.Errorf("%w; nothing was changed", context.Cause(ctx)), os.RemoveAll(dir))
+	}
+	ctx, finished := s.toTheEnd(ctx)
+	defer finished()
 	if err := renameio.Symlink(dir, link); err != nil {
 		return err
 	}
@@ -109,7 +114,7 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 		return errors.Join(err, restoreLink(link, before), errors.New("the new certificate is not in use"))
 	}
 	if err := s.awaitCertificate(ctx, certificate); err != nil {
-		return errors.Join(err, restoreLink(link, before), s.Cluster.ReloadWeb(context.WithoutCancel(ctx)))
+		return errors.Join(err, restoreLink(link, before), s.Cluster.ReloadWeb(ctx))
 	}
 	url := s.secureURL()
 	if err := errors.Join(s.relink(ctx, url), s.Cluster.SetURL(ctx, url)); err != nil {
@@ -128,6 +133,8 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 
 // TurnOffHTTPS serves the site without TLS again. Its certificates are kept. Each step can be repeated after a failure.
 func (s Site) TurnOffHTTPS(ctx context.Context) error {
+	ctx, finished := s.toTheEnd(ctx)
+	defer finished()
 	url := s.plainURL()
 	if err := os.Remove(s.path(tlsDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -24,7 +24,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if !s.OwnApp {
 		return exit.Errorf(exit.Unsatisfied, "this site runs the distribution's WordPress; to replace it with your own, first run crm template lamp-pair --update app=own")
 	}
-	dir, err := checkDocroot(dir)
+	dir, err := checkDocroot(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s Site) setLogin(tree string, a Account) error {
 }
 
 // checkDocroot returns the real path of a directory that holds all of a site.
-func checkDocroot(dir string) (string, error) {
+func checkDocroot(ctx context.Context, dir string) (string, error) {
 	dir, err := realPath(dir)
 	if err != nil {
 		return "", exit.With(exit.NoInput, err)
@@ -100,6 +100,8 @@ func checkDocroot(dir string) (string, error) {
 		switch {
 		case err != nil:
 			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case entry.Type() == fs.ModeSymlink:
 			return checkLink(dir, path)
 		case entry.Name() == ".htaccess", entry.Name() == ".user.ini":

@@ -139,8 +139,8 @@ func (s Site) logins(ctx context.Context, db server) (all []login, _ error) {
 	return all, rows.Err()
 }
 
-// checkOthers refuses a dump of the other databases that is cut short.
-func checkOthers(dir string) error {
+// checkOthers refuses a dump of the other databases that is cut short, or has an endless line.
+func checkOthers(ctx context.Context, dir string) error {
 	path := filepath.Join(dir, othersFile)
 	if !exists(path) {
 		return nil
@@ -150,8 +150,19 @@ func checkOthers(dir string) error {
 		return err
 	}
 	defer file.Close()
+	err = newLineReader(bufio.NewReader(cancellableReader{ctx, file})).each(func(p piece) error {
+		if p.first && !p.last && !patterns().rows.Match(p.text) {
+			return errEndlessLine
+		}
+		return nil
+	})
+	if err != nil {
+		return exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w, or add --only-site", othersFile, err)
+	}
 	const lastLines = 200
-	_, _ = file.Seek(-lastLines, io.SeekEnd) // a shorter file is read whole
+	if _, err := file.Seek(-lastLines, io.SeekEnd); err != nil {
+		_, _ = file.Seek(0, io.SeekStart) // a shorter file is read whole
+	}
 	end, err := io.ReadAll(file)
 	if err == nil && !bytes.Contains(end, []byte("\n-- Dump completed")) {
 		return exit.Errorf(exit.DataErr, "%s in the backup is incomplete; use another backup, or add --only-site", othersFile)

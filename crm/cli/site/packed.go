@@ -87,3 +87,16 @@ func (c cancellable) Write(p []byte) (int, error) {
 	}
 	return c.Writer.Write(p)
 }
+
+// cancellableReader is the same for the source of a copy.
+type cancellableReader struct {
+	ctx context.Context
+	io.Reader
+}
+
+func (c cancellableReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.Reader.Read(p)
+}

@@ -82,7 +82,7 @@ func TestSettingsOfTheOldServer(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		written := errors.Join(os.WriteFile(dir+"/index.php", nil, 0o644), os.WriteFile(dir+"/.htaccess", []byte("\n"+line), 0o644))
-		if _, err := checkDocroot(dir); written != nil || !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := checkDocroot(t.Context(), dir); written != nil || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", line, errors.Join(written, err), want)
 		}
 	}

@@ -2,6 +2,7 @@ package site
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -21,9 +22,9 @@ import (
 const maxSettings = 128 << 10
 
 // HidePasswords closes the running site's files that hold its database password, and dumps among them.
-func (s Site) HidePasswords() error { return s.hidePasswordsIn(s.Dir) }
+func (s Site) HidePasswords(ctx context.Context) error { return s.hidePasswordsIn(ctx, s.Dir) }
 
-func (s Site) hidePasswordsIn(dir string) error {
+func (s Site) hidePasswordsIn(ctx context.Context, dir string) error {
 	if !s.OwnApp {
 		return nil
 	}
@@ -36,6 +37,8 @@ func (s Site) hidePasswordsIn(dir string) error {
 	settings := regexp.MustCompile(`(?i)\.(php|inc|ya?ml|ini|xml|json|toml|neon|env|cnf|conf|cfg|sh|bak|old)\b`)
 	return filepath.WalkDir(filepath.Join(dir, ownDir)+"/", func(path string, entry fs.DirEntry, err error) error {
 		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case err != nil, !entry.Type().IsRegular():
 		case secret.MatchString(entry.Name()):
 			err = hideIfItHas(path, "", web)

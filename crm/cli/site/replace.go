@@ -50,8 +50,11 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, errors.New("nothing was changed"), s.Cluster.StartWeb(context.WithoutCancel(ctx)))
+		restarted := s.Cluster.StartWeb(context.WithoutCancel(ctx))
+		return errors.Join(err, errors.New("nothing was changed"), restarted, os.RemoveAll(previous))
 	}
+	ctx, finished := s.toTheEnd(ctx)
+	defer finished()
 	if err := s.swap(ctx, db, account, previous); err != nil {
 		return fmt.Errorf("%w\nthe web server stays stopped; run the command again, or go back with crm site restore %s", err, previous)
 	}
@@ -86,7 +89,7 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 	if err := s.tryDump(ctx, db, account.Database); err != nil {
 		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
 	}
-	return account, s.hidePasswordsIn(incoming)
+	return account, s.hidePasswordsIn(ctx, incoming)
 }
 
 // checkKind refuses a backup that this site's web server would not serve, and adapts one that the template's WordPress has made.
@@ -118,12 +121,10 @@ func (s Site) tryDump(ctx context.Context, db server, database string) (err erro
 		return err
 	}
 	defer file.Close()
-	if err := adaptDump(io.Discard, file, ""); err != nil {
+	if err := adaptDump(cancellable{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
 		return err
 	}
-	defer func(ctx context.Context) {
-		err = errors.Join(err, db.exec(ctx, "DROP DATABASE IF EXISTS "+scratch), db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
-	}(context.WithoutCancel(ctx))
+	defer func() { err = errors.Join(err, db.dropScratch(context.WithoutCancel(ctx))) }()
 	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path, database); err != nil {
 		return err
 	}

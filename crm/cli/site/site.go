@@ -92,6 +92,13 @@ func (s Site) Lock() (unlock func() error, err error) {
 	return dir.Close, nil
 }
 
+// toTheEnd returns a context for steps that visitors must not see half done. A signal only gets an explanation.
+func (s Site) toTheEnd(ctx context.Context) (_ context.Context, finished func() bool) {
+	return context.WithoutCancel(ctx), context.AfterFunc(ctx, func() {
+		s.Say("The site is half changed, so the command finishes first.")
+	})
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
@@ -104,6 +111,10 @@ const maxComplaint = 1500
 func run(cmd *exec.Cmd) error {
 	var said bytes.Buffer
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // the end of an ssh session must not interrupt it
+	if cmd.Cancel != nil {
+		// A child, such as tar's gzip, would keep the output open.
+		cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
+	}
 	cmd.Stderr = &said
 	if cmd.Stdout == nil {
 		cmd.Stdout = &said

@@ -93,10 +93,14 @@ func computed(prefix string) string { return strings.Replace(config, "'x_'", pre
 
 // bring imports a site whose index.php and whose only post have some text.
 func (w *world) bring(text, config, dump string) error {
+	return w.bringWithin(w.Context(), text, config, dump)
+}
+
+func (w *world) bringWithin(ctx context.Context, text, config, dump string) error {
 	dir, file := w.TempDir(), filepath.Join(w.TempDir(), "dump")
 	w.must(os.WriteFile(dir+"/index.php", []byte(text), 0o644), os.WriteFile(dir+"/wp-config.php", []byte(config), 0o600),
 		os.WriteFile(file, []byte(dump+"INSERT INTO x_posts VALUES ('"+text+"');"), 0o600))
-	return w.Import(w.Context(), dir, file, Account{})
+	return w.Import(ctx, dir, file, Account{})
 }
 
 func (w *world) query(query string) string {
@@ -113,6 +117,31 @@ func (w *world) serves(want string) {
 	}
 }
 
+// interrupts signals an import during its trial, and one that has begun to replace the site. Both leave the text that
+// it has.
+func (w *world) interrupts(text string) {
+	once := func(running string) context.Context {
+		ctx, cancel := context.WithCancel(w.Context())
+		go func() {
+			defer cancel()
+			for found := []string(nil); found == nil && ctx.Err() == nil; <-time.After(10 * time.Millisecond) {
+				found, _ = w.db.column(ctx, "SELECT id FROM information_schema.processlist WHERE CONCAT(db, ' ', info) LIKE ?", running)
+			}
+		}()
+		return ctx
+	}
+	began, stops := time.Now(), w.stops
+	err := w.bringWithin(once(scratch+" INSERT%"), "bad", config, tables+"INSERT INTO x_users SELECT BENCHMARK(1e12, MD5(1));")
+	left := w.query("SHOW DATABASES LIKE '" + scratch + "'")
+	if !errors.Is(err, context.Canceled) || left != "" || exists(w.path(incomingDir)) || time.Since(began) > time.Minute {
+		w.Errorf("after %v: %v; left is %q", time.Since(began), err, left)
+	}
+	w.serves(text)
+	w.must(w.bringWithin(once("my-blog DO%"), text, config, tables+"DO SLEEP(0.5);"))
+	w.serves(text)
+	w.stops = stops
+}
+
 func TestReplace(t *testing.T) {
 	w := newWorld(t)
 	const first = "Grüße 𝄞 http://192.0.2.1/a http://192.0.2.10/b"
@@ -121,6 +150,7 @@ func TestReplace(t *testing.T) {
 	if engines := w.query("SELECT engine FROM information_schema.tables WHERE table_schema = 'my-blog' AND engine > ''"); engines != "InnoDB InnoDB InnoDB" {
 		t.Errorf("the engines are %s", engines)
 	}
+	w.interrupts(first)
 	archive, cut := filepath.Join(t.TempDir(), "whole"), filepath.Join(t.TempDir(), "cut")
 	w.must(os.Symlink("old", w.path(tlsDir)), w.Backup(t.Context(), archive), os.Remove(w.path(tlsDir)), os.Symlink("renewed", w.path(tlsDir)))
 	whole, err := os.ReadFile(archive)

@@ -1,0 +1,100 @@
+package site
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"unicode/utf8"
+)
+
+// This file reads the lines of a dump in bounded memory.
+
+const (
+	// longestLine is the highest max_allowed_packet that a server can have.
+	longestLine = 1 << 30
+	// longestStatement is the most that is held at once. Only the rows of a table make a longer line.
+	longestStatement = 16 << 20
+)
+
+var (
+	errEndlessRows = errors.New("it is longer than 1 GiB, which no database server accepts; make the dump again")
+	errEndlessLine = errors.New("it is longer than 16 MiB, and has no rows, so the dump is damaged; make or copy it again")
+)
+
+// lineReader returns each line whole, or a long one in pieces.
+type lineReader struct {
+	in             *bufio.Reader
+	piece, longest int
+
+	number, length int // of the line in hand, as far as it has been returned
+	open           bool
+	rest           []byte // of the last piece
+}
+
+func newLineReader(in *bufio.Reader) *lineReader {
+	return &lineReader{in: in, piece: longestStatement, longest: longestLine}
+}
+
+// piece is a line or a part of one.
+type piece struct {
+	text        []byte
+	first, last bool
+}
+
+// each calls use for every piece, and adds the number of the line to its complaint.
+func (r *lineReader) each(use func(piece) error) error {
+	for {
+		p, readErr := r.next()
+		if readErr != nil && readErr != io.EOF {
+			return fmt.Errorf("line %d: %w; copy the dump again", r.number, readErr)
+		}
+		err := errEndlessRows
+		if r.length <= r.longest {
+			err = use(p)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", r.number, err)
+		}
+		if readErr == io.EOF {
+			return nil
+		}
+	}
+}
+
+func (r *lineReader) next() (piece, error) {
+	p := piece{text: r.rest, first: !r.open}
+	if p.first {
+		r.number++
+		r.length = 0
+	}
+	err := bufio.ErrBufferFull
+	for err == bufio.ErrBufferFull && len(p.text) <= r.piece {
+		var more []byte
+		more, err = r.in.ReadSlice('\n')
+		p.text = append(p.text, more...)
+	}
+	r.rest = nil
+	r.open = err == bufio.ErrBufferFull
+	if p.last = !r.open; r.open {
+		at := seam(p.text)
+		p.text, r.rest, err = p.text[:at], bytes.Clone(p.text[at:]), nil
+	}
+	r.length += len(p.text)
+	return p, err
+}
+
+// seam finds a place near the end of some rows that splits neither a name, nor an escape, nor a character.
+func seam(text []byte) int {
+	half := len(text) / 2
+	if comma := bytes.LastIndexByte(text[half:], ','); comma >= 0 {
+		return half + comma + 1
+	}
+	at := len(text) - 1
+	for at > len(text)-utf8.UTFMax && !utf8.RuneStart(text[at]) {
+		at--
+	}
+	backslashes := at - len(bytes.TrimRight(text[:at], `\`))
+	return at - backslashes%2
+}
