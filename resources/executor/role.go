@@ -99,9 +99,9 @@ func unpromotedAfter(was bool, op resources.Op, res resources.Result) bool {
 	if code == resources.RunningPromoted || code == resources.FailedPromoted {
 		return false
 	}
-	tellsRole := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe()
-	answered := res.Status == resources.StatusDone && (code == resources.OK || code == resources.NotRunning)
-	return was || tellsRole && answered
+	lowers := op.Action == resources.ActionDemote || op.Action == resources.ActionStop || op.IsProbe()
+	answered := code == resources.OK || code == resources.NotRunning && op.IsProbe()
+	return was || lowers && answered && res.Status == resources.StatusDone
 }
 
 func roleAfterMonitor(was Role, op resources.Op, res resources.Result, done bool) Role {

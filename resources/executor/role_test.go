@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// A step with "!" fails. The daemon is restarted before the last one, which is a stop that fails.
+// A step with "!" fails, and one with "?" answers "not running". The daemon is restarted before the last one, which is a stop that fails.
 func TestFailureSaysWhetherPromoted(t *testing.T) {
 	for steps, unpromoted := range map[string]bool{
 		"start":                         true,
@@ -16,6 +16,7 @@ func TestFailureSaysWhetherPromoted(t *testing.T) {
 		"start monitor!":                true,
 		"start promote demote":          true,
 		"start promote demote! stop!":   false,
+		"start promote demote?":         false,
 		"start promote!":                false,
 		"start promote":                 false,
 		"start promote start":           false,
@@ -27,10 +28,14 @@ func TestFailureSaysWhetherPromoted(t *testing.T) {
 			n := w.boot("i1", state, 0)
 			order := func(step string) {
 				action, fails := strings.CutSuffix(step, "!")
+				action, findsNothing := strings.CutSuffix(action, "?")
 				o := op(action + " db")
 				o.Meta = map[string]string{"promoted_max": "1"}
 				w.set(func() {
 					clear(w.fail)
+					if findsNothing {
+						w.fail[action+" db"] = resources.Result{Code: resources.NotRunning}
+					}
 					if fails {
 						w.fail[action+" db"] = resources.Result{Code: resources.ErrGeneric}
 					}

@@ -55,11 +55,18 @@ func (r *Reader) Promoted() (all []Instance) {
 	}
 	concerns := func(h command.History) bool { return names[status.BaseName(h.Resource())] }
 	for _, n := range r.s.NodesByName {
-		if node := &r.s.Nodes[n]; node.Online || node.Unclean || node.Unproven {
+		if node := &r.s.Nodes[n]; !knownOff(node) {
 			all = append(all, r.list(node, promotable, concerns)...)
 		}
 	}
 	return slices.DeleteFunc(all, func(i Instance) bool { return i.Activity < command.MayBePromoted || i.Resource == nil })
+}
+
+// knownOff is true also for a node that has left something behind, until the controller claims that for another node.
+func knownOff(node *status.Node) bool {
+	record := command.ReadRecord(node.State)
+	claimed := record.Behind && record.Expected
+	return !node.Online && !node.Unclean && !node.Unproven && !claimed
 }
 
 // primitives returns the configured primitives that pass a test; of an anonymous clone, those of one instance.

@@ -39,6 +39,9 @@ location here other inf: b
 @attr c master-db 5
 `
 
+const fencing = "property stonith-enabled=true\nprimitive f stonith:fence_ipmilan\n" +
+	"location l f inf: b\n@op b f start 0\n@op c f stop 0\n"
+
 // siteWith adds lines to the site. They replace its definitions that begin alike.
 func siteWith(text string) string {
 	var kept strings.Builder
@@ -89,9 +92,7 @@ func TestSchedule(t *testing.T) {
 	const (
 		takeover = "notify, promote db b, start fs b, start other b"
 		nothing  = "start other b"
-		fencing  = "property stonith-enabled=true\nprimitive f stonith:fence_ipmilan\n" +
-			"location l f inf: b\n@op b f start 0\n@op c f stop 0\n"
-		two = "clone dbs db meta promotable=true promoted-max=2\n"
+		two      = "clone dbs db meta promotable=true promoted-max=2\n"
 	)
 	for name, c := range map[string]struct {
 		text string
@@ -164,4 +165,18 @@ func TestPropPlansAreSafeAndEnd(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The status takes such a node for cleanly shut down, and its ignored stop for a success.
+func TestNodeThatHasLeftAnInstanceBehind(t *testing.T) {
+	root, err := world.Parse(siteWith("@node a lost\n@attr a shutdown 1\n@op a db stop 1\nop_defaults on-fail=ignore\n" + fencing))
+	if err != nil {
+		t.Fatal(err)
+	}
+	states := root.Child("status")
+	root = root.WithChildren(root.Child("configuration"), states.ReplaceChild(0, states.Children()[0].With("left-behind", "true")))
+	plan, waits := promotion.Schedule(status.Unpack(root, world.Now), scheduler.Options{})
+	if early, _ := begun(plan.Graph, "a"); slices.Contains(early, "promote db b") || len(waits) != 1 {
+		t.Errorf("the plan has %q, and the waits are %v", early, waits)
+	}
 }

@@ -34,9 +34,12 @@ func (c *cluster) mayBePromoted(primitive string, among []string) (nodes []strin
 // explainWait rewrites the problem of a clone without a promoted instance, if a promotion waits for another node.
 func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
 	waits := slices.Clone(o.waits)
+	promotes := slices.ContainsFunc(o.leaves(clone), func(r *status.Resource) bool {
+		return o.plan.Placement.Role[r.Index] == status.RolePromoted
+	})
 	for _, instance := range o.promotedInstances() {
-		if instance.Node.Unproven { // the scheduler itself plans no promotion then
-			waits = append(waits, promotion.Wait{Instance: instance, Withheld: true})
+		if instance.Node.Unproven || instance.Unprobed && promotes { // the scheduler itself waits for these
+			waits = append(waits, promotion.Wait{Instance: instance, Withheld: instance.Node.Unproven})
 		}
 	}
 	i := slices.IndexFunc(waits, func(w promotion.Wait) bool { return o.s.Top(w.Resource.Index) == clone.Index })
@@ -65,6 +68,30 @@ func (o outage) explainWait(p *problem.Problem, clone *status.Resource) {
 		p.Cause = sentences(p.Cause, "The wait ends when the probe on "+node+" has answered or timed out")
 	default:
 		p.Cause = sentences(p.Cause, "The wait ends when the instance on "+node+" has stopped")
+	}
+}
+
+// promotedTooOften are the clones with more promoted instances than they may have, which the cluster is not about to
+// repair because it ignores their failures.
+func (c *cluster) promotedTooOften() {
+	for _, v := range c.services {
+		first := v.instances[0]
+		recovered := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.Failed })
+		ignored := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return r.FailureIgnored })
+		if !first.Promotable || first.Orphan || recovered || !ignored {
+			continue
+		}
+		var nodes []string
+		for _, i := range c.promotedInstances() {
+			if i.Resource.BaseID == v.name && i.Node.Online && !i.Unprobed {
+				nodes = append(nodes, i.Node.Name)
+			}
+		}
+		if clone := c.s.Resources[c.s.Top(first.Index)].Clone; clone != nil && len(nodes) > clone.PromotedMax {
+			c.add(problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+				Summary: v.title() + " may be promoted on " + some(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
+				Resources: []string{v.name}, Nodes: nodes, Fix: cleanup(v.name), Remedy: "Demote the surplus instance by hand, then run %s."})
+		}
 	}
 }
 

@@ -55,6 +55,7 @@ func Find(f Facts) []problem.Problem {
 	} else {
 		c.nodes()
 		c.blocked()
+		c.promotedTooOften()
 		c.leftOver()
 		c.loops()
 		c.outages()
