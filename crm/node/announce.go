@@ -57,7 +57,7 @@ type verdict struct {
 func (l *lookout) run(ctx context.Context) {
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name })
 	var last, timing verdict
-	for w := following; wake.Sleep(ctx, announceEvery); {
+	for w := following; wake.Next(ctx, announceEvery); {
 		if l.view.right.RidesOut() || l.regime().RidingOut { // a hiccup wakes nobody
 			continue
 		}

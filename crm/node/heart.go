@@ -114,6 +114,7 @@ func (h *heart) run(ctx context.Context) {
 		h.next.Run(func() {
 			h.store.Renew() // outside the lock, so that it never waits for it
 			h.do(h.tick)
+			h.pulses.Tick()
 		})
 	})
 	last := time.Now()

@@ -159,7 +159,7 @@ func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 // markWitness keeps the CIB in line with this node's systole.conf on whether the node is a witness. It removes only the
 // attributes that [command.AsWitness] has added, not an administrator's.
 func (h *host) markWitness(ctx context.Context) {
-	for wake.Sleep(ctx, voterInterval) {
+	for wake.Next(ctx, voterInterval) {
 		for e := range h.cib().Section("nodes").Each("node") {
 			if e.Get("uname") == h.name && command.IsWitness(e) != h.witness && (h.witness || command.MadeWitness(e)) {
 				_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
@@ -210,7 +210,7 @@ func (h *host) keepMembers(ctx context.Context) {
 
 // keepVoters gives nodes a vote or takes it away while this node is DC.
 func (h *host) keepVoters(ctx context.Context) {
-	for wake.Sleep(ctx, voterInterval) {
+	for wake.Next(ctx, voterInterval) {
 		if dc := h.store.DC(); !dc.Active || dc.Apart {
 			select {
 			case <-ctx.Done():

@@ -38,8 +38,9 @@ type half struct {
 	pairNews *wake.Queue[pair.Report]
 }
 
-// pulses is told of all datagrams.
+// pulses is told of all datagrams, and of each beat.
 type pulses interface {
+	Tick()
 	Hear(from string, payload []byte) (taken bool)
 	Overhear(from string, incarnation uint64)
 }

@@ -10,6 +10,13 @@ import (
 // Sleep waits for d. It returns false if ctx ended before.
 func Sleep(ctx context.Context, d time.Duration) bool { return Doze(ctx, d, nil) }
 
+// Next waits for the next whole multiple of an interval on the clock, so that loops with the same interval wake the
+// daemon only once. It returns false if ctx ended before.
+func Next(ctx context.Context, interval time.Duration) bool {
+	now := time.Now()
+	return Sleep(ctx, now.Truncate(interval).Add(interval).Sub(now))
+}
+
 // Doze is a [Sleep] that a [Nudge] ends early.
 func Doze(ctx context.Context, d time.Duration, nudged <-chan struct{}) bool {
 	if d <= 0 {

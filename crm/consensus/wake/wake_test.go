@@ -55,3 +55,15 @@ func TestQueueKeepsOrderAndLosesNothingAtTheEnd(t *testing.T) {
 		}
 	})
 }
+
+func TestNextWakesLoopsTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		for _, c := range []struct{ work, want time.Duration }{{100, 500}, {0, 1000}, {700, 2000}} {
+			time.Sleep(c.work * time.Millisecond)
+			if Next(t.Context(), 500*time.Millisecond); time.Since(began) != c.want*time.Millisecond {
+				t.Errorf("woke after %v, want %d ms", time.Since(began), c.want)
+			}
+		}
+	})
+}

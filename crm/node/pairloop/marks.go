@@ -99,7 +99,7 @@ func (p *Partner) markForBoot(name string, on bool) error {
 func (p *Partner) keepArmed(ctx context.Context) {
 	for wanted := true; p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }); wanted = !wanted {
 		p.change(func() { p.marks.Armed = wanted || p.decision.Duties.Arm })
-		if !p.await(ctx, func() bool { return p.decision.Duties.Arm != wanted }) {
+		if !p.awaitAt(ctx, &p.arming, func() bool { return p.decision.Duties.Arm != wanted }) {
 			return
 		}
 	}

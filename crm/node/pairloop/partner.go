@@ -70,6 +70,7 @@ type Partner struct {
 	writing  chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
 	amending chan struct{}      // likewise for the amendments; taken before writing
 	moved    wake.Bell          // rings after each step
+	arming   wake.Bell          // rings when the duty to be armed begins or ends
 	end      context.CancelFunc // of the jobs' life
 
 	mu          sync.Mutex
@@ -179,6 +180,16 @@ func (p *Partner) sleep(ctx context.Context, timer <-chan time.Time) bool {
 			return true
 		case <-next:
 		}
+	}
+}
+
+// Tick is called for each beat of the node. A pair at rest makes its step then, so that its pulse leaves with the beat.
+// A timer of its own would wake both machines once more. It never waits.
+func (p *Partner) Tick() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if atRest(p.decision) {
+		wake.Nudge(p.again)
 	}
 }
 
@@ -301,8 +312,13 @@ func (p *Partner) hold() {
 
 // await returns when a condition holds, which is called under the lock, or when ctx ends.
 func (p *Partner) await(ctx context.Context, holds func() bool) bool {
+	return p.awaitAt(ctx, &p.moved, holds)
+}
+
+// awaitAt is await for a condition that changes only when a bell rings.
+func (p *Partner) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) bool {
 	for ctx.Err() == nil {
-		moved := p.moved.Wait()
+		moved := bell.Wait()
 		p.mu.Lock()
 		ok := holds()
 		p.mu.Unlock()

@@ -46,6 +46,8 @@ func (p *Partner) step() time.Duration {
 		return 1
 	case !paired && !o.Armed && !o.Dirty:
 		return 0
+	case atRest(d):
+		return min(unanswered*p.cfg.Timing.Beat, o.Lasts) // in case that no Tick comes
 	case d.Facts.Contact == pair.InTouch:
 		return min(p.cfg.Timing.Beat, o.Lasts)
 	case d.Facts.Contact == pair.OneWay:
@@ -53,6 +55,9 @@ func (p *Partner) step() time.Duration {
 	}
 	return p.cfg.Timing.Beat
 }
+
+// atRest says whether [Partner.Tick] sets the pace of the steps.
+func atRest(d pair.Decision) bool { return d.State == pair.Together && d.Facts.Contact == pair.InTouch }
 
 // greet keeps the peer from missing a daemon that has just started, and holds the lease if its last run did.
 func (p *Partner) greet(o pair.Observation) {
@@ -107,6 +112,9 @@ func (p *Partner) publish(d pair.Decision, o pair.Observation) pair.Report {
 	if o.Seat != pair.OnlyVoter {
 		p.jobs.end("fork")
 		p.marks.Fork = 0
+	}
+	if d.Duties.Arm != p.decision.Duties.Arm {
+		p.arming.Ring()
 	}
 	p.decision = d
 	p.marks.Armed = p.marks.Armed || d.Duties.Arm

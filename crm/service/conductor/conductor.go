@@ -53,7 +53,7 @@ const (
 func (c *Conductor) Run(ctx context.Context) {
 	defer c.ending.Store(true)
 	ctx = api.WithPeer(ctx, api.Peer{User: "hacluster"})
-	for wake.Sleep(ctx, sweepEvery) {
+	for wake.Next(ctx, sweepEvery) {
 		before := c.CIB()
 		if !c.abandoned(before) {
 			continue

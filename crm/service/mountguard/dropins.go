@@ -26,7 +26,7 @@ const (
 func (g *Guard) Run(ctx context.Context) {
 	var written map[string][]string
 	var renewed time.Time
-	for wake.Sleep(ctx, lookEvery) {
+	for wake.Next(ctx, lookEvery) {
 		if g.cfg.Node.Remaining() <= 0 && !g.cfg.Node.Departed() {
 			continue // its CIB may be old, or empty
 		}
