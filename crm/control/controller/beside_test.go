@@ -180,3 +180,16 @@ func TestActionsEndWithTheirBoot(t *testing.T) {
 		})
 	}
 }
+
+// The stop on the source deletes the only record of the migration. If the plan ended there, the guest would be forgotten.
+func TestTargetIsProbedBeforeAMigrationIsGivenUp(t *testing.T) {
+	s := newScript(t, "a b c", noFencing...)
+	s.elect("a", "b", "c")
+	s.happened("VirtualDomain", "a r start 0, c r monitor 7")
+	s.saw()
+	giveUp := chain("stop r a", "start r c")
+	s.next(giveUp)
+	s.plans = append(s.plans, giveUp, giveUp)
+	s.happened("VirtualDomain", "a r migrate_to 0")
+	s.want("propose forget history of r on c", "order stop r a")
+}

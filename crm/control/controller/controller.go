@@ -102,6 +102,7 @@ type Controller struct {
 	fenceAttempts map[string]*attempts
 	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
 	homes         map[string]string    // by quick resource; see homes.go
+	reprobed      map[string]bool      // the migrations whose target was probed again, by transition key
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
 	faults        []string // and tellFaults
@@ -252,7 +253,7 @@ func (c *Controller) elected(e Elected) {
 		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
-		homes: map[string]string{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
+		homes: map[string]string{}, reprobed: map[string]bool{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
@@ -358,6 +359,10 @@ func (c *Controller) makePlan() {
 	if err != nil {
 		c.log(Warn, "the scheduler could not compute a transition", "cause", trigger, "err", err)
 		c.recheck = c.now.Add(holdOff)
+		return
+	}
+	if c.reprobeAbandoned(sent, p.Graph) {
+		c.cause = trigger
 		return
 	}
 	c.tellFaults(p.Faults, input)

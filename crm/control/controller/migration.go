@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/transition"
@@ -74,6 +76,29 @@ func (c *Controller) forgetSpentMigrations(sent []sending) (found bool) {
 		if last := s.history.Last(); last.Stopped() && last.Call() > s.Call() {
 			c.reprobeTarget(s.history.Resource(), s.MigrationTarget())
 			c.propose(ForgetHistory{Node: s.source.Name, NodeID: s.source.ID, Resource: s.history.Resource()}, nil)
+			found = true
+		}
+	}
+	return found
+}
+
+// reprobeAbandoned has the target probed if a plan gives a migration up. Such a plan may only start the guest there,
+// and its stop on the source deletes the last record that the guest was sent. It says whether there was such a migration.
+func (c *Controller) reprobeAbandoned(sent []sending, g *transition.Graph) (found bool) {
+	if len(sent) == 0 {
+		clear(c.reprobed)
+	}
+	for _, s := range sent {
+		id, target := s.history.Resource(), s.MigrationTarget()
+		planned := func(task resources.Action, node string) bool {
+			return slices.ContainsFunc(g.Synapses, func(x transition.Synapse) bool {
+				return x.Action.Is(task) && x.Action.Resource.ID == id && x.Action.Node == node
+			})
+		}
+		abandoned := planned(resources.ActionStop, s.source.Name) && !planned(resources.ActionMigrateFrom, target)
+		if abandoned && c.record(target).NotArrived(id) && !c.reprobed[s.Key()] {
+			c.reprobed[s.Key()] = true
+			c.reprobeTarget(id, target)
 			found = true
 		}
 	}
