@@ -86,6 +86,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
+	heard = heard && !f.regime().Secluded // the two part a moment before the last pulse is too old
 	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
 	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // before the watchdog too
 		err = cmp.Or(r.Recheck(ctx), err)
