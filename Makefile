@@ -49,7 +49,7 @@ SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/s
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
-SOURCES     = agents cmd conf crm integration internal resources
+SOURCES     = agents cmd conf crm integration resources
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 DEADCODE    = go run golang.org/x/tools/cmd/deadcode@v0.51.0
 
@@ -190,7 +190,7 @@ suites: build ## what make test leaves out: whole clusters in virtual time and i
 	@$(SUITE) -p 4 $(TESTFLAGS) $$(integration/packages clusters suites)
 
 race: ## the product's tests under the race detector (PKG=./crm/node for one package; needs a C compiler)
-	CGO_ENABLED=1 $(TEST) -count=1 -race $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/... ./internal/...)
+	CGO_ENABLED=1 $(TEST) -count=1 -race $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
 
 long: build ## the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld)
 	SYSTOLE_BUILT=$(CURDIR)/bin PKG='$(PKG)' integration/long $(TESTFLAGS)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/netquery"
 	"systole/agents/process"
-	"systole/internal/netquery"
 )
 
 // This file looks at programs, kernel modules, routes and the owners of files.

@@ -12,7 +12,7 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/table"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file keeps the source translation of forward=fullnat, as part of the keeper's round. It must never touch the

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/addrs"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 const loopback = "lo"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // settle is how long nothing must be left before the address goes: until then the

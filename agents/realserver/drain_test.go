@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

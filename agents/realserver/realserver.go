@@ -25,7 +25,7 @@ import (
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/addrs"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // Behind a masquerading director every reply must pass it again. Two ways:

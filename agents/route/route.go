@@ -20,7 +20,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

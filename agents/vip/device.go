@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/links"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 const loopback = "lo"

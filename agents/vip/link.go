@@ -15,7 +15,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/retry"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file lets a machine of a pair test its own connection to the network of an address.

@@ -10,7 +10,7 @@ import (
 
 	"systole/agents/internal/links"
 	"systole/agents/internal/retry"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"systole/agents/internal/links"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file lets a machine of a pair ask who has an address, whichever agent runs it.

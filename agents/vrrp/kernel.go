@@ -14,7 +14,7 @@ import (
 	"systole/agents/guard"
 	"systole/agents/internal/frame"
 	"systole/agents/internal/links"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.

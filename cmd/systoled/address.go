@@ -5,8 +5,8 @@ import (
 	"net"
 	"net/netip"
 
+	"systole/agents/netquery"
 	"systole/crm/consensus/transport"
-	"systole/internal/netquery"
 )
 
 // advertised is the address that the other nodes dial.

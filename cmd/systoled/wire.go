@@ -7,10 +7,10 @@ import (
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
+	"systole/agents/netquery"
 	"systole/agents/vip"
 	"systole/crm/control/pair"
 	"systole/crm/node/ethernet"
-	"systole/internal/netquery"
 )
 
 // wire is how a machine of a pair asks its real networks (pairloop.Wire).

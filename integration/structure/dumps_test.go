@@ -33,7 +33,7 @@ func TestOnlyFewReadTheWholeNetworkState(t *testing.T) {
 			}
 			for n := range ast.Preorder(s.file) {
 				if name := qualifiedName(n); !excused && dumpingCall.MatchString(name) {
-					t.Errorf("%s: the cost of %s grows with the host: use internal/netquery", s.position(n), name)
+					t.Errorf("%s: the cost of %s grows with the host: use agents/netquery", s.position(n), name)
 				}
 			}
 		}

@@ -44,7 +44,7 @@ func layerOf(pkg string) layer {
 		return contract
 	case under(pkg, "resources/executor"):
 		return executor
-	case under(pkg, "agents"), under(pkg, "internal"):
+	case under(pkg, "agents"):
 		return agents
 	case under(pkg, "cmd"), under(pkg, "integration"), under(pkg, "conf/internal"):
 		return programs
@@ -124,7 +124,7 @@ func TestGroupsImportOnlyLowerGroups(t *testing.T) {
 
 // Agents must not import each other, except some packages that are made for sharing. Only the registry imports all agents.
 func TestAgentsKeepApart(t *testing.T) {
-	shared := []string{"agents/process", "agents/nofollow", "agents/guard", "agents/internal", "agents/check"}
+	shared := []string{"agents/process", "agents/nofollow", "agents/guard", "agents/internal", "agents/check", "agents/netquery"}
 	all := parse(t)
 	for _, pkg := range all.packages() {
 		if !under(pkg, "agents") || pkg == "agents" {

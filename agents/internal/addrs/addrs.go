@@ -8,7 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // Family is the netlink family of an address.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 const (

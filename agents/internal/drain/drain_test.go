@@ -17,7 +17,7 @@ import (
 	"github.com/google/nftables"
 
 	"systole/agents/internal/nstest"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 const ms = time.Millisecond

@@ -11,7 +11,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file holds back new connections. It writes its own messages, because google/nftables cannot give a table an owner.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // This file lists and resets the connections of the real kernel.

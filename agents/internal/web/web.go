@@ -19,7 +19,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 

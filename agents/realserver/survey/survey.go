@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // Questions are what can only be answered once the site is known.

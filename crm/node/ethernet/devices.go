@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"systole/internal/netquery"
+	"systole/agents/netquery"
 )
 
 // Cable returns the device with the one cable that a device depends on, through any VLANs, bridges and bonds.

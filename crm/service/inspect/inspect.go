@@ -21,11 +21,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/netquery"
 	"systole/agents/process"
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
 	"systole/crm/api"
-	"systole/internal/netquery"
 )
 
 // AnswersDir has a file for each template that was applied on this machine.
