@@ -109,6 +109,9 @@ func measurePowerCut(t *testing.T, h *hosts) reading {
 	h.mustHaveMoved(t)
 	must(t, os.WriteFile(filepath.Join(services, "cgroup.freeze"), []byte("0"), 0))
 	reconnect(t, h.active)
+	if h.manager == systole { // as after a boot; this daemon would warn that its timers have fired seconds late
+		run(t, h.active, "systemctl restart systoled")
+	}
 	h.forgetFailures(t)
 	return outage
 }
