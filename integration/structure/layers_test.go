@@ -12,8 +12,8 @@ import (
 var core = []string{
 	"acl", "cib", "clitext", "command", "effective", "exit", "isotime", "lease", "model", "options", "problem", "quorum",
 	"redact", "rules", "scheduler", "score", "simulate", "status", "transition",
-	"control/activity", "control/audit", "control/bounds", "control/controller", "control/division", "control/drill", "control/forecast", "control/interlock",
-	"control/pair", "control/promotion", "control/recheck", "control/risk",
+	"control/activity", "control/audit", "control/bounds", "control/catalog", "control/controller", "control/division",
+	"control/drill", "control/forecast", "control/interlock", "control/pair", "control/promotion", "control/recheck", "control/risk",
 	"view", "service/lockspace",
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/model"
 	"systole/crm/status"
 )
@@ -20,10 +21,9 @@ func Emptied(s *status.Status, r Round) *cib.Element {
 	all := pins(r.Away)
 	n, known := s.Node(r.Node)
 	remains := func(p *status.Resource) bool { return known && p.ActiveOn(n.Index) }
-	for _, i := range s.Listing {
-		top := &s.Resources[i]
-		if slices.ContainsFunc(primitives(s, top), remains) {
-			all = append(all, ban(Service{ID: top.ID, Node: r.Node}))
+	for _, part := range catalog.Parts(s) {
+		if slices.ContainsFunc(part.Primitives, remains) {
+			all = append(all, ban(Service{ID: part.ID, Node: r.Node}))
 		}
 	}
 	return constrained(s.Source, all)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/scheduler/placement"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -133,13 +134,12 @@ func (p *planner) tryReturn(r Round) error {
 // whyFixed says why the configuration keeps a service on its node; "" if it does not.
 func (p *planner) whyFixed(v Service, home *status.Node) string {
 	top, _ := p.s.Resource(v.ID)
-	if slices.ContainsFunc(primitives(p.s, top), func(r *status.Resource) bool { return !r.Managed }) {
+	part := catalog.PartOf(p.s, top.Index)
+	if slices.ContainsFunc(part.Primitives, func(r *status.Resource) bool { return !r.Managed }) {
 		return "it is not managed"
 	}
-	standsBy := func(n status.NodeID) bool {
-		return n != home.Index && !p.s.Nodes[n].DiscoveryOff && p.eligible.Allows(top.Index, n)
-	}
-	if !slices.ContainsFunc(p.s.NodesByName, standsBy) {
+	standsBy := func(n *status.Node) bool { return n.Index != home.Index }
+	if !slices.ContainsFunc(catalog.Candidates(p.s, p.eligible, top.Index), standsBy) {
 		return "no other node may run it"
 	}
 	return ""

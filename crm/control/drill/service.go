@@ -4,13 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"systole/crm/model"
+	"systole/crm/control/catalog"
 	"systole/crm/status"
 )
 
-// This file finds the services of a cluster, and where they run.
+// This file has what a drill moves, and says where that runs.
 
-// Service is a top-level resource that runs, or is promoted, on exactly one node.
+// Service is a [catalog.Part] that runs, or is promoted, on exactly one node.
 type Service struct {
 	ID, Node string
 	Promoted bool
@@ -27,40 +27,10 @@ type Services []Service
 
 // Running returns the services of a cluster, in the order of the configuration.
 func Running(s *status.Status) (all Services) {
-	for _, i := range s.Listing {
-		top := &s.Resources[i]
-		v := Service{ID: top.ID, Promoted: top.Promotable}
-		nodes := map[status.NodeID]bool{}
-		for _, r := range primitives(s, top) {
-			if !serves(r) || top.Promotable && r.Role != status.RolePromoted {
-				continue
-			}
-			v.Members = append(v.Members, r.BaseID)
-			for _, n := range r.Active {
-				nodes[n] = true
-				v.Node = s.NameOf(n)
-			}
+	for _, part := range catalog.Parts(s) {
+		if members, nodes := part.Serving(); len(nodes) == 1 {
+			all = append(all, Service{ID: part.ID, Node: s.NameOf(nodes[0]), Promoted: part.Promotable, Members: members})
 		}
-		slices.Sort(v.Members)
-		if len(nodes) == 1 {
-			all = append(all, v)
-		}
-	}
-	return all
-}
-
-func serves(r *status.Resource) bool {
-	changing := r.StartPending || slices.Contains([]string{"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}, r.PendingTask)
-	return r.IsActive() && !r.Failed && !changing
-}
-
-// primitives are those at or below a resource, except for fence devices and orphans.
-func primitives(s *status.Status, r *status.Resource) (all []*status.Resource) {
-	if r.Kind == model.Primitive && !r.FenceDevice && !r.Orphan {
-		return []*status.Resource{r}
-	}
-	for _, child := range r.Children {
-		all = append(all, primitives(s, &s.Resources[child])...)
 	}
 	return all
 }

@@ -1,10 +1,10 @@
 package display
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/status"
 	"systole/resources"
 )
@@ -13,22 +13,15 @@ import (
 
 // Label is the address of a virtual IP, or the name of a unit or an init script; "" for other resources.
 func Label(ev *status.Evaluator, r *status.Resource) string {
-	if r.Config == nil || addressParams[r.Config.Type] == "" {
+	if !catalog.IsAddress(r) {
 		return Unit(r)
 	}
-	node := status.NoNode
-	if r.IsActive() {
-		node = r.Active[0]
-	}
-	address, err := netip.ParseAddr(ev.Params(r.Index, node)[addressParams[r.Config.Type]])
-	if err != nil {
+	address, valid := catalog.AddressOf(ev, r)
+	if !valid {
 		return ""
 	}
 	return address.WithZone("").String()
 }
-
-// addressParams has the parameter in which each agent for a virtual IP gets its address.
-var addressParams = map[string]string{"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 
 var unitClasses = []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
 

@@ -6,9 +6,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
-	"systole/crm/model"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -131,7 +131,7 @@ func (c *cluster) pairWaits() {
 	}
 	if p.Resources != nil {
 		p.Severity = problem.Critical
-		p.Summary = some(c.byGroups(p.Resources)) + " may be down: " + p.Summary
+		p.Summary = some(catalog.ByGroups(c.s, p.Resources)) + " may be down: " + p.Summary
 	}
 	switch {
 	case r.Failure != "":
@@ -174,22 +174,4 @@ func (c *cluster) servesOn(v *service, node string) bool {
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
 		return c.serving(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)
 	})
-}
-
-// byGroups puts a group's name in place of its members, if all of them are listed.
-func (c *cluster) byGroups(primitives []string) (names []string) {
-	unlisted := func(member status.ResID) bool { return !slices.Contains(primitives, c.s.Resources[member].BaseID) }
-	for _, v := range c.services {
-		r := v.instances[0]
-		if unlisted(r.Index) {
-			continue
-		}
-		if r.Parent != status.NoRes {
-			if parent := &c.s.Resources[r.Parent]; parent.Kind == model.Group && !slices.ContainsFunc(parent.Children, unlisted) {
-				r = parent
-			}
-		}
-		names = append(names, r.BaseID)
-	}
-	return slices.Compact(names)
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/view/sitebackup"
 )
@@ -8,7 +9,8 @@ import (
 // siteBackup finds a scheduled backup that has failed, or that no machine has finished.
 func (c *cluster) siteBackup() {
 	s := sitebackup.Read(c.s.Source)
-	p := problem.Problem{Kind: problem.Backup, Subject: "site", Severity: problem.Warning, Handling: problem.NeedsPerson, Command: "crm site schedule --now"}
+	p := problem.Problem{Kind: problem.Backup, Subject: catalog.Lamp.Group(), Severity: problem.Warning,
+		Handling: problem.NeedsPerson, Command: catalog.BackupCommand}
 	last := "The last good backup is from " + s.Saved.String()
 	switch {
 	case s.HasFailed():
@@ -18,7 +20,7 @@ func (c *cluster) siteBackup() {
 	case s.Overdue(c.Now):
 		p.Summary = "The site's backup is overdue"
 		p.Cause = last
-		p.Remedy = "On the active machine, check that systole-site-backup.timer is running, and run %s."
+		p.Remedy = "On the active machine, check that " + catalog.BackupTimer + " is running, and run %s."
 	default:
 		return
 	}

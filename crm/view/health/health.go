@@ -72,10 +72,8 @@ func Find(f Facts) []problem.Problem {
 		c.sharedCable()
 		c.unexcused()
 		c.failedDrill()
-		c.outdatedSite()
+		c.sites()
 		c.siteBackup()
-		c.unpreparedStandby()
-		c.halfGrownFarm()
 	}
 	c.fencedOften()
 	c.hiccups()

@@ -1,12 +1,14 @@
 package readiness
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/model"
 	"systole/crm/status"
 )
@@ -49,13 +51,14 @@ func (c *Cluster) Fronts() []Front {
 		return c.fronts
 	}
 	c.fronts = []Front{}
-	for i := range c.s.Resources {
-		r := &c.s.Resources[i]
-		if !isAddress(agentOf(r)) || !r.Managed || r.Orphan || len(r.Active) != 1 || c.cloned(r) {
-			continue
-		}
-		if address, err := netip.ParseAddr(c.ev.Params(r.Index, r.Active[0])["ip"]); err == nil {
-			c.fronts = append(c.fronts, c.front(r, address))
+	var addresses []catalog.Address
+	for _, v := range catalog.Read(c.s) {
+		addresses = append(addresses, v.Addresses(c.ev)...)
+	}
+	slices.SortFunc(addresses, func(a, b catalog.Address) int { return cmp.Compare(a.Resource.Index, b.Resource.Index) })
+	for _, a := range addresses {
+		if r := a.Resource; isAddress(agentOf(r)) && r.Managed && len(r.Active) == 1 && !c.cloned(r) {
+			c.fronts = append(c.fronts, c.front(r, a.IP))
 		}
 	}
 	return c.fronts

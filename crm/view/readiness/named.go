@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
 	"systole/crm/status"
 	"systole/resources"
@@ -75,12 +76,10 @@ func (c *Cluster) filesOn(r *status.Resource, n status.NodeID) []string {
 		return nil
 	case agent.Type == "mysql", agent.Type == "php-fpm":
 		return fileOr(param("config"), risk.Server(agent).Config...)
-	case agent.Type == "wordpress", agent.Type == "website": // the timers of lamp-pair
-		return []string{"/etc/systemd/system/systole-site-*"}
 	case webDirs(agent) != nil:
 		return fileOr(param("configfile"), webDirs(agent)...)
 	}
-	return nil
+	return catalog.UnitFiles(agent)
 }
 
 // fileOr returns a server's usual configuration, unless its resource names a file elsewhere.

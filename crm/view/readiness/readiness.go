@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
@@ -121,9 +122,9 @@ func (c *Cluster) nodesAlike(r *status.Resource) []string {
 }
 
 func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {
-	for _, n := range c.s.NodesByName {
-		if works(&c.s.Nodes[n]) && c.eligible.Allows(r.Index, n) {
-			nodes = append(nodes, c.s.NameOf(n))
+	for _, n := range catalog.Candidates(c.s, c.eligible, r.Index) {
+		if works(n) {
+			nodes = append(nodes, n.Name)
 		}
 	}
 	return nodes

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 )
-
-// ID is that of the property set.
-const ID = "systole-site-backup"
 
 // Clock is the layout of a time of day.
 const Clock = "15:04"
@@ -63,7 +61,7 @@ func (s Schedule) Overdue(now time.Time) bool {
 	return s.Exists() && now.Sub(s.Saved.Time).Abs() > overdueAfter
 }
 
-func isSet(e *cib.Element) bool { return e.ID() == ID }
+func isSet(e *cib.Element) bool { return e.ID() == catalog.BackupSchedule }
 
 const prefix = "site-backup-"
 
@@ -108,9 +106,9 @@ func replace(parent, old, next *cib.Element) *cib.Element {
 }
 
 func (s Schedule) set() *cib.Element {
-	set := cib.New("cluster_property_set", "id", ID)
+	set := cib.New("cluster_property_set", "id", catalog.BackupSchedule)
 	add := func(name, value string) {
-		set = set.Append(cib.New("nvpair", "id", ID+"-"+prefix+name, "name", prefix+name, "value", value))
+		set = set.Append(cib.New("nvpair", "id", set.ID()+"-"+prefix+name, "name", prefix+name, "value", value))
 	}
 	attempt := func(name string, a Attempt) {
 		if !a.Time.IsZero() {

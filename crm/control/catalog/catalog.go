@@ -1,0 +1,97 @@
+// Package catalog says which resources, addresses and nodes make up each service of a cluster, whether a template has
+// set it up or somebody has written it by hand. It also has the names on which the templates and the daemon must agree.
+//
+// Health, readiness and the drill ask it, and never spell such a name themselves. It is pure. It only describes: no
+// decision to start, stop or fence may depend on it, because an owner can rename or regroup any resource.
+package catalog
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// Service is what its owner thinks of as one thing, such as a web site with its mirror, database and address. Get all
+// of them from [Read].
+type Service struct {
+	// Name is the name that its site was given. Otherwise it is the ID of its first group or, without one, of the first
+	// part that is no clone.
+	Name string
+	// Site is zero unless a template has set the service up.
+	Site Site
+	// Parts are in the order of the configuration. There is at least one.
+	Parts []Part
+
+	s *status.Status
+}
+
+// Read returns the services of a cluster, in the order of their first parts. Each of its [Parts] is in exactly one.
+//
+// A site has the parts that its template made. Mandatory colocations add further parts to it, and join those that were
+// written by hand; see [grouping.follow].
+func Read(s *status.Status) (all []Service) {
+	parts := Parts(s)
+	g := newGrouping(s, parts)
+	for _, site := range sitesIn(s) {
+		g.claim(site, membersOf(s, site))
+	}
+	g.follow(colocations(s))
+
+	index := map[string]int{}
+	for _, p := range parts {
+		leader := g.leader(p.ID)
+		if _, listed := index[leader]; !listed {
+			index[leader] = len(all)
+			all = append(all, Service{Site: g.sites[leader], s: s})
+		}
+		v := &all[index[leader]]
+		v.Parts = append(v.Parts, p)
+	}
+	for i := range all {
+		all[i].Name = all[i].name()
+	}
+	return all
+}
+
+func (v Service) name() string {
+	if v.Site.Name != "" {
+		return v.Site.Name
+	}
+	for _, kind := range []model.Kind{model.Group, model.Primitive} {
+		if i := slices.IndexFunc(v.Parts, func(p Part) bool { return p.Kind == kind }); i >= 0 {
+			return v.Parts[i].ID
+		}
+	}
+	return v.Parts[0].ID
+}
+
+// Addresses returns the service's virtual IPs.
+func (v Service) Addresses(ev *status.Evaluator) (all []Address) {
+	for _, p := range v.Parts {
+		for _, r := range p.Primitives {
+			if ip, ok := AddressOf(ev, r); ok {
+				all = append(all, Address{Resource: r, IP: ip})
+			}
+		}
+	}
+	return all
+}
+
+// Prepared returns the machines that are prepared for the service's site. It is nil unless the site stores data; for
+// any part, [Candidates] says where it may run.
+func (v Service) Prepared() (nodes []string) {
+	if v.Site == (Site{}) {
+		return nil
+	}
+	return nodesWith(v.s, v.Site.Attribute())
+}
+
+func nodesWith(s *status.Status, a Attribute) (nodes []string) {
+	for i := range s.Nodes {
+		if _, has := s.Nodes[i].Attributes[string(a)]; has {
+			nodes = append(nodes, s.Nodes[i].Name)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,165 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/score"
+	"systole/crm/status"
+)
+
+// This file decides which parts belong together.
+
+// grouping is a union-find over the IDs of parts. Call claim for each site, then follow, then leader for each part.
+type grouping struct {
+	partOf map[string]Part   // by the ID of a part, or of anything in it
+	joined map[string]string // leads from a part towards its leader
+	sites  map[string]Site   // by leader
+}
+
+func newGrouping(s *status.Status, parts []Part) *grouping {
+	g := &grouping{partOf: map[string]Part{}, joined: map[string]string{}, sites: map[string]Site{}}
+	for _, p := range parts {
+		for _, r := range p.Primitives {
+			for i := r.Index; i != status.NoRes; i = s.Resources[i].Parent {
+				g.partOf[s.Resources[i].BaseID] = p
+			}
+		}
+	}
+	return g
+}
+
+// leader returns the part that stands for the service of another.
+func (g *grouping) leader(part string) string {
+	next, follows := g.joined[part]
+	if !follows {
+		return part
+	}
+	g.joined[part] = g.leader(next)
+	return g.joined[part]
+}
+
+func (g *grouping) inSite(part string) bool { return g.sites[g.leader(part)] != Site{} }
+
+// join makes one service of those of two parts. Two sites always remain two services.
+func (g *grouping) join(a, b string) {
+	a, b = g.leader(a), g.leader(b)
+	switch {
+	case a == b:
+	case !g.inSite(b):
+		g.joined[b] = a
+	case !g.inSite(a):
+		g.joined[a] = b
+	}
+}
+
+// claim gives a site those of its template's parts that exist, and that no other site has.
+func (g *grouping) claim(site Site, members []Resource) {
+	first := ""
+	for _, member := range members {
+		p, exists := g.partOf[site.ID(member)]
+		if !exists || g.inSite(p.ID) {
+			continue
+		}
+		first = cmp.Or(first, p.ID)
+		g.sites[first] = site
+		g.join(first, p.ID)
+	}
+}
+
+// follow joins the parts that must be on the same node. A clone that runs on many nodes ties nothing together: it
+// belongs to a service only if no other depends on it.
+func (g *grouping) follow(all []colocation) {
+	var clones []string
+	users := map[string][]string{}
+	for _, c := range all {
+		dependent, hasDependent := g.partOf[c.dependent]
+		primary, hasPrimary := g.partOf[c.primary]
+		switch {
+		case !hasDependent || !hasPrimary:
+		case primary.Clone == nil || c.promoted:
+			g.join(primary.ID, dependent.ID)
+		default:
+			clones = append(clones, primary.ID)
+			users[primary.ID] = append(users[primary.ID], dependent.ID)
+		}
+	}
+	// One clone's users may become one service through another clone, so repeat until nothing changes.
+	for changed := true; changed; {
+		changed = false
+		for _, clone := range clones {
+			changed = g.adopt(clone, users[clone]) || changed
+		}
+	}
+}
+
+// adopt joins a clone with the service that uses it, if there is exactly one beside its own.
+func (g *grouping) adopt(clone string, users []string) (joined bool) {
+	var others []string
+	for _, user := range users {
+		if leader := g.leader(user); leader != g.leader(clone) && !slices.Contains(others, leader) {
+			others = append(others, leader)
+		}
+	}
+	if len(others) != 1 {
+		return false
+	}
+	g.join(others[0], clone)
+	return g.leader(others[0]) == g.leader(clone)
+}
+
+// colocation says that one resource runs only where another does.
+type colocation struct {
+	dependent, primary string
+	// promoted says that the primary must be promoted there.
+	promoted bool
+}
+
+// colocations returns the mandatory ones, between configured resources.
+func colocations(s *status.Status) (all []colocation) {
+	view := effective.Of(s.Config, s.Now)
+	for _, constraint := range s.Config.Constraints {
+		c, ok := constraint.(*model.Colocation)
+		if !ok || score.ParseOr(c.Score, 0) < score.Infinity || !onSameNode(c) {
+			continue
+		}
+		for _, written := range pairsIn(c) {
+			for _, dependent := range view.Named(written.dependent) {
+				for _, primary := range view.Named(written.primary) {
+					all = append(all, colocation{dependent.ID, primary.ID, written.promoted})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// pairsIn takes a constraint apart. In a set, a member follows the one before it; a set as a whole follows the next set.
+func pairsIn(c *model.Colocation) (pairs []colocation) {
+	add := func(dependent, primary, role string) {
+		pairs = append(pairs, colocation{dependent, primary, effective.ParseRole(role) == effective.RolePromoted})
+	}
+	if c.Sets == nil {
+		add(c.Dependent, c.Primary, c.PrimaryRole)
+	}
+	var before []string
+	for _, set := range c.Sets {
+		for i, member := range set.Members {
+			if i > 0 && effective.TruthOr(set.Sequential, true) {
+				add(member, set.Members[i-1], set.Role)
+			}
+			for _, dependent := range before {
+				add(dependent, member, set.Role)
+			}
+		}
+		before = set.Members
+	}
+	return pairs
+}
+
+// onSameNode is false for a colocation that only asks for the same rack or site.
+func onSameNode(c *model.Colocation) bool {
+	return c.NodeAttribute == "" || c.NodeAttribute == "#uname"
+}

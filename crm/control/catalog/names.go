@@ -1,0 +1,165 @@
+package catalog
+
+import (
+	"cmp"
+
+	"systole/resources"
+)
+
+// This file has the names on which the templates and the daemon must agree. Clusters have stored them, so they never
+// change.
+
+// Template is the name of a template that sets up a service.
+type Template string
+
+// The templates.
+const (
+	VIPTemplate     Template = "vip"
+	LVSTemplate     Template = "lvs-pair"
+	ServiceTemplate Template = "service"
+	LampTemplate    Template = "lamp-pair"
+)
+
+// Site is one application of a template. Its methods spell the names of what the template sets up. The zero value
+// stands for a service that was written by hand.
+type Site struct {
+	Template Template
+	// Name is empty for a site that has none.
+	Name string
+}
+
+// Lamp is the site of lamp-pair, of which a cluster has at most one.
+var Lamp = Site{Template: LampTemplate}
+
+// UnnamedGroup is the group, and the mirror, of a site that has no name.
+const UnnamedGroup = "site"
+
+// Key names the site's saved answers.
+func (s Site) Key() string {
+	if s.Name == "" {
+		return string(s.Template)
+	}
+	return string(s.Template) + "-" + s.Name
+}
+
+// Attribute marks the machines that are prepared to run a site that stores data.
+func (s Site) Attribute() Attribute { return Attribute(s.Key()) }
+
+// Prefix begins the IDs of the site's resources.
+func (s Site) Prefix() string {
+	if s.Name == "" {
+		return ""
+	}
+	return s.Name + "-"
+}
+
+// ID is that of one of the site's resources.
+func (s Site) ID(r Resource) string { return s.Prefix() + string(r) }
+
+// ConstraintID is that of one of the site's constraints.
+func (s Site) ConstraintID(c Constraint) string { return s.Prefix() + string(c) }
+
+// Group is the ID of the site's main group.
+func (s Site) Group() string { return cmp.Or(s.Name, UnnamedGroup) }
+
+// Placement is the ID of the location constraint that keeps that group on the site's machines.
+func (s Site) Placement() string { return s.Group() + "-place" }
+
+// Command is what a person types to run the template for this site with an option such as --update.
+func (s Site) Command(option string) string {
+	command := "crm template " + string(s.Template) + " " + option
+	if s.Name == "" {
+		return command
+	}
+	return command + " name=" + s.Name
+}
+
+// Resource is the ID of a template's resource without the site's prefix. [Site.ID] completes it.
+type Resource string
+
+// The resources of more than one template.
+const (
+	VIP      Resource = "vip"
+	Data     Resource = "data" // mounts the storage
+	Mirror   Resource = "disk"
+	Director Resource = "lvs"
+)
+
+// Server is the unit of the template vip.
+const Server Resource = "service"
+
+// The resources of lamp-pair. A site has either App or WordPress.
+const (
+	Database  Resource = "db"
+	PHP       Resource = "php"
+	Web       Resource = "web"
+	App       Resource = "app"
+	WordPress Resource = "wordpress"
+)
+
+// The resources that a farm adds: one of each group or clone.
+const (
+	ShareIP    Resource = "share-ip"
+	ShareRoute Resource = "share-route"
+	FarmFiles  Resource = "farm-files"
+	FarmPHP    Resource = "farm-php"
+	FarmWeb    Resource = "farm-web"
+	RealServer Resource = "real"
+)
+
+// Constraint is the ID of a template's constraint without the site's prefix. [Site.ConstraintID] completes it.
+type Constraint string
+
+// The constraints by which sites without storage are known.
+const (
+	VIPWithServer    Constraint = "vip-with-service"
+	SiteWithDirector Constraint = "site-with-director"
+)
+
+// Attribute is a node attribute that lets the cluster use a machine for a site, or for one role in a farm. The machine
+// sets it when it is prepared.
+type Attribute string
+
+// The roles in a farm.
+const (
+	ShareRole Attribute = "lamp-share"
+	WebRole   Attribute = "lamp-web"
+	PHPRole   Attribute = "lamp-php"
+)
+
+// EditionMeta is the meta attribute of lamp-pair's group that has the version of the site's files.
+const EditionMeta = "template-edition"
+
+// Where lamp-pair has its data.
+const (
+	LampDir         = "/srv/site"
+	LampDatabaseDir = LampDir + "/mysql"
+)
+
+// The systemd units of lamp-pair.
+const (
+	// LampUnitPrefix begins the name of each.
+	LampUnitPrefix = "systole-site-"
+	// LampUnitDir has their files.
+	LampUnitDir = "/etc/systemd/system/"
+	// BackupTimer asks whether a scheduled backup is due, and BackupService makes it.
+	BackupTimer   = LampUnitPrefix + "backup.timer"
+	BackupService = LampUnitPrefix + "backup.service"
+)
+
+// The schedule of a site's backups.
+const (
+	// BackupSchedule is the ID of the property set that has it.
+	BackupSchedule = "systole-site-backup"
+	// BackupCommand makes a scheduled backup at once.
+	BackupCommand = "crm site schedule --now"
+)
+
+// UnitFiles returns patterns for the files of the units that a template installs beside a resource of an OCF agent.
+// The cluster does not run these units, but they must be alike on all nodes.
+func UnitFiles(agent resources.AgentID) []string {
+	if agent.Type == "wordpress" || agent.Type == "website" {
+		return []string{LampUnitDir + LampUnitPrefix + "*"}
+	}
+	return nil
+}

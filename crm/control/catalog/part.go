@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"net/netip"
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/scheduler/placement"
+	"systole/crm/status"
+)
+
+// This file reads the top-level resources: what is in them, where they run, and where they may run.
+
+// Part is a top-level primitive, group, clone or bundle. It is what a constraint can move.
+type Part struct {
+	*status.Resource
+	// Primitives are all instances at or below it, except for fence devices and orphans.
+	Primitives []*status.Resource
+}
+
+// Parts returns those that have such primitives, in the order of the configuration.
+func Parts(s *status.Status) (all []Part) {
+	for _, i := range s.Listing {
+		if p := PartOf(s, i); p.Primitives != nil {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// PartOf returns the part that a resource is, or is in.
+func PartOf(s *status.Status, r status.ResID) Part {
+	top := &s.Resources[r]
+	for top.Parent != status.NoRes {
+		top = &s.Resources[top.Parent]
+	}
+	return Part{Resource: top, Primitives: primitives(s, top)}
+}
+
+func primitives(s *status.Status, r *status.Resource) (all []*status.Resource) {
+	if r.Kind == model.Primitive && !r.FenceDevice && !r.Orphan {
+		return []*status.Resource{r}
+	}
+	for _, child := range r.Children {
+		all = append(all, primitives(s, &s.Resources[child])...)
+	}
+	return all
+}
+
+// Serving returns the sorted IDs of the primitives that do their work, and the nodes on which they do it. One that has
+// failed, or is starting, stopping or changing its role, does not count. In a promotable clone, only the promoted do.
+func (p Part) Serving() (members []string, nodes []status.NodeID) {
+	for _, r := range p.Primitives {
+		if !serves(r) || p.Promotable && r.Role != status.RolePromoted {
+			continue
+		}
+		members = append(members, r.BaseID)
+		nodes = append(nodes, r.Active...)
+	}
+	slices.Sort(members)
+	slices.Sort(nodes)
+	return members, slices.Compact(nodes)
+}
+
+var changes = []string{"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}
+
+func serves(r *status.Resource) bool {
+	changing := r.StartPending || slices.Contains(changes, r.PendingTask)
+	return r.IsActive() && !r.Failed && !changing
+}
+
+// Candidates returns the nodes on which the configuration lets a resource run, by name. A witness is never one.
+func Candidates(s *status.Status, eligible placement.Eligibility, r status.ResID) (nodes []*status.Node) {
+	for _, n := range s.NodesByName {
+		if !s.Nodes[n].DiscoveryOff && eligible.Allows(r, n) {
+			nodes = append(nodes, &s.Nodes[n])
+		}
+	}
+	return nodes
+}
+
+// ByGroups names some primitives for people: a group stands for its members if all of them are among these. The result
+// is in the order of the configuration.
+func ByGroups(s *status.Status, primitives []string) (names []string) {
+	unlisted := func(member status.ResID) bool { return !slices.Contains(primitives, s.Resources[member].BaseID) }
+	seen := map[string]bool{}
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		gone := r.Orphan && !r.IsActive()
+		if r.Kind != model.Primitive || gone || seen[r.BaseID] || unlisted(r.Index) {
+			continue
+		}
+		seen[r.BaseID] = true
+		if r.Parent != status.NoRes {
+			parent := &s.Resources[r.Parent]
+			if parent.Kind == model.Group && !slices.ContainsFunc(parent.Children, unlisted) {
+				r = parent
+			}
+		}
+		names = append(names, r.BaseID)
+	}
+	return slices.Compact(names)
+}
+
+// Address is a virtual IP, and the primitive that has it.
+type Address struct {
+	Resource *status.Resource
+	IP       netip.Addr
+}
+
+// addressParams has the parameter in which each agent for a virtual IP gets its address.
+var addressParams = map[string]string{"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
+
+// IsAddress says whether a resource is a virtual IP.
+func IsAddress(r *status.Resource) bool { return r.Config != nil && addressParams[r.Config.Type] != "" }
+
+// AddressOf returns the virtual IP of a resource, as it is on the node that runs it; false if it has no valid one.
+func AddressOf(ev *status.Evaluator, r *status.Resource) (netip.Addr, bool) {
+	if !IsAddress(r) {
+		return netip.Addr{}, false
+	}
+	node := status.NoNode
+	if r.IsActive() {
+		node = r.Active[0]
+	}
+	ip, err := netip.ParseAddr(ev.Params(r.Index, node)[addressParams[r.Config.Type]])
+	return ip, err == nil
+}

@@ -1,0 +1,138 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/effective"
+	"systole/crm/status"
+)
+
+// This file recognises the sites of the templates. No release has marked their resources, so each is known by names
+// that a configuration written by hand is unlikely to have together.
+
+// members has, for each template, a resource of every part that a site may have.
+var members = map[Template][]Resource{
+	VIPTemplate:     {VIP, Server},
+	LVSTemplate:     {VIP, Director},
+	ServiceTemplate: {Data, VIP, Mirror},
+	LampTemplate:    {Database, Data, VIP, Mirror},
+}
+
+// farmMembers has the same for the parts that a farm adds.
+var farmMembers = []Resource{ShareIP, ShareRoute, FarmFiles, FarmPHP, FarmWeb, RealServer, Director}
+
+func membersOf(s *status.Status, site Site) []Resource {
+	if isFarm(s, site) {
+		return slices.Concat(members[site.Template], farmMembers)
+	}
+	return members[site.Template]
+}
+
+func isFarm(s *status.Status, site Site) bool { return site == Lamp && has(s, site, ShareIP) }
+
+// sitesIn returns the sites of a cluster. Those with the surer signs come first.
+func sitesIn(s *status.Status) (sites []Site) {
+	sites = serviceSites(s)
+	if hasLampLayout(s) || hasLampMachines(s) {
+		sites = append(sites, Lamp)
+	}
+	constraints := constraintIDs(s)
+	if lvs := (Site{Template: LVSTemplate}); constraints[lvs.ConstraintID(SiteWithDirector)] {
+		sites = append(sites, lvs)
+	}
+	return append(sites, vipSites(s, constraints)...)
+}
+
+// serviceSites are known by a node attribute and the storage.
+func serviceSites(s *status.Status) (sites []Site) {
+	names := map[string]bool{}
+	for i := range s.Nodes {
+		for attribute := range s.Nodes[i].Attributes {
+			if name, ok := strings.CutPrefix(attribute, string(ServiceTemplate)+"-"); ok && name != "" {
+				names[name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if site := (Site{ServiceTemplate, name}); has(s, site, Data) {
+			sites = append(sites, site)
+		}
+	}
+	return sites
+}
+
+// vipSites are known by an address that is tied to a clone, or is placed together with its unit.
+func vipSites(s *status.Status, constraints map[string]bool) (sites []Site) {
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		if !IsAddress(r) {
+			continue
+		}
+		site := Site{VIPTemplate, strings.TrimSuffix(strings.TrimSuffix(r.ID, string(VIP)), "-")}
+		besideClone := constraints[site.ConstraintID(VIPWithServer)]
+		inGroup := constraints[site.Placement()] && has(s, site, Server)
+		if r.ID == site.ID(VIP) && (besideClone || inGroup) {
+			sites = append(sites, site)
+		}
+	}
+	return sites
+}
+
+// hasLampLayout knows lamp-pair by its data directory and its constraint.
+func hasLampLayout(s *status.Status) bool {
+	if !has(s, Lamp, Database) {
+		return false
+	}
+	view := effective.Of(s.Config, s.Now)
+	db, found := view.Resource(Lamp.ID(Database))
+	return found && view.Params(db, nil)["datadir"] == LampDatabaseDir && constraintIDs(s)[Lamp.Placement()]
+}
+
+// hasLampMachines knows it by its node attribute, after the owner has changed one of those.
+func hasLampMachines(s *status.Status) bool {
+	return nodesWith(s, Lamp.Attribute()) != nil && (has(s, Lamp, Database) || isFarm(s, Lamp))
+}
+
+func has(s *status.Status, site Site, r Resource) bool {
+	_, found := s.Resource(site.ID(r))
+	return found
+}
+
+func constraintIDs(s *status.Status) map[string]bool {
+	ids := map[string]bool{}
+	for _, e := range s.Source.Path("configuration", "constraints").Children() {
+		ids[e.ID()] = true
+	}
+	return ids
+}
+
+// Outdated says whether the service is a site of lamp-pair from before the third edition, which is the first to record
+// its number. No package upgrade changes such a site's web server.
+func (v Service) Outdated() bool {
+	if v.Site != Lamp {
+		return false
+	}
+	group, found := v.s.Resource(Lamp.Group())
+	return found && group.Meta[EditionMeta] == "" && hasLampLayout(v.s)
+}
+
+// LacksStandby says whether the template service has been applied on one machine only.
+func (v Service) LacksStandby() bool {
+	return v.Site.Template == ServiceTemplate && len(v.Prepared()) == 1
+}
+
+// CannotShare returns the machines that could take a farm's site over, but are not prepared to share it with the others.
+func (v Service) CannotShare() (nodes []string) {
+	if !isFarm(v.s, v.Site) {
+		return nil
+	}
+	for i := range v.s.Nodes {
+		n := &v.s.Nodes[i]
+		if n.Attributes[string(Lamp.Attribute())] != "" && n.Attributes[string(ShareRole)] == "" {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
