@@ -23,7 +23,7 @@ type Listener struct {
 // Listeners returns those of this machine, by address. It leaves out process 1, whose sockets are for the units that it starts.
 func Listeners() (all []Listener) {
 	sockets := daemon.TCPSockets()
-	for _, pid := range proc.PIDs() {
+	for pid := range proc.All() {
 		for _, name := range proc.EarlySockets(pid) {
 			if addr, ok := sockets[name]; ok && pid != 1 {
 				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: OriginOf(pid)})

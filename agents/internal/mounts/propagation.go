@@ -25,7 +25,7 @@ var namespaceOf proc.Memo[string]
 func otherNamespaces() (all []*Namespace) {
 	own, _ := os.Readlink("/proc/self/ns/mnt")
 	byName := map[string]*Namespace{}
-	for _, pid := range proc.PIDs() {
+	for pid := range proc.All() {
 		name, _ := namespaceOf.Of(pid, func() (string, bool) {
 			name, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid))
 			return name, err == nil

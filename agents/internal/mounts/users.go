@@ -55,7 +55,7 @@ var uses sync.Map
 
 func (s scope) users(ctx context.Context, dir string, known *proc.Memo[string]) (users []User, _ error) {
 	sockets := boundSockets(dir)
-	for _, pid := range proc.PIDs() {
+	for pid := range proc.All() {
 		if ctx.Err() != nil {
 			return users, fmt.Errorf("cannot list the processes that use %s: %w", dir, ctx.Err())
 		}

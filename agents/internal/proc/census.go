@@ -41,8 +41,13 @@ func numbersIn(path string, most int) (numbers []int) {
 // turn strangers down without reading a file: by [Name], [SessionOf], [Resembles] or a [Memo].
 func Select(chosen func(pid int) bool) []Process { return Living(only(PIDs(), chosen)) }
 
-func only(pids []int, chosen func(pid int) bool) []int {
-	return slices.DeleteFunc(pids, func(pid int) bool { return !chosen(pid) })
+func only(pids []int, chosen func(pid int) bool) (found []int) {
+	for pid := range paced(pids) {
+		if chosen(pid) {
+			found = append(found, pid)
+		}
+	}
+	return found
 }
 
 // Living reads those of some processes that are alive.
