@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"systole/agents/netquery"
 )
 
 // Child is the guard process: it reads commands from connections to the socket
@@ -210,8 +211,8 @@ func (k *keeper) expire() {
 	}
 }
 
-// find looks the address up on the device; nil when it is not there.
-func find(a Address) (netlink.Link, *netlink.Addr, error) {
+// find looks the address up on its device alone.
+func find(a Address) (netlink.Link, []netquery.Address, error) {
 	link, err := netlink.LinkByName(a.Device)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		return nil, nil, nil
@@ -219,24 +220,16 @@ func find(a Address) (netlink.Link, *netlink.Addr, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	addrs, err := netlink.AddrList(link, netlink.FAMILY_ALL)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return nil, nil, err
-	}
-	for _, have := range addrs {
-		if ip, ok := netip.AddrFromSlice(have.IP); ok && ip.Unmap() == a.Addr {
-			return link, &have, nil
-		}
-	}
-	return link, nil, nil
+	held, err := netquery.On(link.Attrs().Index, a.Addr)
+	return link, held, err
 }
 
 func removeAddress(a Address) error {
-	link, addr, err := find(a)
-	if err != nil || addr == nil {
+	_, held, err := find(a)
+	if err != nil || len(held) == 0 {
 		return err
 	}
-	if err := netlink.AddrDel(link, addr); err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+	if err := held[0].Delete(); err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return err
 	}
 	return nil
@@ -247,12 +240,23 @@ func removeAddress(a Address) error {
 // address that is not there (net/ipv4/devinet.c, inet_rtm_newaddr, whatever the flags),
 // so whoever removes one must have had it released before.
 func shortenAddress(a Address, seconds int) (there bool, err error) {
-	link, addr, err := find(a)
-	if err != nil || addr == nil {
+	link, held, err := find(a)
+	if err != nil || len(held) == 0 {
 		return false, err
 	}
-	if addr.ValidLft = seconds; addr.PreferedLft > 0 {
+	return true, netlink.AddrReplace(link, withLifetime(held[0], seconds))
+}
+
+func withLifetime(have netquery.Address, seconds int) *netlink.Addr {
+	mask := net.CIDRMask(have.Bits, have.IP.BitLen())
+	addr := netlink.Addr{
+		IPNet: &net.IPNet{IP: have.IP.AsSlice(), Mask: mask}, Flags: have.Flags, Scope: int(have.Scope), ValidLft: seconds,
+	}
+	if have.Peer.IsValid() {
+		addr.Peer = &net.IPNet{IP: have.Peer.AsSlice(), Mask: mask}
+	}
+	if have.Flags&syscall.IFA_F_DEPRECATED == 0 {
 		addr.PreferedLft = seconds
 	}
-	return true, netlink.AddrReplace(link, addr)
+	return &addr
 }

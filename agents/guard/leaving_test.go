@@ -25,14 +25,13 @@ func TestRemovedAddressIsNotBroughtBack(t *testing.T) {
 	found, written := make(chan bool, 10), make(chan bool)
 	k := &keeper{addrs: map[Address]time.Duration{}, remove: removeAddress,
 		shorten: func(a Address, seconds int) (bool, error) { // held up between finding and writing
-			_, addr, err := find(a)
-			if err != nil || addr == nil {
+			_, held, err := find(a)
+			if err != nil || len(held) == 0 {
 				return false, err
 			}
 			found <- true
 			<-written
-			addr.ValidLft, addr.PreferedLft = seconds, seconds
-			return true, netlink.AddrReplace(link, addr)
+			return true, netlink.AddrReplace(link, withLifetime(held[0], seconds))
 		}}
 	commands := make(chan command)
 	go func() {
@@ -61,7 +60,7 @@ func TestRemovedAddressIsNotBroughtBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-tell("until %d", boottime()+time.Second) // so much less is written at once
-	if _, addr, err := find(a); err != nil || addr != nil {
-		t.Errorf("removed, and yet there: %v, %v", addr, err)
+	if _, held, err := find(a); err != nil || len(held) > 0 {
+		t.Errorf("removed, and yet there: %v, %v", held, err)
 	}
 }

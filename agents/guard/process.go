@@ -9,11 +9,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"systole/agents/internal/proc"
 	"systole/agents/process"
 )
 
@@ -236,11 +237,16 @@ func listener(path string) (pid int, err error) {
 		if len(f) <= name || f[name] != path || f[flags] != listens {
 			continue
 		}
-		all, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-		for _, file := range all {
-			if to, err := os.Readlink(file); err == nil && to == "socket:["+f[inode]+"]" {
-				return strconv.Atoi(strings.Split(file, "/")[2])
-			}
+		socket := "socket:[" + f[inode] + "]"
+		isChild := func(pid int) bool {
+			return proc.SessionOf(pid) == pid && slices.Contains(proc.EarlySockets(pid), socket)
+		}
+		found := proc.Select(isChild) // a renewal waits, so the descriptors of all processes are the last resort
+		if len(found) == 0 {
+			found = proc.Holders([]string{socket})
+		}
+		if len(found) > 0 {
+			return found[0].PID, nil
 		}
 	}
 	return 0, nil

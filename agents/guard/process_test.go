@@ -100,7 +100,7 @@ func TestGuardProcessIsReplaced(t *testing.T) {
 		if len(known) != 1 || known[0] != a {
 			t.Errorf("%v: the new one guards %v", s, known)
 		}
-		if _, addr, err := find(a); err != nil || addr == nil {
+		if _, held, err := find(a); err != nil || len(held) == 0 {
 			t.Errorf("%v: the address went with the process: %v", s, err)
 		}
 		for began := time.Now(); alive(old); {

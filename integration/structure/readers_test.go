@@ -82,9 +82,8 @@ func TestFailuresAndMembershipHaveOneReader(t *testing.T) {
 	}
 }
 
-// processListers are the files that may list /proc. The two besides the reader look for the holder of one device or
-// socket.
-var processListers = []string{"agents/internal/proc/census.go", "agents/guard/process.go", "crm/node/watchdog/try.go"}
+// processListers are the files that may list /proc. The one besides the reader looks for a watchdog's holder.
+var processListers = []string{"agents/internal/proc/census.go", "crm/node/watchdog/try.go"}
 
 func TestProcessesHaveOneReader(t *testing.T) {
 	listing := regexp.MustCompile(`^./proc(/?.$|/[[*])`)
