@@ -101,6 +101,17 @@ const busy = 5 * time.Second
 // StallPatience takes the place of Patience for a node that says that its disk stalls. A SAN may need that long to change its path.
 const StallPatience = time.Minute
 
+// Turn is how long a candidate waits, with some others before it: a slot for each of them, and one in which a leader
+// that was only late can still be heard. The first candidate cuts that short if the election, which takes about a slot,
+// would otherwise outlast the leases of healthy nodes.
+func (t Timing) Turn(before int) time.Duration {
+	if before > 0 {
+		return t.Slot * time.Duration(1+before)
+	}
+	leaseLeft := t.NodeLease - t.Beat - t.Heartbeat
+	return min(t.Slot, max(0, leaseLeft-t.Slot))
+}
+
 // CheckWithin is how long a check of a node may take; see [Health.Due].
 func (t Timing) CheckWithin() time.Duration { return t.Patience / 2 }
 

@@ -135,3 +135,15 @@ func TestPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstCandidateLeavesTimeForTheElection(t *testing.T) {
+	for d, want := range map[time.Duration][2]time.Duration{
+		100 * ms: {0, 20 * ms},
+		150 * ms: {5 * ms, 20 * ms},
+		350 * ms: {14 * ms, 28 * ms},
+	} {
+		if got := [2]time.Duration{derive(d).Turn(0), derive(d).Turn(1)}; got != want {
+			t.Errorf("detect-within %v: the candidates wait %v, want %v", d, got, want)
+		}
+	}
+}

@@ -26,9 +26,9 @@ var (
 	errNotReleased = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
 )
 
-// askAgain is the pause before a voter is asked again for a pre-vote, if it was still bound to
-// the old leader.
-const askAgain = 5 * time.Millisecond
+// A voter that was still bound to the old leader is asked again for a pre-vote. The pause begins short, because most
+// promises end together, and doubles up to askAgain.
+const askSoon, askAgain = time.Millisecond, 5 * time.Millisecond
 
 // gate stands between raft and the network. Every message from raft and to raft passes it. The gate checks the message
 // against the promises of crm/lease before raft or the peer sees it, under one lock. So two nodes can never
@@ -372,7 +372,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 		return nil
 	}
 	until := g.clock() + g.timing.Promise
-	for {
+	for pause := askSoon; ; pause = min(2*pause, askAgain) {
 		*r = raft.RequestPreVoteResponse{}
 		var err error
 		if g.mayCampaign() { // this node may still be bound by its own promise
@@ -382,7 +382,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 			r.Granted = g.awaitTurn(q.Term)
 			return nil
 		}
-		if err != nil || r.Term > q.Term || g.clock() > until || !g.sleep(askAgain) {
+		if err != nil || r.Term > q.Term || g.clock() > until || !g.sleep(pause) {
 			return err
 		}
 	}

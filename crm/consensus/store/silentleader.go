@@ -69,12 +69,12 @@ func (s *Store) wakeRaft() {
 	}
 }
 
-// slot is how long this node waits before it becomes a candidate, so that not all voters ask at the same moment: one
-// slot for each voter with a lower raft id, without the lost leader, and one for itself.
+// slot is how long this node waits before it becomes a candidate, so that not all voters ask at the same moment. They
+// take turns by raft id, without the lost leader.
 func (s *Store) slot() time.Duration {
 	lost, _ := s.gate.bound()
 	voters := slices.DeleteFunc(s.voterIDs(), func(id string) bool { return id == lost })
 	slices.Sort(voters)
 	rank := max(0, slices.Index(voters, string(s.id)))
-	return s.cfg.Timing.Slot * time.Duration(1+rank)
+	return s.cfg.Timing.Turn(rank)
 }
