@@ -20,7 +20,8 @@ import (
 
 // Servers says which processes count. All others, such as an administrator's shell, are left alone.
 type Servers struct {
-	Units   []string
+	Units []string
+	// Program is asked about every process of the machine. Without it, only those of the units are read.
 	Program func(name string) bool
 }
 
@@ -82,7 +83,11 @@ func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []
 	var whole []string // the rest of a unit would shut down in good order, and write
 	var found []int
 	members := units.Members(s.Units...)
-	for _, pid := range proc.PIDs() {
+	candidates := slices.Values(members)
+	if s.Program != nil {
+		candidates = proc.All()
+	}
+	for pid := range candidates {
 		if ctx.Err() != nil {
 			return nil
 		}

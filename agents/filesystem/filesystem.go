@@ -24,6 +24,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/internal/retry"
+	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -84,7 +85,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	case p.state != absent:
 		return fmt.Errorf("%s: unmount it", p.why)
 	}
-	if err := c.unfinished(); err != nil {
+	if err := c.unfinished(ctx); err != nil {
 		return err
 	}
 	if err := a.awaitDevice(ctx, c, op); err != nil {
@@ -251,12 +252,14 @@ func (c config) sound(m mounts.Mount) error {
 
 // unfinished finds a mount of the directory that an earlier start could not end: it
 // may still succeed, so nothing may be said of it.
-func (c config) unfinished() error {
-	mounting := func(pid int) bool {
-		name := proc.Name(pid)
-		return name == "mount" || strings.HasPrefix(name, "mount.")
+func (c config) unfinished(ctx context.Context) error {
+	var mounting []int
+	for pid := range process.ScopeOf(ctx).Commands() {
+		if name := proc.Name(pid); name == "mount" || strings.HasPrefix(name, "mount.") {
+			mounting = append(mounting, pid)
+		}
 	}
-	for _, p := range proc.Select(mounting) {
+	for _, p := range proc.Living(mounting) {
 		if strings.HasSuffix(p.Command, " "+c.dir) || strings.Contains(p.Command, " "+c.dir+" ") {
 			return fmt.Errorf("process %d is still trying to mount %s (%s) and cannot be killed", p.PID, c.dir, p.Command)
 		}

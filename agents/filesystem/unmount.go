@@ -21,7 +21,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	if _, err := a.locate(ctx, &c); err != nil { // a start gives mount the real path
 		return err
 	}
-	if err := c.unfinished(); err != nil {
+	if err := c.unfinished(ctx); err != nil {
 		return err
 	}
 	unmounted := false

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"os"
+	"slices"
 	"strings"
 
 	"systole/agents/internal/proc"
@@ -78,6 +80,15 @@ func (s Scope) Rival(pid int) string {
 func (s Scope) Processes() []proc.Process { return proc.Living(s.members()) }
 
 func (s Scope) members() []int { return s.units.Members(s.name) }
+
+// Commands lists the processes among which are all that operations of the resource have left running, also under an
+// earlier daemon. Only the packaged daemon always has the same unit, so any other gets all processes of the machine.
+func (s Scope) Commands() iter.Seq[int] {
+	if s.owner != daemonUnit {
+		return proc.All()
+	}
+	return slices.Values(s.units.Members(s.name, s.owner))
+}
 
 // End ends what is left in the scope, with TERM and then KILL; systemd removes the empty scope. An agent calls it at the end
 // of a stop, and before it restarts a service. Its error is [ErrStuck].

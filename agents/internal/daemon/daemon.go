@@ -44,24 +44,35 @@ func IsNamed(p proc.Process, program string) bool {
 	return p.Name == name[:min(len(name), 15)]
 }
 
-// Running is the living master.
+// Running is the living master. It searches the machine unless the pid file names one.
 func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
-	if p, ok := d.named(); ok && d.Match(p) != Foreign {
+	if p, ok := d.recorded(); ok {
 		return p, true
 	}
+	found := proc.Select(d.masters(ctx))
+	if len(found) == 0 {
+		return proc.Process{}, false
+	}
+	return found[0], true
+}
+
+// recorded is this server's master, if the pid file names it.
+func (d Daemon) recorded() (proc.Process, bool) {
+	p, ok := d.named()
+	return p, ok && d.Match(p) != Foreign
+}
+
+// masters chooses a master of this server without the help of the pid file.
+func (d Daemon) masters(ctx context.Context) func(pid int) bool {
 	least, scope := Exact, process.ScopeOf(ctx)
 	if d.PIDFile == "" {
 		least = SameFile
 	}
 	master := func(p proc.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
-	found := proc.Select(func(pid int) bool {
+	return func(pid int) bool {
 		isMaster := proc.SessionOf(pid) == pid && proc.Resembles(pid, d.Kind) && proc.Is(pid, master)
 		return isMaster && proc.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
-	})
-	if len(found) == 0 {
-		return proc.Process{}, false
 	}
-	return found[0], true
 }
 
 // PID is that of the living master; 0 without one.
@@ -135,23 +146,20 @@ const (
 
 // Stop asks the master with quit to finish what it does, for as long as
 // graceful (not at all when that is 0), then to end, then kills it, and ends
-// what it left behind.
+// what it left behind. Only a server that was not in its scope is searched for afterwards.
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
 	session := proc.ReadPIDFile(d.PIDFile)
-	if master, running := d.Running(ctx); running {
+	master, running := d.Running(ctx)
+	enclosed := running && process.ScopeOf(ctx).Has(master.PID)
+	if running {
 		session = master.PID
-		h, err := proc.Open(master.PID)
-		if err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := end(ctx, master.PID, quit, graceful); err != nil {
 			return err
 		}
-		if err == nil {
-			defer h.Close()
-			ladder := []proc.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
-			if graceful > 0 {
-				ladder = slices.Insert(ladder, 0, proc.Step{Signal: quit, Grace: graceful})
-			}
-			h.End(ctx, ladder...)
-		}
+	}
+	_, recorded := d.recorded()
+	if !recorded && (enclosed || !d.remains(ctx, session)) {
+		return d.clear(ctx, 0) // which ends the scope, and looks for no session
 	}
 	if err := d.clear(ctx, session); err != nil {
 		return err
@@ -163,6 +171,30 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 		return fmt.Errorf("%s (%d) did not exit", d.Name, p.PID)
 	}
 	return nil
+}
+
+// end signals a master until it has exited. The caller finds out whether it has.
+func end(ctx context.Context, master int, quit unix.Signal, graceful time.Duration) error {
+	h, err := proc.Open(master)
+	if errors.Is(err, unix.ESRCH) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	ladder := []proc.Step{{Signal: unix.SIGTERM, Grace: termGrace}, {Signal: unix.SIGKILL, Grace: killGrace}}
+	if graceful > 0 {
+		ladder = slices.Insert(ladder, 0, proc.Step{Signal: quit, Grace: graceful})
+	}
+	h.End(ctx, ladder...)
+	return nil
+}
+
+// remains searches the machine, once, for a master and for the workers of a session.
+func (d Daemon) remains(ctx context.Context, session int) bool {
+	isMaster, isStray := d.masters(ctx), d.strays(ctx, session)
+	return len(proc.Select(func(pid int) bool { return isMaster(pid) || isStray != nil && isStray(pid) })) > 0
 }
 
 // clear ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.

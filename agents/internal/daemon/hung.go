@@ -26,6 +26,10 @@ func (d Daemon) EndIfHung(ctx context.Context, server silence.Server) {
 	if master == 0 {
 		return
 	}
+	if scope := process.ScopeOf(ctx); scope.Has(master) {
+		_ = scope.End(ctx) // the stop reports what is left
+		return
+	}
 	family := proc.Family(master)
 	_ = process.EndAll(ctx, d.Name, func(pid int) bool { // the stop reports what is left
 		isChild := slices.Contains(family, pid) && proc.ParentOf(pid) == master

@@ -119,8 +119,12 @@ const (
 func (d Daemon) await(ctx context.Context, works Check) error {
 	missed := 0
 	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
-		if master, running := d.Running(ctx); running {
-			missed = 0
+		master, running := d.recorded()
+		if !running && (missed >= searchAfter || d.PIDFile == "") {
+			master, running = d.Running(ctx)
+		}
+		if running {
+			missed = min(missed, searchAfter)
 			if err := works(ctx, master); err != nil && !ocferr.Is(err, resources.Degraded) {
 				return fmt.Errorf("%s was started but is not responding: %w", d.Name, err)
 			}

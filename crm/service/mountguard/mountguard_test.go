@@ -132,6 +132,23 @@ func TestOnlyADatabaseBeneathIsKilled(t *testing.T) {
 	}
 }
 
+func TestOnlyAPossibleDatabaseSearchesTheMachine(t *testing.T) {
+	for id, want := range map[resources.AgentID]bool{
+		{Class: resources.ClassOCF, Provider: "systole", Type: "mysql"}:     true,
+		{Class: resources.ClassOCF, Provider: "acme", Type: "wordpress"}:    true,
+		{Class: resources.ClassSystemd, Type: "postgresql@15-main"}:         true,
+		{Class: resources.ClassSystemd, Type: "shop"}:                       true,
+		{Class: resources.ClassSystemd, Type: "nginx"}:                      false,
+		{Class: resources.ClassOCF, Provider: "systole", Type: "apache"}:    false,
+		{Class: resources.ClassOCF, Provider: "systole", Type: "php-fpm"}:   false,
+		{Class: resources.ClassOCF, Provider: "systole", Type: "wordpress"}: false,
+	} {
+		if got := adoptable(id) != nil; got != want {
+			t.Errorf("%v: got %v, want %v", id, got, want)
+		}
+	}
+}
+
 func TestAnUnfinishedLookPreventsTheMount(t *testing.T) {
 	m := &machine{probe: resources.NotRunning}
 	ctx, cancel := context.WithCancel(t.Context())

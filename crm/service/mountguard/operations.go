@@ -13,6 +13,7 @@ import (
 	"systole/crm/control/risk"
 	"systole/crm/view/readiness"
 	"systole/resources"
+	"systole/resources/servers"
 )
 
 // This file has what is done before a mount, and before the start and the stop of a service.
@@ -84,7 +85,10 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 	patience, cancel := share(ctx, 2)
 	defer cancel()
 	g.write(patience, "")
-	before, err := g.look(ctx, dir, dependents...)
+	before, err := filesystem.LookBeneath(ctx, dir, filesystem.Servers{})
+	if before.Mounted {
+		before, err = g.look(ctx, dir, risk.IsDatabase, dependents...)
+	}
 	if err != nil {
 		return fmt.Errorf("%s was not mounted: %w", dir, err)
 	}
@@ -107,7 +111,7 @@ func (g *Guard) beforeMount(ctx context.Context, op resources.Op) error {
 			return fmt.Errorf("%s was not mounted: %w", dir, err)
 		}
 	}
-	after, err := g.look(ctx, dir, dependents...)
+	after, err := g.look(ctx, dir, risk.IsDatabase, dependents...)
 	if err != nil {
 		return fmt.Errorf("%s was not mounted: %w", dir, err)
 	}
@@ -157,7 +161,7 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 		if !g.mountsHere(m) {
 			continue
 		}
-		found, err := g.look(ctx, m.Dir, s)
+		found, err := g.look(ctx, m.Dir, adoptable(s.Probe.Agent), s)
 		if found.Mounted && found.Server() != "" {
 			killed = true
 			err = g.kill(ctx, found, m.Dir, s)
@@ -167,14 +171,30 @@ func (g *Guard) killCovered(ctx context.Context, s readiness.Service) (killed bo
 	return killed, failed
 }
 
-// look finds the processes of the services' units, and of any database, that use the local files beneath a mount point.
-func (g *Guard) look(ctx context.Context, dir string, of ...readiness.Service) (filesystem.Beneath, error) {
-	servers := filesystem.Servers{Program: risk.IsDatabase}
+// programs chooses processes by name. Nil chooses none, and saves the search of the machine.
+type programs = func(name string) bool
+
+// adoptable are the databases that an agent might take for its own: any, unless it is known to run something else.
+func adoptable(agent resources.AgentID) programs {
+	kind := risk.Server(agent).Kind
+	runsOtherServer := kind != "" && kind != servers.Database
+	checksSite := agent.Provider == "systole" && (agent.Type == "website" || agent.Type == "wordpress")
+	if runsOtherServer || checksSite {
+		return nil
+	}
+	return risk.IsDatabase
+}
+
+// look finds the processes of the services' units, and of some programs, that use the files beneath a mount point.
+func (g *Guard) look(
+	ctx context.Context, dir string, also programs, of ...readiness.Service,
+) (filesystem.Beneath, error) {
+	wanted := filesystem.Servers{Program: also}
 	for _, s := range of {
 		units, _ := g.runningUnits(ctx, s) // the operation itself reports a systemd that does not answer
-		servers.Units = append(servers.Units, units...)
+		wanted.Units = append(wanted.Units, units...)
 	}
-	return filesystem.LookBeneath(ctx, dir, servers)
+	return filesystem.LookBeneath(ctx, dir, wanted)
 }
 
 func (g *Guard) kill(ctx context.Context, found filesystem.Beneath, dir string, of ...readiness.Service) error {
