@@ -1,10 +1,16 @@
 package footprint
 
 import (
+	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"os"
+	"os/exec"
 	"slices"
 	"testing"
+
+	"systole/agents/internal/daemon"
 )
 
 func TestListenerBlocks(t *testing.T) {
@@ -24,6 +30,31 @@ func TestListenerBlocks(t *testing.T) {
 		if all[i].Blocks(netip.AddrPortFrom(ip, own.Port())) != want || all[i].Blocks(netip.AddrPortFrom(ip, 1)) {
 			t.Errorf("%s: want %v on the same port, and false on another", host, want)
 		}
+	}
+}
+
+func TestASocketThatChangesHandsIsFoundAgain(t *testing.T) {
+	socket, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sockets := daemon.TCPSockets()
+	maps.DeleteFunc(sockets, func(_ string, addr netip.AddrPort) bool { return addr.String() != socket.Addr().String() })
+	if got := holdersOf(sockets); !slices.Contains(got, os.Getpid()) {
+		t.Fatalf("this process is not among %v", got)
+	}
+	file, err := socket.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	heir := exec.CommandContext(t.Context(), "sleep", "60")
+	heir.ExtraFiles = []*os.File{file}
+	if err := errors.Join(heir.Start(), file.Close(), socket.Close()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { heir.Wait() })
+	if got := holdersOf(sockets); !slices.Equal(got, []int{heir.Process.Pid}) {
+		t.Errorf("got %v, want only %d", got, heir.Process.Pid)
 	}
 }
 

@@ -3,9 +3,11 @@ package footprint
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
@@ -23,15 +25,43 @@ type Listener struct {
 // Listeners returns those of this machine, by address. It leaves out process 1, whose sockets are for the units that it starts.
 func Listeners() (all []Listener) {
 	sockets := daemon.TCPSockets()
-	for pid := range proc.All() {
+	for _, pid := range holdersOf(sockets) {
 		for _, name := range proc.EarlySockets(pid) {
-			if addr, ok := sockets[name]; ok && pid != 1 {
+			if addr, ok := sockets[name]; ok {
 				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: OriginOf(pid)})
 			}
 		}
 	}
 	slices.SortFunc(all, func(a, b Listener) int { return cmp.Or(a.Addr.Compare(b.Addr), strings.Compare(a.Program, b.Program)) })
 	return slices.Compact(all)
+}
+
+// lastHolders are those of the last search.
+var lastHolders atomic.Pointer[[]int]
+
+// holdersOf searches the machine unless the processes that were found last time still have all the sockets.
+func holdersOf(sockets map[string]netip.AddrPort) (pids []int) {
+	if last := lastHolders.Load(); last != nil && holdAll(*last, sockets) {
+		return *last
+	}
+	listens := func(name string) bool { return sockets[name].IsValid() }
+	for pid := range proc.All() {
+		if pid != 1 && slices.ContainsFunc(proc.EarlySockets(pid), listens) {
+			pids = append(pids, pid)
+		}
+	}
+	lastHolders.Store(&pids)
+	return pids
+}
+
+func holdAll(pids []int, sockets map[string]netip.AddrPort) bool {
+	missing := maps.Clone(sockets)
+	for _, pid := range pids {
+		for _, name := range proc.EarlySockets(pid) {
+			delete(missing, name)
+		}
+	}
+	return len(missing) == 0
 }
 
 // Sockets returns the [Listeners], and without a program those of process 1 and of the kernel.
