@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"systole/crm/cli"
-	"systole/crm/cli/shell"
+	"systole/crm/cli/commands"
 	"systole/crm/cli/tools"
 	"systole/crm/cli/tools/ipvsadm"
 )
@@ -16,8 +16,8 @@ const exitUsage = 64
 // smaller systole-tools, which has the same ones.
 var programs = func() map[string]cli.Program {
 	all := maps.Clone(tools.Programs)
-	all["crm"] = shell.Run
-	all["crm_report"] = shell.CrmReport
+	all["crm"] = commands.Run
+	all["crm_report"] = commands.CrmReport
 	all["ipvsadm"] = ipvsadm.Run
 	return all
 }()

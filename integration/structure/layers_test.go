@@ -93,6 +93,7 @@ func TestImportsPointDown(t *testing.T) {
 var groups = []string{
 	"crm/consensus", "crm/control", "crm/view", "crm/service", "crm/node",
 	"crm/cli", "crm/cli/tools", "crm/cli/console", "crm/cli/shell",
+	"crm/cli/lvscmd", "crm/cli/clustercmd", "crm/cli/sitecmd", "crm/cli/template/apply", "crm/cli/commands",
 }
 
 // height returns the place of a package in groups, or -1 for the library.

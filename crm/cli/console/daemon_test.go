@@ -22,8 +22,8 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/cli/commands"
 	"systole/crm/cli/console/account"
-	"systole/crm/cli/shell"
 	"systole/crm/problem"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
@@ -203,7 +203,7 @@ func open(t *testing.T, changes ...string) *page {
 	t.Cleanup(func() { srv.Close() })
 
 	env := func(name string) string { return map[string]string{api.SocketEnv: socket}[name] }
-	s := &Server{Daemon: api.NewClient(socket), Crm: shell.Run, Env: env, Log: quiet}
+	s := &Server{Daemon: api.NewClient(socket), Crm: commands.Run, Env: env, Log: quiet}
 	web := httptest.NewTLSServer(s.Handler())
 	t.Cleanup(web.Close)
 	jar, err := cookiejar.New(nil)

@@ -19,10 +19,10 @@ var additions = [][]string{
 }
 
 // abbreviated returns what a word meant in the latest release in which it was unambiguous; otherwise, all that it could mean today.
-func abbreviated(word string, commands []*command) []*command {
+func abbreviated(word string, commands []*Command) []*Command {
 	released := slices.Clone(commands)
 	for _, added := range additions {
-		released = slices.DeleteFunc(released, func(c *command) bool { return slices.Contains(added, strings.Join(c.path(), " ")) })
+		released = slices.DeleteFunc(released, func(c *Command) bool { return slices.Contains(added, strings.Join(c.path(), " ")) })
 		meant := expansions(word, released)
 		if len(meant) == 1 {
 			return meant
@@ -32,13 +32,13 @@ func abbreviated(word string, commands []*command) []*command {
 }
 
 // expansions are the commands that begin with a word, or else those that have its letters in their order (cfg: configure).
-func expansions(word string, commands []*command) []*command {
-	var begins, within []*command
+func expansions(word string, commands []*Command) []*Command {
+	var begins, within []*Command
 	for _, c := range commands {
-		if strings.HasPrefix(c.name, word) {
+		if strings.HasPrefix(c.Name, word) {
 			begins = append(begins, c)
 		}
-		if len(word) > 1 && word[0] == c.name[0] && subsequence(word, c.name) {
+		if len(word) > 1 && word[0] == c.Name[0] && subsequence(word, c.Name) {
 			within = append(within, c)
 		}
 	}

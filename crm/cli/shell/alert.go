@@ -10,25 +10,25 @@ import (
 )
 
 // alertCommands are those of the level alert.
-func alertCommands() []*command {
-	return []*command{
-		{name: "test", args: "[ID]", short: "Send a test event and report whether it was delivered", max: 1, shows: shows(alertTest, tellOutcomes), complete: theObjects,
-			long: "The event is sent from this node, to the named alert or to all alerts. The exit status is 1 if any delivery fails.", example: "crm alert test people"},
+func alertCommands() []*Command {
+	return []*Command{
+		{Name: "test", Args: "[ID]", Short: "Send a test event and report whether it was delivered", Max: 1, Shows: Shows(alertTest, tellOutcomes), Complete: theObjects,
+			Long: "The event is sent from this node, to the named alert or to all alerts. The exit status is 1 if any delivery fails.", Example: "crm alert test people"},
 	}
 }
 
 // alertTest has the daemon tell everybody, since it has the secrets and the rights.
-func alertTest(ctx context.Context, c *call) ([]alerts.Outcome, error) {
-	if err := c.noDryRun(); err != nil {
+func alertTest(ctx context.Context, c *Call) ([]alerts.Outcome, error) {
+	if err := c.NoDryRun(); err != nil {
 		return nil, err
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
 	id := ""
-	if len(c.args) > 0 {
-		id = c.args[0]
+	if len(c.Args) > 0 {
+		id = c.Args[0]
 	}
 	outcomes, err := alerts.Test(ctx, client, id)
 	if err != nil {
@@ -38,22 +38,22 @@ func alertTest(ctx context.Context, c *call) ([]alerts.Outcome, error) {
 		return nil, exit.Errorf(exit.NoSuch, "no alerts are configured; see crm help configure alert")
 	}
 	if slices.ContainsFunc(outcomes, func(o alerts.Outcome) bool { return o.Error != "" }) {
-		return outcomes, exit.With(exit.Error, errJudged)
+		return outcomes, exit.With(exit.Error, ErrJudged)
 	}
 	return outcomes, nil
 }
 
-func tellOutcomes(c *call, outcomes []alerts.Outcome) error {
+func tellOutcomes(c *Call, outcomes []alerts.Outcome) error {
 	for _, o := range outcomes {
 		to := o.Alert
 		if o.Recipient != o.Alert {
 			to += " to " + o.Recipient
 		}
 		if o.Error == "" {
-			c.io.Printf("%s: delivered by %s\n", to, o.Node)
+			c.IO.Printf("%s: delivered by %s\n", to, o.Node)
 			continue
 		}
-		c.io.Printf("%s: not delivered by %s: %s\n", to, o.Node, o.Error)
+		c.IO.Printf("%s: not delivered by %s: %s\n", to, o.Node, o.Error)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func analyzeFlags(fs *pflag.FlagSet) {
 
 // analyzeFailures runs every loss and failure through the scheduler. It ends with [exit.Unsatisfied] when one of them
 // stops something.
-func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err error) {
+func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err error) {
 	root, now, err := c.decision(ctx)
 	if err != nil {
 		return report, err
@@ -34,13 +34,13 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 		return report, exit.Errorf(exit.Config, "the CIB has no <configuration>, so there is nothing to analyze")
 	}
 	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
-		c.warn("%s", apart)
+		c.Warn("%s", apart)
 	}
 	v := effective.Read(root, now)
 	o := analyze.Options{Targets: soleTargets(v), Devices: fencing.Ways, Voters: c.voters(ctx)}
 	o.Means, _ = fencing.PairMeans(status.Unpack(root, now), v)
-	o.Depth, _ = c.flags.GetInt("depth")
-	o.KeepQuorum, _ = c.flags.GetBool("keep-quorum")
+	o.Depth, _ = c.Flags.GetInt("depth")
+	o.KeepQuorum, _ = c.Flags.GetBool("keep-quorum")
 	study, err := analyze.New(root, now, o)
 	if err != nil {
 		return report, exit.With(exit.Usage, err)
@@ -49,11 +49,11 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 	if err != nil {
 		return report, err
 	}
-	except, _ := c.flags.GetStringSlice("except")
+	except, _ := c.Flags.GetStringSlice("except")
 	report = study.Report(outcomes, except)
-	c.unfenced(root.Child("configuration")) // the scheduler takes a silent node for stopped
+	c.WarnIfUnfenced(root.Child("configuration")) // the scheduler takes a silent node for stopped
 	if report.Stopping > 0 {
-		return report, exit.With(exit.Unsatisfied, errJudged)
+		return report, exit.With(exit.Unsatisfied, ErrJudged)
 	}
 	return report, nil
 }

@@ -20,28 +20,28 @@ import (
 // The answers of commands whose text is that of a Pacemaker-named program.
 
 // board is the state of the cluster.
-func (c *call) board(ctx context.Context) (display.Board, error) {
-	v, err := mon.Look(ctx, c.src, display.Options{})
+func (c *Call) board(ctx context.Context) (display.Board, error) {
+	v, err := mon.Look(ctx, c.Source, display.Options{})
 	if err != nil {
 		return display.Board{}, err
 	}
 	return v.Board(), nil
 }
 
-func statusBoard(ctx context.Context, c *call) (display.Board, error) {
-	if len(c.args) > 0 {
-		return display.Board{}, exit.Errorf(exit.Usage, "JSON output always includes everything; omit %q", c.args[0])
+func statusBoard(ctx context.Context, c *Call) (display.Board, error) {
+	if len(c.Args) > 0 {
+		return display.Board{}, exit.Errorf(exit.Usage, "JSON output always includes everything; omit %q", c.Args[0])
 	}
 	return c.board(ctx)
 }
 
 // resourceStates are the resources named with what is in them, or all.
-func resourceStates(ctx context.Context, c *call) ([]display.ResourceState, error) {
+func resourceStates(ctx context.Context, c *Call) ([]display.ResourceState, error) {
 	b, err := c.board(ctx)
-	if err != nil || len(c.args) == 0 {
+	if err != nil || len(c.Args) == 0 {
 		return b.Resources, err
 	}
-	wanted, err := c.resourcesNamed(ctx, c.args)
+	wanted, err := c.resourcesNamed(ctx, c.Args)
 	if err != nil {
 		return nil, err
 	}
@@ -65,13 +65,13 @@ func resourceStates(ctx context.Context, c *call) ([]display.ResourceState, erro
 }
 
 // nodeStates are the nodes named, or all.
-func nodeStates(ctx context.Context, c *call) ([]display.NodeState, error) {
+func nodeStates(ctx context.Context, c *Call) ([]display.NodeState, error) {
 	b, err := c.board(ctx)
-	if err != nil || len(c.args) == 0 {
+	if err != nil || len(c.Args) == 0 {
 		return b.Nodes, err
 	}
 	var all []display.NodeState
-	for _, name := range c.args {
+	for _, name := range c.Args {
 		i := slices.IndexFunc(b.Nodes, func(n display.NodeState) bool { return n.Name == name })
 		if i < 0 {
 			var known []string
@@ -86,12 +86,12 @@ func nodeStates(ctx context.Context, c *call) ([]display.NodeState, error) {
 }
 
 // resourceOperations are what the nodes remember of a resource's operations.
-func resourceOperations(ctx context.Context, c *call) ([]display.Operation, error) {
-	names := append(slices.Clone(c.args), "", "")
+func resourceOperations(ctx context.Context, c *Call) ([]display.Operation, error) {
+	names := append(slices.Clone(c.Args), "", "")
 	if err := c.known(ctx, names[0], names[1]); err != nil {
 		return nil, err
 	}
-	v, err := mon.Look(ctx, c.src, display.Options{Resource: names[0], Node: names[1]})
+	v, err := mon.Look(ctx, c.Source, display.Options{Resource: names[0], Node: names[1]})
 	if err != nil {
 		return nil, err
 	}
@@ -120,28 +120,28 @@ func findings(found []verify.Finding) ([]finding, error) {
 		all = append(all, finding{f.Severity.String(), f.Object, f.Msg})
 	}
 	if err := verify.Error(found); err != nil {
-		return all, exit.With(exit.Of(err), errJudged)
+		return all, exit.With(exit.Of(err), ErrJudged)
 	}
 	return all, nil
 }
 
-func verifyFindings(ctx context.Context, c *call) ([]finding, error) {
-	if len(c.args) > 0 {
-		c.warn("ignoring %q, because JSON output contains only the findings; crm resource scores -o json prints the scores", c.args[0])
+func verifyFindings(ctx context.Context, c *Call) ([]finding, error) {
+	if len(c.Args) > 0 {
+		c.Warn("ignoring %q, because JSON output contains only the findings; crm resource scores -o json prints the scores", c.Args[0])
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return findings(verify.Check(ctx, base.Root(), c.agents))
+	return findings(verify.Check(ctx, base.Root(), c.Agents))
 }
 
-func editedFindings(ctx context.Context, c *call) ([]finding, error) {
+func editedFindings(ctx context.Context, c *Call) ([]finding, error) {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return findings(verify.Check(ctx, e.root(), c.agents))
+	return findings(verify.Check(ctx, e.root(), c.Agents))
 }
 
 // planned is an action that the cluster would take.
@@ -165,26 +165,26 @@ func plan(root *cib.Element, now time.Time) []planned {
 	return all
 }
 
-func simulateAnswer(ctx context.Context, c *call) ([]planned, error) {
-	if len(c.args) > 0 {
+func simulateAnswer(ctx context.Context, c *Call) ([]planned, error) {
+	if len(c.Args) > 0 {
 		return nil, exit.Errorf(exit.Usage, "JSON output shows only what the cluster would do now; for what-if simulations, use --output-as=xml instead of -o json")
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return plan(base.Root(), c.now()), nil
+	return plan(base.Root(), c.Now()), nil
 }
 
-func editedPlan(ctx context.Context, c *call) ([]planned, error) {
-	if more := missing(c.args, []string{"actions", "nograph"}); len(more) > 0 {
-		c.warn("ignoring %q, because JSON output contains only the actions", more[0])
+func editedPlan(ctx context.Context, c *Call) ([]planned, error) {
+	if more := missing(c.Args, []string{"actions", "nograph"}); len(more) > 0 {
+		c.Warn("ignoring %q, because JSON output contains only the actions", more[0])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return plan(e.root(), c.now()), nil
+	return plan(e.root(), c.Now()), nil
 }
 
 // allocation is the score of a resource on a node at one stage of scheduling.
@@ -197,12 +197,12 @@ type allocation struct {
 	Score string `json:"score"`
 }
 
-func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
-	base, err := c.src.ReadLocal(ctx)
+func scoresAnswer(ctx context.Context, c *Call) ([]allocation, error) {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	result := scheduler.Schedule(base.Root(), c.now(), scheduler.Options{})
+	result := scheduler.Schedule(base.Root(), c.Now(), scheduler.Options{})
 	var all []allocation
 	for _, r := range result.Placement.Scores() {
 		a := allocation{Resource: result.Status.Resources[r.Resource].ID, Stage: string(r.Stage), Score: score.Score(r.Score).String()}
@@ -216,26 +216,26 @@ func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
 
 // attributes are ITEM {set|delete|show} NAME, of which only show has an answer: the value that
 // a Pacemaker-named program prints.
-func attributes(text func(context.Context, *call) error) *showing {
-	return showsBeside(text, func(ctx context.Context, c *call) (namedValue, error) {
-		if c.args[1] != "show" {
+func attributes(text func(context.Context, *Call) error) *Showing {
+	return ShowsBeside(text, func(ctx context.Context, c *Call) (namedValue, error) {
+		if c.Args[1] != "show" {
 			return namedValue{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
 		}
 		value, err := c.captured(ctx, text)
 		if _, after, ok := strings.Cut(value, " value="); ok && strings.HasPrefix(value, "scope=") { // crm_attribute's line
 			value = after
 		}
-		return namedValue{c.args[2], value}, err
+		return namedValue{c.Args[2], value}, err
 	})
 }
 
 // captured is what a command prints, without the line's end.
-func (c *call) captured(ctx context.Context, text func(context.Context, *call) error) (string, error) {
+func (c *Call) captured(ctx context.Context, text func(context.Context, *Call) error) (string, error) {
 	var b strings.Builder
-	stdio, before := *c.io, c.io
+	stdio, before := *c.IO, c.IO
 	stdio.Out, stdio.Terminal = &b, false
-	c.io = &stdio
-	defer func() { c.io = before }()
+	c.IO = &stdio
+	defer func() { c.IO = before }()
 	err := text(ctx, c)
 	return strings.TrimRight(b.String(), "\n"), err
 }
@@ -268,31 +268,31 @@ func (sh *Shell) objects(ctx context.Context, d, base *clitext.Draft, selection 
 }
 
 // configureObjects is configure show.
-func configureObjects(ctx context.Context, c *call) ([]object, error) {
-	if len(c.args) > 0 && strings.HasPrefix(c.args[0], "@") {
-		d, err := c.atVersion(ctx, strings.TrimPrefix(c.args[0], "@"))
+func configureObjects(ctx context.Context, c *Call) ([]object, error) {
+	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "@") {
+		d, err := c.atVersion(ctx, strings.TrimPrefix(c.Args[0], "@"))
 		if err != nil {
 			return nil, err
 		}
-		return c.objects(ctx, d, nil, c.args[1:])
+		return c.objects(ctx, d, nil, c.Args[1:])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.objects(ctx, e.draft, e.from, c.args)
+	return c.objects(ctx, e.draft, e.from, c.Args)
 }
 
 // resourceConstraints are the constraints that name a resource or what it is in.
-func resourceConstraints(ctx context.Context, c *call) ([]object, error) {
-	base, err := c.src.ReadLocal(ctx)
+func resourceConstraints(ctx context.Context, c *Call) ([]object, error) {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := mustExist(base.Root(), c.args[0]); err != nil {
+	if _, err := mustExist(base.Root(), c.Args[0]); err != nil {
 		return nil, err
 	}
-	all, err := c.objects(ctx, clitext.NewDraft(base.Configuration()), nil, []string{"related:" + c.args[0]})
+	all, err := c.objects(ctx, clitext.NewDraft(base.Configuration()), nil, []string{"related:" + c.Args[0]})
 	return slices.DeleteFunc(all, func(o object) bool {
 		return !slices.Contains([]string{"location", "colocation", "order", "rsc_ticket"}, o.Kind)
 	}), err
@@ -306,8 +306,8 @@ type nodeAddress struct {
 }
 
 // ticketAnswer is site ticket show and time.
-func ticketAnswer(ctx context.Context, c *call) (display.TicketState, error) {
-	if c.args[0] != "show" && c.args[0] != "time" {
+func ticketAnswer(ctx context.Context, c *Call) (display.TicketState, error) {
+	if c.Args[0] != "show" && c.Args[0] != "time" {
 		return display.TicketState{}, exit.Errorf(exit.Usage, "only the show and time commands support JSON output; omit -o json")
 	}
 	b, err := c.board(ctx)
@@ -315,9 +315,9 @@ func ticketAnswer(ctx context.Context, c *call) (display.TicketState, error) {
 		return display.TicketState{}, err
 	}
 	for _, t := range b.Tickets {
-		if t.ID == c.args[1] {
+		if t.ID == c.Args[1] {
 			return t, nil
 		}
 	}
-	return display.TicketState{}, exit.Errorf(exit.NoSuch, "there is no ticket %q", c.args[1])
+	return display.TicketState{}, exit.Errorf(exit.NoSuch, "there is no ticket %q", c.Args[1])
 }

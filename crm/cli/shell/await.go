@@ -28,10 +28,10 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 	if err != nil {
 		return err
 	}
-	was, is := status.Unpack(before, sh.now()), status.Unpack(after.Root(), sh.now())
+	was, is := status.Unpack(before, sh.Now()), status.Unpack(after.Root(), sh.Now())
 	for r := range record.RecordsIn(before) {
 		if r.Online && record.RecordOf(after, r.Name).Fenced.At.After(r.Fenced.At) {
-			sh.warn("%s has been fenced; run stonith_admin --history %[1]s to see why", r.Name)
+			sh.Warn("%s has been fenced; run stonith_admin --history %[1]s to see why", r.Name)
 		}
 	}
 	var missed []string
@@ -45,27 +45,27 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 		return exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
 	}
 	for _, id := range idleNewcomers(was, is) {
-		sh.warn("%s", explained(id, "is not running"))
+		sh.Warn("%s", explained(id, "is not running"))
 	}
 	return nil
 }
 
 // awaiting does something that does not pass through [Shell.store], and then carries out -w.
 func (sh *Shell) awaiting(ctx context.Context, do func() error, aims ...aim) error {
-	if err := sh.noDryRun(); err != nil {
+	if err := sh.NoDryRun(); err != nil {
 		return err
 	}
-	if !sh.waits(sh.src) {
+	if !sh.waits(sh.Source) {
 		return do()
 	}
-	before, err := sh.src.Read(ctx)
+	before, err := sh.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
 	if err := do(); err != nil {
 		return err
 	}
-	return sh.await(ctx, sh.src, before.Root(), aims...)
+	return sh.await(ctx, sh.Source, before.Root(), aims...)
 }
 
 // unawaited does the first step of a command without -w, which is for the last.
@@ -75,13 +75,8 @@ func (sh *Shell) unawaited(step func() error) error {
 	return step()
 }
 
-// noDryRun refuses --dry-run for something that cannot be tried on paper.
-func (sh *Shell) noDryRun() error {
-	if sh.set.dryRun {
-		return exit.Errorf(exit.Usage, "the effect of this command cannot be previewed; nothing was done")
-	}
-	return nil
-}
+// Idle waits until the running cluster has nothing more to do.
+func (sh *Shell) Idle(ctx context.Context) error { return idle(ctx, sh.Source) }
 
 // idle waits until the cluster has nothing more to do.
 func idle(ctx context.Context, src *source.Source) error {

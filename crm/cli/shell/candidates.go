@@ -9,18 +9,19 @@ import (
 	"systole/crm/options"
 )
 
-// completer gives candidates for one argument.
-type completer func(ctx context.Context, sh *Shell, before []string) []string
+// Completer gives candidates for the argument that follows before. A command takes [Nodes] or [Resources], or builds
+// one with [Words] and [InTurn].
+type Completer func(ctx context.Context, sh *Shell, before []string) []string
 
-// inTurn completes each argument by its own completer; the last one repeats.
-func inTurn(each ...completer) func(context.Context, *Shell, []string) []string {
+// InTurn completes each argument by its own completer; the last one repeats.
+func InTurn(each ...Completer) Completer {
 	return func(ctx context.Context, sh *Shell, before []string) []string {
 		return each[min(len(before), len(each)-1)](ctx, sh, before)
 	}
 }
 
-// words are fixed candidates.
-func words(list ...string) completer {
+// Words are fixed candidates.
+func Words(list ...string) Completer {
 	return func(context.Context, *Shell, []string) []string { return list }
 }
 
@@ -29,18 +30,20 @@ func (sh *Shell) local(ctx context.Context) *cib.Element {
 	if sh.edit != nil {
 		return sh.edit.root()
 	}
-	base, err := sh.src.ReadLocal(ctx)
+	base, err := sh.Source.ReadLocal(ctx)
 	if err != nil {
 		return cib.New("cib")
 	}
 	return base.Root()
 }
 
-func theResources(ctx context.Context, sh *Shell, _ []string) []string {
+// Resources completes the id of a resource.
+func Resources(ctx context.Context, sh *Shell, _ []string) []string {
 	return resourceIDs(sh.local(ctx))
 }
 
-func theNodes(ctx context.Context, sh *Shell, _ []string) []string { return nodeNames(sh.local(ctx)) }
+// Nodes completes the name of a node.
+func Nodes(ctx context.Context, sh *Shell, _ []string) []string { return nodeNames(sh.local(ctx)) }
 
 func theObjects(ctx context.Context, sh *Shell, _ []string) []string {
 	conf := sh.local(ctx).Child("configuration")
@@ -56,8 +59,8 @@ func theObjects(ctx context.Context, sh *Shell, _ []string) []string {
 
 func theAgents(ctx context.Context, sh *Shell, before []string) []string {
 	var out []string
-	for _, p := range sh.agents.Providers(ctx, "") {
-		types, err := sh.agents.List(ctx, "ocf", p)
+	for _, p := range sh.Agents.Providers(ctx, "") {
+		types, err := sh.Agents.List(ctx, "ocf", p)
 		if err != nil {
 			continue
 		}
@@ -65,7 +68,7 @@ func theAgents(ctx context.Context, sh *Shell, before []string) []string {
 			out = append(out, "ocf:"+p+":"+t)
 		}
 	}
-	if devices, err := sh.agents.List(ctx, "stonith", ""); err == nil {
+	if devices, err := sh.Agents.List(ctx, "stonith", ""); err == nil {
 		for _, d := range devices {
 			out = append(out, "stonith:"+d)
 		}
@@ -74,7 +77,7 @@ func theAgents(ctx context.Context, sh *Shell, before []string) []string {
 }
 
 // completeObject completes the statements of the configuration language.
-func completeObject(keyword string) completer {
+func completeObject(keyword string) Completer {
 	switch keyword {
 	case "primitive", "rsc_template":
 		return completePrimitive
@@ -85,17 +88,17 @@ func completeObject(keyword string) completer {
 	case "op_defaults":
 		return func(context.Context, *Shell, []string) []string { return equals(options.OperationAttributes()) }
 	case "group", "clone", "ms", "tag", "monitor", "rsc_ticket":
-		return inTurn(words(), theResources)
+		return InTurn(Words(), Resources)
 	case "location":
-		return inTurn(words(), theResources, words("inf:", "-inf:", "rule", "role=", "resource-discovery="), theNodes)
+		return InTurn(Words(), Resources, Words("inf:", "-inf:", "rule", "role=", "resource-discovery="), Nodes)
 	case "colocation":
-		return inTurn(words(), words("inf:", "-inf:"), theResources)
+		return InTurn(Words(), Words("inf:", "-inf:"), Resources)
 	case "order":
-		return inTurn(words(), words("Mandatory:", "Optional:", "Serialize:"), theResources)
+		return InTurn(Words(), Words("Mandatory:", "Optional:", "Serialize:"), Resources)
 	case "node":
-		return inTurn(theNodes, words("attributes", "utilization"))
+		return InTurn(Nodes, Words("attributes", "utilization"))
 	}
-	return words()
+	return Words()
 }
 
 // completePrimitive knows where in the statement it is.
@@ -123,11 +126,11 @@ func completePrimitive(ctx context.Context, sh *Shell, before []string) []string
 		}
 		return append(keywords, equals(options.OperationAttributes())...)
 	case "params":
-		id, err := sh.agents.ParseID(ctx, before[1])
+		id, err := sh.Agents.ParseID(ctx, before[1])
 		if err != nil {
 			return keywords
 		}
-		m, err := sh.agents.Metadata(ctx, id)
+		m, err := sh.Agents.Metadata(ctx, id)
 		if err != nil {
 			return keywords
 		}

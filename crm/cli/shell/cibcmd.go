@@ -17,7 +17,7 @@ import (
 
 // shadow is the place of a shadow CIB.
 func (sh *Shell) shadow(name string) source.Place {
-	return source.Place{Kind: source.Shadow, Path: source.ShadowPath(sh.io.Getenv, name), Name: name}
+	return source.Place{Kind: source.Shadow, Path: source.ShadowPath(sh.IO.Getenv, name), Name: name}
 }
 
 // live is the running cluster, whatever the shell works on now; with CIB_file
@@ -27,7 +27,7 @@ func (sh *Shell) live() *source.Source {
 		if name == "CIB_shadow" {
 			return ""
 		}
-		return sh.io.Getenv(name)
+		return sh.IO.Getenv(name)
 	}
 	p := source.Locate(env)
 	switch {
@@ -40,9 +40,9 @@ func (sh *Shell) live() *source.Source {
 }
 
 // cibNew makes a shadow CIB, of the live one or empty, and works on it.
-func cibNew(ctx context.Context, c *call) error {
+func cibNew(ctx context.Context, c *Call) error {
 	force, empty := c.set.force, false
-	for _, a := range c.args[1:] {
+	for _, a := range c.Args[1:] {
 		switch a {
 		case "withstatus":
 		case "force":
@@ -53,9 +53,9 @@ func cibNew(ctx context.Context, c *call) error {
 			return exit.Errorf(exit.Usage, "%q is not an option of cib new; use force or empty", a)
 		}
 	}
-	p := c.shadow(c.args[0])
+	p := c.shadow(c.Args[0])
 	if _, err := os.Stat(p.Path); err == nil && !force {
-		return exit.Errorf(exit.Exists, "the shadow CIB %q already exists; switch to it with \"cib use\", or add \"force\" to replace it", c.args[0])
+		return exit.Errorf(exit.Exists, "the shadow CIB %q already exists; switch to it with \"cib use\", or add \"force\" to replace it", c.Args[0])
 	}
 	doc := cib.Empty()
 	if !empty {
@@ -75,12 +75,12 @@ func cibNew(ctx context.Context, c *call) error {
 	if !empty {
 		c.edit = edit
 	}
-	c.info("%s shadow CIB created", c.args[0])
+	c.Info("%s shadow CIB created", c.Args[0])
 	return nil
 }
 
 // nothingEdited refuses to leave a CIB with changes that are not committed.
-func (c *call) nothingEdited() error {
+func (c *Call) nothingEdited() error {
 	if c.edit != nil && c.edit.changed() {
 		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; before you switch to another CIB, commit them or discard them with \"refresh\"")
 	}
@@ -88,27 +88,27 @@ func (c *call) nothingEdited() error {
 }
 
 // cibUse changes to a shadow CIB, or back to the live one.
-func cibUse(ctx context.Context, c *call) error {
+func cibUse(ctx context.Context, c *Call) error {
 	if err := c.nothingEdited(); err != nil {
 		return err
 	}
-	if len(c.args) == 0 || c.args[0] == "live" {
+	if len(c.Args) == 0 || c.Args[0] == "live" {
 		c.use(c.live().Place())
 		return nil
 	}
-	p := c.shadow(c.args[0])
+	p := c.shadow(c.Args[0])
 	if _, err := os.Stat(p.Path); err != nil {
-		return exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; crm cib list shows the existing ones", c.args[0])
+		return exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; crm cib list shows the existing ones", c.Args[0])
 	}
 	c.use(p)
 	return nil
 }
 
 // named is the shadow CIB an argument names, or the one in use.
-func (c *call) shadowNamed() (source.Place, error) {
-	p := c.src.Place()
-	if len(c.args) > 0 {
-		p = c.shadow(c.args[0])
+func (c *Call) shadowNamed() (source.Place, error) {
+	p := c.Source.Place()
+	if len(c.Args) > 0 {
+		p = c.shadow(c.Args[0])
 	}
 	if p.Kind != source.Shadow {
 		return p, exit.Errorf(exit.Usage, "specify a shadow CIB; crm cib list shows the existing ones")
@@ -120,7 +120,7 @@ func (c *call) shadowNamed() (source.Place, error) {
 }
 
 // cibReset makes a shadow CIB a copy of the live one again.
-func cibReset(ctx context.Context, c *call) error {
+func cibReset(ctx context.Context, c *Call) error {
 	p, err := c.shadowNamed()
 	if err != nil {
 		return err
@@ -137,17 +137,17 @@ func cibReset(ctx context.Context, c *call) error {
 }
 
 // cibCommit makes a shadow CIB's configuration the live one.
-func cibCommit(ctx context.Context, c *call) error {
-	force := len(c.args) == 2
-	if force && c.args[1] != "force" {
-		c.ignore(c.args[1])
+func cibCommit(ctx context.Context, c *Call) error {
+	force := len(c.Args) == 2
+	if force && c.Args[1] != "force" {
+		c.ignore(c.Args[1])
 		force = false
 	}
 	p, err := c.shadowNamed()
 	if err != nil {
 		return err
 	}
-	doc, err := source.At(p, c.io.Getenv).Read(ctx)
+	doc, err := source.At(p, c.IO.Getenv).Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -159,33 +159,33 @@ func cibCommit(ctx context.Context, c *call) error {
 		leeway: leeway{force: force || c.set.force, brought: true},
 	})
 	if after != nil && !c.set.dryRun {
-		c.info("committed '%s' shadow CIB to the cluster", p.Name)
+		c.Info("committed '%s' shadow CIB to the cluster", p.Name)
 	}
 	return err
 }
 
-func cibDelete(ctx context.Context, c *call) error {
+func cibDelete(ctx context.Context, c *Call) error {
 	p, err := c.shadowNamed()
 	if err != nil {
 		return err
 	}
-	if p == c.src.Place() && len(c.args) > 0 {
+	if p == c.Source.Place() && len(c.Args) > 0 {
 		return exit.Errorf(exit.Unsafe, "the shadow CIB %q is in use; first switch to another CIB with \"cib use\"", p.Name)
 	}
 	if err := os.Remove(p.Path); err != nil {
 		return source.Coded(err)
 	}
-	c.info("%s shadow CIB deleted", p.Name)
+	c.Info("%s shadow CIB deleted", p.Name)
 	return nil
 }
 
 // cibDiff prints what a shadow CIB has changed against the live one.
-func cibDiff(ctx context.Context, c *call) ([]difference, error) {
+func cibDiff(ctx context.Context, c *Call) ([]difference, error) {
 	p, err := c.shadowNamed()
 	if err != nil {
 		return nil, err
 	}
-	doc, err := source.At(p, c.io.Getenv).Read(ctx)
+	doc, err := source.At(p, c.IO.Getenv).Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -196,8 +196,8 @@ func cibDiff(ctx context.Context, c *call) ([]difference, error) {
 	return c.differences(ctx, clitext.NewDraft(now.Configuration()), clitext.NewDraft(doc.Configuration()))
 }
 
-func cibList(ctx context.Context, c *call) (names []string, err error) {
-	entries, err := os.ReadDir(source.ShadowDir(c.io.Getenv))
+func cibList(ctx context.Context, c *Call) (names []string, err error) {
+	entries, err := os.ReadDir(source.ShadowDir(c.IO.Getenv))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, source.Coded(err)
 	}
@@ -210,20 +210,20 @@ func cibList(ctx context.Context, c *call) (names []string, err error) {
 }
 
 // cibImport makes a shadow CIB of a file, packed or not, such as a saved scheduler input.
-func cibImport(ctx context.Context, c *call) error {
+func cibImport(ctx context.Context, c *Call) error {
 	if err := c.nothingEdited(); err != nil {
 		return err
 	}
-	doc, err := source.ReadFile(c.args[0])
+	doc, err := source.ReadFile(c.Args[0])
 	if err != nil {
 		return err
 	}
 	if _, err := cib.ParseCIB(doc); err != nil {
-		return exit.With(exit.DataErr, named(c.args[0], err))
+		return exit.With(exit.DataErr, InInput(c.Args[0], err))
 	}
-	name := strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(filepath.Base(c.args[0]), ".bz2"), ".gz"), ".xml")
-	if len(c.args) > 1 {
-		name = c.args[1]
+	name := strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(filepath.Base(c.Args[0]), ".bz2"), ".gz"), ".xml")
+	if len(c.Args) > 1 {
+		name = c.Args[1]
 	}
 	p := c.shadow(name)
 	if err := os.MkdirAll(filepath.Dir(p.Path), 0o750); err != nil {
@@ -233,22 +233,22 @@ func cibImport(ctx context.Context, c *call) error {
 		return err
 	}
 	c.use(p)
-	c.info("%s shadow CIB created from %s", name, c.args[0])
+	c.Info("%s shadow CIB created from %s", name, c.Args[0])
 	return nil
 }
 
 // cibStatus prints the status section as the shell sees it.
-func cibStatus(ctx context.Context, c *call) error {
-	if len(c.args) > 0 && c.args[0] != "show" {
+func cibStatus(ctx context.Context, c *Call) error {
+	if len(c.Args) > 0 && c.Args[0] != "show" {
 		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", plain(tryFailures))
 	}
-	if len(c.args) > 1 {
-		c.ignore(c.args[1])
+	if len(c.Args) > 1 {
+		c.ignore(c.Args[1])
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	c.io.Println(cmp.Or(base.Status(), cib.New("status")))
+	c.IO.Println(cmp.Or(base.Status(), cib.New("status")))
 	return nil
 }

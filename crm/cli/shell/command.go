@@ -11,69 +11,53 @@ import (
 	"systole/crm/exit"
 )
 
-// command is one word of the tree: a level with commands below it, or something to do.
-type command struct {
-	name    string
-	aliases []string
-	args    string // after the name, in the usage line
-	short   string // one line, no full stop
-	long    string
-	example string
-	// internal says that only programs call it, so help, completion and the manual do not list it.
-	internal bool
+// Command is one word of the tree: a level with commands below it, or something to do. A package of commands fills in
+// the exported fields, sets one of Run, Shows and Sub, and hands the result to [Tree]. Help, completion and the manual
+// come from the same fields.
+type Command struct {
+	Name    string
+	Aliases []string
+	Args    string // after the name, in the usage line
+	Short   string // one line, no full stop
+	Long    string
+	Example string
+	// Internal says that only programs call it, so help, completion and the manual do not list it.
+	Internal bool
 
-	min, max int // how many arguments; max -1 is any number
-	// raw arguments may begin with a dash (-inf:): only --help, --dry-run and a last -o json are options.
-	raw bool
-	// changes says that the command changes something and takes --dry-run.
-	changes bool
-	// harmless says that it changes nothing outside the session under crm --dry-run. The same is taken for granted of
-	// commands that have changes or shows; all others are refused then.
-	harmless bool
-	flags    func(*pflag.FlagSet)
-	run      func(ctx context.Context, c *call) error
-	// shows takes the place of run in a command that shows something: it has -o json.
-	shows *showing
-	// complete gives candidates for argument n (from 0), with those before it.
-	complete func(ctx context.Context, sh *Shell, before []string) []string
+	Min, Max int // how many arguments; Max -1 is any number
+	// Raw arguments may begin with a dash (-inf:): only --help, --dry-run and a last -o json are options.
+	Raw bool
+	// Changes says that the command changes something and takes --dry-run. It must heed [Shell.DryRun].
+	Changes bool
+	// Harmless says that it changes nothing outside the session under crm --dry-run. The same is taken for granted of
+	// commands that have Changes or Shows; all others are refused then.
+	Harmless bool
+	Flags    func(*pflag.FlagSet)
+	// Run returns an error with an [exit.Code]. The shell prints it, and ends with that status.
+	Run func(ctx context.Context, c *Call) error
+	// Shows takes the place of Run in a command that shows something: it has -o json.
+	Shows    *Showing
+	Complete Completer
 
-	sub    []*command
-	parent *command
+	Sub    []*Command
+	parent *Command
 }
 
-// call is one use of a command.
-type call struct {
-	*Shell
-	name  string // the command with its level
-	usage string
-	args  []string
-	flags *pflag.FlagSet
-	stmt  clitext.Statement // as typed, with the words' places
-}
-
-// stray is the error for a word that the command does not take.
-func (c *call) stray(word string) error {
-	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.usage)
-}
-
-// ignore warns of such a word where the command does no harm without it.
-func (sh *Shell) ignore(word string) { sh.warn("ignoring unexpected argument %q", word) }
-
-func (c *command) isLevel() bool { return c.sub != nil }
+func (c *Command) isLevel() bool { return c.Sub != nil }
 
 // path are the names from the root down, without the root.
-func (c *command) path() []string {
+func (c *Command) path() []string {
 	if c.parent == nil {
 		return nil
 	}
-	return append(c.parent.path(), c.name)
+	return append(c.parent.path(), c.Name)
 }
 
 // child finds a command below by name, alias or abbreviation.
-func (c *command) child(word string) (*command, error) {
-	commands := slices.DeleteFunc(slices.Clone(c.sub), func(s *command) bool { return strings.Contains(s.name, " ") }) // see pair
+func (c *Command) child(word string) (*Command, error) {
+	commands := slices.DeleteFunc(slices.Clone(c.Sub), func(s *Command) bool { return strings.Contains(s.Name, " ") }) // see pair
 	for _, s := range commands {
-		if s.name == word || slices.Contains(s.aliases, word) {
+		if s.Name == word || slices.Contains(s.Aliases, word) {
 			return s, nil
 		}
 	}
@@ -91,27 +75,27 @@ func (c *command) child(word string) (*command, error) {
 }
 
 // pair finds a command whose name are the first two words: one that stands behind another command.
-func (c *command) pair(words []string) *command {
-	for _, s := range c.sub {
-		if len(words) > 1 && s.name == words[0]+" "+words[1] {
+func (c *Command) pair(words []string) *Command {
+	for _, s := range c.Sub {
+		if len(words) > 1 && s.Name == words[0]+" "+words[1] {
 			return s
 		}
 	}
 	return nil
 }
 
-func names(cs []*command) string {
+func names(cs []*Command) string {
 	var out []string
 	for _, c := range cs {
-		out = append(out, c.name)
+		out = append(out, c.Name)
 	}
 	return strings.Join(out, ", ")
 }
 
-func (c *command) names() []string {
+func (c *Command) names() []string {
 	var out []string
 	for _, s := range c.public() {
-		out = append(append(out, s.name), s.aliases...)
+		out = append(append(out, s.Name), s.Aliases...)
 	}
 	return out
 }
@@ -128,27 +112,27 @@ func subsequence(word, name string) bool {
 }
 
 // usage is the line that shows how to call the command.
-func (c *command) usage() string {
-	return strings.TrimSpace("crm " + strings.Join(c.path(), " ") + " " + c.args)
+func (c *Command) usage() string {
+	return strings.TrimSpace("crm " + strings.Join(c.path(), " ") + " " + c.Args)
 }
 
 // parse takes options out of the arguments and checks their number.
-func (c *command) parse(sh *Shell, s clitext.Statement, args []string) (*call, error) {
-	fs := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
+func (c *Command) parse(sh *Shell, s clitext.Statement, args []string) (*Call, error) {
+	fs := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	fs.Usage = func() {}
 	dry := false
-	if c.changes {
+	if c.Changes {
 		fs.BoolVar(&dry, "dry-run", false, "show what the cluster would do, without committing anything")
 	}
-	if c.flags != nil {
-		c.flags(fs)
+	if c.Flags != nil {
+		c.Flags(fs)
 	}
-	if c.shows != nil {
+	if c.Shows != nil {
 		outputFlag(fs)
 	}
-	if c.raw {
+	if c.Raw {
 		args, dry = takeDryRun(args)
-		if c.shows != nil {
+		if c.Shows != nil {
 			var format string
 			args, format = takeOutput(args)
 			fs.Set("output", format)
@@ -159,18 +143,18 @@ func (c *command) parse(sh *Shell, s clitext.Statement, args []string) (*call, e
 		}
 		args = fs.Args()
 	}
-	call := &call{Shell: sh, name: strings.Join(c.path(), " "), usage: c.usage(), args: args, flags: fs, stmt: s}
+	call := &Call{Shell: sh, name: strings.Join(c.path(), " "), Usage: c.usage(), Args: args, Flags: fs, stmt: s}
 	switch {
-	case len(args) < c.min:
+	case len(args) < c.Min:
 		return nil, exit.Errorf(exit.Usage, "an argument is missing; usage: %s", c.usage())
-	case c.max >= 0 && len(args) > c.max:
-		return nil, cmp.Or(c.instead(args[0]), call.stray(args[c.max]))
+	case c.Max >= 0 && len(args) > c.Max:
+		return nil, cmp.Or(c.instead(args[0]), call.Stray(args[c.Max]))
 	}
 	if dry {
 		sh.set.dryRun = true
 	}
-	if !c.changes && !c.harmless && c.shows == nil {
-		return call, sh.noDryRun()
+	if !c.Changes && !c.Harmless && c.Shows == nil {
+		return call, sh.NoDryRun()
 	}
 	return call, nil
 }
@@ -185,11 +169,11 @@ func takeDryRun(args []string) (rest []string, dry bool) {
 }
 
 // link sets the parents of a tree.
-func (c *command) link() *command {
-	for _, s := range c.sub {
+func (c *Command) link() *Command {
+	for _, s := range c.Sub {
 		s.parent = c
-		if s.shows != nil {
-			s.run = s.shows.run
+		if s.Shows != nil {
+			s.Run = s.Shows.run
 		}
 		s.link()
 	}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/importer/oldcib"
@@ -23,26 +23,25 @@ import (
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/resources"
-	"systole/resources/plaintext"
 )
 
 // objectCommand is one statement of the configuration language as a command.
-func objectCommand(name, args, short, example string, aliases ...string) *command {
-	return &command{
-		name: name, aliases: aliases, args: args, short: short, example: example,
-		min: 1, max: -1, raw: true, changes: true, run: define, complete: completeObject(name),
+func objectCommand(name, args, short, example string, aliases ...string) *Command {
+	return &Command{
+		Name: name, Aliases: aliases, Args: args, Short: short, Example: example,
+		Min: 1, Max: -1, Raw: true, Changes: true, Run: define, Complete: completeObject(name),
 	}
 }
 
 // define carries out a statement that defines an object.
-func define(ctx context.Context, c *call) error {
+func define(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
 	s := c.stmt
 	if slices.Contains(s.Args(), "--dry-run") {
-		s = clitext.FromArgs(append([]string{s.Keyword()}, c.args...))
+		s = clitext.FromArgs(append([]string{s.Keyword()}, c.Args...))
 	}
 	for _, a := range s.Args() {
 		if name, empty := strings.CutSuffix(a, "="); empty && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
@@ -56,46 +55,46 @@ func define(ctx context.Context, c *call) error {
 }
 
 // configureShow prints objects.
-func configureShow(ctx context.Context, c *call) error {
-	if len(c.args) > 0 && strings.HasPrefix(c.args[0], "@") {
-		return showVersion(ctx, c, strings.TrimPrefix(c.args[0], "@"), c.args[1:])
+func configureShow(ctx context.Context, c *Call) error {
+	if len(c.Args) > 0 && strings.HasPrefix(c.Args[0], "@") {
+		return showVersion(ctx, c, strings.TrimPrefix(c.Args[0], "@"), c.Args[1:])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	text, err := e.draft.Show(c.args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Secrets: c.secrets(ctx, e.draft)})
+	text, err := e.draft.Show(c.Args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Secrets: c.secrets(ctx, e.draft)})
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
-	c.io.Printf("%s", text)
+	c.IO.Printf("%s", text)
 	return nil
 }
 
 // configureSave writes objects to a file, in the CIB's own order.
-func configureSave(ctx context.Context, c *call) error {
+func configureSave(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	selection, file := c.args[:len(c.args)-1], c.args[len(c.args)-1]
+	selection, file := c.Args[:len(c.Args)-1], c.Args[len(c.Args)-1]
 	text, err := e.draft.Show(selection, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: true})
 	switch {
 	case err != nil:
 		return exit.With(exit.NoSuch, err)
 	case file == "-":
-		c.io.Printf("%s", text)
+		c.IO.Printf("%s", text)
 		return nil
 	}
-	if err := c.noDryRun(); err != nil {
+	if err := c.NoDryRun(); err != nil {
 		return err
 	}
 	return source.WriteFile(file, []byte(text))
 }
 
 // configureLoad reads objects from a file.
-func configureLoad(ctx context.Context, c *call) error {
-	args, asXML := c.args, false
+func configureLoad(ctx context.Context, c *Call) error {
+	args, asXML := c.Args, false
 	if args[0] == "xml" {
 		args, asXML = args[1:], true
 	}
@@ -109,23 +108,23 @@ func configureLoad(ctx context.Context, c *call) error {
 	if !ok {
 		return exit.Errorf(exit.Usage, "%q is not a load method; use update, replace or push", args[0])
 	}
-	doc, err := readInput(c, args[1])
+	doc, err := c.ReadInput(args[1])
 	if err != nil {
 		return err
 	}
 	if len(bytes.TrimSpace(doc)) == 0 || mode != clitext.LoadUpdate && clitext.Blank(string(doc)) {
-		return exit.With(exit.DataErr, named(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
+		return exit.With(exit.DataErr, InInput(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
 	if asXML || strings.HasPrefix(strings.TrimSpace(string(doc)), "<") {
-		return exit.With(exit.DataErr, named(args[1], c.loadXML(e, doc, mode)))
+		return exit.With(exit.DataErr, InInput(args[1], c.loadXML(e, doc, mode)))
 	}
 	before := e.root()
 	if err := e.draft.Load(string(doc), mode); err != nil {
-		return exit.With(exit.DataErr, named(args[1], err))
+		return exit.With(exit.DataErr, InInput(args[1], err))
 	}
 	if mode == clitext.LoadUpdate && modest(string(doc)) {
 		c.keep(e, before)
@@ -146,7 +145,7 @@ func (sh *Shell) loadXML(e *editing, doc []byte, mode clitext.LoadMode) error {
 	if err != nil {
 		return err
 	}
-	runs, fences := inUse(e.root())
+	runs, fences := verify.InUse(e.root())
 	addsToSite := mode == clitext.LoadUpdate && (runs || fences)
 	if err := e.draft.LoadXML(root, mode); err != nil {
 		return err
@@ -155,9 +154,9 @@ func (sh *Shell) loadXML(e *editing, doc []byte, mode clitext.LoadMode) error {
 	sh.translate(e, oldcib.Programs)
 	if oldcib.FromHeartbeat(old) && !addsToSite {
 		sh.translate(e, oldcib.Takeover)
-		sh.info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
-		for _, line := range outlook.Of(e.draft.Configuration(), nil, sh.now()) {
-			sh.info("%s", line)
+		sh.Info(`ha.cf was not read; to keep its deadtime and ping nodes, use "crm import cib" instead`)
+		for _, line := range outlook.Of(e.draft.Configuration(), nil, sh.Now()) {
+			sh.Info("%s", line)
 		}
 	}
 	sh.takeOver(e, root)
@@ -166,7 +165,7 @@ func (sh *Shell) loadXML(e *editing, doc []byte, mode clitext.LoadMode) error {
 
 // translate applies one step of an import to the draft, and tells what it did.
 func (sh *Shell) translate(e *editing, step func(*cib.Element, time.Time) (*cib.Element, cib.Notes)) {
-	conf, notes := step(e.draft.Configuration(), sh.now())
+	conf, notes := step(e.draft.Configuration(), sh.Now())
 	if conf != e.draft.Configuration() {
 		e.draft.Replace(conf)
 	}
@@ -175,54 +174,31 @@ func (sh *Shell) translate(e *editing, step func(*cib.Element, time.Time) (*cib.
 
 // takeOver fits what was loaded to a running cluster, in case it comes from another cluster manager. doc is nil for a text.
 func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
-	if !sh.src.Live() {
+	if !sh.Source.Live() {
 		return
 	}
 	if conf := change.WithoutOldManager(e.root()).Child("configuration"); conf != e.draft.Configuration() {
 		e.draft.Replace(conf)
 	}
-	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.now()) {
+	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.Now()) {
 		e.predecessor = doc
-		sh.info("the old cluster is in maintenance mode, so its transient node attributes are imported too")
+		sh.Info("the old cluster is in maintenance mode, so its transient node attributes are imported too")
 	}
-}
-
-// named puts the file before an error; nil stays nil.
-func named(file string, err error) error {
-	if err == nil {
-		return nil
-	}
-	if file == "-" {
-		file = "standard input"
-	}
-	lines := strings.Split(plaintext.Abridged(err).Error(), "\n")
-	for i, l := range lines {
-		lines[i] = file + ": " + l
-	}
-	return fmt.Errorf("%s", strings.Join(lines, "\n"))
-}
-
-func readInput(c *call, file string) ([]byte, error) {
-	if file == "-" {
-		doc, err := source.ReadAll(c.io.In)
-		return doc, err
-	}
-	return source.ReadFile(file)
 }
 
 // configureDelete deletes objects. One that is not there may be a typing error, or deleted by an earlier run of a script: force says which.
-func configureDelete(ctx context.Context, c *call) error {
+func configureDelete(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	force, _ := c.flags.GetBool("force")
+	force, _ := c.Flags.GetBool("force")
 	var ids []string
-	for _, word := range c.args {
+	for _, word := range c.Args {
 		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
 		switch {
 		case len(fit) == 0 && !e.draft.Has(word) && (force || c.set.force):
-			c.info("there is no object %q, so there is nothing to delete", word)
+			c.Info("there is no object %q, so there is nothing to delete", word)
 		case !clitext.IsPattern(word) || len(fit) == 0:
 			ids = append(ids, word)
 		case len(fit) > 1:
@@ -240,7 +216,7 @@ func configureDelete(ctx context.Context, c *call) error {
 		e.doomed = append(e.doomed, missing(before, resourceIDs(e.root()))...)
 	}
 	for _, n := range notes {
-		c.info("%s", n)
+		c.Info("%s", n)
 	}
 	return nil
 }
@@ -249,34 +225,34 @@ func forceFlag(fs *pflag.FlagSet) {
 	fs.Bool("force", false, "delete resources even if they are running, and ignore IDs that do not exist")
 }
 
-func configureRename(ctx context.Context, c *call) error {
+func configureRename(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	if old, now := c.args[0], c.args[1]; c.set.force && !e.draft.Has(old) && e.draft.Has(now) {
-		c.info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
+	if old, now := c.Args[0], c.Args[1]; c.set.force && !e.draft.Has(old) && e.draft.Has(now) {
+		c.Info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
 		return nil
 	}
-	if err := e.draft.Rename(c.args[0], c.args[1]); err != nil {
+	if err := e.draft.Rename(c.Args[0], c.Args[1]); err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
 	return nil
 }
 
-func configureVerify(ctx context.Context, c *call) error {
+func configureVerify(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	found := verify.Check(ctx, e.root(), c.agents)
-	c.warnings(found)
+	found := verify.Check(ctx, e.root(), c.Agents)
+	c.WarnOfFindings(found)
 	return verify.Error(found)
 }
 
-func configureCommit(ctx context.Context, c *call) error {
+func configureCommit(ctx context.Context, c *Call) error {
 	force := c.set.force
-	for _, a := range c.args {
+	for _, a := range c.Args {
 		switch a {
 		case "force":
 			force = true
@@ -288,21 +264,21 @@ func configureCommit(ctx context.Context, c *call) error {
 	return c.commit(ctx, force)
 }
 
-func configureRefresh(ctx context.Context, c *call) error {
+func configureRefresh(ctx context.Context, c *Call) error {
 	c.edit = nil
 	_, err := c.editing(ctx)
 	return err
 }
 
-func configureErase(ctx context.Context, c *call) error {
-	if len(c.args) == 1 && c.args[0] != "nodes" {
+func configureErase(ctx context.Context, c *Call) error {
+	if len(c.Args) == 1 && c.Args[0] != "nodes" {
 		return exit.Errorf(exit.Usage, "the only argument that erase accepts is \"nodes\"")
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	if len(c.args) == 1 {
+	if len(c.Args) == 1 {
 		e.draft.EraseNodes()
 	} else {
 		e.draft.Erase()
@@ -310,26 +286,26 @@ func configureErase(ctx context.Context, c *call) error {
 	return nil
 }
 
-func configureSet(ctx context.Context, c *call) error {
+func configureSet(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	if c.args[1] == "" {
-		return exit.Errorf(exit.Usage, "specify the new value of %s", c.args[0])
+	if c.Args[1] == "" {
+		return exit.Errorf(exit.Usage, "specify the new value of %s", c.Args[0])
 	}
-	if err := e.draft.Set(c.args[0], c.args[1]); err != nil {
+	if err := e.draft.Set(c.Args[0], c.Args[1]); err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
 	return nil
 }
 
-func configureModgroup(ctx context.Context, c *call) error {
+func configureModgroup(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	a := c.args
+	a := c.Args
 	switch {
 	case a[1] == "add" && len(a) == 3:
 		err = e.draft.AddToGroup(a[0], a[2], "", "")
@@ -347,46 +323,46 @@ func configureModgroup(ctx context.Context, c *call) error {
 }
 
 // configureUpgrade brings the vocabulary of the CIB to the newest.
-func configureUpgrade(ctx context.Context, c *call) error {
-	if len(c.args) > 0 && c.args[0] != "force" {
-		c.ignore(c.args[0])
+func configureUpgrade(ctx context.Context, c *Call) error {
+	if len(c.Args) > 0 && c.Args[0] != "force" {
+		c.ignore(c.Args[0])
 	}
-	before, after, notes, err := c.src.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.set.dryRun})
+	before, after, notes, err := c.Source.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.set.dryRun})
 	if err != nil {
 		return err
 	}
 	c.upgraded(notes)
 	c.edit = nil
 	if c.set.dryRun {
-		return preview.Write(c.io.Out, before.Root(), after.Root(), c.now())
+		return preview.Write(c.IO.Out, before.Root(), after.Root(), c.Now())
 	}
-	return c.await(ctx, c.src, before.Root())
+	return c.await(ctx, c.Source, before.Root())
 }
 
 // upgraded tells what an upgrade did, and warns of what it could not keep.
 func (sh *Shell) upgraded(notes cib.Notes) {
 	for _, n := range notes.Changed {
-		sh.info("%s", n)
+		sh.Info("%s", n)
 	}
 	for _, n := range notes.Lost {
-		sh.warn("%s", n)
+		sh.Warn("%s", n)
 	}
 }
 
-func configureSchema(ctx context.Context, c *call) error {
+func configureSchema(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	if len(c.args) == 0 {
-		c.io.Println(e.base.Root().Get("validate-with"))
+	if len(c.Args) == 0 {
+		c.IO.Println(e.base.Root().Get("validate-with"))
 		return nil
 	}
-	if !strings.HasPrefix(c.args[0], "pacemaker-") && c.args[0] != "none" {
-		return exit.Errorf(exit.Usage, "%q is not a known schema; the current one is %s", c.args[0], cib.CurrentSchema)
+	if !strings.HasPrefix(c.Args[0], "pacemaker-") && c.Args[0] != "none" {
+		return exit.Errorf(exit.Usage, "%q is not a known schema; the current one is %s", c.Args[0], cib.CurrentSchema)
 	}
 	return c.update(ctx, "configure schema", func(root *cib.Element) (*cib.Element, error) {
-		return root.With("validate-with", c.args[0]), nil
+		return root.With("validate-with", c.Args[0]), nil
 	})
 }
 
@@ -408,17 +384,17 @@ type property struct {
 }
 
 // configureGetProperty is one property, or all that there are.
-func configureGetProperty(ctx context.Context, c *call) ([]property, error) {
+func configureGetProperty(ctx context.Context, c *Call) ([]property, error) {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	names := c.args
+	names := c.Args
 	if len(names) == 0 {
 		names = options.Properties()
 	}
-	truth, _ := c.flags.GetBool("true")
-	have := options.Read(e.draft.Configuration(), c.now())
+	truth, _ := c.Flags.GetBool("true")
+	have := options.Read(e.draft.Configuration(), c.Now())
 	var all []property
 	for _, name := range names {
 		p, known := options.Property(name)
@@ -440,26 +416,26 @@ func configureGetProperty(ctx context.Context, c *call) ([]property, error) {
 }
 
 // tellProperty needs no cluster for the names.
-func tellProperty(ctx context.Context, c *call) error {
-	if len(c.args) == 0 {
+func tellProperty(ctx context.Context, c *Call) error {
+	if len(c.Args) == 0 {
 		return printedLines(c, options.Properties())
 	}
 	all, err := configureGetProperty(ctx, c)
 	for _, p := range all {
-		c.io.Println(p.Value)
+		c.IO.Println(p.Value)
 	}
 	return err
 }
 
 // configureTimeouts sets the time-outs the agents advise.
-func configureTimeouts(ctx context.Context, c *call) error {
+func configureTimeouts(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	for _, id := range c.args {
+	for _, id := range c.Args {
 		prim := cib.FindID(e.draft.Configuration(), id)
-		v := effective.Read(cib.New("cib").Append(e.draft.Configuration()), c.now())
+		v := effective.Read(cib.New("cib").Append(e.draft.Configuration()), c.Now())
 		r, ok := v.Resource(id)
 		if !ok || prim == nil || prim.Name() != "primitive" {
 			return exit.Errorf(exit.NoSuch, "there is no primitive %q", id)
@@ -467,16 +443,16 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		if err := clitext.OwnsOperations(prim); err != nil {
 			return exit.With(exit.Usage, err)
 		}
-		agent, err := c.agents.ParseID(ctx, r.Agent().String())
+		agent, err := c.Agents.ParseID(ctx, r.Agent().String())
 		if err != nil {
 			return err
 		}
-		m, err := c.agents.Metadata(ctx, agent)
+		m, err := c.Agents.Metadata(ctx, agent)
 		if err != nil {
 			return err
 		}
 		ops := slices.Collect(prim.Child("operations").Each("op"))
-		short := verify.ShortOfTime(e.draft.Configuration(), id, m, c.now())
+		short := verify.ShortOfTime(e.draft.Configuration(), id, m, c.Now())
 		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration(), short)...)
 		for i, op := range ops {
 			if t := verify.Advised(m, op.Get("name"), op.Get("role"), v.Values(op, "instance_attributes")["OCF_CHECK_LEVEL"]); t != "" {

@@ -23,15 +23,15 @@ import (
 )
 
 // consoleCommands are those of the level console: accounts of the web console.
-func consoleCommands() []*command {
-	return []*command{
-		{name: "accounts", short: "List the web console accounts", shows: shows(consoleAccounts, tellAccounts),
-			long: "For each account, the list shows when the password was set and which roles are assigned in the account's acl_target."},
-		{name: "passwd", args: "NAME [--delete]", short: "Create a web console account, or change its password", min: 1, max: 1, run: consolePasswd,
-			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
-			long: "The command prompts for the password or reads it from standard input. The password is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +
+func consoleCommands() []*Command {
+	return []*Command{
+		{Name: "accounts", Short: "List the web console accounts", Shows: Shows(consoleAccounts, tellAccounts),
+			Long: "For each account, the list shows when the password was set and which roles are assigned in the account's acl_target."},
+		{Name: "passwd", Args: "NAME [--delete]", Short: "Create a web console account, or change its password", Min: 1, Max: 1, Run: consolePasswd,
+			Flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
+			Long: "The command prompts for the password or reads it from standard input. The password is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +
 				"The console itself is enabled in systole.conf: console = [::]:7738",
-			example: "crm console passwd alice\ncrm console passwd alice --delete"},
+			Example: "crm console passwd alice\ncrm console passwd alice --delete"},
 	}
 }
 
@@ -45,8 +45,8 @@ type consoleAccount struct {
 	Roles []string `json:"roles"`
 }
 
-func consoleAccounts(ctx context.Context, c *call) (all []consoleAccount, _ error) {
-	client, err := c.src.Client()
+func consoleAccounts(ctx context.Context, c *Call) (all []consoleAccount, _ error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func consoleAccounts(ctx context.Context, c *call) (all []consoleAccount, _ erro
 	if err != nil {
 		return nil, source.Coded(err)
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -64,28 +64,28 @@ func consoleAccounts(ctx context.Context, c *call) (all []consoleAccount, _ erro
 	return all, nil
 }
 
-func tellAccounts(c *call, all []consoleAccount) error {
+func tellAccounts(c *Call, all []consoleAccount) error {
 	if len(all) == 0 {
-		c.info("the console has no accounts; crm console passwd NAME creates one")
+		c.Info("the console has no accounts; crm console passwd NAME creates one")
 	}
 	for _, a := range all {
-		c.io.Printf("%-16s %s  %s\n", a.Name, a.PasswordSet.UTC().Format("2006-01-02 15:04:05Z"), cmp.Or(strings.Join(a.Roles, " "), "(no role)"))
+		c.IO.Printf("%-16s %s  %s\n", a.Name, a.PasswordSet.UTC().Format("2006-01-02 15:04:05Z"), cmp.Or(strings.Join(a.Roles, " "), "(no role)"))
 	}
 	return nil
 }
 
 // consolePasswd keeps the hash of a password with the cluster's secrets.
-func consolePasswd(ctx context.Context, c *call) error {
-	name := c.args[0]
+func consolePasswd(ctx context.Context, c *Call) error {
+	name := c.Args[0]
 	if err := account.Check(name); err != nil {
 		return err
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
 	change := secret.Change{Key: account.Key(name)}
-	if change.Delete, _ = c.flags.GetBool("delete"); !change.Delete {
+	if change.Delete, _ = c.Flags.GetBool("delete"); !change.Delete {
 		password, err := c.newPassword(ctx, name)
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func consolePasswd(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	if len(late.Late) > 0 {
-		c.warn("%s", late)
+		c.Warn("%s", late)
 	}
 	if !change.Delete {
 		c.sayRights(ctx, name)
@@ -111,20 +111,20 @@ func consolePasswd(ctx context.Context, c *call) error {
 }
 
 // sayRights tells what an account may do as things are.
-func (c *call) sayRights(ctx context.Context, name string) {
-	base, err := c.src.ReadLocal(ctx)
+func (c *Call) sayRights(ctx context.Context, name string) {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return
 	}
-	c.info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Unless the cluster property enable-acl is true, all accounts are read-only", name, name)
+	c.Info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Unless the cluster property enable-acl is true, all accounts are read-only", name, name)
 }
 
 // newPassword is typed twice unseen, or the first line of standard input.
-func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
-	f, ok := c.io.In.(*os.File)
+func (c *Call) newPassword(ctx context.Context, name string) ([]byte, error) {
+	f, ok := c.IO.In.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		const most = 64 << 10
-		b, err := io.ReadAll(io.LimitReader(c.io.In, most))
+		b, err := io.ReadAll(io.LimitReader(c.IO.In, most))
 		line, _, _ := bytes.Cut(b, []byte("\n"))
 		return bytes.TrimSuffix(line, []byte("\r")), err
 	}
@@ -133,10 +133,10 @@ func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
 		if i == 0 {
 			question = fmt.Sprintf(question, name)
 		}
-		fmt.Fprint(c.io.Err, question)
+		fmt.Fprint(c.IO.Err, question)
 		var err error
 		typed[i], err = cli.Password(ctx, f)
-		fmt.Fprintln(c.io.Err)
+		fmt.Fprintln(c.IO.Err)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the password: %w", err)
 		}

@@ -23,7 +23,7 @@ func TestNoControlCharacters(t *testing.T) {
 	}
 	for line, report := range map[string]bool{"status": true, "status full": true, "explain www": true, "node show": true, "configure show": false, "node attribute a show site": false} {
 		sh, out, errs := newShell(t, file)
-		sh.io.Terminal = !report
+		sh.IO.Terminal = !report
 		err := typed(t.Context(), sh, line)
 		if got := out.String() + errs.String(); err != nil || !strings.Contains(got, "full") || strings.ContainsAny(got, "\r\u009b\u202e") || report && strings.Contains(got, "\nforged") {
 			t.Errorf("crm %s: %v\n%q", line, err, got)

@@ -17,71 +17,71 @@ import (
 
 // This file has "crm database".
 
-func databaseCommands() []*command {
-	return []*command{
-		{name: "compare", args: "RESOURCE", short: "Compare the tables of each replica with the primary's", min: 1, max: 1,
-			shows: shows(databaseCompare, tellDatabaseComparisons), complete: theResources, example: "crm database compare db",
-			long: "The database stays in service. A replica that differs cannot take over until it is rebuilt, or a later comparison finds it equal. " +
+func databaseCommands() []*Command {
+	return []*Command{
+		{Name: "compare", Args: "RESOURCE", Short: "Compare the tables of each replica with the primary's", Min: 1, Max: 1,
+			Shows: Shows(databaseCompare, tellDatabaseComparisons), Complete: Resources, Example: "crm database compare db",
+			Long: "The database stays in service. A replica that differs cannot take over until it is rebuilt, or a later comparison finds it equal. " +
 				"Only root may run the command. The exit status is 1 if tables differ, and 69 if some could not be compared."},
-		{name: "rebuild", args: "RESOURCE NODE [--yes]", short: "Replace a replica's data with a copy of the primary's, keeping the old files", min: 2, max: 2,
-			flags: func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
-			run:   databaseRebuild, complete: inTurn(theResources, theNodes), example: "crm database rebuild db b",
-			long: "The primary stays in service. The command checks for room, shows the progress, and returns when the replica can take over. " +
+		{Name: "rebuild", Args: "RESOURCE NODE [--yes]", Short: "Replace a replica's data with a copy of the primary's, keeping the old files", Min: 2, Max: 2,
+			Flags: func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
+			Run:   databaseRebuild, Complete: InTurn(Resources, Nodes), Example: "crm database rebuild db b",
+			Long: "The primary stays in service. The command checks for room, shows the progress, and returns when the replica can take over. " +
 				"If you interrupt it, the copy goes on; run the command again to follow it. Only root may run it."},
 	}
 }
 
-func databaseCompare(ctx context.Context, c *call) (all []mysql.Comparison, verdict error) {
-	client, err := c.src.Client()
+func databaseCompare(ctx context.Context, c *Call) (all []mysql.Comparison, verdict error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
-	all, err = database.Ask[[]mysql.Comparison](ctx, client, database.Command{Task: mysql.TaskCompare, Resource: c.args[0]})
+	all, err = database.Ask[[]mysql.Comparison](ctx, client, database.Command{Task: mysql.TaskCompare, Resource: c.Args[0]})
 	if err != nil {
 		return nil, source.Coded(err)
 	}
 	for _, found := range all {
 		if len(found.Different) > 0 {
-			return all, exit.With(exit.Error, errJudged)
+			return all, exit.With(exit.Error, ErrJudged)
 		}
 		if found.Error != "" || len(found.Skipped) > 0 {
-			verdict = exit.With(exit.Unavailable, errJudged)
+			verdict = exit.With(exit.Unavailable, ErrJudged)
 		}
 	}
 	return all, verdict
 }
 
-func tellDatabaseComparisons(c *call, all []mysql.Comparison) error {
+func tellDatabaseComparisons(c *Call, all []mysql.Comparison) error {
 	for _, found := range all {
 		switch {
 		case len(found.Different) > 0:
-			c.io.Printf("The data on %s differs from the primary's on %s; to replace it, run: crm database rebuild %s %[1]s\n", found.Replica, found.Primary, c.args[0])
+			c.IO.Printf("The data on %s differs from the primary's on %s; to replace it, run: crm database rebuild %s %[1]s\n", found.Replica, found.Primary, c.Args[0])
 		case found.Error != "" || len(found.Skipped) > 0:
-			c.io.Printf("The data on %s could not be fully compared with the primary's on %s (equal tables: %d).\n", found.Replica, found.Primary, found.Equal)
+			c.IO.Printf("The data on %s could not be fully compared with the primary's on %s (equal tables: %d).\n", found.Replica, found.Primary, found.Equal)
 		default:
-			c.io.Printf("The data on %s is the same as the primary's on %s (tables: %d).\n", found.Replica, found.Primary, found.Equal)
+			c.IO.Printf("The data on %s is the same as the primary's on %s (tables: %d).\n", found.Replica, found.Primary, found.Equal)
 		}
 		for _, t := range found.Different {
-			c.io.Printf("  %s\n", display.Folded(t.Table+": "+t.Reason))
+			c.IO.Printf("  %s\n", display.Folded(t.Table+": "+t.Reason))
 		}
 		for _, t := range found.Skipped {
-			c.io.Printf("  %s\n", display.Folded(t.Table+" was not compared: "+t.Reason))
+			c.IO.Printf("  %s\n", display.Folded(t.Table+" was not compared: "+t.Reason))
 		}
 		if found.Error != "" {
-			c.io.Printf("  The comparison did not finish: %s\n", display.Folded(found.Error))
+			c.IO.Printf("  The comparison did not finish: %s\n", display.Folded(found.Error))
 		}
 	}
 	return nil
 }
 
-func databaseRebuild(ctx context.Context, c *call) error {
-	client, err := c.src.Client()
+func databaseRebuild(ctx context.Context, c *Call) error {
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
-	r := rebuilding{call: c, client: client, resource: c.args[0], node: c.args[1]}
+	r := rebuilding{Call: c, client: client, resource: c.Args[0], node: c.Args[1]}
 	if r.node == "" {
-		return c.stray(r.node)
+		return c.Stray(r.node)
 	}
 	if err := c.known(ctx, r.resource, r.node); err != nil {
 		return err
@@ -89,7 +89,7 @@ func databaseRebuild(ctx context.Context, c *call) error {
 	if _, err := r.request(ctx, mysql.TaskPlan); err != nil {
 		return err
 	}
-	if err := c.agreed(ctx, fmt.Sprintf("Replace the data of %v with a copy of the primary's (y/n)? ", r)); err != nil {
+	if err := c.Confirm(ctx, fmt.Sprintf("Replace the data of %v with a copy of the primary's (y/n)? ", r)); err != nil {
 		return err
 	}
 	return r.follow(ctx)
@@ -97,7 +97,7 @@ func databaseRebuild(ctx context.Context, c *call) error {
 
 // rebuilding is one run of "crm database rebuild".
 type rebuilding struct {
-	*call
+	*Call
 	client         *api.Client
 	resource, node string
 }
@@ -148,10 +148,10 @@ func (r rebuilding) enter(ctx context.Context, now mysql.Seeding) error {
 	case mysql.StageFailed:
 		return fmt.Errorf("cannot rebuild %v, so its data is unchanged: %s", r, display.Folded(now.Error))
 	case mysql.StageDone:
-		r.io.Printf("Rebuilt %v. The old files are in %s there; delete them when you no longer need them.\n", r, now.Old)
+		r.IO.Printf("Rebuilt %v. The old files are in %s there; delete them when you no longer need them.\n", r, now.Old)
 		return nil
 	}
-	r.io.Printf("%s: %v\n", r.node, now)
+	r.IO.Printf("%s: %v\n", r.node, now)
 	if now.Stage != mysql.StageReady {
 		return nil
 	}

@@ -20,7 +20,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 	for _, command := range []string{"node attribute a set site north", "node standby a", "node status-attr a set x y"} {
 		var out bytes.Buffer
-		Run(t.Context(), &cli.IO{In: strings.NewReader(""), Out: &out, Err: &out}, append([]string{"--cib-file", file, "--dry-run"}, strings.Fields(command)...))
+		Run(t.Context(), tree(), &cli.IO{In: strings.NewReader(""), Out: &out, Err: &out}, append([]string{"--cib-file", file, "--dry-run"}, strings.Fields(command)...))
 		if now, err := os.ReadFile(file); err != nil || string(now) != doc {
 			t.Errorf("%s: %v %s\n%s", command, err, &out, now)
 		}
@@ -37,7 +37,7 @@ func TestDryRunAnswersOnce(t *testing.T) {
 		}
 	}
 	var out bytes.Buffer
-	Run(t.Context(), &cli.IO{In: strings.NewReader(""), Out: &out, Err: &out}, []string{"--cib-file", file, "--dry-run", "-f", script})
+	Run(t.Context(), tree(), &cli.IO{In: strings.NewReader(""), Out: &out, Err: &out}, []string{"--cib-file", file, "--dry-run", "-f", script})
 	if n := strings.Count(out.String(), "no new cluster actions"); n != 1 {
 		t.Errorf("%d answers, want 1:\n%s", n, &out)
 	}

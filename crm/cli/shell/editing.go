@@ -55,13 +55,13 @@ func (sh *Shell) editing(ctx context.Context) (*editing, error) {
 	if sh.edit != nil {
 		return sh.edit, nil
 	}
-	base, err := sh.src.Read(ctx)
+	base, err := sh.Source.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	sh.edit = &editing{base: base, from: clitext.NewDraft(base.Configuration())}
 	sh.edit.draft = sh.edit.from.Clone()
-	sh.edit.draft.Resolve = func(typ string) (class, provider string) { return sh.agents.Resolve(ctx, typ) }
+	sh.edit.draft.Resolve = func(typ string) (class, provider string) { return sh.Agents.Resolve(ctx, typ) }
 	return sh.edit, nil
 }
 
@@ -89,10 +89,10 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 	if err != nil {
 		switch {
 		case force:
-			sh.complain(err)
-			sh.info("commit forced")
+			sh.Complain(err)
+			sh.Info("commit forced")
 		case sh.typed:
-			sh.complain(err)
+			sh.Complain(err)
 			if answer := sh.ask("Commit anyway (y/n)? "); answer != "y" && answer != "yes" {
 				return exit.With(exit.Of(err), errNotCommitted)
 			}
@@ -120,35 +120,35 @@ var errNotCommitted = errors.New("nothing was committed")
 // verified checks the edited configuration, prints warnings that are new, and
 // returns the errors that are.
 func (sh *Shell) verified(ctx context.Context, e *editing) error {
-	found := verify.Check(ctx, e.root(), sh.agents)
+	found := verify.Check(ctx, e.root(), sh.Agents)
 	if len(found) == 0 {
 		return nil
 	}
-	before := verify.Check(ctx, e.base.Root(), sh.agents)
+	before := verify.Check(ctx, e.base.Root(), sh.Agents)
 	fresh := slices.DeleteFunc(found, func(f verify.Finding) bool { return slices.Contains(before, f) })
 	for i := range fresh {
 		if fresh[i].Agent && e.brought {
 			fresh[i].Severity = cib.Warning
 		}
-		if fresh[i].Refused && sh.src.Live() { // a file harms nobody
+		if fresh[i].Refused && sh.Source.Live() { // a file harms nobody
 			fresh[i].Severity = cib.Error
 		}
 	}
-	sh.warnings(fresh)
+	sh.WarnOfFindings(fresh)
 	return verify.Error(fresh)
 }
 
 // warningsShown bounds how many warnings are printed: a person reads no more.
 const warningsShown = 40
 
-// warnings prints the warnings among findings.
-func (sh *Shell) warnings(found []verify.Finding) {
+// WarnOfFindings prints the warnings among findings.
+func (sh *Shell) WarnOfFindings(found []verify.Finding) {
 	lines, omitted := verify.Fold(found, warningsShown)
 	for _, line := range lines {
-		sh.warn("%s", line)
+		sh.Warn("%s", line)
 	}
 	if omitted > 0 {
-		sh.warn(`and %d more; "crm verify -o json" lists them all`, omitted)
+		sh.Warn(`and %d more; "crm verify -o json" lists them all`, omitted)
 	}
 }
 
@@ -176,7 +176,7 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 		}
 		return withConfiguration(root, merged), nil
 	}
-	return sh.store(ctx, sh.src, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, leeway: leeway{force, e.doomed, e.brought}})
+	return sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, leeway: leeway{force, e.doomed, e.brought}})
 }
 
 // clashes are the objects that both this session and somebody else changed.

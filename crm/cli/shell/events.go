@@ -38,12 +38,12 @@ func eventFlags(fs *pflag.FlagSet) {
 }
 
 // historyEvents are what happened in the cluster, in one time line.
-func historyEvents(ctx context.Context, c *call) ([]api.HistoryEvent, error) {
+func historyEvents(ctx context.Context, c *Call) ([]api.HistoryEvent, error) {
 	q, err := c.eventQuery()
 	if err != nil {
 		return nil, err
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -56,17 +56,17 @@ func historyEvents(ctx context.Context, c *call) ([]api.HistoryEvent, error) {
 		if err := c.everKnown(ctx, client, q); err != nil {
 			return nil, err
 		}
-		c.info("nothing happened%s", within(q))
+		c.Info("nothing happened%s", within(q))
 	}
 	return events, nil
 }
 
 // everKnown refuses a node or resource that is neither configured nor named by any event, whatever its time.
-func (c *call) everKnown(ctx context.Context, client *api.Client, q api.EventQuery) error {
+func (c *Call) everKnown(ctx context.Context, client *api.Client, q api.EventQuery) error {
 	if q.Node == "" && q.Resource == "" {
 		return nil
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,30 +86,30 @@ func (c *call) everKnown(ctx context.Context, client *api.Client, q api.EventQue
 }
 
 // tellEvents prints a line for each event, in which ! marks what a person must know.
-func tellEvents(c *call, events []api.HistoryEvent) error {
+func tellEvents(c *Call, events []api.HistoryEvent) error {
 	for _, e := range events {
 		mark := " "
 		if e.Warning {
 			mark = "!"
 		}
-		c.io.Printf("%s %s %s\n", e.Time.In(c.now().Location()).Format("2006-01-02 15:04:05.000 MST"), mark, display.OneLine(e.Text))
+		c.IO.Printf("%s %s %s\n", e.Time.In(c.Now().Location()).Format("2006-01-02 15:04:05.000 MST"), mark, display.OneLine(e.Text))
 	}
 	return nil
 }
 
 // eventQuery reads the options.
-func (c *call) eventQuery() (q api.EventQuery, err error) {
-	q.Node, _ = c.flags.GetString("node")
-	q.Resource, _ = c.flags.GetString("resource")
+func (c *Call) eventQuery() (q api.EventQuery, err error) {
+	q.Node, _ = c.Flags.GetString("node")
+	q.Resource, _ = c.Flags.GetString("resource")
 	if q.Since, q.Until, err = c.span("since", "until"); err != nil {
 		return q, err
 	}
-	around, _ := c.flags.GetString("around")
+	around, _ := c.Flags.GetString("around")
 	switch {
 	case around != "" && !(q.Since.IsZero() && q.Until.IsZero()):
 		return q, exit.Errorf(exit.Usage, "--around cannot be combined with --since or --until")
 	case around != "":
-		at, err := isotime.ParsePast(around, c.now())
+		at, err := isotime.ParsePast(around, c.Now())
 		if err != nil {
 			return q, exit.With(exit.Usage, fmt.Errorf("--around: %w", err))
 		}
@@ -121,10 +121,10 @@ func (c *call) eventQuery() (q api.EventQuery, err error) {
 }
 
 // span reads a stretch of time from two options; a missing end is zero.
-func (c *call) span(from, to string) (since, until time.Time, err error) {
+func (c *Call) span(from, to string) (since, until time.Time, err error) {
 	read := func(name string) (at time.Time) {
-		if text, _ := c.flags.GetString(name); text != "" && err == nil {
-			if at, err = isotime.ParsePast(text, c.now()); err != nil {
+		if text, _ := c.Flags.GetString(name); text != "" && err == nil {
+			if at, err = isotime.ParsePast(text, c.Now()); err != nil {
 				err = exit.With(exit.Usage, fmt.Errorf("--%s: %w", name, err))
 			}
 		}
@@ -137,9 +137,9 @@ func (c *call) span(from, to string) (since, until time.Time, err error) {
 		return since, until, nil
 	}
 	// A time of day that is still to come was taken for yesterday's. After a beginning of today it is today's.
-	text, _ := c.flags.GetString(to)
-	year, month, day := c.now().Date()
-	today, err := isotime.ParsePast(text, time.Date(year, month, day, 23, 59, 59, 0, c.now().Location()))
+	text, _ := c.Flags.GetString(to)
+	year, month, day := c.Now().Date()
+	today, err := isotime.ParsePast(text, time.Date(year, month, day, 23, 59, 59, 0, c.Now().Location()))
 	if err == nil && today.Equal(until.AddDate(0, 0, 1)) && !today.Before(since) {
 		return since, today, nil
 	}

@@ -33,7 +33,7 @@ func onFile(t *testing.T, file, command string) (code int, said, doc string) {
 			t.Errorf("crm %s panics: %v", command, p)
 		}
 	}()
-	code = Run(t.Context(), stdio, strings.Fields(command))
+	code = Run(t.Context(), tree(), stdio, strings.Fields(command))
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -35,19 +35,19 @@ func inputFlags(fs *pflag.FlagSet) {
 }
 
 // explainResource says why a resource is where it is, why not elsewhere, and what would change that.
-func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
+func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	root, now, err := c.decision(ctx)
 	if err != nil {
 		return explain.Answer{}, err
 	}
-	q := explain.Question{Root: root, Now: now, Resource: c.args[0]}
-	q.Node, _ = c.flags.GetString("on")
-	q.Tries, _ = c.flags.GetInt("tries")
-	if len(c.args) > 1 {
-		if q.Node != "" && q.Node != c.args[1] {
-			return explain.Answer{}, exit.Errorf(exit.Usage, "two nodes were given, %s and %s; specify only one", q.Node, c.args[1])
+	q := explain.Question{Root: root, Now: now, Resource: c.Args[0]}
+	q.Node, _ = c.Flags.GetString("on")
+	q.Tries, _ = c.Flags.GetInt("tries")
+	if len(c.Args) > 1 {
+		if q.Node != "" && q.Node != c.Args[1] {
+			return explain.Answer{}, exit.Errorf(exit.Usage, "two nodes were given, %s and %s; specify only one", q.Node, c.Args[1])
 		}
-		q.Node = c.args[1]
+		q.Node = c.Args[1]
 	}
 	apart := c.apart(ctx, root)
 	if apart != "" {
@@ -55,7 +55,7 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 	}
 	answer, err := explain.Ask(q)
 	if answer.Pair = apart; err != nil && apart != "" {
-		c.warn("%s", apart) // one that has booted alone knows no resources yet
+		c.Warn("%s", apart) // one that has booted alone knows no resources yet
 	}
 	if err != nil {
 		hint := didYouMean(q.Resource, resourceIDs(root))
@@ -65,14 +65,14 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
 	if c.aboutNow() {
-		all, _ := c.src.Problems(ctx) // the answer stands without them
+		all, _ := c.Source.Problems(ctx) // the answer stands without them
 		against := dropUnready(&answer, q, all)
 		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
 			return p.Kind != problem.NoQuorum && !against[p.ID()] && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
 				return slices.Contains(p.Resources, status.BaseName(a.Resource))
 			})
 		})
-		if st, err := c.daemonStatus(ctx); err == nil {
+		if st, err := c.DaemonStatus(ctx); err == nil {
 			answer.Waits = waitsOf(answer, st.Transition)
 		}
 	}
@@ -130,31 +130,31 @@ func waitsOf(answer explain.Answer, t api.TransitionStatus) (waits []string) {
 }
 
 // aboutNow says whether a question is about the running cluster as it is.
-func (c *call) aboutNow() bool {
-	return c.src.Live() && !slices.ContainsFunc([]string{"file", "input", "transition"}, c.flags.Changed)
+func (c *Call) aboutNow() bool {
+	return c.Source.Live() && !slices.ContainsFunc([]string{"file", "input", "transition"}, c.Flags.Changed)
 }
 
 // apart is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
-func (c *call) apart(ctx context.Context, root *cib.Element) string {
+func (c *Call) apart(ctx context.Context, root *cib.Element) string {
 	if !c.aboutNow() || len(nodeNames(root)) > 2 {
 		return ""
 	}
-	if st, err := c.daemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {
+	if st, err := c.DaemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {
 		return st.Pair.Sentence
 	}
 	return ""
 }
 
 // decision is the CIB that a question is about, and the moment: the present ones, or those of a saved scheduler input.
-func (c *call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
-	file, _ := c.flags.GetString("file")
-	if input, _ := c.flags.GetString("input"); input != "" {
+func (c *Call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
+	file, _ := c.Flags.GetString("file")
+	if input, _ := c.Flags.GetString("input"); input != "" {
 		if file != "" {
 			return nil, time.Time{}, exit.Errorf(exit.Usage, "two files were given, %s and %s; specify only one", file, input)
 		}
 		file = input
 	}
-	number, _ := c.flags.GetInt("transition")
+	number, _ := c.Flags.GetInt("transition")
 	switch {
 	case file != "" && number > 0:
 		return nil, time.Time{}, exit.Errorf(exit.Usage, "both a file and a transition were given; specify only one")
@@ -163,15 +163,15 @@ func (c *call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
 		if err != nil {
 			return nil, time.Time{}, exit.With(exit.NoInput, err)
 		}
-		return decided(doc, c.now())
+		return decided(doc, c.Now())
 	case number > 0:
 		return c.savedInput(ctx, number)
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	return base.Root(), plannedAt(base.Root(), c.now()), nil
+	return base.Root(), plannedAt(base.Root(), c.Now()), nil
 }
 
 // decided reads a saved input; a file without a date of its own was planned for at the time given.
@@ -193,8 +193,8 @@ func plannedAt(root *cib.Element, otherwise time.Time) time.Time {
 }
 
 // savedInput is the input of a transition as the daemon here keeps it; of several terms, the newest.
-func (c *call) savedInput(ctx context.Context, number int) (*cib.Element, time.Time, error) {
-	client, err := c.src.Client()
+func (c *Call) savedInput(ctx context.Context, number int) (*cib.Element, time.Time, error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, time.Time{}, err
 	}

@@ -37,7 +37,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	if len(gone) == 0 || may.force {
 		return nil
 	}
-	s := status.Unpack(before, sh.now())
+	s := status.Unpack(before, sh.Now())
 	var running, places []string
 	for _, id := range gone { // containers come before their members
 		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, func(outer string) bool { return holds(s, outer, change.FindResource(s, id)) }) {

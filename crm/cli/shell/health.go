@@ -45,15 +45,15 @@ func healthFlags(fs *pflag.FlagSet) {
 	fs.Bool("check", false, "validate the standby nodes and compare their files now, instead of using the last results")
 }
 
-func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
+func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	reports := c.checkStandbys(ctx)
 	ctx, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
-	all, err := c.src.Problems(ctx)
+	all, err := c.Source.Problems(ctx)
 	all = standby.Update(all, reports)
 	var outlook forecast.Forecast
 	if err == nil {
-		outlook, err = c.src.Failover(ctx, all)
+		outlook, err = c.Source.Failover(ctx, all)
 	}
 	a := judgeHealth(all, outlook, reports)
 	a.Basis = c.basisOf(ctx, forecast.Forecast{Services: a.Failover})
@@ -65,7 +65,7 @@ func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
 	case a.State == "OK":
 		return a, nil
 	}
-	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), errJudged)
+	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrJudged)
 }
 
 // judgeHealth says OK only if there is no problem, and all checks that were asked for have come to a conclusion.
@@ -90,15 +90,15 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 }
 
 // basisOf is "" if no failover is promised, and for a file, which nobody checks.
-func (c *call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
+func (c *Call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
 	var promised []string
 	for _, s := range outlook.With(forecast.Ready, forecast.Manual) {
 		promised = append(promised, s.Name)
 	}
-	if promised == nil || !c.src.Live() {
+	if promised == nil || !c.Source.Live() {
 		return ""
 	}
-	doc, err := c.src.Read(ctx)
+	doc, err := c.Source.Read(ctx)
 	if err != nil {
 		return ""
 	}
@@ -106,15 +106,16 @@ func (c *call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
 }
 
 // checkStandbys has the nodes run their checks, if --check asks for that.
-func (c *call) checkStandbys(ctx context.Context) []standby.Report {
-	if check, _ := c.flags.GetBool("check"); !check {
+func (c *Call) checkStandbys(ctx context.Context) []standby.Report {
+	if check, _ := c.Flags.GetBool("check"); !check {
 		return nil
 	}
-	return c.askStandbys(ctx)
+	return c.AskStandbys(ctx)
 }
 
-func (c *call) askStandbys(ctx context.Context) (reports []standby.Report) {
-	client, err := c.src.Client()
+// AskStandbys has the nodes run their standby checks now. A failure to ask is a report too.
+func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
+	client, err := c.Source.Client()
 	if err == nil {
 		reports, err = standby.Cluster(ctx, client)
 	}
@@ -124,7 +125,7 @@ func (c *call) askStandbys(ctx context.Context) (reports []standby.Report) {
 	return reports
 }
 
-func tellHealth(c *call, a healthAnswer) error {
+func tellHealth(c *Call, a healthAnswer) error {
 	more := ""
 	if len(a.Problems) > 1 {
 		more = fmt.Sprintf(" (and %d more)", len(a.Problems)-1)
@@ -140,49 +141,49 @@ func tellHealth(c *call, a healthAnswer) error {
 	if len(a.NotChecked) > 0 {
 		text += "\nNot checked:\n  " + strings.Join(a.NotChecked, "\n  ") + "\n"
 	}
-	if !c.io.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
+	if !c.IO.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
 		text = strings.ReplaceAll(text, "|", "¦")
 	}
-	c.io.Printf("%s", text)
+	c.IO.Printf("%s", text)
 	return nil
 }
 
 // describeProblem is a problem as a paragraph.
-func (c *call) describeProblem(p problem.Problem) string {
+func (c *Call) describeProblem(p problem.Problem) string {
 	text := fmt.Sprintf("%s [%s]", p.Summary, p.Severity)
 	if !p.Since.IsZero() {
-		text += fmt.Sprintf(", since %s (%s)", p.Since.Local().Format(time.DateTime+" MST"), problem.Length(c.now().Sub(p.Since)))
+		text += fmt.Sprintf(", since %s (%s)", p.Since.Local().Format(time.DateTime+" MST"), problem.Length(c.Now().Sub(p.Since)))
 	}
 	return text + "\n  " + strings.Join(p.Details(), "\n  ") + "\n"
 }
 
-// tellProblems ends a status with the problems, and with those of the daemon's warnings that they do not repeat. Only critical
+// TellProblems ends a status with the problems, and with those of the daemon's warnings that they do not repeat. Only critical
 // problems go to standard output, where scripts look for the names of resources.
-func (c *call) tellProblems(all []problem.Problem, warnings []string) {
+func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
 	for _, p := range all {
 		if p.Severity == problem.Critical {
-			c.io.Printf("\n%s", c.describeProblem(p))
+			c.IO.Printf("\n%s", c.describeProblem(p))
 		} else {
-			c.warn("%s", p)
+			c.Warn("%s", p)
 		}
 	}
 	for _, w := range problem.Unquoted(all, warnings) {
-		c.warn("%s", w)
+		c.Warn("%s", w)
 	}
 }
 
 // warnOfSilence follows an output that shows resources where they last ran, although that node may be down.
-func (c *call) warnOfSilence(ctx context.Context) {
-	if !c.src.Live() {
+func (c *Call) warnOfSilence(ctx context.Context) {
+	if !c.Source.Live() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	all, _ := c.src.Problems(ctx) // the output stands without them
+	all, _ := c.Source.Problems(ctx) // the output stands without them
 	for _, p := range all {
 		nodeIsSilent := p.Kind == problem.NoQuorum || p.Kind == problem.PairWaits || p.Kind == problem.Unfenced
 		if nodeIsSilent && p.Severity == problem.Critical {
-			c.warn("this is only the last known state. %s; see crm health", p.Summary)
+			c.Warn("this is only the last known state. %s; see crm health", p.Summary)
 			return
 		}
 	}

@@ -14,8 +14,8 @@ import (
 func TestBarInHealth(t *testing.T) {
 	for terminal, want := range map[bool]string{true: "WARNING: run dump | load\n", false: "WARNING: run dump ¦ load\n"} {
 		sh, out, _ := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
-		sh.io.Terminal = terminal
-		if err := tellHealth(&call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
+		sh.IO.Terminal = terminal
+		if err := tellHealth(&Call{Shell: sh}, healthAnswer{State: "WARNING", Summary: "run dump | load"}); err != nil || out.String() != want {
 			t.Errorf("terminal %v: printed %q, want %q; error: %v", terminal, out, want, err)
 		}
 	}
@@ -53,23 +53,6 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 		}
 		if got := judgeHealth([]problem.Problem{{Severity: problem.Critical}}, outlook, reports); got.State != "CRITICAL" {
 			t.Errorf("%s hides a critical problem: %+v", name, got)
-		}
-	}
-}
-
-func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {
-	for why, want := range map[string]string{
-		"":          "",
-		"no answer": "WARNING: the standby checks did not finish (node b: no answer); repeat them with crm health --check\n",
-	} {
-		sh, _, warnings := newShell(t, filepath.Join(t.TempDir(), "cib.xml"))
-		s := setup{call: &call{Shell: sh}}
-		warned := s.warnOfStandby([]standby.Report{{Node: "b", Error: why}})
-		if warned != (want != "") {
-			t.Errorf("with the error %q, something is left to do: %v", why, warned)
-		}
-		if warnings.String() != want {
-			t.Errorf("got %q, want %q", warnings, want)
 		}
 	}
 }

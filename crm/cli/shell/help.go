@@ -13,19 +13,19 @@ New here?            Run "crm cluster init --start", join the other machine as
 `
 
 // help prints what a command does and how to call it.
-func (sh *Shell) help(c *command) error {
-	out := sh.io
+func (sh *Shell) help(c *Command) error {
+	out := sh.IO
 	if c.parent == nil {
-		out.Printf("%s\n\nUsage: crm [options] [level] [command …]\n\n%s", c.long, firstSteps)
+		out.Printf("%s\n\nUsage: crm [options] [level] [command …]\n\n%s", c.Long, firstSteps)
 	} else {
-		text := c.short + "."
-		if c.long != "" {
-			text += "\n\n" + c.long
+		text := c.Short + "."
+		if c.Long != "" {
+			text += "\n\n" + c.Long
 		}
 		out.Printf("%s\n\nUsage: %s\n", text, c.usage())
 	}
-	if len(c.aliases) > 0 {
-		out.Printf("Aliases: %s\n", strings.Join(c.aliases, ", "))
+	if len(c.Aliases) > 0 {
+		out.Printf("Aliases: %s\n", strings.Join(c.Aliases, ", "))
 	}
 	for _, ch := range c.chapters() {
 		out.Printf("\n%s:\n", ch.title)
@@ -36,8 +36,8 @@ func (sh *Shell) help(c *command) error {
 	if usages := c.optionUsages(); usages != "" {
 		out.Printf("\nOptions:\n%s", usages)
 	}
-	if c.example != "" {
-		out.Printf("\nExample:\n%s\n", indent(c.example))
+	if c.Example != "" {
+		out.Printf("\nExample:\n%s\n", indent(c.Example))
 	}
 	if c.parent == nil {
 		out.Printf("\nFor details, use crm help LEVEL or crm help LEVEL COMMAND.\nCommands can be abbreviated (crm conf sh).\nWithout arguments, crm starts an interactive session.\n")
@@ -46,11 +46,11 @@ func (sh *Shell) help(c *command) error {
 }
 
 // entry is a command in the list of its level, wrapped for a terminal.
-func (c *command) entry() string {
+func (c *Command) entry() string {
 	const nameWidth, width = 20, 80
 	var lines []string
-	line := fmt.Sprintf("%-*s", nameWidth, "  "+c.name)
-	for word := range strings.FieldsSeq(c.short) {
+	line := fmt.Sprintf("%-*s", nameWidth, "  "+c.Name)
+	for word := range strings.FieldsSeq(c.Short) {
 		if len(line)+1+len(word) > width {
 			lines = append(lines, line)
 			line = strings.Repeat(" ", nameWidth)
@@ -61,18 +61,18 @@ func (c *command) entry() string {
 }
 
 // optionUsages lists a command's own options.
-func (c *command) optionUsages() string {
-	fs := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
+func (c *Command) optionUsages() string {
+	fs := pflag.NewFlagSet(c.Name, pflag.ContinueOnError)
 	if c.parent == nil {
 		return globalFlags(&settings{}).FlagUsages()
 	}
-	if c.changes {
+	if c.Changes {
 		fs.Bool("dry-run", false, "show what the cluster would do, without committing anything")
 	}
-	if c.flags != nil {
-		c.flags(fs)
+	if c.Flags != nil {
+		c.Flags(fs)
 	}
-	if c.shows != nil {
+	if c.Shows != nil {
 		outputFlag(fs)
 	}
 	return fs.FlagUsages()

@@ -37,11 +37,11 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 	var now *cib.Element
 	if sh.edit != nil {
 		now = sh.edit.base.Root()
-	} else if c, err := sh.src.ReadLocal(ctx); err == nil {
+	} else if c, err := sh.Source.ReadLocal(ctx); err == nil {
 		now = c.Root()
 	}
 	return redact.Find(d.Configuration(), redact.Recorded(now, func(agent resources.AgentID) []string {
-		m, err := sh.agents.Metadata(ctx, agent)
+		m, err := sh.Agents.Metadata(ctx, agent)
 		if err != nil {
 			return nil
 		}

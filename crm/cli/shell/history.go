@@ -16,8 +16,8 @@ import (
 )
 
 // configureHistory lists the configuration's changes, newest first.
-func configureHistory(ctx context.Context, c *call) ([]api.Change, error) {
-	client, err := c.src.Client()
+func configureHistory(ctx context.Context, c *Call) ([]api.Change, error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -25,13 +25,13 @@ func configureHistory(ctx context.Context, c *call) ([]api.Change, error) {
 	return changes, source.Coded(err)
 }
 
-func tellHistory(c *call, changes []api.Change) error {
+func tellHistory(c *Call, changes []api.Change) error {
 	for _, ch := range changes {
 		line := fmt.Sprintf("%-8s %s  %-10s %s", ch.Version, ch.Time.UTC().Format("2006-01-02 15:04:05Z"), ch.User, ch.Origin)
 		if ch.Comment != "" {
 			line += "  " + ch.Comment
 		}
-		c.io.Println(display.OneLine(strings.TrimRight(line, " ")))
+		c.IO.Println(display.OneLine(strings.TrimRight(line, " ")))
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (sh *Shell) atVersion(ctx context.Context, version string) (*clitext.Draft,
 	case 3: // as the history lists them; num_updates is always 0 there
 		version = parts[0] + "." + parts[1]
 	}
-	client, err := sh.src.Client()
+	client, err := sh.Source.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (sh *Shell) atVersion(ctx context.Context, version string) (*clitext.Draft,
 	return clitext.NewDraft(conf), nil
 }
 
-func showVersion(ctx context.Context, c *call, version string, selection []string) error {
+func showVersion(ctx context.Context, c *Call, version string, selection []string) error {
 	d, err := c.atVersion(ctx, version)
 	if err != nil {
 		return err
@@ -71,25 +71,25 @@ func showVersion(ctx context.Context, c *call, version string, selection []strin
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
-	c.io.Printf("%s", text)
+	c.IO.Printf("%s", text)
 	return nil
 }
 
 // configureDiff prints what differs: between two versions, between one and the
 // present, or, without arguments, what would be committed.
-func configureDiff(ctx context.Context, c *call) ([]difference, error) {
+func configureDiff(ctx context.Context, c *Call) ([]difference, error) {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
 	from, to := e.from, e.draft
-	if len(c.args) > 0 {
-		if from, err = c.atVersion(ctx, c.args[0]); err != nil {
+	if len(c.Args) > 0 {
+		if from, err = c.atVersion(ctx, c.Args[0]); err != nil {
 			return nil, err
 		}
 	}
-	if len(c.args) > 1 {
-		if to, err = c.atVersion(ctx, c.args[1]); err != nil {
+	if len(c.Args) > 1 {
+		if to, err = c.atVersion(ctx, c.Args[1]); err != nil {
 			return nil, err
 		}
 	}
@@ -137,22 +137,28 @@ func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]di
 	return all, nil
 }
 
-// tellDifferences prints the old form with -, the new one with +.
-func tellDifferences(c *call, all []difference) error {
-	for _, d := range all {
-		for line := range strings.Lines(d.Before) {
-			c.io.Printf("-%s", line)
-		}
-		for line := range strings.Lines(d.After) {
-			c.io.Printf("+%s", line)
-		}
-	}
+func tellDifferences(c *Call, all []difference) error {
+	c.IO.Printf("%s", describeDifferences(all))
 	return nil
 }
 
+// describeDifferences has the old form with -, the new one with +.
+func describeDifferences(all []difference) string {
+	var text strings.Builder
+	for _, d := range all {
+		for line := range strings.Lines(d.Before) {
+			text.WriteString("-" + line)
+		}
+		for line := range strings.Lines(d.After) {
+			text.WriteString("+" + line)
+		}
+	}
+	return text.String()
+}
+
 // configureRollback makes an old configuration the present one; nodes stay as they are.
-func configureRollback(ctx context.Context, c *call) error {
-	old, err := c.atVersion(ctx, c.args[0])
+func configureRollback(ctx context.Context, c *Call) error {
+	old, err := c.atVersion(ctx, c.Args[0])
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (h hold) is(value string) bool {
 }
 
 // setHold begins or ends a hold on resources. With crm -F it takes the rivals away, and ending it also ends that of members.
-func (c *call) setHold(ctx context.Context, words []string, h hold, on bool, rivals ...hold) error {
+func (c *Call) setHold(ctx context.Context, words []string, h hold, on bool, rivals ...hold) error {
 	spare := h.is
 	if c.set.force && !on {
 		spare = nil
@@ -46,7 +46,7 @@ func (c *call) setHold(ctx context.Context, words []string, h hold, on bool, riv
 				root = dropMeta(root, e.ID(), rival.name)
 			}
 		}
-		return withMeta(root, id, h.name, strconv.FormatBool(on == h.holding), spare, c.now())
+		return withMeta(root, id, h.name, strconv.FormatBool(on == h.holding), spare, c.Now())
 	}, nil)
 	if !on {
 		c.warnOfHolds(after, ids)
@@ -59,12 +59,12 @@ func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
 	if root == nil {
 		return
 	}
-	s := status.Unpack(root, sh.now())
+	s := status.Unpack(root, sh.Now())
 	var said []string
 	for _, id := range ids {
 		for _, p := range partsOf(s, id) {
 			for _, why := range missing(holdsOn(s, p.instances[0]), said) {
-				sh.warn("the cluster is not managing %s", why)
+				sh.Warn("the cluster is not managing %s", why)
 				said = append(said, why)
 			}
 		}
@@ -89,33 +89,33 @@ func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 	return why
 }
 
-func resourceManage(ctx context.Context, c *call) error {
-	return c.setHold(ctx, c.args, unmanaged, false, inMaintenance)
+func resourceManage(ctx context.Context, c *Call) error {
+	return c.setHold(ctx, c.Args, unmanaged, false, inMaintenance)
 }
 
-func resourceUnmanage(ctx context.Context, c *call) error {
-	return c.setHold(ctx, c.args, unmanaged, true, inMaintenance)
+func resourceUnmanage(ctx context.Context, c *Call) error {
+	return c.setHold(ctx, c.Args, unmanaged, true, inMaintenance)
 }
 
-func resourceMaintenance(ctx context.Context, c *call) error {
+func resourceMaintenance(ctx context.Context, c *Call) error {
 	on, ok := true, true
-	if len(c.args) == 2 {
-		on, ok = cib.ParseBool(c.args[1])
+	if len(c.Args) == 2 {
+		on, ok = cib.ParseBool(c.Args[1])
 	}
 	if !ok {
 		return exit.Errorf(exit.Usage, "expected on or off after the resource")
 	}
-	return c.setHold(ctx, c.args[:1], inMaintenance, on, unmanaged)
+	return c.setHold(ctx, c.Args[:1], inMaintenance, on, unmanaged)
 }
 
 // maintenance is maintenance on and off, of the resources named or else of the whole cluster.
-func maintenance(on bool) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		if len(c.args) > 0 {
-			return c.setHold(ctx, c.args, inMaintenance, on)
+func maintenance(on bool) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		if len(c.Args) > 0 {
+			return c.setHold(ctx, c.Args, inMaintenance, on)
 		}
 		return c.update(ctx, "maintenance", func(root *cib.Element) (*cib.Element, error) {
-			return change.SetProperty(root, "maintenance-mode", strconv.FormatBool(on), c.now()), nil
+			return change.SetProperty(root, "maintenance-mode", strconv.FormatBool(on), c.Now()), nil
 		})
 	}
 }

@@ -26,24 +26,24 @@ import (
 )
 
 // importCommands are those of the level import: one for each program whose configuration can be read.
-func importCommands() []*command {
+func importCommands() []*Command {
 	const report = "The command writes the configuration to standard output or to a file, as a script for crm -f. With --load, it commits the configuration to the cluster instead. " +
 		"The report on standard error gives the result for every input line: imported unchanged (\"taken over\"), changed (and how), not needed, or not supported (and why). It ends with what a crash will do. " +
 		"The exit status is 0 if nothing is lost, 113 if a line has no equivalent (0 with crm -F), and 65 if the input has a syntax error."
-	return []*command{
-		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Import keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
-			long: report + "\nSpecify each director's file together with the director's node name, as NODE=FILE. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
+	return []*Command{
+		{Name: "keepalived", Args: "[--beside] [NODE=]FILE… [-o FILE|--load]", Short: "Import keepalived.conf", Min: 1, Max: -1, Flags: keepalivedFlags, Harmless: true, Run: importWith(importKeepalived),
+			Long: report + "\nSpecify each director's file together with the director's node name, as NODE=FILE. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
 				"With --beside, the cluster exchanges VRRP advertisements with the machines that still run keepalived, or with a router. In that mode, a node runs the imported resources only after you run crm node attribute NODE set keepalived off.",
-			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
-		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Import ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
-		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Import a table saved by ipvsadm -S", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
-		{name: "piranha", args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", short: "Import Piranha's lvs.cf", min: 1, max: 1, flags: piranhaFlags, harmless: true, run: importWith(importPiranha),
-			long:    report + "\nlvs.cf identifies the two directors only by address. If you give their node names with --primary and --backup, the imported resources run only on those nodes.",
-			example: "crm import piranha /etc/sysconfig/ha/lvs.cf --primary director-a --backup director-b -o site.crm"},
-		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Import Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
-		{name: "cib", args: "FILE [HA.CF] [-o FILE|--load]", short: "Import the configuration of Heartbeat 2 or Pacemaker", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importCIB),
-			long:    report + "\nFILE is a CIB or the output of crm configure show; the report lists only what changes in it. STONITH plugins become fence agents, and a pair without fencing takes over as it did before.",
-			example: "crm import cib /var/lib/heartbeat/crm/cib.xml /etc/ha.d/ha.cf -o site.crm"},
+			Example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
+		{Name: "ldirectord", Args: "FILE [-o FILE|--load]", Short: "Import ldirectord.cf", Min: 1, Max: 1, Flags: importFlags, Harmless: true, Run: importWith(importLdirectord), Long: report, Example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
+		{Name: "ipvsadm", Args: "FILE [-o FILE|--load]", Short: "Import a table saved by ipvsadm -S", Min: 1, Max: 1, Flags: importFlags, Harmless: true, Run: importWith(importIpvsadm), Long: report, Example: "ipvsadm -S -n | crm import ipvsadm -"},
+		{Name: "piranha", Args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", Short: "Import Piranha's lvs.cf", Min: 1, Max: 1, Flags: piranhaFlags, Harmless: true, Run: importWith(importPiranha),
+			Long:    report + "\nlvs.cf identifies the two directors only by address. If you give their node names with --primary and --backup, the imported resources run only on those nodes.",
+			Example: "crm import piranha /etc/sysconfig/ha/lvs.cf --primary director-a --backup director-b -o site.crm"},
+		{Name: "haresources", Args: "FILE [HA.CF] [-o FILE|--load]", Short: "Import Heartbeat's haresources and ha.cf", Min: 1, Max: 2, Flags: importFlags, Harmless: true, Run: importWith(importHaresources), Long: report, Example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
+		{Name: "cib", Args: "FILE [HA.CF] [-o FILE|--load]", Short: "Import the configuration of Heartbeat 2 or Pacemaker", Min: 1, Max: 2, Flags: importFlags, Harmless: true, Run: importWith(importCIB),
+			Long:    report + "\nFILE is a CIB or the output of crm configure show; the report lists only what changes in it. STONITH plugins become fence agents, and a pair without fencing takes over as it did before.",
+			Example: "crm import cib /var/lib/heartbeat/crm/cib.xml /etc/ha.d/ha.cf -o site.crm"},
 	}
 }
 
@@ -64,14 +64,14 @@ func piranhaFlags(fs *pflag.FlagSet) {
 }
 
 // importWith reads a source of some kind, reports, and passes on what became of it.
-func importWith(read func(*call) (importer.Result, error)) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		load, _ := c.flags.GetBool("load")
-		output, _ := c.flags.GetString("output")
+func importWith(read func(*Call) (importer.Result, error)) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		load, _ := c.Flags.GetBool("load")
+		output, _ := c.Flags.GetString("output")
 		if load && output != "" {
 			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; to review the configuration first, write it to a file with -o, then load the file with crm -f")
 		}
-		if err := c.noDryRun(); err != nil && output != "" {
+		if err := c.NoDryRun(); err != nil && output != "" {
 			return err
 		}
 		r, err := unlessEnded(ctx, func() (importer.Result, error) { return read(c) })
@@ -82,21 +82,21 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 			return wrongFile(err)
 		}
 		r.Err = plaintext.Abridged(r.Err)
-		fmt.Fprint(c.io.Err, r.Report)
+		fmt.Fprint(c.IO.Err, r.Report)
 		if r.Config.Empty() {
-			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.args, ", ")))))
+			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.Args, ", ")))))
 		}
 		if r.Err != nil && !c.set.force {
 			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; fix the errors, or continue anyway with crm -F", r.Err))
 		}
-		script := r.Config.Script("# Made by crm import from " + strings.Join(c.args, ", ") + ".\n" + importHeading)
+		script := r.Config.Script("# Made by crm import from " + strings.Join(c.Args, ", ") + ".\n" + importHeading)
 		switch {
 		case load:
 			err = loadImported(ctx, c, r.Config)
 		case output != "":
 			err = source.WriteFile(output, []byte(script))
 		default:
-			c.io.Printf("%s", script)
+			c.IO.Printf("%s", script)
 		}
 		if err == nil {
 			err = tellOutlook(ctx, c, r, load)
@@ -112,22 +112,22 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 }
 
 // tellOutlook ends the report with what a crash will do. After a load, the options that the cluster has kept count.
-func tellOutlook(ctx context.Context, c *call, r importer.Result, loaded bool) error {
+func tellOutlook(ctx context.Context, c *Call, r importer.Result, loaded bool) error {
 	draft := clitext.NewDraft(nil)
 	if loaded && !c.set.dryRun {
-		now, err := c.src.Read(ctx)
+		now, err := c.Source.Read(ctx)
 		if err != nil {
 			return err
 		}
 		draft.Replace(now.Configuration())
 		r.Nodes = nil
 	} else if err := draft.Load(r.Config.Text(), clitext.LoadUpdate); err != nil {
-		c.warn("the result needs editing before it can be loaded: %v", err)
+		c.Warn("the result needs editing before it can be loaded: %v", err)
 		return nil
 	}
-	fmt.Fprintf(c.io.Err, "\n%s\n", strings.Join(outlook.Of(draft.Configuration(), r.Nodes, c.now()), "\n"))
+	fmt.Fprintf(c.IO.Err, "\n%s\n", strings.Join(outlook.Of(draft.Configuration(), r.Nodes, c.Now()), "\n"))
 	if devices := r.Report.Unfinished; len(devices) > 0 {
-		fmt.Fprintf(c.io.Err, "Fencing with %s fails until you add the missing parameters, and so does a takeover that waits for it.\n", strings.Join(devices, ", "))
+		fmt.Fprintf(c.IO.Err, "Fencing with %s fails until you add the missing parameters, and so does a takeover that waits for it.\n", strings.Join(devices, ", "))
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ const importHeading = keepOptions + `: if the cluster already has resources, crm
 `
 
 // loadImported commits a configuration. The cluster's own options stay.
-func loadImported(ctx context.Context, c *call, config importer.Config) error {
+func loadImported(ctx context.Context, c *Call, config importer.Config) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
@@ -172,9 +172,9 @@ func loadImported(ctx context.Context, c *call, config importer.Config) error {
 	return err
 }
 
-func importKeepalived(c *call) (importer.Result, error) {
+func importKeepalived(c *Call) (importer.Result, error) {
 	var sources []keepalived.Source
-	for _, arg := range c.args {
+	for _, arg := range c.Args {
 		node, name, named := strings.Cut(arg, "=")
 		if _, err := os.Stat(arg); err == nil || !named {
 			node, name = "", arg
@@ -185,24 +185,24 @@ func importKeepalived(c *call) (importer.Result, error) {
 		}
 		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node, f.Name)})
 	}
-	if beside, _ := c.flags.GetBool("beside"); beside {
+	if beside, _ := c.Flags.GetBool("beside"); beside {
 		return keepalived.Beside(sources...), nil
 	}
 	return keepalived.Import(sources...), nil
 }
 
-func importLdirectord(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0], importer.Ldirectord)
+func importLdirectord(c *Call) (importer.Result, error) {
+	f, err := importFile(c, c.Args[0], importer.Ldirectord)
 	return ldirectord.Import(ldirectord.Source{File: f, Open: included("", f.Name), Names: address}), err
 }
 
-func importIpvsadm(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0], importer.Ipvsadm)
+func importIpvsadm(c *Call) (importer.Result, error) {
+	f, err := importFile(c, c.Args[0], importer.Ipvsadm)
 	return ipvsadm.Import(f, address), err
 }
 
-func importHaresources(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0], importer.Haresources)
+func importHaresources(c *Call) (importer.Result, error) {
+	f, err := importFile(c, c.Args[0], importer.Haresources)
 	if err != nil {
 		return importer.Result{}, err
 	}
@@ -211,40 +211,40 @@ func importHaresources(c *call) (importer.Result, error) {
 	return haresources.Import(src), err
 }
 
-func importCIB(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0], importer.CIB)
+func importCIB(c *Call) (importer.Result, error) {
+	f, err := importFile(c, c.Args[0], importer.CIB)
 	if err != nil {
 		return importer.Result{}, err
 	}
 	cluster, err := importHaCf(c)
-	return oldcib.Import(oldcib.Source{File: f, Cluster: cluster, Names: address, Now: c.now()}), err
+	return oldcib.Import(oldcib.Source{File: f, Cluster: cluster, Names: address, Now: c.Now()}), err
 }
 
 // importHaCf reads the second argument, if there is one.
-func importHaCf(c *call) (importer.File, error) {
-	if len(c.args) < 2 {
+func importHaCf(c *Call) (importer.File, error) {
+	if len(c.Args) < 2 {
 		return importer.File{}, nil
 	}
-	f, err := importFile(c, c.args[1], importer.HaCf)
+	f, err := importFile(c, c.Args[1], importer.HaCf)
 	if err == nil && strings.TrimSpace(f.Text) == "" {
-		err = exit.Errorf(exit.DataErr, "%s is empty; omit the argument if you have no such file", c.args[1])
+		err = exit.Errorf(exit.DataErr, "%s is empty; omit the argument if you have no such file", c.Args[1])
 	}
 	return f, err
 }
 
-func importPiranha(c *call) (r importer.Result, err error) {
+func importPiranha(c *Call) (r importer.Result, err error) {
 	src := piranha.Source{Names: address}
-	src.Primary, _ = c.flags.GetString("primary")
-	src.Backup, _ = c.flags.GetString("backup")
+	src.Primary, _ = c.Flags.GetString("primary")
+	src.Backup, _ = c.Flags.GetString("backup")
 	if src.Backup != "" && (src.Primary == "" || src.Primary == src.Backup) {
 		return r, exit.Errorf(exit.Usage, "--backup requires --primary; specify the names of both nodes")
 	}
-	src.File, err = anyImportFile(c, c.args[0], importer.Piranha)
+	src.File, err = anyImportFile(c, c.Args[0], importer.Piranha)
 	return piranha.Import(src), err
 }
 
 // importFile reads a source that is not Piranha's.
-func importFile(c *call, name string, format importer.Format) (importer.File, error) {
+func importFile(c *Call, name string, format importer.Format) (importer.File, error) {
 	f, err := anyImportFile(c, name, format)
 	if err == nil && piranha.Is(f.Text) {
 		err = exit.Errorf(exit.DataErr, "%s is a Piranha lvs.cf; use crm import piranha", f.Name)
@@ -252,8 +252,8 @@ func importFile(c *call, name string, format importer.Format) (importer.File, er
 	return f, err
 }
 
-func anyImportFile(c *call, name string, format importer.Format) (importer.File, error) {
-	doc, err := readInput(c, name)
+func anyImportFile(c *Call, name string, format importer.Format) (importer.File, error) {
+	doc, err := c.ReadInput(name)
 	if name == "-" {
 		name = "standard input"
 	}

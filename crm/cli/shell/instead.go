@@ -74,7 +74,7 @@ var substitutes = []substitute{
 }
 
 // instead returns an error with the substitute for a word after this level or command; nil if there is none.
-func (c *command) instead(word string) error {
+func (c *Command) instead(word string) error {
 	path := strings.Join(c.path(), " ")
 	for _, s := range substitutes {
 		if s.after == path && slices.Contains(strings.Fields(s.words), word) {
@@ -84,8 +84,8 @@ func (c *command) instead(word string) error {
 	return nil
 }
 
-// insteadOfOption is [command.instead] for the option that a parser's error calls unknown.
-func (c *command) insteadOfOption(err error) error {
+// insteadOfOption is [Command.instead] for the option that a parser's error calls unknown.
+func (c *Command) insteadOfOption(err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		return c.instead(dashed(unknown.GetSpecifiedName()))
 	}

@@ -37,7 +37,7 @@ func (sh *Shell) interactive(ctx context.Context) error {
 		case errors.Is(err, liner.ErrPromptAborted):
 			continue
 		case errors.Is(err, io.EOF):
-			sh.io.Println()
+			sh.IO.Println()
 			text = "quit"
 		case err != nil:
 			return err
@@ -71,15 +71,15 @@ func (sh *Shell) prompted(line *liner.State) (string, error) {
 func (sh *Shell) typedLine(ctx context.Context, text string) {
 	statements, err := clitext.Statements(text)
 	if err != nil {
-		sh.complain(err)
+		sh.Complain(err)
 		return
 	}
 	for _, s := range statements {
-		if err := sh.run(ctx, s); err != nil && !errors.Is(err, errTold) {
+		if err := sh.run(ctx, s); err != nil && !errors.Is(err, ErrTold) {
 			if e, ok := errors.AsType[*clitext.SyntaxError](err); ok {
 				e.Line = 0 // there is only the one
 			}
-			sh.complain(err)
+			sh.Complain(err)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (sh *Shell) typedLine(ctx context.Context, text string) {
 // prompt names the CIB and the level.
 func (sh *Shell) prompt() string {
 	name := "live"
-	switch p := sh.src.Place(); p.Kind {
+	switch p := sh.Source.Place(); p.Kind {
 	case source.Shadow:
 		name = p.Name
 	case source.File:
@@ -98,9 +98,9 @@ func (sh *Shell) prompt() string {
 
 // historyFile is where the history is kept between sessions.
 func (sh *Shell) historyFile() string {
-	base := sh.io.Getenv("XDG_STATE_HOME")
+	base := sh.IO.Getenv("XDG_STATE_HOME")
 	if base == "" {
-		base = filepath.Join(sh.io.Getenv("HOME"), ".local", "state")
+		base = filepath.Join(sh.IO.Getenv("HOME"), ".local", "state")
 	}
 	return filepath.Join(base, "systole", "crm_history")
 }
@@ -150,16 +150,16 @@ func (sh *Shell) candidates(ctx context.Context, words []string) []string {
 }
 
 // argument are candidates for a command's next argument.
-func (c *command) argument(ctx context.Context, sh *Shell, before []string) []string {
-	if c.complete == nil {
+func (c *Command) argument(ctx context.Context, sh *Shell, before []string) []string {
+	if c.Complete == nil {
 		return nil
 	}
-	return c.complete(ctx, sh, before)
+	return c.Complete(ctx, sh, before)
 }
 
 // complete is `crm complete WORD…`: what the shells' completion scripts call.
-func complete(ctx context.Context, c *call) error {
-	words := c.args
+func complete(ctx context.Context, c *Call) error {
+	words := c.Args
 	last := ""
 	if len(words) > 0 {
 		last = words[len(words)-1]
@@ -167,19 +167,19 @@ func complete(ctx context.Context, c *call) error {
 	}
 	for _, w := range c.candidates(ctx, words) {
 		if strings.HasPrefix(w, last) {
-			c.io.Println(w)
+			c.IO.Println(w)
 		}
 	}
 	return nil
 }
 
 // completion prints the script that makes a shell complete crm.
-func completion(ctx context.Context, c *call) error {
-	script, ok := completionScripts[c.args[0]]
+func completion(ctx context.Context, c *Call) error {
+	script, ok := completionScripts[c.Args[0]]
 	if !ok {
-		return exit.Errorf(exit.Usage, "completion is available for bash, zsh and fish, not for %q", c.args[0])
+		return exit.Errorf(exit.Usage, "completion is available for bash, zsh and fish, not for %q", c.Args[0])
 	}
-	c.io.Printf("%s", script)
+	c.IO.Printf("%s", script)
 	return nil
 }
 

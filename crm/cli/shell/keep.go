@@ -10,7 +10,6 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/cli/verify"
 	"systole/crm/options"
-	"systole/resources"
 )
 
 // keepOptions begins a comment line of scripts that bring options for a new cluster: those
@@ -33,7 +32,7 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 	conf, notes := kept(before, e.draft.Configuration())
 	e.draft.Replace(conf)
 	for _, n := range notes {
-		sh.info("%s", n)
+		sh.Info("%s", n)
 	}
 }
 
@@ -41,7 +40,7 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 // one would have set, with the command that does. A cluster without resources takes
 // what it has no value for; but where there are fence devices, fencing stays on, and a takeover that was meant to replace it is left out.
 func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
-	runs, fences := inUse(root)
+	runs, fences := verify.InUse(root)
 	before := root.Child("configuration")
 	wanted := options.Read(edited, time.Now())
 	onlyHastensAddresses := wanted.Fencing() && wanted.Text("two-node-takeover") == "addresses"
@@ -89,13 +88,4 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 		conf = change.With(conf, now, section)
 	}
 	return conf, notes
-}
-
-// inUse says whether a cluster has services, and whether it has fence devices.
-func inUse(root *cib.Element) (runs, fences bool) {
-	for _, p := range verify.Primitives(root) {
-		device := p.Agent.Class == resources.ClassStonith
-		runs, fences = runs || !device, fences || device
-	}
-	return runs, fences
 }

@@ -25,19 +25,19 @@ func forceMoveFlag(fs *pflag.FlagSet) {
 	fs.Bool("force", false, "go ahead even if the move would end in an outage or a fencing")
 }
 
-func (c *call) forced() bool {
-	own, _ := c.flags.GetBool("force")
+func (c *Call) forced() bool {
+	own, _ := c.Flags.GetBool("force")
 	return own || c.set.force
 }
 
 // lookFirst returns an error if an edit that moves resources is not to be made. It leaves the edit's own errors to the real attempt.
-func (c *call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Element, error), destinations ...readiness.Destination) error {
-	if !c.src.Live() || c.forced() || c.src.PairWaits(ctx) { // while a pair waits, standby is the way to stop everything
+func (c *Call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Element, error), destinations ...readiness.Destination) error {
+	if !c.Source.Live() || c.forced() || c.Source.PairWaits(ctx) { // while a pair waits, standby is the way to stop everything
 		return nil
 	}
 	reading, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	before, err := c.src.Read(reading)
+	before, err := c.Source.Read(reading)
 	if err != nil {
 		return nil
 	}
@@ -45,18 +45,18 @@ func (c *call) lookFirst(ctx context.Context, edit func(*cib.Element) (*cib.Elem
 	if err != nil {
 		return nil
 	}
-	move, obstacles := readiness.Foresee(before.Root(), after, c.now())
-	if all, _ := c.flags.GetBool("all"); all { // the outage is meant
+	move, obstacles := readiness.Foresee(before.Root(), after, c.Now())
+	if all, _ := c.Flags.GetBool("all"); all { // the outage is meant
 		obstacles = nil
 	}
 	for _, to := range destinations {
-		obstacles = append(obstacles, readiness.Read(before.Root(), c.now()).AddSwitch(&move, to)...)
+		obstacles = append(obstacles, readiness.Read(before.Root(), c.Now()).AddSwitch(&move, to)...)
 	}
 	return c.weigh(ctx, append(obstacles, c.obstaclesTo(ctx, move)...))
 }
 
-func (c *call) obstaclesTo(ctx context.Context, move readiness.Move) []readiness.Obstacle {
-	client, err := c.src.Client()
+func (c *Call) obstaclesTo(ctx context.Context, move readiness.Move) []readiness.Obstacle {
+	client, err := c.Source.Client()
 	if err != nil || len(move.Nodes()) == 0 {
 		return nil
 	}
@@ -68,21 +68,26 @@ func (c *call) obstaclesTo(ctx context.Context, move readiness.Move) []readiness
 	return found
 }
 
-func (c *call) warnOf(obstacles []readiness.Obstacle) {
+// WarnOfMove has the nodes look for obstacles to a move, and prints them as warnings.
+func (c *Call) WarnOfMove(ctx context.Context, move readiness.Move) {
+	c.warnOf(c.obstaclesTo(ctx, move))
+}
+
+func (c *Call) warnOf(obstacles []readiness.Obstacle) {
 	for _, o := range obstacles {
-		c.warn("%s", display.Folded(o.Text))
+		c.Warn("%s", display.Folded(o.Text))
 	}
 }
 
 // weigh asks a person about any harm. For a script, it refuses only what is fatal.
-func (c *call) weigh(ctx context.Context, obstacles []readiness.Obstacle) error {
+func (c *Call) weigh(ctx context.Context, obstacles []readiness.Obstacle) error {
 	harmful := slices.ContainsFunc(obstacles, func(o readiness.Obstacle) bool { return o.Weight != readiness.Unknown })
 	fatal := slices.IndexFunc(obstacles, func(o readiness.Obstacle) bool { return o.Weight == readiness.Fatal })
 	switch {
 	case c.set.dryRun:
-	case harmful && c.prompt(ctx) != nil:
+	case harmful && c.Prompt(ctx) != nil:
 		c.warnOf(obstacles)
-		return c.agreed(ctx, "Go ahead anyway (y/n)? ")
+		return c.Confirm(ctx, "Go ahead anyway (y/n)? ")
 	case fatal >= 0:
 		c.warnOf(slices.Concat(obstacles[:fatal], obstacles[fatal+1:]))
 		return exit.Errorf(exit.Unsafe, "nothing was changed: %s; fix that first, or add --force", display.Folded(obstacles[fatal].Text))

@@ -25,8 +25,8 @@ func TestObstaclesAskWarnOrRefuse(t *testing.T) {
 		{readiness.Fatal, script, true},
 	} {
 		var said strings.Builder
-		c := call{Shell: &Shell{}, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		c.io = &cli.IO{Err: &said}
+		c := Call{Shell: &Shell{}, Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+		c.IO = &cli.IO{Err: &said}
 		if want.answer != script {
 			c.prompter = func(string) (string, error) { return want.answer, nil }
 		}

@@ -13,26 +13,26 @@ import (
 
 // generate prints what is made from the command tree: the manual page, the same as
 // Markdown, or the completion script of a shell.
-func generate(ctx context.Context, c *call) error {
-	switch c.args[0] {
+func generate(ctx context.Context, c *Call) error {
+	switch c.Args[0] {
 	case "manual":
-		c.io.Printf("%s", manual(c.root))
+		c.IO.Printf("%s", manual(c.root))
 		return nil
 	case "markdown":
-		c.io.Printf("%s", reference(c.root))
+		c.IO.Printf("%s", reference(c.root))
 		return nil
 	case "bash", "zsh", "fish":
 		return completion(ctx, c)
 	}
-	return exit.Errorf(exit.Usage, "cannot generate %q; use manual, markdown, bash, zsh or fish", c.args[0])
+	return exit.Errorf(exit.Usage, "cannot generate %q; use manual, markdown, bash, zsh or fish", c.Args[0])
 }
 
 // manual is crm(8), as troff.
-func manual(root *command) string {
+func manual(root *Command) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH CRM 8 \"\" \"Systole %s\" \"Cluster administration\"\n", release.Version())
 	b.WriteString(".SH NAME\ncrm \\- view and manage a high-availability cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
-	b.WriteString(troff(root.long) + " Without a command, crm starts an interactive session; given only the name of a level, it starts the session at that level. Commands can be abbreviated as long as they are unambiguous.\n")
+	b.WriteString(troff(root.Long) + " Without a command, crm starts an interactive session; given only the name of a level, it starts the session at that level. Commands can be abbreviated as long as they are unambiguous.\n")
 	b.WriteString("To work on a CIB file or a shadow CIB instead of the running cluster, set the environment variable CIB_file or CIB_shadow, or use the corresponding option.\n.SH OPTIONS\n")
 	literal(&b, root.optionUsages())
 	b.WriteString(".SH COMMANDS\n")
@@ -46,30 +46,30 @@ func manual(root *command) string {
 }
 
 // section describes the commands of a level, and then those of levels below.
-func section(b *strings.Builder, level *command) {
+func section(b *strings.Builder, level *Command) {
 	list := level.public()
-	slices.SortFunc(list, func(x, y *command) int { return cmp.Compare(x.name, y.name) })
+	slices.SortFunc(list, func(x, y *Command) int { return cmp.Compare(x.Name, y.Name) })
 	for _, c := range list {
 		if c.isLevel() {
 			continue
 		}
 		fmt.Fprintf(b, ".TP\n.B %s\n", troff(c.usage()))
-		b.WriteString(troff(c.short+".") + "\n")
-		if c.long != "" {
-			b.WriteString(troff(c.long) + "\n")
+		b.WriteString(troff(c.Short+".") + "\n")
+		if c.Long != "" {
+			b.WriteString(troff(c.Long) + "\n")
 		}
-		if len(c.aliases) > 0 {
-			fmt.Fprintf(b, "Aliases: %s.\n", troff(strings.Join(c.aliases, ", ")))
+		if len(c.Aliases) > 0 {
+			fmt.Fprintf(b, "Aliases: %s.\n", troff(strings.Join(c.Aliases, ", ")))
 		}
 		literal(b, c.optionUsages())
-		if c.example != "" {
+		if c.Example != "" {
 			b.WriteString(".IP\nExample:\n")
-			literal(b, c.example)
+			literal(b, c.Example)
 		}
 	}
 	for _, c := range list {
-		if c.isLevel() && !(level.name == "configure") { // cib and ra are described at the top
-			fmt.Fprintf(b, ".SS %s\n%s\n", troff("crm "+strings.Join(c.path(), " ")), troff(c.short+"."))
+		if c.isLevel() && !(level.Name == "configure") { // cib and ra are described at the top
+			fmt.Fprintf(b, ".SS %s\n%s\n", troff("crm "+strings.Join(c.path(), " ")), troff(c.Short+"."))
 			section(b, c)
 		}
 	}

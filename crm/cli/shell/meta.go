@@ -14,7 +14,7 @@ import (
 
 // changeEach makes one change of all the resources that the words stand for. It returns their ids, and the CIB that came of it;
 // none if it was not made. wanted may be nil.
-func (c *call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) aim) (ids []string, after *cib.Element, err error) {
+func (c *Call) changeEach(ctx context.Context, words []string, edit func(root *cib.Element, id string) (*cib.Element, error), wanted func(id string) aim) (ids []string, after *cib.Element, err error) {
 	var aims []aim
 	if wanted != nil {
 		aims = append(aims, each(&ids, wanted))
@@ -39,15 +39,15 @@ func (c *call) changeEach(ctx context.Context, words []string, edit func(root *c
 }
 
 // setRole is start, stop, promote and demote.
-func setRole(role string, wanted func(id string) aim) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		ids, after, err := c.changeEach(ctx, c.args, func(root *cib.Element, id string) (_ *cib.Element, err error) {
+func setRole(role string, wanted func(id string) aim) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		ids, after, err := c.changeEach(ctx, c.Args, func(root *cib.Element, id string) (_ *cib.Element, err error) {
 			if role == "Promoted" || role == "Unpromoted" {
-				if id, err = promotable(root, id, c.now()); err != nil {
+				if id, err = promotable(root, id, c.Now()); err != nil {
 					return nil, err
 				}
 			}
-			return withMeta(root, id, "target-role", role, nil, c.now())
+			return withMeta(root, id, "target-role", role, nil, c.Now())
 		}, wanted)
 		c.warnOfHolds(after, ids)
 		return err

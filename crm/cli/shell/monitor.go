@@ -22,11 +22,11 @@ import (
 )
 
 // runMonitor is the live screen.
-func runMonitor(ctx context.Context, c *call) error {
-	if !isTerminal(c.io.In) || !c.io.Terminal {
+func runMonitor(ctx context.Context, c *Call) error {
+	if !c.OnTerminal() || !c.IO.Terminal {
 		return exit.Errorf(exit.Usage, "crm monitor needs a terminal; use crm status to print the state once, or crm status -o json in scripts")
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -45,16 +45,16 @@ func runMonitor(ctx context.Context, c *call) error {
 		Command:   c.quietly,
 		Events:    c.lately,
 		Log:       daemonLog,
-	}, c.io.Getenv("TERM"))
+	}, c.IO.Getenv("TERM"))
 }
 
 // lookLive reads what the screen shows.
-func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
-	client, err := c.src.Client()
+func (c *Call) lookLive(ctx context.Context) (*monitor.Facts, error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return nil, err
 	}
-	v, err := mon.Look(ctx, c.src, display.Options{})
+	v, err := mon.Look(ctx, c.Source, display.Options{})
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
@@ -62,7 +62,7 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.Coded(err)))
 	}
-	if f.Problems, err = c.src.Problems(ctx); err != nil {
+	if f.Problems, err = c.Source.Problems(ctx); err != nil {
 		return nil, errors.New(source.Message(err))
 	}
 	f.Failover = client.FailoverSummary(ctx, f.Status)
@@ -73,8 +73,8 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 }
 
 // balancers are the directors of all nodes, and what is missing of them.
-func (c *call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
-	nodes, alone, err := c.askNodes(ctx)
+func (c *Call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
+	nodes, alone, err := c.Directors(ctx)
 	if err != nil {
 		return nil, "the directors were not queried: " + source.Message(err)
 	}
@@ -82,11 +82,11 @@ func (c *call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missin
 }
 
 // quietly runs another command on the same cluster, and gives what it prints.
-func (c *call) quietly(ctx context.Context, args []string) (string, error) {
+func (c *Call) quietly(ctx context.Context, args []string) (string, error) {
 	var out strings.Builder
-	stdio := *c.io
+	stdio := *c.IO
 	stdio.In, stdio.Out, stdio.Err, stdio.Terminal, stdio.Env = strings.NewReader(""), &out, &out, false, c.env
-	if code := Run(ctx, &stdio, args); code != 0 {
+	if code := Run(ctx, c.root, &stdio, args); code != 0 {
 		return out.String(), exit.With(exit.Code(code), fmt.Errorf("crm %s: %s", strings.Join(args, " "), exit.Code(code)))
 	}
 	return out.String(), nil
@@ -99,8 +99,8 @@ const (
 )
 
 // lately are the newest events, newest first.
-func (c *call) lately(ctx context.Context) (string, error) {
-	client, err := c.src.Client()
+func (c *Call) lately(ctx context.Context) (string, error) {
+	client, err := c.Source.Client()
 	if err != nil {
 		return "", err
 	}

@@ -57,8 +57,8 @@ func expanded(root *cib.Element, words []string) (ids []string) {
 }
 
 // resourcesNamed is [expanded] for the CIB as this node has it.
-func (c *call) resourcesNamed(ctx context.Context, words []string) ([]string, error) {
-	base, err := c.src.ReadLocal(ctx)
+func (c *Call) resourcesNamed(ctx context.Context, words []string) ([]string, error) {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}

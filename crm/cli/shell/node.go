@@ -58,43 +58,48 @@ func mustBeNode(root *cib.Element, name string) (*cib.Element, error) {
 	if n := change.Node(root, name); n != nil {
 		return n, nil
 	}
-	return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", name, didYouMean(name, nodeNames(root)))
+	return nil, NoSuchNode(name, nodeNames(root))
 }
 
-// localName is the node a command without one is about.
-func (sh *Shell) localName(ctx context.Context) (string, error) {
-	if !sh.src.Live() {
+// NoSuchNode is the error for a name that is not among the known ones. It proposes the nearest.
+func NoSuchNode(name string, known []string) error {
+	return exit.Errorf(exit.NoSuch, "there is no node %q%s", name, didYouMean(name, known))
+}
+
+// LocalName is the node a command without one is about.
+func (sh *Shell) LocalName(ctx context.Context) (string, error) {
+	if !sh.Source.Live() {
 		return os.Hostname()
 	}
-	st, err := sh.daemonStatus(ctx)
+	st, err := sh.DaemonStatus(ctx)
 	return st.Node, err
 }
 
 // nodesNamed are the arguments, or this node.
-func (c *call) nodesNamed(ctx context.Context) ([]string, error) {
-	if len(c.args) > 0 {
-		return c.args, nil
+func (c *Call) nodesNamed(ctx context.Context) ([]string, error) {
+	if len(c.Args) > 0 {
+		return c.Args, nil
 	}
-	name, err := c.localName(ctx)
+	name, err := c.LocalName(ctx)
 	return []string{name}, err
 }
 
 // nodeSwitch sets an attribute of nodes. wanted is what that is to bring about on each.
-func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
+func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
 		lifetime := ""
-		if n := len(c.args); n > 0 && (c.args[n-1] == "reboot" || c.args[n-1] == "forever") {
-			lifetime, c.args = c.args[n-1], c.args[:n-1]
+		if n := len(c.Args); n > 0 && (c.Args[n-1] == "reboot" || c.Args[n-1] == "forever") {
+			lifetime, c.Args = c.Args[n-1], c.Args[:n-1]
 		}
-		if all, _ := c.flags.GetBool("all"); all {
-			if len(c.args) > 0 {
-				return notWithAll(c.args[0])
+		if all, _ := c.Flags.GetBool("all"); all {
+			if len(c.Args) > 0 {
+				return NotWithAll(c.Args[0])
 			}
-			base, err := c.src.Read(ctx)
+			base, err := c.Source.Read(ctx)
 			if err != nil {
 				return err
 			}
-			c.args = nodeNames(base.Root())
+			c.Args = nodeNames(base.Root())
 		}
 		nodes, err := c.nodesNamed(ctx)
 		if err != nil {
@@ -110,7 +115,7 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 				if err != nil {
 					return nil, err
 				}
-				root = setEverywhere(root, n, name, value, c.now())
+				root = setEverywhere(root, n, name, value, c.Now())
 			}
 			return root, nil
 		}
@@ -126,18 +131,13 @@ func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) fu
 	}
 }
 
-// notWithAll is the error for a node that is named beside --all.
-func notWithAll(node string) error {
-	return exit.Errorf(exit.Usage, "--all means all nodes; leave out either --all or %s", node)
-}
-
 // untilReboot sets a transient attribute of nodes, or of none if one of them is unknown.
-func (c *call) untilReboot(ctx context.Context, nodes []string, name, value string) error {
-	base, err := c.src.Read(ctx)
+func (c *Call) untilReboot(ctx context.Context, nodes []string, name, value string) error {
+	base, err := c.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
-	s := status.Unpack(base.Root(), c.now())
+	s := status.Unpack(base.Root(), c.Now())
 	for _, n := range nodes {
 		_, err := mustBeNode(base.Root(), n)
 		if _, known := s.Node(n); !known && err != nil { // a remote node need not be configured
@@ -153,9 +153,9 @@ func (c *call) untilReboot(ctx context.Context, nodes []string, name, value stri
 }
 
 // nodeRelease ends what [nodeSwitch] began, for a while or for good.
-func nodeRelease(comment, name string) func(context.Context, *call) error {
+func nodeRelease(comment, name string) func(context.Context, *Call) error {
 	forGood := nodeSwitch(comment, name, "off")
-	return func(ctx context.Context, c *call) error {
+	return func(ctx context.Context, c *Call) error {
 		err := c.unawaited(func() error { return forGood(ctx, c) })
 		if exit.Of(err) == exit.Quorum && c.onlyTemporary(ctx, name) {
 			err = nil
@@ -167,7 +167,7 @@ func nodeRelease(comment, name string) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		base, err := c.src.Read(ctx)
+		base, err := c.Source.Read(ctx)
 		if err != nil {
 			return err
 		}
@@ -180,21 +180,21 @@ func nodeRelease(comment, name string) func(context.Context, *call) error {
 				return err
 			}
 		}
-		return c.await(ctx, c.src, base.Root())
+		return c.await(ctx, c.Source, base.Root())
 	}
 }
 
 // onlyTemporary says that a pair waits, and that its configuration does not switch an attribute on for any of the nodes named.
-func (c *call) onlyTemporary(ctx context.Context, name string) bool {
+func (c *Call) onlyTemporary(ctx context.Context, name string) bool {
 	nodes, err := c.nodesNamed(ctx)
-	if err != nil || !c.src.PairWaits(ctx) {
+	if err != nil || !c.Source.PairWaits(ctx) {
 		return false
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return false
 	}
-	v := effective.Read(base.Root(), c.now())
+	v := effective.Read(base.Root(), c.Now())
 	return !slices.ContainsFunc(nodes, func(node string) bool {
 		e := change.Node(base.Root(), node)
 		return e == nil || cib.True(v.Values(e, "instance_attributes")[name])
@@ -203,16 +203,16 @@ func (c *call) onlyTemporary(ctx context.Context, name string) bool {
 
 // releaseNow takes away what would have lasted until the node restarts, and names what
 // still keeps the node from running resources.
-func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string) error {
+func (c *Call) releaseNow(ctx context.Context, base *cib.CIB, node, name string) error {
 	if _, set := maps.Collect(record.RecordOf(base, node).Attributes())[name]; set {
 		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
-		c.info("%s: the temporary %s setting was removed too; otherwise it would have stayed in effect until the node's next restart", node, name)
+		c.Info("%s: the temporary %s setting was removed too; otherwise it would have stayed in effect until the node's next restart", node, name)
 	}
-	for _, n := range status.Unpack(base.Root(), c.now()).Nodes {
+	for _, n := range status.Unpack(base.Root(), c.Now()).Nodes {
 		if n.Name == node && n.StandbyOnFail && name == "standby" {
-			c.warn("%s stays in standby: a resource with on-fail=standby has failed there; clear the failure with crm resource cleanup", node)
+			c.Warn("%s stays in standby: a resource with on-fail=standby has failed there; clear the failure with crm resource cleanup", node)
 		}
 	}
 	return nil
@@ -228,16 +228,16 @@ func setEverywhere(root, node *cib.Element, name, value string, now time.Time) *
 }
 
 // nodeAttribute is attribute, status-attr and utilization.
-func nodeAttribute(kind ...string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		node, verb, name := c.args[0], c.args[1], c.args[2]
+func nodeAttribute(kind ...string) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		node, verb, name := c.Args[0], c.Args[1], c.Args[2]
 		args := append(slices.Clone(kind), "--node", node, "--name", name)
 		switch {
-		case verb == "set" && len(c.args) == 4 && c.args[3] != "":
-			args = append(args, "--update="+c.args[3])
-		case verb == "delete" && len(c.args) == 3:
+		case verb == "set" && len(c.Args) == 4 && c.Args[3] != "":
+			args = append(args, "--update="+c.Args[3])
+		case verb == "delete" && len(c.Args) == 3:
 			args = append(args, "--delete")
-		case verb == "show" && len(c.args) == 3:
+		case verb == "show" && len(c.Args) == 3:
 			return c.tool(ctx, "crm_attribute", tools.CrmAttribute, append(args, "--query")...)
 		default:
 			return exit.Errorf(exit.Usage, "expected NODE set NAME VALUE, NODE delete NAME, or NODE show NAME")
@@ -247,12 +247,12 @@ func nodeAttribute(kind ...string) func(context.Context, *call) error {
 }
 
 // nodeShow prints nodes with their attributes.
-func nodeShow(ctx context.Context, c *call) error {
-	base, err := c.src.ReadLocal(ctx)
+func nodeShow(ctx context.Context, c *Call) error {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	names := c.args
+	names := c.Args
 	if len(names) == 0 {
 		names = nodeNames(base.Root())
 	}
@@ -269,9 +269,9 @@ func nodeShow(ctx context.Context, c *call) error {
 		if kind == "" {
 			kind = "member"
 		}
-		c.io.Printf("%s: %s\n", line, kind)
+		c.IO.Printf("%s: %s\n", line, kind)
 		for _, f := range change.Find(n, change.Attr{Tag: "instance_attributes"}) {
-			c.io.Printf("\t%s\n", display.OneLine(f.Name+"="+f.Value))
+			c.IO.Printf("\t%s\n", display.OneLine(f.Name+"="+f.Value))
 		}
 	}
 	return nil
@@ -282,20 +282,20 @@ func nodeShow(ctx context.Context, c *call) error {
 const pacemakersCIB = "/var/lib/pacemaker/cib/cib.xml"
 
 // nodeServer prints where nodes are reached.
-func nodeServer(ctx context.Context, c *call) ([]nodeAddress, error) {
-	base, err := c.src.ReadLocal(ctx)
-	if c.src.Place().Path == pacemakersCIB && exit.Of(err) == exit.NoSuch {
-		base, err = source.At(source.Place{Kind: source.Live, Path: c.io.Getenv("SYSTOLE_SOCKET")}, c.io.Getenv).ReadLocal(ctx)
+func nodeServer(ctx context.Context, c *Call) ([]nodeAddress, error) {
+	base, err := c.Source.ReadLocal(ctx)
+	if c.Source.Place().Path == pacemakersCIB && exit.Of(err) == exit.NoSuch {
+		base, err = source.At(source.Place{Kind: source.Live, Path: c.IO.Getenv("SYSTOLE_SOCKET")}, c.IO.Getenv).ReadLocal(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	names := c.args
+	names := c.Args
 	if len(names) == 0 {
 		names = nodeNames(base.Root())
 	}
 	known := map[string]string{}
-	if client, err := c.src.Client(); err == nil {
+	if client, err := c.Source.Client(); err == nil {
 		if st, err := client.Status(ctx); err == nil {
 			for _, n := range st.Nodes {
 				known[n.Name], _, _ = strings.Cut(n.Address, ":")
@@ -309,74 +309,74 @@ func nodeServer(ctx context.Context, c *call) ([]nodeAddress, error) {
 	return all, nil
 }
 
-func tellAddresses(c *call, all []nodeAddress) error {
+func tellAddresses(c *Call, all []nodeAddress) error {
 	for _, a := range all {
-		c.io.Println(cmp.Or(a.Address, a.Node))
+		c.IO.Println(cmp.Or(a.Address, a.Node))
 	}
 	return nil
 }
 
 // nodeFence has the cluster fence a node.
-func nodeFence(ctx context.Context, c *call) error {
-	waits := c.src.PairWaits(ctx)
-	read := c.src.Read
+func nodeFence(ctx context.Context, c *Call) error {
+	waits := c.Source.PairWaits(ctx)
+	read := c.Source.Read
 	if waits { // there may be no DC
-		read = c.src.ReadLocal
+		read = c.Source.ReadLocal
 	}
 	base, err := read(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := mustBeNode(base.Root(), c.args[0]); err != nil {
+	if _, err := mustBeNode(base.Root(), c.Args[0]); err != nil {
 		return err
 	}
 	// A wish that nobody can fulfil would stand until somebody switches fencing on.
-	switch s := status.Unpack(base.Root(), c.now()); {
+	switch s := status.Unpack(base.Root(), c.Now()); {
 	case !s.Options.Fencing:
 		return exit.Errorf(exit.Config, "stonith-enabled is false, so no node can be fenced; configure a fence device, then run crm configure property stonith-enabled=true")
 	case !s.HaveFencing:
 		return exit.Errorf(exit.Config, "there is no fence device; configure one (crm ra list stonith shows the agents)")
 	}
-	if c.src.Live() {
-		if err := c.refuseFencing(ctx, c.args[0]); err != nil {
+	if c.Source.Live() {
+		if err := c.refuseFencing(ctx, c.Args[0]); err != nil {
 			return err
 		}
 	}
-	if !c.set.force && c.typed && c.ask("Fencing will kill everything running on "+c.args[0]+". Continue (y/n)? ") != "y" {
+	if !c.set.force && c.typed && c.ask("Fencing will kill everything running on "+c.Args[0]+". Continue (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
 	if waits {
 		return c.fencePeer(ctx, base.Root())
 	}
 	err = c.awaiting(ctx, func() error {
-		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.args[0], "-n", "terminate", "-v", "true")
-	}, fenced(c.args[0]))
-	if err == nil && c.src.Live() && !c.set.wait {
-		c.info("the cluster is fencing %s; to see the result: stonith_admin --history %[1]s", c.args[0])
+		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.Args[0], "-n", "terminate", "-v", "true")
+	}, fenced(c.Args[0]))
+	if err == nil && c.Source.Live() && !c.set.wait {
+		c.Info("the cluster is fencing %s; to see the result: stonith_admin --history %[1]s", c.Args[0])
 	}
 	return err
 }
 
 // fencePeer runs the devices itself, because the scheduler of a pair that waits fences nobody.
-func (c *call) fencePeer(ctx context.Context, before *cib.Element) error {
-	if err := c.noDryRun(); err != nil {
+func (c *Call) fencePeer(ctx context.Context, before *cib.Element) error {
+	if err := c.NoDryRun(); err != nil {
 		return err
 	}
 	option := "--reboot"
-	if status.Unpack(before, c.now()).Options.FenceAction == "off" {
+	if status.Unpack(before, c.Now()).Options.FenceAction == "off" {
 		option = "--fence"
 	}
-	if err := c.tool(ctx, "stonith_admin", tools.StonithAdmin, option, c.args[0]); err != nil {
+	if err := c.tool(ctx, "stonith_admin", tools.StonithAdmin, option, c.Args[0]); err != nil {
 		return err
 	}
-	c.info("%s was fenced, and this node is now running alone", c.args[0])
-	return c.await(ctx, c.src, before)
+	c.Info("%s was fenced, and this node is now running alone", c.Args[0])
+	return c.await(ctx, c.Source, before)
 }
 
 // refuseFencing returns an error if a pair is apart and the node is not the peer. Without -F it also returns one if
 // the cluster has a quorum, and has none without the node.
-func (c *call) refuseFencing(ctx context.Context, node string) error {
-	st, err := c.daemonStatus(ctx)
+func (c *Call) refuseFencing(ctx context.Context, node string) error {
+	st, err := c.DaemonStatus(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -404,8 +404,8 @@ func (c *call) refuseFencing(ctx context.Context, node string) error {
 }
 
 // nodeClearstate states that a node is down, on the word of a human.
-func nodeClearstate(ctx context.Context, c *call) error {
-	client, err := c.src.Client()
+func nodeClearstate(ctx context.Context, c *Call) error {
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -414,7 +414,7 @@ func nodeClearstate(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	for _, n := range st.Nodes {
-		if n.Name != c.args[0] {
+		if n.Name != c.Args[0] {
 			continue
 		}
 		if n.Online {
@@ -431,23 +431,23 @@ func nodeClearstate(ctx context.Context, c *call) error {
 		}
 		return c.awaiting(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
 	}
-	return exit.Errorf(exit.NoSuch, "there is no node %q", c.args[0])
+	return exit.Errorf(exit.NoSuch, "there is no node %q", c.Args[0])
 }
 
 // nodeDelete takes a node out of the cluster, or out of a file.
-func nodeDelete(ctx context.Context, c *call) error {
-	base, err := c.src.Read(ctx)
+func nodeDelete(ctx context.Context, c *Call) error {
+	base, err := c.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
-	for _, name := range c.args { // none is deleted if one is misspelled; crm -F also removes a name that is not listed
+	for _, name := range c.Args { // none is deleted if one is misspelled; crm -F also removes a name that is not listed
 		if _, err := mustBeNode(base.Root(), name); err != nil && !c.set.force {
 			return err
 		}
 	}
-	for _, name := range c.args {
-		if c.src.Live() {
-			client, err := c.src.Client()
+	for _, name := range c.Args {
+		if c.Source.Live() {
+			client, err := c.Source.Client()
 			if err != nil {
 				return err
 			}

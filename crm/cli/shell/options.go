@@ -25,20 +25,20 @@ func optionName(word string) string {
 }
 
 // setOption changes a preference for the rest of the session.
-func setOption(ctx context.Context, c *call) error {
-	name := optionName(c.args[0])
+func setOption(ctx context.Context, c *Call) error {
+	name := optionName(c.Args[0])
 	setting := c.set.switches()[name]
 	switch {
 	case setting == nil && (slices.Contains(crmshOptions, name) || strings.HasPrefix(name, "color.") || strings.HasPrefix(name, "path.")):
-		c.warn("%q is a crmsh preference and has no effect here", c.args[0])
+		c.Warn("%q is a crmsh preference and has no effect here", c.Args[0])
 		return nil
 	case setting == nil:
-		return noOption(c.args[0])
-	case len(c.args) == 1:
+		return noOption(c.Args[0])
+	case len(c.Args) == 1:
 		*setting = true
 		return nil
 	}
-	on, ok := cib.ParseBool(c.args[1])
+	on, ok := cib.ParseBool(c.Args[1])
 	if !ok {
 		return exit.Errorf(exit.Usage, "expected yes or no after %q", name)
 	}
@@ -57,19 +57,19 @@ type preferences struct {
 	Wait   bool `json:"wait"`
 }
 
-func showOptions(ctx context.Context, c *call) (preferences, error) {
-	if len(c.args) > 0 && c.args[0] != "all" && c.set.switches()[optionName(c.args[0])] == nil {
-		c.ignore(c.args[0])
-		c.args = nil
+func showOptions(ctx context.Context, c *Call) (preferences, error) {
+	if len(c.Args) > 0 && c.Args[0] != "all" && c.set.switches()[optionName(c.Args[0])] == nil {
+		c.ignore(c.Args[0])
+		c.Args = nil
 	}
 	return preferences{c.set.force, c.set.sorted, c.set.wait}, nil
 }
 
-func tellOptions(c *call, _ preferences) error {
+func tellOptions(c *Call, _ preferences) error {
 	all := c.set.switches()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if len(c.args) == 0 || c.args[0] == "all" || optionName(c.args[0]) == name {
-			c.io.Println(name, map[bool]string{true: "yes", false: "no"}[*all[name]])
+		if len(c.Args) == 0 || c.Args[0] == "all" || optionName(c.Args[0]) == name {
+			c.IO.Println(name, map[bool]string{true: "yes", false: "no"}[*all[name]])
 		}
 	}
 	return nil

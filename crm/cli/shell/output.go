@@ -15,55 +15,80 @@ import (
 	"systole/crm/redact"
 )
 
-// showing is what a command shows: text for people, and with -o json the same as a value for programs.
-type showing struct {
+// Showing is what a command shows: text for people, and with -o json the same as a value for programs. A command
+// makes one with [Shows] or [ShowsBeside], for [Command.Shows].
+type Showing struct {
 	form reflect.Type // of the answer, from which its documentation is made
-	text func(context.Context, *call) error
-	ask  func(context.Context, *call) (any, error)
+	text func(context.Context, *Call) error
+	ask  func(context.Context, *Call) (any, error)
 }
 
-// shows is an answer, and how people are told it. An answer may come with a verdict: the
-// exit status of an errJudged.
-func shows[T any](ask func(context.Context, *call) (T, error), tell func(*call, T) error) *showing {
-	return showsBeside(func(ctx context.Context, c *call) error {
+// Shows is an answer, and how people are told it. An answer may come with a verdict: the
+// exit status of an [ErrJudged].
+func Shows[T any](ask func(context.Context, *Call) (T, error), tell func(*Call, T) error) *Showing {
+	return ShowsBeside(func(ctx context.Context, c *Call) error {
 		answer, err := ask(ctx, c)
-		if err != nil && !errors.Is(err, errJudged) {
+		if err != nil && !errors.Is(err, ErrJudged) {
 			return err
 		}
 		return errors.Join(tell(c, answer), err)
 	}, ask)
 }
 
-// errJudged is the error of a command that has an answer, and ends with a status because of what it is.
-var errJudged = fmt.Errorf("%w", errTold)
+// ErrJudged is the error of a command that has an answer, and ends with a status because of what it is.
+var ErrJudged = fmt.Errorf("%w", ErrTold)
 
-// showsBeside is for texts whose form is that of another program, which prints them.
-func showsBeside[T any](text func(context.Context, *call) error, ask func(context.Context, *call) (T, error)) *showing {
-	return &showing{form: reflect.TypeFor[T](), text: text, ask: func(ctx context.Context, c *call) (any, error) { return ask(ctx, c) }}
+// ShowsBeside is for texts whose form is that of another program, which prints them.
+func ShowsBeside[T any](text func(context.Context, *Call) error, ask func(context.Context, *Call) (T, error)) *Showing {
+	return &Showing{form: reflect.TypeFor[T](), text: text, ask: func(ctx context.Context, c *Call) (any, error) { return ask(ctx, c) }}
+}
+
+// ShowsJSONWith is usual, unless a boolean flag asks for another answer, which is printed only as JSON.
+func ShowsJSONWith[T any](flag string, ask func(context.Context, *Call) (T, error), usual *Showing) *Showing {
+	flagged := func(c *Call) bool { yes, _ := c.Flags.GetBool(flag); return yes }
+	return &Showing{
+		form: usual.form,
+		text: func(ctx context.Context, c *Call) error {
+			if !flagged(c) {
+				return usual.text(ctx, c)
+			}
+			answer, err := ask(ctx, c)
+			if err != nil {
+				return err
+			}
+			return c.printJSON(answer)
+		},
+		ask: func(ctx context.Context, c *Call) (any, error) {
+			if !flagged(c) {
+				return usual.ask(ctx, c)
+			}
+			return ask(ctx, c)
+		},
+	}
 }
 
 // printed tells an answer that has its own words.
-func printed[T any](c *call, answer T) error {
-	c.io.Printf("%v", answer)
+func printed[T any](c *Call, answer T) error {
+	c.IO.Printf("%v", answer)
 	return nil
 }
 
 // printedLines tells a list of words.
-func printedLines(c *call, lines []string) error {
+func printedLines(c *Call, lines []string) error {
 	for _, l := range lines {
-		c.io.Println(l)
+		c.IO.Println(l)
 	}
 	return nil
 }
 
 // leaves are the commands below a level, by their paths; those that are in two places count in the first.
-func leaves(level *command) map[string]*command {
-	all := map[string]*command{}
-	for _, c := range level.sub {
+func leaves(level *Command) map[string]*Command {
+	all := map[string]*Command{}
+	for _, c := range level.Sub {
 		switch {
 		case !c.isLevel():
 			all[strings.Join(c.path(), " ")] = c
-		case level.name != "configure": // cib and ra are at the top, too
+		case level.Name != "configure": // cib and ra are at the top, too
 			maps.Copy(all, leaves(c))
 		}
 	}
@@ -71,18 +96,18 @@ func leaves(level *command) map[string]*command {
 }
 
 // Answers are the types of what commands print with -o json, by the commands' paths; the reference is made of them.
-func Answers() map[string]reflect.Type {
+func Answers(root *Command) map[string]reflect.Type {
 	all := map[string]reflect.Type{}
-	for path, c := range leaves(tree()) {
-		if c.shows != nil {
-			all[path] = c.shows.form
+	for path, c := range leaves(root) {
+		if c.Shows != nil {
+			all[path] = c.Shows.form
 		}
 	}
 	return all
 }
 
-func (s *showing) run(ctx context.Context, c *call) error {
-	switch o, _ := c.flags.GetString("output"); o {
+func (s *Showing) run(ctx context.Context, c *Call) error {
+	switch o, _ := c.Flags.GetString("output"); o {
 	case "text":
 		return s.text(ctx, c)
 	case "json":
@@ -90,7 +115,7 @@ func (s *showing) run(ctx context.Context, c *call) error {
 		return exit.Errorf(exit.Usage, "--output must be text or json, not %q", o)
 	}
 	answer, err := s.ask(ctx, c)
-	if err != nil && !errors.Is(err, errJudged) {
+	if err != nil && !errors.Is(err, ErrJudged) {
 		return err
 	}
 	return errors.Join(c.printJSON(answer), err)
@@ -113,8 +138,8 @@ func takeOutput(args []string) (rest []string, format string) {
 	return args, "text"
 }
 
-func (c *call) printJSON(answer any) error {
-	enc := json.NewEncoder(c.io.Out)
+func (c *Call) printJSON(answer any) error {
+	enc := json.NewEncoder(c.IO.Out)
 	enc.SetIndent("", "  ")
 	return enc.Encode(presented(reflect.ValueOf(answer)).Interface())
 }

@@ -38,7 +38,7 @@ var mute = map[string]string{
 func TestShowingCommandsHaveJSON(t *testing.T) {
 	for path, c := range leaves(tree()) {
 		level := strings.Join(c.parent.path(), " ")
-		if c.shows == nil && !c.changes && !slices.Contains(strings.Fields(mute[level]), strings.Fields(c.name)[0]) {
+		if c.Shows == nil && !c.Changes && !slices.Contains(strings.Fields(mute[level]), strings.Fields(c.Name)[0]) {
 			t.Errorf("crm %s: a command that shows something has shows in place of run, which gives it -o json", path)
 		}
 	}
@@ -68,13 +68,13 @@ func TestJSON(t *testing.T) {
 	}
 	env := map[string]string{"CIB_file": filepath.Join(dir, "cib.xml"), "CIB_shadow_dir": dir, "HA_RSCTMP": dir, "PATH": os.Getenv("PATH")}
 	for path, c := range leaves(tree()) {
-		if c.shows == nil || path == "lvs list" { // the kernel's own table
+		if c.Shows == nil || path == "lvs list" { // the kernel's own table
 			continue
 		}
 		var out, errs bytes.Buffer
 		stdio := &cli.IO{In: strings.NewReader(""), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string { return env[name] }}
 		args := slices.Concat(strings.Fields(path), strings.Fields(samples[path]), []string{"-o", "json"})
-		switch code := exit.Code(Run(t.Context(), stdio, args)); {
+		switch code := exit.Code(Run(t.Context(), tree(), stdio, args)); {
 		case code == exit.Disconnect: // a file has no daemon to ask
 		case !json.Valid(out.Bytes()) || bytes.Contains(out.Bytes(), []byte("null")):
 			t.Errorf("crm %s: status %d\n%s%s", strings.Join(args, " "), code, out.String(), errs.String())

@@ -12,11 +12,11 @@ import (
 
 // tool runs one of the Pacemaker-named programs on the shell's CIB.
 func (sh *Shell) tool(ctx context.Context, name string, t cli.Program, args ...string) error {
-	stdio := *sh.io
+	stdio := *sh.IO
 	stdio.Name = name
 	stdio.Env, stdio.Agents = sh.env, ra.Open
 	if code := t(ctx, &stdio, args); code != 0 {
-		return exit.With(exit.Code(code), errTold)
+		return exit.With(exit.Code(code), ErrTold)
 	}
 	return nil
 }
@@ -26,12 +26,12 @@ func (sh *Shell) change(ctx context.Context, name string, t cli.Program, args ..
 	return sh.awaiting(ctx, func() error { return sh.tool(ctx, name, t, args...) })
 }
 
-// errTold is the error of a program that has said itself what went wrong.
-var errTold = errors.New("")
+// ErrTold is the error of a program that has said itself what went wrong.
+var ErrTold = errors.New("")
 
 // env is the environment with the CIB this shell works on.
 func (sh *Shell) env(name string) string {
-	p := sh.src.Place()
+	p := sh.Source.Place()
 	switch name {
 	case "CIB_file":
 		if p.Kind != source.Live {
@@ -45,5 +45,5 @@ func (sh *Shell) env(name string) string {
 			return p.Path
 		}
 	}
-	return sh.io.Getenv(name)
+	return sh.IO.Getenv(name)
 }

@@ -20,58 +20,58 @@ type agentClass struct {
 	Providers []string `json:"providers"`
 }
 
-func raClasses(ctx context.Context, c *call) (all []agentClass, err error) {
-	classes, err := c.agents.Classes(ctx)
+func raClasses(ctx context.Context, c *Call) (all []agentClass, err error) {
+	classes, err := c.Agents.Classes(ctx)
 	for _, name := range classes {
 		class := agentClass{Class: name}
 		if name == "ocf" {
-			class.Providers = c.agents.Providers(ctx, "")
+			class.Providers = c.Agents.Providers(ctx, "")
 		}
 		all = append(all, class)
 	}
 	return all, err
 }
 
-func tellClasses(c *call, all []agentClass) error {
+func tellClasses(c *Call, all []agentClass) error {
 	for _, class := range all {
 		text := class.Class
 		if len(class.Providers) > 0 {
 			text += " / " + strings.Join(class.Providers, " ")
 		}
-		c.io.Println(text)
+		c.IO.Println(text)
 	}
 	return nil
 }
 
-func raList(ctx context.Context, c *call) ([]string, error) {
+func raList(ctx context.Context, c *Call) ([]string, error) {
 	provider := ""
-	if len(c.args) > 1 {
-		provider = c.args[1]
+	if len(c.Args) > 1 {
+		provider = c.Args[1]
 	}
-	if provider != "" && c.args[0] != "ocf" {
+	if provider != "" && c.Args[0] != "ocf" {
 		c.ignore(provider)
 		provider = ""
 	}
-	names, err := c.agents.List(ctx, c.args[0], provider)
+	names, err := c.Agents.List(ctx, c.Args[0], provider)
 	if err != nil {
 		return nil, exit.With(max(exit.Of(err), exit.NoSuch), err)
 	}
 	return names, nil
 }
 
-func raProviders(ctx context.Context, c *call) ([]string, error) {
-	if len(c.args) > 1 && c.args[1] != "ocf" {
-		c.ignore(c.args[1])
+func raProviders(ctx context.Context, c *Call) ([]string, error) {
+	if len(c.Args) > 1 && c.Args[1] != "ocf" {
+		c.ignore(c.Args[1])
 	}
-	list := c.agents.Providers(ctx, c.args[0])
+	list := c.Agents.Providers(ctx, c.Args[0])
 	if len(list) == 0 {
-		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent named %q; crm ra list ocf shows the available agents", c.args[0])
+		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent named %q; crm ra list ocf shows the available agents", c.Args[0])
 	}
 	return list, nil
 }
 
-func tellProviders(c *call, list []string) error {
-	c.io.Println(strings.Join(list, " "))
+func tellProviders(c *Call, list []string) error {
+	c.IO.Println(strings.Join(list, " "))
 	return nil
 }
 
@@ -126,19 +126,19 @@ func describe(name string, m *resources.Metadata) agentInfo {
 }
 
 // raInfo is an agent's metadata.
-func raInfo(ctx context.Context, c *call) (agentInfo, error) {
-	if d, ok := documents[c.args[0]]; ok && len(c.args) == 1 {
+func raInfo(ctx context.Context, c *Call) (agentInfo, error) {
+	if d, ok := documents[c.Args[0]]; ok && len(c.Args) == 1 {
 		return describe(string(d), options.Metadata(d)), nil
 	}
-	name := c.args[0]
-	if len(c.args) > 1 { // info TYPE CLASS [PROVIDER]
-		name = strings.Join(append(slices.Clone(c.args[1:]), c.args[0]), ":")
+	name := c.Args[0]
+	if len(c.Args) > 1 { // info TYPE CLASS [PROVIDER]
+		name = strings.Join(append(slices.Clone(c.Args[1:]), c.Args[0]), ":")
 	}
-	id, err := c.agents.ParseID(ctx, name)
+	id, err := c.Agents.ParseID(ctx, name)
 	if err != nil {
 		return agentInfo{}, err
 	}
-	m, err := c.agents.Metadata(ctx, id)
+	m, err := c.Agents.Metadata(ctx, id)
 	if err != nil {
 		return agentInfo{}, err
 	}
@@ -148,11 +148,11 @@ func raInfo(ctx context.Context, c *call) (agentInfo, error) {
 	return describe(id.String(), m), nil
 }
 
-func tellAgent(c *call, a agentInfo) error {
+func tellAgent(c *Call, a agentInfo) error {
 	m := a.metadata
-	c.io.Printf("%s (%s)\n\n%s\n", m.Short, a.Agent, a.Long)
+	c.IO.Printf("%s (%s)\n\n%s\n", m.Short, a.Agent, a.Long)
 	if len(m.Parameters) > 0 {
-		c.io.Printf("\nParameters (*: required, []: default):\n")
+		c.IO.Printf("\nParameters (*: required, []: default):\n")
 	}
 	for _, p := range m.Parameters {
 		mark := ""
@@ -167,15 +167,15 @@ func tellAgent(c *call, a agentInfo) error {
 		if len(p.Values) > 0 {
 			values = ": " + strings.Join(p.Values, ", ")
 		}
-		c.io.Printf("\n%s%s (%s%s%s): %s\n", p.Name, mark, p.Type, values, def, strings.TrimSpace(p.Short))
+		c.IO.Printf("\n%s%s (%s%s%s): %s\n", p.Name, mark, p.Type, values, def, strings.TrimSpace(p.Short))
 		if l := strings.TrimSpace(p.Long); l != "" && l != strings.TrimSpace(p.Short) {
 			for line := range strings.Lines(l) {
-				c.io.Printf("    %s\n", strings.TrimSpace(line))
+				c.IO.Printf("    %s\n", strings.TrimSpace(line))
 			}
 		}
 	}
 	if len(m.Actions) > 0 {
-		c.io.Printf("\nOperations and recommended timeouts:\n\n")
+		c.IO.Printf("\nOperations and recommended timeouts:\n\n")
 	}
 	for _, a := range m.Actions {
 		words := []string{"    " + a.Name}
@@ -184,24 +184,24 @@ func tellAgent(c *call, a agentInfo) error {
 				words = append(words, w[0]+"="+w[1])
 			}
 		}
-		c.io.Println(strings.Join(words, " "))
+		c.IO.Println(strings.Join(words, " "))
 	}
 	return nil
 }
 
 // raValidate checks parameters against an agent: on a live cluster the agent
 // itself is asked, on a file only its metadata.
-func raValidate(ctx context.Context, c *call) error {
-	id, err := c.agents.ParseID(ctx, c.args[0])
+func raValidate(ctx context.Context, c *Call) error {
+	id, err := c.Agents.ParseID(ctx, c.Args[0])
 	if err != nil {
 		return err
 	}
-	m, err := c.agents.Metadata(ctx, id)
+	m, err := c.Agents.Metadata(ctx, id)
 	if err != nil {
 		return err
 	}
 	params := map[string]string{}
-	for _, a := range c.args[1:] {
+	for _, a := range c.Args[1:] {
 		k, v, ok := strings.Cut(a, "=")
 		if !ok {
 			return exit.Errorf(exit.Usage, "%q is not a parameter; expected NAME=VALUE", a)
@@ -218,11 +218,11 @@ func raValidate(ctx context.Context, c *call) error {
 	if _, err := m.Resolve(params); err != nil {
 		return exit.With(exit.NotConfigured, err)
 	}
-	if !c.src.Live() || !m.Offers("validate-all") {
-		c.info("the parameters match the metadata of %s; the agent itself was not run", id)
+	if !c.Source.Live() || !m.Offers("validate-all") {
+		c.Info("the parameters match the metadata of %s; the agent itself was not run", id)
 		return nil
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func raValidate(ctx context.Context, c *call) error {
 	if err != nil {
 		return source.Coded(err)
 	}
-	c.io.Printf("%s", reply.Output)
+	c.IO.Printf("%s", reply.Output)
 	if reply.Code != 0 {
 		return exit.With(exit.Code(reply.Code), fmt.Errorf("%s rejects these parameters: %s", id, reply.Reason))
 	}

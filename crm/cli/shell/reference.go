@@ -8,9 +8,9 @@ import (
 )
 
 // reference is the manual of all commands in Markdown.
-func reference(root *command) string {
+func reference(root *Command) string {
 	var b strings.Builder
-	b.WriteString("# The crm shell\n\n" + root.long + " Without arguments, `crm` starts an interactive session. `crm help LEVEL COMMAND` prints the same help as this page.\n" +
+	b.WriteString("# The crm shell\n\n" + root.Long + " Without arguments, `crm` starts an interactive session. `crm help LEVEL COMMAND` prints the same help as this page.\n" +
 		"Commands can be abbreviated as long as they are unambiguous. Options of `crm` go before the command:\n\n")
 	preformatted(&b, root.optionUsages())
 	levelReference(&b, root)
@@ -18,8 +18,8 @@ func reference(root *command) string {
 }
 
 // levelReference describes the commands of a level in a table, and then the levels below.
-func levelReference(b *strings.Builder, level *command) {
-	var commands, levels []*command
+func levelReference(b *strings.Builder, level *Command) {
+	var commands, levels []*Command
 	for _, c := range level.public() {
 		if c.isLevel() {
 			levels = append(levels, c)
@@ -27,39 +27,39 @@ func levelReference(b *strings.Builder, level *command) {
 			commands = append(commands, c)
 		}
 	}
-	byName := func(x, y *command) int { return cmp.Compare(x.name, y.name) }
+	byName := func(x, y *Command) int { return cmp.Compare(x.Name, y.Name) }
 	slices.SortFunc(commands, byName)
 	slices.SortFunc(levels, byName)
 	more := ""
-	if level.parent != nil && level.long != "" {
-		more = " " + level.long
+	if level.parent != nil && level.Long != "" {
+		more = " " + level.Long
 	}
-	fmt.Fprintf(b, "## %s\n\n%s.%s\n\n| command | description |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.short, "Top-level commands"), more)
+	fmt.Fprintf(b, "## %s\n\n%s.%s\n\n| command | description |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.Short, "Top-level commands"), more)
 	for _, c := range commands {
 		fmt.Fprintf(b, "| %s | %s |\n", cell("`"+strings.TrimPrefix(c.usage(), "crm ")+"`"), cell(c.described()))
 	}
 	b.WriteString("\n")
 	for _, c := range levels {
-		if level.name != "configure" { // cib and ra are described at the top
+		if level.Name != "configure" { // cib and ra are described at the top
 			levelReference(b, c)
 		}
 	}
 }
 
 // described is all that the help says of a command but its usage, on one line.
-func (c *command) described() string {
-	text := c.short + "."
-	if c.long != "" {
-		text += " " + c.long
+func (c *Command) described() string {
+	text := c.Short + "."
+	if c.Long != "" {
+		text += " " + c.Long
 	}
-	if len(c.aliases) > 0 {
-		text += " Aliases: " + strings.Join(c.aliases, ", ") + "."
+	if len(c.Aliases) > 0 {
+		text += " Aliases: " + strings.Join(c.Aliases, ", ") + "."
 	}
 	for line := range strings.Lines(c.optionUsages()) {
 		usage, meaning, _ := strings.Cut(strings.TrimSpace(line), "   ")
 		text += "<br>`" + usage + "` " + strings.TrimSpace(meaning)
 	}
-	for line := range strings.Lines(strings.TrimSpace(c.example)) {
+	for line := range strings.Lines(strings.TrimSpace(c.Example)) {
 		text += "<br>Example: `" + strings.TrimSpace(line) + "`"
 	}
 	return text

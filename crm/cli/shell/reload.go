@@ -17,16 +17,16 @@ import (
 // This file is crm resource reload.
 
 // resourceReload reloads one instance after the other, and ends at the first that fails: a bad configuration must not reach all of a clone.
-func resourceReload(ctx context.Context, c *call) error {
-	name, node := c.args[0], ""
-	if len(c.args) > 1 {
-		node = c.args[1]
+func resourceReload(ctx context.Context, c *Call) error {
+	name, node := c.Args[0], ""
+	if len(c.Args) > 1 {
+		node = c.Args[1]
 	}
 	targets, err := c.reloadTargets(ctx, name, node)
 	if err != nil {
 		return err
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func resourceReload(ctx context.Context, c *call) error {
 		switch {
 		case err == nil:
 			reloaded = true
-			fmt.Fprintf(c.io.Out, "Reloaded %s on %s\n", t.Resource, t.Node)
+			fmt.Fprintf(c.IO.Out, "Reloaded %s on %s\n", t.Resource, t.Node)
 		case exit.Of(err) == exit.Unimplemented:
 			unsupported = err
 		default:
@@ -52,7 +52,7 @@ func resourceReload(ctx context.Context, c *call) error {
 }
 
 // reloadTargets are the active primitives of a resource or tag, on one node or on all.
-func (c *call) reloadTargets(ctx context.Context, name, node string) ([]api.ResourceOnNode, error) {
+func (c *Call) reloadTargets(ctx context.Context, name, node string) ([]api.ResourceOnNode, error) {
 	ids, err := c.resourcesNamed(ctx, []string{name})
 	if err != nil {
 		return nil, err
@@ -62,12 +62,12 @@ func (c *call) reloadTargets(ctx context.Context, name, node string) ([]api.Reso
 			return nil, err
 		}
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ids = append(ids, substitutesOf(effective.Read(base.Root(), c.now()), ids...)...)
-	targets := activePrimitives(status.Unpack(base.Root(), c.now()), ids)
+	ids = append(ids, substitutesOf(effective.Read(base.Root(), c.Now()), ids...)...)
+	targets := activePrimitives(status.Unpack(base.Root(), c.Now()), ids)
 	where := ""
 	if node != "" {
 		targets = slices.DeleteFunc(targets, func(t api.ResourceOnNode) bool { return t.Node != node })

@@ -12,11 +12,11 @@ import (
 )
 
 // resourceMove and resourceBan make the constraints of crm_resource.
-func resourceMove(ctx context.Context, c *call) error { return relocate(ctx, c, false) }
+func resourceMove(ctx context.Context, c *Call) error { return relocate(ctx, c, false) }
 
-func resourceBan(ctx context.Context, c *call) error { return relocate(ctx, c, true) }
+func resourceBan(ctx context.Context, c *Call) error { return relocate(ctx, c, true) }
 
-func relocate(ctx context.Context, c *call, ban bool) error {
+func relocate(ctx context.Context, c *Call, ban bool) error {
 	move := change.Move
 	if ban {
 		move = change.BanFrom
@@ -24,8 +24,8 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	if err := c.emptyNode(); err != nil {
 		return err
 	}
-	r := change.Relocation{Resource: c.args[0], Force: c.set.force}
-	for _, a := range c.args[1:] {
+	r := change.Relocation{Resource: c.Args[0], Force: c.set.force}
+	for _, a := range c.Args[1:] {
 		switch {
 		case a == "force":
 			r.Force = true
@@ -34,7 +34,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		case r.Lifetime == "":
 			r.Lifetime = a
 		default:
-			return c.stray(a)
+			return c.Stray(a)
 		}
 	}
 	var done change.Relocated
@@ -46,7 +46,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		if n := change.Node(root, r.Node); r.Node != "" && n == nil {
 			return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", r.Node, didYouMean(r.Node, nodeNames(root)))
 		}
-		next, d, err := move(root, r, c.now())
+		next, d, err := move(root, r, c.Now())
 		if done = d; exit.Of(err) == exit.Exists && r.Lifetime == "" && change.Moved(root, r.Resource, r.Node) {
 			return root, nil // the same command once more
 		}
@@ -79,21 +79,21 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		return err
 	}
 	if done.Banned != "" {
-		c.info("%s is banned from %s %s", r.Resource, done.Banned, until)
+		c.Info("%s is banned from %s %s", r.Resource, done.Banned, until)
 	}
 	if r.Node != "" && done.Banned != r.Node {
-		c.info("%s will run on %s %s", r.Resource, r.Node, until)
+		c.Info("%s will run on %s %s", r.Resource, r.Node, until)
 	}
 	for _, o := range done.Obstacles {
-		c.warn("%s", o)
+		c.Warn("%s", o)
 	}
 	return nil
 }
 
 // emptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
-func (c *call) emptyNode() error {
-	if len(c.args) > 1 && c.args[1] == "" {
-		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.usage)
+func (c *Call) emptyNode() error {
+	if len(c.Args) > 1 && c.Args[1] == "" {
+		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.Usage)
 	}
 	return nil
 }
@@ -103,13 +103,13 @@ func isLifetime(s string) bool {
 	return len(s) > 1 && s[0] == 'P' && (s[1] == 'T' || s[1] >= '0' && s[1] <= '9') || len(s) >= 10 && s[4] == '-' && s[7] == '-'
 }
 
-func resourceClear(ctx context.Context, c *call) error {
+func resourceClear(ctx context.Context, c *Call) error {
 	if err := c.emptyNode(); err != nil {
 		return err
 	}
 	node := ""
-	if len(c.args) > 1 {
-		node = c.args[1]
+	if len(c.Args) > 1 {
+		node = c.Args[1]
 	}
 	var ids []string
 	err := c.update(ctx, "resource clear", func(root *cib.Element) (*cib.Element, error) {
@@ -117,7 +117,7 @@ func resourceClear(ctx context.Context, c *call) error {
 		if _, err := mustBeNode(root, node); node != "" && err != nil {
 			return nil, err
 		}
-		for _, id := range expanded(root, c.args[:1]) {
+		for _, id := range expanded(root, c.Args[:1]) {
 			if _, err := mustExist(root, id); err != nil {
 				return nil, err
 			}
@@ -128,7 +128,7 @@ func resourceClear(ctx context.Context, c *call) error {
 	})
 	if err == nil && !c.set.dryRun {
 		for _, id := range ids {
-			c.info("removed constraint %s", id)
+			c.Info("removed constraint %s", id)
 		}
 	}
 	return err

@@ -40,37 +40,37 @@ func reportFlags(fs *pflag.FlagSet) {
 var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[./]\d+[./]\d+)$`)
 
 // reportWords gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
-func (c *call) reportWords() error {
+func (c *Call) reportWords() error {
 	set := func(name, value string) error {
-		if c.flags.Changed(name) {
+		if c.Flags.Changed(name) {
 			return exit.Errorf(exit.Usage, "--%s is set twice, because the argument %q also sets it; omit either the option or the argument", name, value)
 		}
-		return c.flags.Set(name, value)
+		return c.Flags.Set(name, value)
 	}
-	if len(c.args) > 0 {
-		if err := set("file", strings.TrimSuffix(c.args[0], ".tar.gz")+".tar.gz"); err != nil {
+	if len(c.Args) > 0 {
+		if err := set("file", strings.TrimSuffix(c.Args[0], ".tar.gz")+".tar.gz"); err != nil {
 			return err
 		}
 	}
-	word, _ := c.flags.GetString("from-or-file")
-	_, err := isotime.ParsePast(word, c.now())
+	word, _ := c.Flags.GetString("from-or-file")
+	_, err := isotime.ParsePast(word, c.Now())
 	switch {
 	case word == "":
 		return nil
-	case c.flags.Changed("file"), !c.flags.Changed("from") && (err == nil || meantAsTime.MatchString(word)):
+	case c.Flags.Changed("file"), !c.Flags.Changed("from") && (err == nil || meantAsTime.MatchString(word)):
 		return set("from", word)
 	}
 	return set("file", word)
 }
 
 // reportNodes are the nodes to ask.
-func (c *call) reportNodes(st api.Status) (nodes []string, _ error) {
+func (c *Call) reportNodes(st api.Status) (nodes []string, _ error) {
 	for _, n := range st.Nodes {
 		nodes = append(nodes, n.Name)
 	}
-	lists, _ := c.flags.GetStringArray("nodes")
+	lists, _ := c.Flags.GetStringArray("nodes")
 	named := strings.Fields(strings.Join(lists, " "))
-	if single, _ := c.flags.GetBool("single-node"); single {
+	if single, _ := c.Flags.GetBool("single-node"); single {
 		named = append(named, st.Node)
 	}
 	if unknown := missing(named, nodes); len(unknown) > 0 {
@@ -80,7 +80,7 @@ func (c *call) reportNodes(st api.Status) (nodes []string, _ error) {
 }
 
 // makeReport writes an archive of what all nodes have about a stretch of time.
-func makeReport(ctx context.Context, c *call) error {
+func makeReport(ctx context.Context, c *Call) error {
 	if err := c.reportWords(); err != nil {
 		return err
 	}
@@ -89,16 +89,16 @@ func makeReport(ctx context.Context, c *call) error {
 		return err
 	}
 	if to.IsZero() {
-		to = c.now()
+		to = c.Now()
 	}
 	if from.IsZero() {
 		from = to.Add(-reportSpan)
 	}
-	file, _ := c.flags.GetString("file")
+	file, _ := c.Flags.GetString("file")
 	if file == "" {
-		file = "systole-report-" + c.now().Format("20060102-150405") + ".tar.gz"
+		file = "systole-report-" + c.Now().Format("20060102-150405") + ".tar.gz"
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func makeReport(ctx context.Context, c *call) error {
 		body, err := report.Ask(ctx, client, report.Question{Span: span, Node: node})
 		refused = cmp.Or(err, refused)
 		return body, err
-	}, span, c.now())
+	}, span, c.Now())
 	if err == nil && answering(parts) == 0 {
 		err = source.Coded(refused)
 	}
@@ -133,10 +133,10 @@ func makeReport(ctx context.Context, c *call) error {
 	}
 	for _, p := range parts {
 		for _, m := range p.Missing {
-			c.warn("%s: missing %s", p.Node, m)
+			c.Warn("%s: missing %s", p.Node, m)
 		}
 	}
-	c.io.Printf("%s contains data from %d of %d nodes; contents.txt in the archive lists what was collected\n", file, answering(parts), len(parts))
+	c.IO.Printf("%s contains data from %d of %d nodes; contents.txt in the archive lists what was collected\n", file, answering(parts), len(parts))
 	return nil
 }
 
@@ -150,7 +150,7 @@ func answering(parts []report.Part) (n int) {
 }
 
 // CrmReport is crm_report, as pcs calls it: -f TIME [-t TIME] DEST.
-func CrmReport(ctx context.Context, stdio *cli.IO, args []string) int {
+func CrmReport(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
 	fs := pflag.NewFlagSet("crm_report", pflag.ContinueOnError)
 	fs.Usage = func() {}
 	from := fs.StringP("from", "f", "", "start of the period to report on (a `time`)")
@@ -174,5 +174,5 @@ func CrmReport(ctx context.Context, stdio *cli.IO, args []string) int {
 	if dest := fs.Arg(0); dest != "" {
 		do = append(do, "--", dest)
 	}
-	return Run(ctx, stdio, do)
+	return Run(ctx, root, stdio, do)
 }

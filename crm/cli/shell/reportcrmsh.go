@@ -16,9 +16,9 @@ import (
 const crmshMark = "COMPRESS HB_REPORT DATA:::"
 
 // reportForCrmsh is what crmsh's report calls on every node, over ssh, as "crm report __slave NAME=value…".
-func reportForCrmsh(ctx context.Context, c *call) error {
-	span := report.Span{To: c.now()}
-	for _, a := range c.args { // most are about logs and files of Pacemaker
+func reportForCrmsh(ctx context.Context, c *Call) error {
+	span := report.Span{To: c.Now()}
+	for _, a := range c.Args { // most are about logs and files of Pacemaker
 		name, value, _ := strings.Cut(a, "=")
 		if name != "FROM_TIME" && name != "TO_TIME" {
 			continue
@@ -34,7 +34,7 @@ func reportForCrmsh(ctx context.Context, c *call) error {
 			span.To = at
 		}
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func reportForCrmsh(ctx context.Context, c *call) error {
 	if err := report.Below(&archive, st.Node, part); err != nil {
 		return err
 	}
-	c.io.Printf("%s%s\n", crmshMark, pythonBytes(archive.Bytes()))
+	c.IO.Printf("%s%s\n", crmshMark, pythonBytes(archive.Bytes()))
 	return nil
 }
 

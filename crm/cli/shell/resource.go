@@ -21,9 +21,9 @@ import (
 )
 
 // resourceTool runs crm_resource for the resources and the node that the arguments name.
-func resourceTool(option string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		_, do, err := c.forEach(ctx, c.args, option)
+func resourceTool(option string) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		_, do, err := c.forEach(ctx, c.Args, option)
 		if err != nil {
 			return err
 		}
@@ -32,15 +32,15 @@ func resourceTool(option string) func(context.Context, *call) error {
 }
 
 // resourceForget is cleanup and refresh.
-func resourceForget(option string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
+func resourceForget(option string) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
 		options := []string{option}
-		rest := missing(c.args, []string{"force"})
-		if len(rest) < len(c.args) || c.set.force {
+		rest := missing(c.Args, []string{"force"})
+		if len(rest) < len(c.Args) || c.set.force {
 			options = append(options, "--force")
 		}
 		if len(rest) > 2 {
-			return c.stray(rest[2])
+			return c.Stray(rest[2])
 		}
 		ids, do, err := c.forEach(ctx, rest, options...)
 		if err != nil {
@@ -51,7 +51,7 @@ func resourceForget(option string) func(context.Context, *call) error {
 }
 
 // forEach checks the words [RESOURCE [NODE]]. do runs crm_resource for each of the ids; the id "" stands for all resources.
-func (c *call) forEach(ctx context.Context, words []string, options ...string) (ids []string, do func() error, err error) {
+func (c *Call) forEach(ctx context.Context, words []string, options ...string) (ids []string, do func() error, err error) {
 	words = append(slices.Clone(words), "", "")
 	if ids, err = c.resourcesNamed(ctx, words[:1]); err != nil {
 		return nil, nil, err
@@ -77,20 +77,20 @@ func (c *call) forEach(ctx context.Context, words []string, options ...string) (
 }
 
 // resourceStatus lists resources, or says where some are.
-func resourceStatus(ctx context.Context, c *call) error {
-	if len(c.args) == 0 {
+func resourceStatus(ctx context.Context, c *Call) error {
+	if len(c.Args) == 0 {
 		defer c.warnOfSilence(ctx)
 		return c.tool(ctx, "crm_resource", tools.CrmResource, "--list")
 	}
 	return resourceLocate(ctx, c)
 }
 
-func resourceLocate(ctx context.Context, c *call) error {
-	base, err := c.src.ReadLocal(ctx)
+func resourceLocate(ctx context.Context, c *Call) error {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	ids := expanded(base.Root(), c.args)
+	ids := expanded(base.Root(), c.Args)
 	if section := base.Section("resources"); len(ids) == 0 && section != nil {
 		for _, e := range section.Children() {
 			if cib.IsResource(e.Name()) {
@@ -108,27 +108,27 @@ func resourceLocate(ctx context.Context, c *call) error {
 }
 
 // resourceAttribute is param, meta and utilization.
-func resourceAttribute(kind ...string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		rsc, verb, name := c.args[0], c.args[1], c.args[2]
+func resourceAttribute(kind ...string) func(context.Context, *Call) error {
+	return func(ctx context.Context, c *Call) error {
+		rsc, verb, name := c.Args[0], c.Args[1], c.Args[2]
 		if err := c.known(ctx, rsc, ""); err != nil {
 			return err
 		}
 		args := append(slices.Clone(kind), "--resource", rsc)
 		var aims []aim
 		switch {
-		case verb == "set" && len(c.args) == 4:
+		case verb == "set" && len(c.Args) == 4:
 			tag := map[string]string{"": "instance_attributes", "--meta": "meta_attributes", "--utilization": "utilization"}[strings.Join(kind, "")]
-			if err := c.fits(ctx, rsc, tag, name, c.args[3]); err != nil {
+			if err := c.fits(ctx, rsc, tag, name, c.Args[3]); err != nil {
 				return err
 			}
-			args = append(args, "--set-parameter", name, "--parameter-value="+c.args[3])
-			if wanted := roleAims[effective.ParseRole(c.args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
+			args = append(args, "--set-parameter", name, "--parameter-value="+c.Args[3])
+			if wanted := roleAims[effective.ParseRole(c.Args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
 				aims = append(aims, wanted(rsc))
 			}
-		case verb == "delete" && len(c.args) == 3:
+		case verb == "delete" && len(c.Args) == 3:
 			args = append(args, "--delete-parameter", name)
-		case verb == "show" && len(c.args) == 3:
+		case verb == "show" && len(c.Args) == 3:
 			return c.tool(ctx, "crm_resource", tools.CrmResource, append(args, "--get-parameter", name)...)
 		default:
 			return exit.Errorf(exit.Usage, "expected RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
@@ -140,7 +140,7 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 // fits checks a new value of a resource as commit does: what makes no sense is a warning, what
 // the agent cannot take an error.
 func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
-	base, err := sh.src.Read(ctx)
+	base, err := sh.Source.Read(ctx)
 	if err != nil {
 		return err
 	}
@@ -148,10 +148,10 @@ func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
 	if e == nil || sh.set.force {
 		return nil // crm_resource says so
 	}
-	after := change.SetResource(base.Root(), e, tag, name, value, sh.now())
-	before := verify.Check(ctx, base.Root(), sh.agents)
-	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
-	sh.warnings(fresh)
+	after := change.SetResource(base.Root(), e, tag, name, value, sh.Now())
+	before := verify.Check(ctx, base.Root(), sh.Agents)
+	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.Agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
+	sh.WarnOfFindings(fresh)
 	if err = errors.Join(verify.Error(fresh), sh.taken(ctx, base.Root(), after)); err != nil {
 		return exit.With(exit.Of(err), fmt.Errorf("%w\nnothing was changed; fix the errors, or make the change anyway with crm -F", err))
 	}
@@ -160,12 +160,12 @@ func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
 
 // known refuses the names of a resource and a node that the cluster has nothing of, neither
 // configured nor left over.
-func (c *call) known(ctx context.Context, rsc, node string) error {
-	base, err := c.src.ReadLocal(ctx)
+func (c *Call) known(ctx context.Context, rsc, node string) error {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	s := status.Unpack(base.Root(), c.now())
+	s := status.Unpack(base.Root(), c.Now())
 	if _, ok := s.Node(node); node != "" && !ok {
 		return exit.Errorf(exit.NoSuch, "there is no node %q%s", node, didYouMean(node, nodeNames(base.Root())))
 	}
@@ -178,8 +178,8 @@ func (c *call) known(ctx context.Context, rsc, node string) error {
 var secretVerbs = []string{"set", "get", "check", "stash", "unstash", "delete", "sync"}
 
 // resourceSecret is secret. The verb may stand before or after the resource, and crmsh says show for get.
-func resourceSecret(ctx context.Context, c *call) error {
-	args := slices.Clone(c.args)
+func resourceSecret(ctx context.Context, c *Call) error {
+	args := slices.Clone(c.Args)
 	if at := slices.Index(args, "show"); len(args) == 3 && (at == 0 || at == 1) && !slices.Contains(secretVerbs, args[1-at]) {
 		args[at] = "get"
 	}
@@ -188,28 +188,28 @@ func resourceSecret(ctx context.Context, c *call) error {
 }
 
 // resourceFailcount is failcount show, set and delete.
-func resourceFailcount(ctx context.Context, c *call) error {
-	rsc, verb, node := c.args[0], c.args[1], c.args[2]
+func resourceFailcount(ctx context.Context, c *Call) error {
+	rsc, verb, node := c.Args[0], c.Args[1], c.Args[2]
 	if err := c.known(ctx, rsc, node); err != nil {
 		return err
 	}
 	switch {
-	case verb == "show" && len(c.args) == 3:
+	case verb == "show" && len(c.Args) == 3:
 		return c.tool(ctx, "crm_failcount", tools.CrmFailcount, "-G", "-r", rsc, "-N", node)
-	case verb == "delete" && len(c.args) == 3:
+	case verb == "delete" && len(c.Args) == 3:
 		return c.change(ctx, "crm_failcount", tools.CrmFailcount, "-D", "-r", rsc, "-N", node)
-	case verb == "set" && len(c.args) >= 4:
-		return c.awaiting(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.args[3], c.args[4:]) })
+	case verb == "set" && len(c.Args) >= 4:
+		return c.awaiting(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.Args[3], c.Args[4:]) })
 	}
 	return exit.Errorf(exit.Usage, "expected RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
 }
 
 // setFailcount writes the fail count of the operation that has one, or of the one named.
-func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []string) error {
+func (c *Call) setFailcount(ctx context.Context, rsc, node, value string, op []string) error {
 	if count, err := score.Parse(value); err != nil || count < 0 {
 		return exit.Errorf(exit.Usage, "%q is not a fail count; expected a non-negative number or INFINITY", value)
 	}
-	client, err := c.src.Client()
+	client, err := c.Source.Client()
 	if err != nil {
 		return err
 	}
@@ -247,8 +247,8 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 }
 
 // resourceRestart stops resources and starts them again.
-func resourceRestart(ctx context.Context, c *call) error {
-	ids, err := c.resourcesNamed(ctx, c.args)
+func resourceRestart(ctx context.Context, c *Call) error {
+	ids, err := c.resourcesNamed(ctx, c.Args)
 	if err != nil {
 		return err
 	}
@@ -267,8 +267,8 @@ func resourceRestart(ctx context.Context, c *call) error {
 	}, each(&ids, func(id string) aim { return movedTo(id, "") }))
 }
 
-func resourceScores(ctx context.Context, c *call) error {
-	base, err := c.src.ReadLocal(ctx)
+func resourceScores(ctx context.Context, c *Call) error {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}

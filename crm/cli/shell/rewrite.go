@@ -15,7 +15,7 @@ import (
 )
 
 // selected are the objects a rewriting command is about, and their text.
-func (c *call) selected(ctx context.Context, selection []string) (e *editing, ids []string, text string, err error) {
+func (c *Call) selected(ctx context.Context, selection []string) (e *editing, ids []string, text string, err error) {
 	if e, err = c.editing(ctx); err != nil {
 		return nil, nil, "", err
 	}
@@ -31,8 +31,8 @@ func (c *call) selected(ctx context.Context, selection []string) (e *editing, id
 }
 
 // configureEdit opens the text of objects in an editor and takes what comes back.
-func configureEdit(ctx context.Context, c *call) error {
-	e, ids, text, err := c.selected(ctx, c.args)
+func configureEdit(ctx context.Context, c *Call) error {
+	e, ids, text, err := c.selected(ctx, c.Args)
 	if err != nil {
 		return err
 	}
@@ -44,11 +44,11 @@ func configureEdit(ctx context.Context, c *call) error {
 		notes, err := e.draft.Edit(ids, edited)
 		if err == nil {
 			for _, n := range notes {
-				c.info("%s", n)
+				c.Info("%s", n)
 			}
 			return nil
 		}
-		c.complain(err)
+		c.Complain(err)
 		if answer := c.ask("Edit again (y/n)? "); answer != "y" && answer != "yes" {
 			return exit.Errorf(exit.Usage, "the edit was discarded")
 		}
@@ -70,12 +70,12 @@ func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 	if err != nil {
 		return "", exit.With(exit.IOErr, err)
 	}
-	words := strings.Fields(sh.io.Getenv("EDITOR"))
+	words := strings.Fields(sh.IO.Getenv("EDITOR"))
 	if len(words) == 0 {
 		words = []string{"vi"}
 	}
 	cmd := exec.CommandContext(ctx, words[0], append(words[1:], f.Name())...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = sh.io.In, sh.io.Out, sh.io.Err
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = sh.IO.In, sh.IO.Out, sh.IO.Err
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("the editor %s failed: %w; set EDITOR to a different editor", words[0], err)
 	}
@@ -84,40 +84,40 @@ func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 }
 
 // configureFilter sends the text of objects through a program.
-func configureFilter(ctx context.Context, c *call) error {
-	e, ids, text, err := c.selected(ctx, c.args[1:])
+func configureFilter(ctx context.Context, c *Call) error {
+	e, ids, text, err := c.selected(ctx, c.Args[1:])
 	if err != nil {
 		return err
 	}
 	// crmsh gives filters the objects on one line each.
 	in := strings.ReplaceAll(text, " \\\n\t", " ")
 	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", c.args[0])
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in), &out, c.io.Err
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", c.Args[0])
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in), &out, c.IO.Err
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("the filter %s failed: %w", c.args[0], err)
+		return fmt.Errorf("the filter %s failed: %w", c.Args[0], err)
 	}
-	if len(c.args) == 1 && clitext.Blank(out.String()) {
-		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing was changed; to delete the configuration, use crm configure erase", c.args[0])
+	if len(c.Args) == 1 && clitext.Blank(out.String()) {
+		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing was changed; to delete the configuration, use crm configure erase", c.Args[0])
 	}
 	notes, err := e.draft.Edit(ids, out.String())
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
 	for _, n := range notes {
-		c.info("%s", n)
+		c.Info("%s", n)
 	}
 	return nil
 }
 
 // configureSimulate shows what would happen if the edited configuration were committed.
-func configureSimulate(ctx context.Context, c *call) error {
+func configureSimulate(ctx context.Context, c *Call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
 	args := []string{"-x", "-", "-S"}
-	for _, a := range c.args {
+	for _, a := range c.Args {
 		switch {
 		case a == "scores":
 			args = append(args, "-s")
@@ -133,7 +133,7 @@ func configureSimulate(ctx context.Context, c *call) error {
 
 // simulate runs crm_simulate on a document.
 func (sh *Shell) simulate(ctx context.Context, doc string, args []string) error {
-	stdio := &cli.IO{In: strings.NewReader(doc), Out: sh.io.Out, Err: sh.io.Err, Env: sh.io.Env, Name: "crm_simulate"}
+	stdio := &cli.IO{In: strings.NewReader(doc), Out: sh.IO.Out, Err: sh.IO.Err, Env: sh.IO.Env, Name: "crm_simulate"}
 	if code := simulate.Run(ctx, stdio, args); code != 0 {
 		return exit.Errorf(exit.Code(code), "crm_simulate exited with status %d", code)
 	}

@@ -3,13 +3,9 @@ package shell
 import (
 	"context"
 	"errors"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
-	"golang.org/x/term"
-	"systole/crm/cli"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )
@@ -30,7 +26,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 		return err
 	}
 	args := words[skip:]
-	if len(args) > 0 && (args[len(args)-1] == "--help" || args[len(args)-1] == "-h") && target.run != nil {
+	if len(args) > 0 && (args[len(args)-1] == "--help" || args[len(args)-1] == "-h") && target.Run != nil {
 		return sh.help(target)
 	}
 	if target.isLevel() && len(args) == 0 {
@@ -43,7 +39,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	if err != nil {
 		return err
 	}
-	if err := target.run(ctx, c); err != nil {
+	if err := target.Run(ctx, c); err != nil {
 		if target.inside("configure") && !sh.here.inside("configure") {
 			sh.edit = nil
 		}
@@ -51,7 +47,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 	}
 	if sh.edit != nil {
 		for _, n := range sh.edit.draft.Notes {
-			sh.info("%s", n)
+			sh.Info("%s", n)
 		}
 		sh.edit.draft.Notes = nil
 	}
@@ -59,7 +55,7 @@ func (sh *Shell) run(ctx context.Context, s clitext.Statement) error {
 }
 
 // find follows words down from a level to a command. skip is how many words it took.
-func (sh *Shell) find(from *command, words []string) (target *command, skip int, err error) {
+func (sh *Shell) find(from *Command, words []string) (target *Command, skip int, err error) {
 	target = from
 	for target.isLevel() && skip < len(words) {
 		if words[skip] == "help" || words[skip] == "?" {
@@ -74,7 +70,7 @@ func (sh *Shell) find(from *command, words []string) (target *command, skip int,
 		}
 		next, err := target.child(words[skip])
 		if err != nil && skip == 0 && target.parent != nil {
-			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.instead(words[skip]) == nil && (up.isLevel() || up.name == "quit") {
+			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.instead(words[skip]) == nil && (up.isLevel() || up.Name == "quit") {
 				next, err = up, nil // a level's name works from anywhere
 			}
 		}
@@ -87,12 +83,12 @@ func (sh *Shell) find(from *command, words []string) (target *command, skip int,
 }
 
 // helpCommand is `help` in a level.
-func (sh *Shell) helpCommand(level *command) *command {
-	return &command{name: "help", parent: level, max: -1, raw: true, harmless: true, run: func(ctx context.Context, c *call) error {
-		if len(c.args) == 0 {
+func (sh *Shell) helpCommand(level *Command) *Command {
+	return &Command{Name: "help", parent: level, Max: -1, Raw: true, Harmless: true, Run: func(ctx context.Context, c *Call) error {
+		if len(c.Args) == 0 {
 			return sh.help(level)
 		}
-		target, _, err := sh.find(level, c.args)
+		target, _, err := sh.find(level, c.Args)
 		if err != nil {
 			return err
 		}
@@ -101,9 +97,9 @@ func (sh *Shell) helpCommand(level *command) *command {
 }
 
 // inside tells whether a command is in the level, or is it.
-func (c *command) inside(level string) bool {
+func (c *Command) inside(level string) bool {
 	for ; c != nil; c = c.parent {
-		if c.name == level {
+		if c.Name == level {
 			return true
 		}
 	}
@@ -115,7 +111,7 @@ var moveArguments = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end
 
 // moves handles the words that walk through levels.
 func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err error) {
-	var to *command
+	var to *Command
 	if most, is := moveArguments[words[0]]; is && len(words) > most+1 {
 		sh.ignore(words[most+1])
 		words = words[:most+1]
@@ -141,7 +137,7 @@ func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err erro
 		if to, err = sh.walk(strings.Join(words[1:], "")); err != nil {
 			return true, err
 		}
-		sh.io.Println(strings.Join(to.visible(), "  "))
+		sh.IO.Println(strings.Join(to.visible(), "  "))
 		return true, nil
 	default:
 		return false, nil
@@ -157,7 +153,7 @@ func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err erro
 }
 
 // walk follows a path of levels: "..", "-", "../resource", "/configure".
-func (sh *Shell) walk(path string) (*command, error) {
+func (sh *Shell) walk(path string) (*Command, error) {
 	if path == "-" && sh.past != nil {
 		return sh.past, nil
 	}
@@ -187,7 +183,7 @@ func (sh *Shell) walk(path string) (*command, error) {
 }
 
 // leave commits the open configuration when the level moved to is not inside configure.
-func (sh *Shell) leave(ctx context.Context, to *command) error {
+func (sh *Shell) leave(ctx context.Context, to *Command) error {
 	if to.inside("configure") || sh.edit == nil {
 		return nil
 	}
@@ -213,7 +209,7 @@ func (sh *Shell) leave(ctx context.Context, to *command) error {
 }
 
 // levelOf tells whether the words lead to a level and no further.
-func (sh *Shell) levelOf(words []string) (*command, bool) {
+func (sh *Shell) levelOf(words []string) (*Command, bool) {
 	at := sh.here
 	for _, w := range words {
 		next, err := at.child(w)
@@ -226,41 +222,13 @@ func (sh *Shell) levelOf(words []string) (*command, bool) {
 }
 
 // visible are the names of the commands in a level.
-func (c *command) visible() []string {
+func (c *Command) visible() []string {
 	var out []string
 	for _, s := range c.public() {
-		if !strings.Contains(s.name, " ") {
-			out = append(out, s.name)
+		if !strings.Contains(s.Name, " ") {
+			out = append(out, s.Name)
 		}
 	}
 	slices.Sort(out)
 	return out
-}
-
-// question asks on the terminal even for a single command.
-func (sh *Shell) question(ctx context.Context, text string) string {
-	sh.io.Printf("%s", text)
-	line, err := cli.Line(ctx, sh.io.In.(*os.File))
-	if err != nil {
-		return ""
-	}
-	return strings.ToLower(strings.TrimSpace(string(line)))
-}
-
-// ask puts a question to the person of a session; elsewhere the answer is "".
-func (sh *Shell) ask(question string) string {
-	if sh.prompter == nil {
-		return ""
-	}
-	answer, err := sh.prompter(question)
-	if err != nil {
-		return ""
-	}
-	return strings.ToLower(strings.TrimSpace(answer))
-}
-
-// isTerminal tells whether a stream is a terminal.
-func isTerminal(r io.Reader) bool {
-	f, ok := r.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
 	"systole/crm/cli"
+	"systole/crm/cli/commands"
 	"systole/crm/cli/ra"
 	"systole/crm/cli/shell"
 	"systole/crm/cli/tools"
@@ -17,8 +19,9 @@ import (
 
 // TestMain lets the scripts call the programs by name.
 func TestMain(m *testing.M) {
+	shell.WholeTree = commands.Tree
 	programs := map[string]cli.Program{
-		"crm": shell.Run, "crm_resource": tools.CrmResource, "crm_attribute": tools.CrmAttribute, "crm_standby": tools.CrmStandby,
+		"crm": commands.Run, "crm_resource": tools.CrmResource, "crm_attribute": tools.CrmAttribute, "crm_standby": tools.CrmStandby,
 		"crm_failcount": tools.CrmFailcount, "crm_master": tools.CrmMaster, "crm_ticket": tools.CrmTicket, "crm_node": tools.CrmNode,
 		"crmadmin": tools.Crmadmin, "attrd_updater": tools.AttrdUpdater, "stonith_admin": tools.StonithAdmin, "pacemakerd": tools.Pacemakerd,
 		"pacemaker-controld": tools.Controld, "pacemaker-schedulerd": tools.Schedulerd, "pacemaker-fenced": tools.Fenced,
@@ -26,11 +29,11 @@ func TestMain(m *testing.M) {
 		"cibadmin": cibtools.Cibadmin, "crm_diff": cibtools.CrmDiff, "crm_verify": cibtools.CrmVerify, "crm_shadow": cibtools.CrmShadow,
 		"crm_mon": mon.Run, "crm_simulate": simulate.Run,
 	}
-	commands := map[string]func(){}
+	mains := map[string]func(){}
 	for name, t := range programs {
-		commands[name] = func() { os.Exit(t(context.Background(), cli.OS(name, ra.Open), os.Args[1:])) }
+		mains[name] = func() { os.Exit(t(context.Background(), cli.OS(name, ra.Open), os.Args[1:])) }
 	}
-	testscript.Main(m, commands)
+	testscript.Main(m, mains)
 }
 
 // TestScripts runs testdata/script/*.txtar: every command on a file, with its

@@ -23,7 +23,7 @@ func newShell(t *testing.T, file string) (sh *Shell, out, errs *bytes.Buffer) {
 	stdio := &cli.IO{In: strings.NewReader(""), Out: out, Err: errs, Name: "crm", Env: func(name string) string {
 		return map[string]string{"CIB_file": file, "HOME": t.TempDir()}[name]
 	}}
-	sh = &Shell{io: stdio, root: tree(), now: time.Now}
+	sh = &Shell{IO: stdio, root: tree(), Now: time.Now}
 	sh.here = sh.root
 	sh.set.sorted = true
 	sh.open()
@@ -123,12 +123,12 @@ func TestCompletion(t *testing.T) {
 // TestTree: every command has a short help without full stop, every level its
 // commands, and no two commands of a level share a name.
 func TestTree(t *testing.T) {
-	var walk func(c *command)
-	walk = func(c *command) {
-		if c.parent != nil && (c.short == "" || strings.HasSuffix(c.short, ".")) {
-			t.Errorf("%s: short help is %q", c.usage(), c.short)
+	var walk func(c *Command)
+	walk = func(c *Command) {
+		if c.parent != nil && (c.Short == "" || strings.HasSuffix(c.Short, ".")) {
+			t.Errorf("%s: short help is %q", c.usage(), c.Short)
 		}
-		if c.isLevel() == (c.run != nil) {
+		if c.isLevel() == (c.Run != nil) {
 			t.Errorf("%s: is it a level or a command?", c.usage())
 		}
 		listed := 0
@@ -145,7 +145,7 @@ func TestTree(t *testing.T) {
 			}
 			seen[n] = true
 		}
-		for _, s := range c.sub {
+		for _, s := range c.Sub {
 			walk(s)
 		}
 	}

@@ -21,21 +21,22 @@ import (
 	"systole/resources/plaintext"
 )
 
-// Shell is one run of crm.
+// Shell is one run of crm. A command reaches it through its [Call], and reads its fields but never sets them.
 type Shell struct {
-	io     *cli.IO
-	src    *source.Source
-	agents *ra.Agents
-	set    settings
+	IO     *cli.IO
+	Source *source.Source // the CIB: the running cluster's, a file or a shadow
+	Agents *ra.Agents
+	Now    func() time.Time
+
+	set settings
 
 	// here is the level of the session; past are the levels before it, for `cd -`.
-	here, past *command
-	root       *command
+	here, past *Command
+	root       *Command
 	edit       *editing // the configuration being edited, nil when none is open
 	typed      bool     // a person types the commands
 	ended      bool     // quit was said
 	modest     bool     // the script that runs brings options for a new cluster only
-	now        func() time.Time
 	// prompter asks the person of a session; nil elsewhere.
 	prompter func(question string) (string, error)
 }
@@ -49,9 +50,9 @@ type settings struct {
 	version              bool
 }
 
-// Run is the program crm.
-func Run(ctx context.Context, stdio *cli.IO, args []string) int {
-	sh := &Shell{io: stdio, root: tree(), now: time.Now}
+// Run is the program crm, with the commands of a [Tree].
+func Run(ctx context.Context, root *Command, stdio *cli.IO, args []string) int {
+	sh := &Shell{IO: stdio, root: root, Now: time.Now}
 	sh.here = sh.root
 	rest, err := sh.globals(args)
 	if err != nil {
@@ -84,10 +85,10 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 	}
 	display, _ := fs.GetString("display")
 	if len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0 {
-		sh.warn("ignoring --display %s, because crm prints only plain text", display)
+		sh.Warn("ignoring --display %s, because crm prints only plain text", display)
 	}
 	if sh.set.cibFile != "" && sh.set.socket != "" {
-		sh.warn("ignoring --socket, which is overridden by --cib-file")
+		sh.Warn("ignoring --socket, which is overridden by --cib-file")
 		sh.set.socket = ""
 	}
 	return fs.Args(), nil
@@ -116,7 +117,7 @@ func globalFlags(s *settings) *pflag.FlagSet {
 
 // open finds the CIB the options and the environment name.
 func (sh *Shell) open() {
-	env := sh.io.Getenv
+	env := sh.IO.Getenv
 	switch {
 	case sh.set.shadow != "" && sh.set.shadow != "live":
 		sh.use(source.Place{Kind: source.Shadow, Path: source.ShadowPath(env, sh.set.shadow), Name: sh.set.shadow})
@@ -131,8 +132,8 @@ func (sh *Shell) open() {
 
 // use changes to another CIB.
 func (sh *Shell) use(p source.Place) {
-	sh.src = source.At(p, sh.io.Getenv)
-	sh.agents = ra.New(sh.src)
+	sh.Source = source.At(p, sh.IO.Getenv)
+	sh.Agents = ra.New(sh.Source)
 	sh.edit = nil
 }
 
@@ -141,25 +142,27 @@ func (sh *Shell) report(err error) int {
 	if err == nil {
 		return 0
 	}
-	if !errors.Is(err, errTold) {
-		sh.complain(err)
+	if !errors.Is(err, ErrTold) {
+		sh.Complain(err)
 	}
 	return int(exit.Of(err))
 }
 
-// complain prints each line of an error on its own.
-func (sh *Shell) complain(err error) {
+// Complain prints each line of an error on its own.
+func (sh *Shell) Complain(err error) {
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintf(sh.io.Err, "ERROR: %s\n", display.Lines(plaintext.Clipped(strings.TrimRight(line, "\n"))))
+		fmt.Fprintf(sh.IO.Err, "ERROR: %s\n", display.Lines(plaintext.Clipped(strings.TrimRight(line, "\n"))))
 	}
 }
 
-func (sh *Shell) warn(format string, args ...any) {
-	fmt.Fprintf(sh.io.Err, "WARNING: %s\n", display.Lines(fmt.Sprintf(format, args...)))
+// Warn prints a warning on standard error.
+func (sh *Shell) Warn(format string, args ...any) {
+	fmt.Fprintf(sh.IO.Err, "WARNING: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
-func (sh *Shell) info(format string, args ...any) {
-	fmt.Fprintf(sh.io.Err, "INFO: %s\n", display.Lines(fmt.Sprintf(format, args...)))
+// Info prints a remark on standard error.
+func (sh *Shell) Info(format string, args ...any) {
+	fmt.Fprintf(sh.IO.Err, "INFO: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
 // single runs one command of the system's shell; a level alone opens a session in it.
@@ -179,23 +182,23 @@ func (sh *Shell) session(ctx context.Context) error {
 	if sh.set.file != "" {
 		return sh.batchFile(ctx, sh.set.file)
 	}
-	if isTerminal(sh.io.In) && sh.io.Terminal {
+	if sh.OnTerminal() && sh.IO.Terminal {
 		return sh.interactive(ctx)
 	}
-	return sh.batch(ctx, "", sh.io.In)
+	return sh.batch(ctx, "", sh.IO.In)
 }
 
 // batchFile runs the commands of a file.
 func (sh *Shell) batchFile(ctx context.Context, name string) error {
 	if name == "-" {
-		return sh.batch(ctx, "", sh.io.In)
+		return sh.batch(ctx, "", sh.IO.In)
 	}
 	doc, err := source.ReadFile(name)
 	if err != nil {
 		return err
 	}
 	if len(bytes.TrimSpace(doc)) == 0 {
-		sh.warn("%s is empty; nothing was done", name)
+		sh.Warn("%s is empty; nothing was done", name)
 	}
 	return sh.batch(ctx, name, strings.NewReader(string(doc)))
 }
@@ -234,7 +237,7 @@ func placed(err error, name string, line int) error {
 	if name != "" {
 		where = name + ": " + where
 	}
-	if where == "" || errors.Is(err, errTold) {
+	if where == "" || errors.Is(err, ErrTold) {
 		return err
 	}
 	return exit.With(exit.Of(err), fmt.Errorf("%s%w", where, err))

@@ -21,12 +21,12 @@ var statusWords = map[string][]string{
 }
 
 // showStatus is `crm status`: crm_mon once.
-func showStatus(ctx context.Context, c *call) error {
+func showStatus(ctx context.Context, c *Call) error {
 	args := []string{"-1"}
-	if len(c.args) == 0 {
+	if len(c.Args) == 0 {
 		args = append(args, "-r")
 	}
-	for _, a := range c.args {
+	for _, a := range c.Args {
 		words, ok := statusWords[a]
 		if !ok {
 			words = []string{a}
@@ -34,15 +34,15 @@ func showStatus(ctx context.Context, c *call) error {
 		args = append(args, words...)
 	}
 	daemon := &mon.Daemon{
-		Status:   sync.OnceValues(func() (api.Status, error) { return c.daemonStatus(ctx) }), // takes seconds while there is no DC
-		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.src.Problems(ctx) }),
+		Status:   sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
+		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.Source.Problems(ctx) }),
 	}
-	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
+	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || slices.ContainsFunc(c.Args, forPrograms) {
 		return err
 	}
 	st, _ := daemon.Status() // the status itself has been shown
 	all, _ := daemon.Problems()
-	c.tellProblems(all, statusWarnings(st))
+	c.TellProblems(all, statusWarnings(st))
 	return nil
 }
 
@@ -57,9 +57,9 @@ func statusWarnings(st api.Status) []string {
 	return all
 }
 
-// daemonStatus asks the daemon how the cluster is.
-func (sh *Shell) daemonStatus(ctx context.Context) (api.Status, error) {
-	client, err := sh.src.Client()
+// DaemonStatus asks the daemon how the cluster is.
+func (sh *Shell) DaemonStatus(ctx context.Context) (api.Status, error) {
+	client, err := sh.Source.Client()
 	if err != nil {
 		return api.Status{}, err
 	}
@@ -73,31 +73,31 @@ func forPrograms(arg string) bool {
 }
 
 // verifyCluster checks the configuration the cluster has.
-func verifyCluster(ctx context.Context, c *call) error {
-	if len(c.args) > 0 && c.args[0] != "scores" {
-		c.ignore(c.args[0])
-		c.args = nil
+func verifyCluster(ctx context.Context, c *Call) error {
+	if len(c.Args) > 0 && c.Args[0] != "scores" {
+		c.ignore(c.Args[0])
+		c.Args = nil
 	}
-	base, err := c.src.ReadLocal(ctx)
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	found := verify.Check(ctx, base.Root(), c.agents)
-	c.warnings(found)
-	if err := verify.Error(found); err != nil || len(c.args) == 0 {
+	found := verify.Check(ctx, base.Root(), c.Agents)
+	c.WarnOfFindings(found)
+	if err := verify.Error(found); err != nil || len(c.Args) == 0 {
 		return err
 	}
 	return resourceScores(ctx, c)
 }
 
 // simulateLive shows what the cluster would do now.
-func simulateLive(ctx context.Context, c *call) error {
-	base, err := c.src.ReadLocal(ctx)
+func simulateLive(ctx context.Context, c *Call) error {
+	base, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	args := append([]string{"-x", "-"}, c.args...)
-	if len(c.args) == 0 {
+	args := append([]string{"-x", "-"}, c.Args...)
+	if len(c.Args) == 0 {
 		args = append(args, "-S")
 	}
 	return c.simulate(ctx, base.String(), args)

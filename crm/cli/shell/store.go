@@ -20,7 +20,7 @@ type proposal struct {
 // -w. after is nil unless the change was made or foreseen; an error beside it is about the consequences.
 func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (after *cib.CIB, err error) {
 	p.DryRun = sh.set.dryRun
-	p.Notice = func(text string) { sh.warn("%s", text) }
+	p.Notice = func(text string) { sh.Warn("%s", text) }
 	var refused error
 	before, after, err := to.Update(ctx, p.Change, func(root *cib.Element) (*cib.Element, error) {
 		next, err := p.edit(root)
@@ -38,7 +38,7 @@ func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (afte
 	case !p.DryRun:
 		return after, sh.await(ctx, to, before.Root(), p.aims...)
 	}
-	if err := preview.Write(sh.io.Out, before.Root(), after.Root(), sh.now()); err != nil {
+	if err := preview.Write(sh.IO.Out, before.Root(), after.Root(), sh.Now()); err != nil {
 		return nil, err
 	}
 	return after, refused
@@ -46,6 +46,6 @@ func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (afte
 
 // update changes the CIB past the editor: for the commands of other levels.
 func (sh *Shell) update(ctx context.Context, comment string, edit func(root *cib.Element) (*cib.Element, error), aims ...aim) error {
-	_, err := sh.store(ctx, sh.src, proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, aims: aims})
+	_, err := sh.store(ctx, sh.Source, proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, aims: aims})
 	return err
 }

@@ -21,7 +21,7 @@ var synonyms = map[string][]string{
 }
 
 // suggestion prefers the same word in another level to a similar word in this one, and that to a similar word elsewhere.
-func (c *command) suggestion(word string) string {
+func (c *Command) suggestion(word string) string {
 	root := c
 	for root.parent != nil {
 		root = root.parent
@@ -45,13 +45,13 @@ func (c *command) suggestion(word string) string {
 }
 
 // index lists the public commands below a level under their last word and their aliases.
-func (c *command) index(known map[string][]string) {
+func (c *Command) index(known map[string][]string) {
 	for _, s := range c.public() {
-		if s.isLevel() && c.name == "configure" { // cib and ra are at the top too
+		if s.isLevel() && c.Name == "configure" { // cib and ra are at the top too
 			continue
 		}
-		last := s.name[strings.LastIndex(s.name, " ")+1:]
-		for _, word := range append([]string{last}, s.aliases...) {
+		last := s.Name[strings.LastIndex(s.Name, " ")+1:]
+		for _, word := range append([]string{last}, s.Aliases...) {
 			known[word] = append(known[word], "crm "+strings.Join(s.path(), " "))
 		}
 		s.index(known)

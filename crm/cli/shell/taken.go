@@ -17,22 +17,22 @@ import (
 	"systole/resources"
 )
 
-// unfenced warns of data that two nodes may write at once.
-func (sh *Shell) unfenced(conf *cib.Element) {
-	if danger := risk.Look(conf, sh.now()).Sentence(); danger != "" {
-		sh.warn("%s", danger)
+// WarnIfUnfenced warns of data that two nodes may write at once.
+func (sh *Shell) WarnIfUnfenced(conf *cib.Element) {
+	if danger := risk.Look(conf, sh.Now()).Sentence(); danger != "" {
+		sh.Warn("%s", danger)
 	}
 }
 
 // unmonitored warns of the servers that a change leaves without a monitor in a running cluster.
 func (sh *Shell) unmonitored(before, after *cib.Element) {
-	if !sh.src.Live() {
+	if !sh.Source.Live() {
 		return
 	}
-	was, is := effective.Read(before, sh.now()), effective.Read(after, sh.now())
+	was, is := effective.Read(before, sh.Now()), effective.Read(after, sh.Now())
 	for _, r := range is.Resources() {
 		if readiness.Unmonitored(is, r.ID) && !readiness.Unmonitored(was, r.ID) {
-			sh.warn(`%s: the cluster will not notice if it fails; add "op monitor interval=10s"`, r.ID)
+			sh.Warn(`%s: the cluster will not notice if it fails; add "op monitor interval=10s"`, r.ID)
 		}
 	}
 }
@@ -56,16 +56,16 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 		agents[p.ID] = p.Agent
 		ask = append(ask, validate.Question{Resource: p.ID, Agent: p.Agent, Params: p.Params, Meta: p.Meta})
 	}
-	if len(ask) == 0 || !sh.src.Live() {
+	if len(ask) == 0 || !sh.Source.Live() {
 		return nil
 	}
-	client, err := sh.src.Client()
+	client, err := sh.Source.Client()
 	if err != nil {
 		return err
 	}
 	answers, err := validate.Cluster(ctx, client, ask)
 	if err != nil {
-		sh.warn("could not ask the resource agents to validate the parameters: %v", err)
+		sh.Warn("could not ask the resource agents to validate the parameters: %v", err)
 		return nil
 	}
 	var refused []error
@@ -76,13 +76,13 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 		case validate.Refused:
 			refused = append(refused, exit.Errorf(exit.Config, "%s: %s cannot run with these parameters: %s", a.Resource, agents[a.Resource], reason))
 		case validate.Doubt:
-			sh.warn("%s: the agent %s reports a possible problem on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
+			sh.Warn("%s: the agent %s reports a possible problem on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
 		case validate.Unasked:
 			unasked = append(unasked, a.Resource)
 		}
 	}
 	if slices.Sort(unasked); len(unasked) > 0 {
-		sh.warn("the parameters of %s were not validated, because no agent responded", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
+		sh.Warn("the parameters of %s were not validated, because no agent responded", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
 	}
 	return errors.Join(refused...)
 }

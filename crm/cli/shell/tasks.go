@@ -46,17 +46,17 @@ var tasks = map[string][]task{
 // chapter is a task with its commands.
 type chapter struct {
 	title    string
-	commands []*command
+	commands []*Command
 }
 
 // chapters has each public command of a level once. Those that no task names come last.
-func (c *command) chapters() []chapter {
+func (c *Command) chapters() []chapter {
 	var all []chapter
 	rest, restTitle := c.public(), "Commands"
 	for _, t := range tasks[strings.Join(c.path(), " ")] {
 		ch := chapter{title: t.title}
 		for name := range strings.SplitSeq(t.names, ", ") {
-			i := slices.IndexFunc(rest, func(s *command) bool { return s.name == name })
+			i := slices.IndexFunc(rest, func(s *Command) bool { return s.Name == name })
 			ch.commands = append(ch.commands, rest[i])
 			rest = slices.Delete(rest, i, i+1)
 		}
@@ -70,6 +70,6 @@ func (c *command) chapters() []chapter {
 }
 
 // public returns the commands of a level that are meant for people.
-func (c *command) public() []*command {
-	return slices.DeleteFunc(slices.Clone(c.sub), func(s *command) bool { return s.internal })
+func (c *Command) public() []*Command {
+	return slices.DeleteFunc(slices.Clone(c.Sub), func(s *Command) bool { return s.Internal })
 }

@@ -51,17 +51,17 @@ func sameInterval(a, b string) bool {
 }
 
 // resourceTrace has an agent's operations write traces.
-func resourceTrace(ctx context.Context, c *call) error {
-	t, err := tracingOf(c.args[1:])
+func resourceTrace(ctx context.Context, c *Call) error {
+	t, err := tracingOf(c.Args[1:])
 	if err != nil {
 		return err
 	}
-	ids, after, err := c.changeEach(ctx, c.args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
+	ids, after, err := c.changeEach(ctx, c.Args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
 		e, err := mustExist(root, id)
 		if err != nil {
 			return nil, err
 		}
-		v, found := effective.Read(root, c.now()), false
+		v, found := effective.Read(root, c.Now()), false
 		for _, p := range change.Primitives(e) {
 			if r, ok := v.Resource(p.ID()); ok {
 				if ops := t.operations(v, r, p, root); slices.ContainsFunc(ops.Children(), t.covers) {
@@ -81,9 +81,9 @@ func resourceTrace(ctx context.Context, c *call) error {
 }
 
 // warnOfMuteAgents names the primitives in resources whose agents write no traces.
-func (c *call) warnOfMuteAgents(root *cib.Element, ids []string) {
+func (c *Call) warnOfMuteAgents(root *cib.Element, ids []string) {
 	var mute []string
-	v := effective.Read(root, c.now())
+	v := effective.Read(root, c.Now())
 	for _, id := range ids {
 		e, _ := change.Resource(root, id)
 		for _, p := range change.Primitives(e) {
@@ -93,7 +93,7 @@ func (c *call) warnOfMuteAgents(root *cib.Element, ids []string) {
 		}
 	}
 	if len(mute) > 0 {
-		c.warn("%s: only shell agents write traces; see journalctl -u systoled for this agent's output", strings.Join(mute, ", "))
+		c.Warn("%s: only shell agents write traces; see journalctl -u systoled for this agent's output", strings.Join(mute, ", "))
 	}
 }
 
@@ -145,15 +145,15 @@ func (t tracing) traced(v *effective.View, ops *cib.Element) *cib.Element {
 }
 
 // resourceUntrace ends tracing.
-func resourceUntrace(ctx context.Context, c *call) error {
-	t, err := tracingOf(c.args[1:])
+func resourceUntrace(ctx context.Context, c *Call) error {
+	t, err := tracingOf(c.Args[1:])
 	if err != nil {
 		return err
 	}
 	if t.dir != "" {
-		return c.stray(t.dir)
+		return c.Stray(t.dir)
 	}
-	_, _, err = c.changeEach(ctx, c.args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
+	_, _, err = c.changeEach(ctx, c.Args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
 		e, err := mustExist(root, id)
 		if err != nil {
 			return nil, err

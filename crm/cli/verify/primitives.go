@@ -34,6 +34,15 @@ func Primitives(root *cib.Element) (out []Primitive) {
 	return out
 }
 
+// InUse says whether a cluster has services, and whether it has fence devices.
+func InUse(root *cib.Element) (runs, fences bool) {
+	for _, p := range Primitives(root) {
+		device := p.Agent.Class == resources.ClassStonith
+		runs, fences = runs || !device, fences || device
+	}
+	return runs, fences
+}
+
 func lacksTemplate(v *effective.View, r effective.Resource) bool {
 	return r.Template != "" && v.Config.Templates[r.Template] == nil
 }

@@ -13,20 +13,21 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/cli/commands"
 	"systole/crm/cli/shell"
 )
 
 // answers makes the page about the output of commands with -o json. It has the types of the answers with their comments
 // from the source.
 func answers() (string, error) {
-	commands := shell.Answers()
+	forms := shell.Answers(commands.Tree())
 	a := answerPage{comments: map[string]map[string]string{}, described: map[reflect.Type]bool{}}
 	var b strings.Builder
 	b.WriteString("# JSON output\n\nAppend `-o json` to any `crm` command that displays information to get its output as JSON. The format is stable: fields may be added, but they are never renamed or removed.\n" +
 		"Lists are never null. Times are in UTC, in RFC 3339 format. If the name of a resource parameter indicates a secret, such as a password, its value is shown as `******`. The exit status is the same as without `-o json`, and errors go to standard error.\n\n" +
 		"    crm status -o json | jq -r '.resources[].instances[] | select(.failed) | .id'\n\n| command | output |\n|---|---|\n")
-	for _, path := range slices.Sorted(maps.Keys(commands)) {
-		fmt.Fprintf(&b, "| `%s` | %s |\n", path, a.name(commands[path]))
+	for _, path := range slices.Sorted(maps.Keys(forms)) {
+		fmt.Fprintf(&b, "| `%s` | %s |\n", path, a.name(forms[path]))
 	}
 	for len(a.waiting) > 0 {
 		t := a.waiting[0]
@@ -78,7 +79,14 @@ func (a *answerPage) name(t reflect.Type) string {
 }
 
 // heading returns a unique heading for a type. It has the package, because two packages may have a type with the same name.
-func heading(t reflect.Type) string { return filepath.Base(t.PkgPath()) + " " + t.Name() }
+// Headings are the targets of links, so all packages of crm's commands go by one name.
+func heading(t reflect.Type) string {
+	pkg := filepath.Base(t.PkgPath())
+	if pkg == "apply" || strings.HasSuffix(pkg, "cmd") {
+		pkg = "shell"
+	}
+	return pkg + " " + t.Name()
+}
 
 func (a *answerPage) describe(t reflect.Type) (string, error) {
 	about, err := a.comment(t, "")

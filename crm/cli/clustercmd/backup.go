@@ -1,0 +1,159 @@
+package clustercmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/cli"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/cluster"
+	"systole/crm/service/secret"
+)
+
+// clusterBackup writes the configuration and, sealed, the secrets to a file.
+func clusterBackup(ctx context.Context, c *shell.Call) error {
+	a, err := openAdmin(c)
+	if err != nil {
+		return err
+	}
+	key, err := passphrase(ctx, c)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(c.Args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return exit.With(exit.CantCreate, err)
+	}
+	left, err := a.Backup(ctx, f, key)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		os.Remove(c.Args[0])
+		return source.Coded(err)
+	}
+	if left > 0 {
+		c.Warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.Args[0])
+	}
+	if key != nil {
+		c.Info("%s contains the configuration, the event history, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.Args[0])
+		return nil
+	}
+	c.Info("%s contains the configuration and the event history; keep the file where only root can read it", c.Args[0])
+	return nil
+}
+
+func keyFileFlag(fs *pflag.FlagSet) {
+	fs.String("key-file", "", "read the passphrase or key for the secrets from this `file`; - for standard input")
+}
+
+// maxKeyFile bounds a key file, in bytes.
+const maxKeyFile = 64 << 10
+
+// passphrase is what --key-file names, nil without it: never an argument, which every user of the machine can see.
+func passphrase(ctx context.Context, c *shell.Call) (cluster.Secret, error) {
+	file, _ := c.Flags.GetString("key-file")
+	in := c.IO.In
+	switch {
+	case file == "":
+		return nil, nil
+	case file == "-" && c.OnTerminal():
+		c.IO.Printf("Passphrase: ")
+		typed, err := cli.Password(ctx, os.Stdin)
+		c.IO.Println()
+		return typed, err
+	case file != "-":
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, source.Coded(err)
+		}
+		defer f.Close()
+		in = f
+	}
+	b, err := io.ReadAll(io.LimitReader(in, maxKeyFile+1))
+	b = bytes.TrimRight(b, "\r\n")
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", file, err)
+	case len(b) == 0 || len(b) > maxKeyFile:
+		return nil, exit.Errorf(exit.Usage, "%s: a passphrase or key must be 1 to %d bytes long, not %d", file, maxKeyFile, len(b))
+	}
+	return b, nil
+}
+
+func clusterRestore(ctx context.Context, c *shell.Call) error {
+	cfg, err := daemonConf(c)
+	if err != nil {
+		return err
+	}
+	addr, more, err := ownAddresses(ctx, c, cfg)
+	if err != nil {
+		return err
+	}
+	node, _ := c.Flags.GetString("node")
+	if node == "" {
+		node = cfg.NodeName
+	}
+	if file, _ := c.Flags.GetString("key-file"); file == "-" && c.Args[0] == "-" {
+		return exit.Errorf(exit.Usage, "the backup and the passphrase cannot both come from standard input")
+	}
+	key, err := passphrase(ctx, c)
+	if err != nil {
+		return err
+	}
+	without, _ := c.Flags.GetBool("no-secrets")
+	var in io.Reader = c.IO.In
+	if c.Args[0] != "-" {
+		f, err := os.Open(c.Args[0])
+		if err != nil {
+			return source.Coded(err)
+		}
+		defer f.Close()
+		in = f
+	}
+	report, err := cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: node, User: who(), Now: c.Now(),
+		Passphrase: key, NoSecrets: without, Force: c.Force(),
+		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }})
+	return tellReport(c, report, err)
+}
+
+func recoverFlags(fs *pflag.FlagSet) {
+	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat the option for each lost node")
+	fs.Bool("yes", false, "confirm that the lost nodes are powered off")
+}
+
+// clusterRecover makes one survivor a cluster of its own, after a majority is gone for ever.
+func clusterRecover(ctx context.Context, c *shell.Call) error {
+	cfg, err := daemonConf(c)
+	if err != nil {
+		return err
+	}
+	lost, _ := c.Flags.GetStringArray("lost")
+	if len(lost) == 0 {
+		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is only temporarily down, bring it back online instead")
+	}
+	sure, _ := c.Flags.GetBool("yes")
+	if !sure && !c.Force() {
+		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
+		if !c.OnTerminal() || c.AskTerminal(ctx, question) != "yes" {
+			return exit.Errorf(exit.Unsafe, "nothing was recovered, because you did not confirm that the lost nodes are off. If a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
+		}
+	}
+	dir, err := cluster.OpenDir(cfg.ClusterDir)
+	if err != nil {
+		return err
+	}
+	id := dir.Identity()
+	report, err := cluster.Recover(ctx, cluster.RecoverOptions{
+		Dir: cfg.ClusterDir, Lost: lost, User: who(), Now: c.Now(),
+		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
+		Rebuild: func() error { return rebuild(dir) },
+	})
+	return tellReport(c, report, err)
+}

@@ -1,0 +1,89 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/control/drill"
+	"systole/crm/exit"
+	"systole/crm/service/conductor"
+	"systole/crm/view/display"
+	"systole/crm/view/readiness"
+)
+
+// This file has "crm cluster drill".
+
+func clusterDrillFlags(fs *pflag.FlagSet) {
+	fs.Bool("fence", false, "also reset the emptied node with its fence device")
+	fs.Bool("force", false, "start although the cluster is not ready")
+	fs.BoolP("yes", "y", false, "do not ask for confirmation")
+}
+
+func clusterDrill(ctx context.Context, c *shell.Call) error {
+	client, err := c.Source.Client()
+	if err != nil {
+		return err
+	}
+	var request conductor.Request
+	request.Fence, _ = c.Flags.GetBool("fence")
+	request.Force, _ = c.Flags.GetBool("force")
+	request.Agreed, err = conductor.Plan(ctx, client, request)
+	if err != nil {
+		return source.Coded(err)
+	}
+	tellDrillPlan(c, request.Agreed)
+	warnOfObstacles(ctx, c, request.Agreed)
+	if err := c.Confirm(ctx, "Start the drill (y/n)? "); err != nil {
+		return err
+	}
+	c.IO.Printf("\n")
+	outcome, err := conductor.Drill(ctx, client, request, func(p conductor.Progress) { tellDrillStep(c, p) })
+	if err != nil {
+		return source.Coded(err)
+	}
+	if outcome.Error == "" {
+		c.IO.Printf("The drill passed: %s.\n", outcome.Detail)
+		return nil
+	}
+	if outcome.Detail != "" {
+		c.IO.Printf("Now %s.\n", outcome.Detail)
+	}
+	return exit.Errorf(exit.Error, "the drill failed: %s", display.Folded(outcome.Error))
+}
+
+// warnOfObstacles tells what is no problem, and so has not prevented the plan, such as a process that would be killed.
+func warnOfObstacles(ctx context.Context, c *shell.Call, plan drill.Plan) {
+	doc, err := c.Source.Read(ctx)
+	if err != nil {
+		return
+	}
+	for _, round := range plan.Rounds {
+		move, _ := readiness.Foresee(doc.Root(), drill.Pinned(doc.Root(), round.Away), c.Now())
+		c.WarnOfMove(ctx, move)
+	}
+}
+
+func tellDrillPlan(c *shell.Call, plan drill.Plan) {
+	c.IO.Printf("The drill has these steps. Each move interrupts the services that it moves.\n")
+	for i, step := range plan.Steps() {
+		c.IO.Printf("%3d. %s\n", i+1, step.Title)
+	}
+	for _, note := range plan.Notes {
+		c.IO.Printf("Not tested: %s.\n", note)
+	}
+}
+
+func tellDrillStep(c *shell.Call, p conductor.Progress) {
+	line := fmt.Sprintf("%6.1f s  %s", p.Took.Seconds(), p.Step)
+	switch {
+	case p.Error != "":
+		line += ": FAILED"
+	case p.Detail != "":
+		line += " (" + p.Detail + ")"
+	}
+	c.IO.Printf("%s\n", line)
+}

@@ -1,0 +1,107 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"time"
+
+	"systole/conf"
+	"systole/crm/api"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/cluster"
+)
+
+// This file has what init, join and form share: they can be repeated, and do not take a former cluster's daemon for the new one.
+
+// enrol makes this machine a node with create, unless it is one already, and may start its daemon.
+func enrol(ctx context.Context, c *shell.Call, cfg conf.Config, intent cluster.Intent, start bool, create func() (cluster.Report, error)) (changed bool, _ error) {
+	dir, err := cluster.OpenDir(cfg.ClusterDir)
+	if err == nil {
+		return enrolAgain(ctx, c, dir, intent, start)
+	}
+	if !errors.Is(err, cluster.ErrNoCluster) {
+		return false, exit.With(exit.Exists, err)
+	}
+	if !start {
+		made, err := create()
+		return true, tellReport(c, made, err)
+	}
+	if !daemonEnds(ctx, c) {
+		return false, errFormerDaemon
+	}
+	made, err := create()
+	if err != nil {
+		return false, source.Coded(err)
+	}
+	c.IO.Println(made.Done[0]) // the rest is advice on how to start
+	return true, startDaemon(ctx, c)
+}
+
+var errFormerDaemon = exit.Errorf(exit.Exists, "systoled is still running this machine's former cluster, whose files have been deleted; "+
+	"run systemctl stop systoled, which also stops that cluster's resources here, delete the cluster directory again, and repeat the command")
+
+// enrolAgain does what an earlier command has left undone.
+func enrolAgain(ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool) (changed bool, _ error) {
+	if err := intent.Check(ctx, dir); err != nil {
+		return false, source.Coded(err)
+	}
+	id := dir.Identity()
+	if start {
+		clusterID, runs := daemonCluster(ctx, c)
+		if clusterID != "" && clusterID != id.ClusterID {
+			return false, errFormerDaemon
+		}
+		enabled := exec.CommandContext(ctx, "systemctl", "--quiet", "is-enabled", "systoled").Run() == nil
+		if !runs || !enabled {
+			return true, startDaemon(ctx, c)
+		}
+		if _, err := awaitOnline(ctx, c, startWithin); err != nil {
+			return false, err
+		}
+	}
+	c.IO.Printf("Node %s already belongs to cluster %s; nothing changed.\n", id.Node, id.Cluster)
+	return false, nil
+}
+
+// answerWithin is how long a daemon that is just starting may take to answer.
+const answerWithin = 10 * time.Second
+
+// daemonCluster says whether a daemon runs here, and the id of its cluster if it tells.
+func daemonCluster(ctx context.Context, c *shell.Call) (id string, runs bool) {
+	a, err := openAdmin(c)
+	if err != nil {
+		return "", false
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	st, err := a.Status(ctx)
+	return st.ClusterID, api.ExitCode(err) != api.CodeNotConnected || ctx.Err() != nil
+}
+
+// exitWithin is how long a daemon may still answer after crm cluster leave.
+const exitWithin = 3 * time.Second
+
+// daemonEnds says whether no daemon runs here, now or in a moment.
+func daemonEnds(ctx context.Context, c *shell.Call) bool {
+	return eventually(ctx, exitWithin, func() bool {
+		_, runs := daemonCluster(ctx, c)
+		return !runs
+	})
+}
+
+// eventually says whether a condition comes to hold in time.
+func eventually(ctx context.Context, within time.Duration, holds func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	for !holds() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+	return true
+}

@@ -1,0 +1,165 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/api"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/samefiles"
+	"systole/crm/view/display"
+)
+
+// This file has "crm cluster diff" and "crm cluster copy".
+
+func clusterDiffFlags(fs *pflag.FlagSet) {
+	fs.String("from", "", "the source `NODE` (default: this node)")
+	fs.String("to", "", "the only target `NODE` (default: the others)")
+}
+
+func clusterCopyFlags(fs *pflag.FlagSet) {
+	clusterDiffFlags(fs)
+	fs.BoolP("yes", "y", false, "do not ask for confirmation")
+}
+
+// fileComparison is the result of comparing the files of two nodes.
+type fileComparison struct {
+	From  string           `json:"from"`
+	To    string           `json:"to"`
+	Files []fileDifference `json:"files"`
+	// Error is the reason why the nodes could not be compared.
+	Error string `json:"error,omitempty"`
+}
+
+// fileDifference is a path that differs between two nodes.
+type fileDifference struct {
+	Path string `json:"path"`
+	// Difference is a description for people, such as "missing on b".
+	Difference string `json:"difference"`
+	// Lines are the lines that only one node has, as "node:number: text". Private files have none.
+	Lines []string `json:"lines,omitempty"`
+}
+
+// compareFiles completes a request from the command line, and sends it.
+func compareFiles(ctx context.Context, c *shell.Call, client *api.Client, r samefiles.Request) ([]samefiles.Comparison, error) {
+	r.From, _ = c.Flags.GetString("from")
+	r.To, _ = c.Flags.GetString("to")
+	for _, arg := range c.Args {
+		if arg == "" { // an unset variable must not stand for the working directory
+			return nil, c.Stray(arg)
+		}
+		path, err := filepath.Abs(arg)
+		if err != nil {
+			return nil, err
+		}
+		r.Paths = append(r.Paths, path)
+	}
+	all, err := samefiles.Diff(ctx, client, r)
+	return all, source.Coded(err)
+}
+
+func clusterDiff(ctx context.Context, c *shell.Call) (answer []fileComparison, verdict error) {
+	client, err := c.Source.Client()
+	if err != nil {
+		return nil, err
+	}
+	all, err := compareFiles(ctx, c, client, samefiles.Request{Display: true})
+	if err != nil {
+		return nil, err
+	}
+	for _, found := range all {
+		shown := fileComparison{From: found.From, To: found.To, Error: found.Error}
+		for _, d := range found.Differences {
+			shown.Files = append(shown.Files, fileDifference{Path: d.Path, Difference: found.Describe(d), Lines: d.Lines})
+		}
+		answer = append(answer, shown)
+		switch {
+		case found.Error != "":
+			verdict = exit.With(exit.Unavailable, shell.ErrJudged)
+		case shown.Files != nil && verdict == nil:
+			verdict = exit.With(exit.Error, shell.ErrJudged)
+		}
+	}
+	return answer, verdict
+}
+
+func tellFileComparisons(c *shell.Call, all []fileComparison) error {
+	for _, found := range all {
+		switch {
+		case found.Error != "":
+			c.IO.Printf("The files on %s and %s cannot be compared: %s\n", found.From, found.To, display.Folded(found.Error))
+		case found.Files == nil:
+			c.IO.Printf("The files on %s and %s are the same.\n", found.From, found.To)
+		default:
+			c.IO.Printf("The files on %s and %s differ:\n", found.From, found.To)
+		}
+		for _, f := range found.Files {
+			c.IO.Printf("  %s\n", display.Folded(f.Path+": "+f.Difference))
+			for _, line := range f.Lines {
+				c.IO.Printf("    %s\n", display.Folded(line))
+			}
+		}
+	}
+	return nil
+}
+
+func clusterCopy(ctx context.Context, c *shell.Call) error {
+	client, err := c.Source.Client()
+	if err != nil {
+		return err
+	}
+	all, err := compareFiles(ctx, c, client, samefiles.Request{})
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, found := range all {
+		failures = append(failures, copyFiles(ctx, c, client, found))
+	}
+	return errors.Join(failures...)
+}
+
+// copyFiles shows what would change on one node, asks, and copies.
+func copyFiles(ctx context.Context, c *shell.Call, client *api.Client, found samefiles.Comparison) error {
+	if found.Error != "" {
+		return exit.Errorf(exit.Unavailable, "nothing was copied to %s: %s", found.To, found.Error)
+	}
+	if len(found.Differences) == 0 {
+		c.IO.Printf("The files on %s and %s are already the same.\n", found.From, found.To)
+		return nil
+	}
+	c.IO.Printf("Changes on %s:\n", found.To)
+	for _, d := range found.Differences {
+		c.IO.Printf("  %s\n", display.Folded(fileChange(found, d)))
+	}
+	if err := c.Confirm(ctx, "Copy from "+found.From+" to "+found.To+" (y/n)? "); err != nil {
+		return err
+	}
+	outcome, err := samefiles.Copy(ctx, client, found)
+	if err != nil {
+		return source.Coded(err)
+	}
+	c.IO.Printf("Copied from %s to %s.\n", found.From, found.To)
+	for _, note := range outcome.Notes {
+		c.IO.Printf("%s\n", display.Folded(note))
+	}
+	if outcome.Kept != "" {
+		c.IO.Printf("The old versions are in %s on %s.\n", outcome.Kept, found.To)
+	}
+	return nil
+}
+
+func fileChange(found samefiles.Comparison, d samefiles.Difference) string {
+	switch {
+	case d.To.Kind == samefiles.Absent:
+		return "create " + d.Path
+	case d.From.Kind == samefiles.Absent:
+		return "remove " + d.Path
+	}
+	return "replace " + d.Path + " (" + found.Describe(d) + ")"
+}

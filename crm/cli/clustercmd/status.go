@@ -1,0 +1,191 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/cluster"
+)
+
+// clusterAnswer is the state of the cluster and its membership, as seen by the node that was queried.
+type clusterAnswer struct {
+	api.Status
+	// Admin is the membership and certificate information; absent if it is unavailable.
+	Admin *cluster.Status `json:"administration,omitempty"`
+}
+
+// clusterStatus says who is in the cluster and how it is.
+func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err error) {
+	client, err := c.Source.Client()
+	if err != nil {
+		return a, err
+	}
+	if a.Status, err = client.Status(ctx); err != nil {
+		return a, source.Coded(err)
+	}
+	if adm, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
+		a.Admin = &adm
+		if !a.Quorum {
+			asHeard(a.Nodes, adm.Members)
+		}
+	}
+	return a, nil
+}
+
+// justStarted is how long a new daemon may take to find the other nodes and catch up with them.
+const justStarted = 30 * time.Second
+
+func tellClusterStatus(ctx context.Context, c *shell.Call) error {
+	a, err := clusterStatus(ctx, c)
+	if err != nil {
+		return err
+	}
+	printClusterStatus(c, a.Status)
+	if !a.Quorum && a.Uptime > 0 && a.Uptime.Duration() < justStarted {
+		c.Info("systoled has only just started, so this status may be incomplete; check again in a few seconds")
+	}
+	for _, w := range a.Warnings {
+		if a.Pair == nil || w != a.Pair.Sentence {
+			c.Warn("%s", w)
+		}
+	}
+	if a.Admin != nil {
+		for _, w := range a.Admin.Warnings { // some are the node's own as well
+			if !slices.Contains(a.Warnings, w) {
+				c.Warn("%s", w)
+			}
+		}
+	}
+	if base, err := c.Source.ReadLocal(ctx); err == nil {
+		c.WarnIfUnfenced(base.Configuration())
+	}
+	return nil
+}
+
+// asHeard corrects who is online without a quorum: nobody writes it down then,
+// gossip is seconds late, and the members were asked just now.
+func asHeard(nodes []api.NodeStatus, members []cluster.Member) {
+	for i := range nodes {
+		for _, m := range members {
+			if m.Name == nodes[i].Name {
+				nodes[i].Online = m.Online
+			}
+		}
+	}
+}
+
+func printClusterStatus(c *shell.Call, st api.Status) {
+	quorum := "with quorum"
+	if !st.Quorum {
+		quorum = "WITHOUT quorum"
+	}
+	dc := st.DC
+	if dc == "" {
+		dc = "none"
+	}
+	c.IO.Printf("Cluster %s, %s, DC: %s (term %d)\n", st.Cluster, quorum, dc, st.Term)
+	for _, n := range st.Nodes {
+		state := "OFFLINE"
+		switch {
+		case n.Online && n.Stalled > 0:
+			state = "online, but stalled"
+		case n.Online:
+			state = "online"
+		}
+		role := ""
+		switch {
+		case n.Witness:
+			role = ", witness"
+		case !n.Voter:
+			role = ", does not vote"
+		}
+		c.IO.Printf("  * %s (%s) %s%s\n", n.Name, n.Address, state, role)
+	}
+	if st.Pair != nil {
+		c.IO.Printf("Pair: %s\n", st.Pair)
+	}
+	line := fmt.Sprintf("Transition: %s", st.Transition.State)
+	if len(st.Transition.Waiting) > 0 {
+		line += " for " + strings.Join(st.Transition.Waiting, ", ")
+	}
+	if len(st.Transition.Pending) > 0 {
+		line += ", in flight: " + strings.Join(st.Transition.Pending, ", ")
+	}
+	c.IO.Println(line)
+	if st.RestartGrant > 0 {
+		c.IO.Printf("Restart grant: %v left\n", st.RestartGrant.Duration().Round(time.Millisecond))
+	}
+}
+
+// clusterTiming prints derived and measured times and the inequalities between them.
+func clusterTiming(ctx context.Context, c *shell.Call) (api.Timing, error) {
+	client, err := c.Source.Client()
+	if err != nil {
+		return api.Timing{}, err
+	}
+	t, err := client.Timing(ctx)
+	return t, source.Coded(err)
+}
+
+// derivedTimes says what each time is. The names are part of the API.
+var derivedTimes = map[string]string{
+	"beat":                 "interval between a node's heartbeats",
+	"heartbeat":            "timeout after which a silent DC is replaced",
+	"promise":              "how long a voter backs no other DC",
+	"dc-lease":             "how long the DC may act without a renewal",
+	"node-lease":           "how long a node's lease lasts without a renewal",
+	"former-dc":            "wait for the previous DC's leases to expire",
+	"commit-timeout":       "delay before an idle DC announces a commit",
+	"slot":                 "delay between candidates in an election",
+	"stall-bound":          "a slower disk write counts as a stall",
+	"give-up":              "time this node may need to stop its resources",
+	"give-up of addresses": "time the kernel needs to block virtual IPs",
+	"ride-out":             "how long an interruption is tolerated",
+}
+
+func tellTiming(c *shell.Call, t api.Timing) error {
+	ms := func(m api.Millis) string {
+		return strconv.FormatFloat(math.Round(float64(m)*1000)/1000, 'f', -1, 64) + " ms"
+	}
+	c.IO.Printf("detect-within %s\n\nDerived:\n", ms(t.DetectWithin))
+	for _, v := range t.Derived {
+		line := fmt.Sprintf("%-24s %-13s %s", v.Name, ms(v.Value), derivedTimes[v.Name])
+		c.IO.Printf("  %s\n", strings.TrimSpace(line))
+	}
+	c.IO.Printf("\nMeasured:\n")
+	for _, v := range t.Measured {
+		c.IO.Printf("  %-24s %s\n", v.Name, ms(v.Value))
+	}
+	c.IO.Printf("\nInequalities:\n")
+	var broken []string
+	for _, i := range t.Inequalities {
+		mark := "holds"
+		switch {
+		case !i.Holds && i.Warning:
+			mark = "WARN"
+		case !i.Holds:
+			mark, broken = "BROKEN", append(broken, strings.TrimSuffix(i.Name+": "+i.Remedy, ": "))
+		}
+		c.IO.Printf("  %-4s %-6s %s\n", i.Name, mark, i.Text)
+		if i.Warning && i.Remedy != "" {
+			c.IO.Printf("%14sTo fix that, %s.\n", "", i.Remedy)
+		}
+	}
+	c.IO.Printf("\n%s\n", t.Realtime)
+	if t.Smallest > 0 {
+		c.IO.Printf("Smallest detect-within that these measurements allow: %s\n", ms(t.Smallest))
+	}
+	if len(broken) > 0 {
+		return exit.Errorf(exit.Config, "these measurements violate the timing rules:\n  %s", strings.Join(broken, "\n  "))
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package clustercmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/verify"
+	record "systole/crm/command"
+	"systole/crm/control/risk"
+	"systole/crm/options"
+)
+
+// This file warns of what a new node changes about failover.
+
+// warnOfFailover tells a node that has just joined what would not fail over.
+func warnOfFailover(ctx context.Context, c *shell.Call) {
+	if doc, err := c.Source.ReadLocal(ctx); err == nil {
+		c.WarnOfFindings(verify.Failover(doc.Root()))
+	}
+}
+
+// warnOfThirdNode tells a pair what would no longer fail over under the rules of a majority.
+func warnOfThirdNode(ctx context.Context, c *shell.Call) {
+	doc, err := c.Source.ReadLocal(ctx)
+	if err != nil {
+		return // the token is valid all the same
+	}
+	for _, f := range withThirdNode(doc) {
+		c.Warn("once a third node has joined, %s", f.Msg)
+	}
+	if change := dataWithThirdVote(doc, c.Now()); change != "" {
+		c.Warn("once a third node has joined, %s", change)
+	}
+}
+
+// dataWithThirdVote says how a majority would change the failover of a pair's unfenced data; "" if it would not.
+func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
+	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
+	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
+	switch {
+	case len(record.NodeNames(doc)) != 2, unfenced.Data == nil, chosen, set.Fencing():
+		return ""
+	case unfenced.Everything:
+		return "takeover-deadline has no effect, and data fails over only after its stop timeouts; to shorten that, run crm cluster fencing setup witness"
+	}
+	return "data fails over after a timeout, without proof that its node is off; to keep confirming that yourself, first run crm configure property unfenced-takeover=confirm"
+}
+
+func withThirdNode(doc *cib.CIB) []verify.Finding {
+	if len(record.NodeNames(doc)) != 2 {
+		return nil
+	}
+	join, _ := record.AddNode(doc, "the-third-node", true)
+	grown, _ := record.Apply(doc, record.Entry{Kind: record.KindCIB, Change: &record.Change{Ops: []record.Op{join}}})
+	before := verify.Failover(doc.Root())
+	return slices.DeleteFunc(verify.Failover(grown.Root()), func(f verify.Finding) bool { return slices.Contains(before, f) })
+}

@@ -1,0 +1,70 @@
+package lvscmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/lvs/doctor"
+)
+
+// lvsDoctorFlags are the options of crm lvs doctor.
+func lvsDoctorFlags(fs *pflag.FlagSet) {
+	fs.Bool("local", false, "print this node's network setup as JSON, without diagnosing it")
+	fs.String("questions", "", "with --local, also run the checks requested in the JSON file `FILE` (- for standard input)")
+}
+
+// doctorShows are the faults of the site, or with --local what this node is, always as JSON.
+func doctorShows() *shell.Showing {
+	return shell.ShowsJSONWith("local", lvsLocal, shell.Shows(lvsFindings, tellFaults))
+}
+
+// lvsFindings asks all nodes what is wrong. It ends with [exit.Unsatisfied] when something is.
+func lvsFindings(ctx context.Context, c *shell.Call) ([]doctor.Finding, error) {
+	client, err := c.Source.Client()
+	if err != nil {
+		return nil, err
+	}
+	base, err := c.Source.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	findings, err := doctor.Examine(ctx, doctor.Cluster(client), doctor.Directors(base.Root(), c.Now()))
+	if err == nil && len(findings) > 0 {
+		return findings, exit.With(exit.Unsatisfied, shell.ErrJudged)
+	}
+	return findings, source.Coded(err)
+}
+
+func tellFaults(c *shell.Call, findings []doctor.Finding) error {
+	if len(findings) == 0 {
+		c.IO.Println("nothing is wrong")
+	}
+	c.IO.Printf("%s", doctor.Text(findings))
+	return nil
+}
+
+// lvsLocal are this node's facts.
+func lvsLocal(ctx context.Context, c *shell.Call) (f doctor.Facts, err error) {
+	var q doctor.Questions
+	if file, _ := c.Flags.GetString("questions"); file != "" {
+		text, err := c.ReadInput(file)
+		if err != nil {
+			return f, err
+		}
+		if err := json.Unmarshal(text, &q); err != nil {
+			return f, exit.With(exit.DataErr, fmt.Errorf("cannot parse the JSON request in %s: %w", file, err))
+		}
+	}
+	name, err := os.Hostname()
+	if err != nil {
+		return f, err
+	}
+	return doctor.Look(ctx, name, q), nil
+}

@@ -1,0 +1,81 @@
+package lvscmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/ipvs/control"
+	"systole/crm/cli/shell"
+	"systole/crm/exit"
+	"systole/crm/service/lvs"
+	"systole/crm/view/display"
+)
+
+// directorStatus is the status of an LVS director, and the node on which it runs.
+type directorStatus struct {
+	control.Status
+	// Node is the node on which the director runs; absent if a local director was queried directly, without the daemon.
+	Node string `json:"node,omitempty"`
+	here bool
+}
+
+// askDirector bounds one question to a director's process.
+const askDirector = 5 * time.Second
+
+// lvsStatus asks the director of a name on this node, or all of the cluster.
+func lvsStatus(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
+	if len(c.Args) == 0 {
+		return directorsEverywhere(ctx, c)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askDirector)
+	defer cancel()
+	st, err := control.Ask(ctx, control.Socket(c.IO.Getenv("HA_RSCTMP"), c.Args[0]), control.Request{Do: control.Show})
+	if err != nil {
+		return nil, exit.With(exit.NotRunning, fmt.Errorf("cannot query director %s on this node: %w; to see the directors on all nodes, run crm lvs status without an argument", c.Args[0], err))
+	}
+	return []directorStatus{{Status: st, here: true}}, nil
+}
+
+// directorsEverywhere are the directors of the cluster, those on this node first. Without a daemon that can
+// ask the others these are all. Who does not answer is named; on this node that is a failure.
+func directorsEverywhere(ctx context.Context, c *shell.Call) ([]directorStatus, error) {
+	nodes, alone, err := c.Directors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if alone != "" {
+		c.Warn("%s", alone)
+	}
+	all := []directorStatus{}
+	for i, n := range nodes {
+		where := display.OneLine(cmp.Or(n.Node, "this node"))
+		if n.Error != "" {
+			c.Warn("cannot list the directors on %s: %s", where, display.OneLine(n.Error))
+		}
+		for _, s := range n.Silent {
+			c.Warn("director %s on %s is not responding: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
+			if i == 0 {
+				err = exit.With(exit.NotRunning, shell.ErrJudged)
+			}
+		}
+		for _, d := range n.Directors {
+			all = append(all, directorStatus{d, n.Node, i == 0})
+		}
+	}
+	return all, err
+}
+
+func tellDirectors(c *shell.Call, all []directorStatus) error {
+	if len(all) == 0 {
+		c.IO.Println("no director was found")
+	}
+	for _, d := range all {
+		if !d.here {
+			c.IO.Printf("on %s:\n", display.OneLine(d.Node))
+		}
+		c.IO.Printf("%s", lvs.StatusText(d.Status, c.Now()))
+	}
+	return nil
+}

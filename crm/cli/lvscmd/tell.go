@@ -1,0 +1,41 @@
+package lvscmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"systole/agents/ipvs/director"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/alerts"
+)
+
+// lvsTell hands on what a director on this node reports about its servers.
+func lvsTell(ctx context.Context, c *shell.Call) error {
+	client, err := c.Source.Client()
+	if err != nil {
+		return err
+	}
+	r := alerts.Report{Resource: c.Args[0]}
+	in := json.NewDecoder(io.LimitReader(c.IO.In, maxTold))
+	for {
+		var change director.Change
+		err := in.Decode(&change)
+		if errors.Is(err, io.EOF) {
+			return source.Coded(alerts.TellServers(ctx, client, r))
+		}
+		if err == nil && (change.Service == "" || change.Time.IsZero()) {
+			err = errors.New("the key \"time\" or \"service\" is missing")
+		}
+		if err != nil {
+			return exit.Errorf(exit.DataErr, "entry %d on standard input is not in the expected format (see crm help lvs tell): %v", len(r.Changes)+1, err)
+		}
+		r.Changes = append(r.Changes, change)
+	}
+}
+
+// maxTold bounds what is read: changes have some 300 bytes.
+const maxTold = 1 << 20

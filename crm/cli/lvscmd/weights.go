@@ -1,0 +1,96 @@
+package lvscmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/service/lvs"
+)
+
+// This file has the commands for the weights that the cluster gives to nodes.
+
+// lvsNodes are the weights the cluster gives to nodes.
+func lvsNodes(ctx context.Context, c *shell.Call) ([]lvs.Weight, error) {
+	base, err := c.Source.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return lvs.Weights(base.Root(), c.Now()), nil
+}
+
+func tellWeights(c *shell.Call, ws []lvs.Weight) error {
+	for _, w := range ws {
+		c.IO.Println(strings.TrimSpace(fmt.Sprintf("%s %s %s", w.Node, w, w.Why)))
+	}
+	return nil
+}
+
+func lvsDrain(ctx context.Context, c *shell.Call) error {
+	return c.SetOnNodes(ctx, lvs.AttrDrain, "true")
+}
+
+// lvsUndrain takes away what drain set, permanent and until the next reboot.
+func lvsUndrain(ctx context.Context, c *shell.Call) error { return c.ClearOnNodes(ctx, lvs.AttrDrain) }
+
+func lvsWeight(ctx context.Context, c *shell.Call) error {
+	text := c.Args[1]
+	c.Args = c.Args[:1]
+	if text == "-" {
+		return c.DeleteOnNodes(ctx, lvs.AttrWeight)
+	}
+	if !lvs.ValidWeight(text) {
+		const invalid = `%q is not a valid weight: expected a number from 0 to %d, or "-" for the configured weight`
+		return exit.Errorf(exit.Usage, invalid, text, lvs.MaxWeight)
+	}
+	return c.SetOnNodes(ctx, lvs.AttrWeight, text)
+}
+
+// feedRest is the least time between two looks at the CIB: a busy cluster commits more often.
+const feedRest = 100 * time.Millisecond
+
+// lvsFeed prints the table of weights, and again whenever it has changed. On a
+// file it prints it once.
+func lvsFeed(ctx context.Context, c *shell.Call) error {
+	var said string
+	say := func() error {
+		ws, err := lvsNodes(ctx, c)
+		if err != nil {
+			return err
+		}
+		var b strings.Builder
+		if err := lvs.WriteTable(&b, ws); err != nil || b.String() == said {
+			return err
+		}
+		said = b.String()
+		_, err = fmt.Fprint(c.IO.Out, said)
+		return err
+	}
+	if !c.Source.Live() {
+		return say()
+	}
+	client, err := c.Source.Client()
+	if err != nil {
+		return err
+	}
+	for _, err := range client.Watch(ctx, 0) {
+		if err != nil {
+			return source.Coded(err)
+		}
+		if err := say(); err != nil {
+			return err
+		}
+		rest := time.NewTimer(feedRest)
+		select {
+		case <-rest.C:
+		case <-ctx.Done():
+			rest.Stop()
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package shell
+
+import (
+	"context"
+
+	"systole/crm/cib"
+	"systole/crm/cli/change"
+	"systole/crm/cli/tools"
+)
+
+// This file lets a command keep a setting of its own in an attribute of nodes. All of it heeds --dry-run and -w.
+
+// SetOnNodes sets an attribute of the nodes in Args. A last word "reboot" makes it transient, as for crm node standby.
+func (c *Call) SetOnNodes(ctx context.Context, name, value string) error {
+	return nodeSwitch(c.name, name, value)(ctx, c)
+}
+
+// DeleteOnNodes deletes a permanent attribute of the nodes in Args.
+func (c *Call) DeleteOnNodes(ctx context.Context, name string) error {
+	return c.update(ctx, c.name, func(root *cib.Element) (*cib.Element, error) {
+		for _, node := range c.Args {
+			n, err := mustBeNode(root, node)
+			if err != nil {
+				return nil, err
+			}
+			root = change.With(root, n, change.DeleteAll(n, change.NodeAttr(n.ID(), name, false)))
+		}
+		return root, nil
+	})
+}
+
+// ClearOnNodes is [Call.DeleteOnNodes] for the transient attribute too.
+func (c *Call) ClearOnNodes(ctx context.Context, name string) error {
+	err := c.unawaited(func() error { return c.DeleteOnNodes(ctx, name) })
+	if err != nil || c.set.dryRun {
+		return err
+	}
+	return c.awaiting(ctx, func() error {
+		for _, node := range c.Args {
+			err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "-D")
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

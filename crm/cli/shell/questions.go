@@ -1,0 +1,79 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"systole/crm/cli"
+	"systole/crm/exit"
+)
+
+// This file has the ways in which a command asks a person.
+
+// Confirm asks before anything is changed, and returns an error unless the answer is yes. The command's own --yes
+// answers in advance; without it, a script is refused.
+func (c *Call) Confirm(ctx context.Context, question string) error {
+	if yes, _ := c.Flags.GetBool("yes"); yes {
+		return nil
+	}
+	prompt := c.Prompt(ctx)
+	if prompt == nil {
+		return exit.Errorf(exit.Unsafe, "nothing was changed: cannot ask for confirmation without a terminal; add --yes")
+	}
+	if answer, _ := prompt(question); !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+		return exit.Errorf(exit.Unsafe, "nothing was changed")
+	}
+	return nil
+}
+
+// Prompt returns a function that puts questions to a person, or nil where there is none. Questions go where
+// errors do, because standard output may be a document.
+func (c *Call) Prompt(ctx context.Context) func(question string) (string, error) {
+	if c.prompter != nil || !c.OnTerminal() {
+		return c.prompter
+	}
+	return func(question string) (string, error) {
+		fmt.Fprint(c.IO.Err, question)
+		line, err := cli.Line(ctx, c.IO.In.(*os.File))
+		if err != nil {
+			fmt.Fprintln(c.IO.Err)
+		}
+		return string(line), err
+	}
+}
+
+// Declines asks only in an interactive session, and says whether the answer was anything but "y".
+func (sh *Shell) Declines(question string) bool { return sh.typed && sh.ask(question) != "y" }
+
+// AskTerminal asks on the terminal even for a single command. The caller checks [Shell.OnTerminal] first.
+func (sh *Shell) AskTerminal(ctx context.Context, text string) string {
+	sh.IO.Printf("%s", text)
+	line, err := cli.Line(ctx, sh.IO.In.(*os.File))
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(strings.TrimSpace(string(line)))
+}
+
+// ask puts a question to the person of a session; elsewhere the answer is "".
+func (sh *Shell) ask(question string) string {
+	if sh.prompter == nil {
+		return ""
+	}
+	answer, err := sh.prompter(question)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(strings.TrimSpace(answer))
+}
+
+// OnTerminal says whether standard input is a terminal. If so, it is an [os.File].
+func (sh *Shell) OnTerminal() bool {
+	f, ok := sh.IO.In.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}

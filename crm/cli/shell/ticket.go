@@ -1,0 +1,28 @@
+package shell
+
+import (
+	"context"
+
+	"systole/crm/cli/tools"
+	"systole/crm/exit"
+)
+
+// siteTicket is crmsh's `site ticket`.
+func siteTicket(ctx context.Context, c *Call) error {
+	verb, ticket := c.Args[0], c.Args[1]
+	args, ok := map[string][]string{
+		"grant": {"-g"}, "revoke": {"-r"}, "standby": {"-s"}, "activate": {"-a"},
+		"show": {"-G", "granted"}, "time": {"-G", "last-granted"}, "delete": {"-D", "granted"},
+	}[verb]
+	if !ok {
+		return exit.Errorf(exit.Usage, "%q is not a ticket command; use grant, revoke, standby, activate, show, time or delete", verb)
+	}
+	args = append([]string{"-t", ticket}, args...)
+	if verb == "show" || verb == "time" {
+		return c.tool(ctx, "crm_ticket", tools.CrmTicket, args...)
+	}
+	if c.set.force {
+		args = append(args, "--force")
+	}
+	return c.change(ctx, "crm_ticket", tools.CrmTicket, args...)
+}

@@ -1,0 +1,112 @@
+package sitecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"systole/agents/website"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/site"
+	"systole/crm/cli/source"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/local"
+	"systole/crm/effective"
+	"systole/crm/exit"
+	"systole/crm/service/secret"
+)
+
+// This file connects crm/cli/site with the cluster.
+
+// App is the resource that has the site's URL.
+func App(view *effective.View) (effective.Resource, bool) {
+	if r, found := view.Resource("wordpress"); found {
+		return r, true
+	}
+	return view.Resource("app")
+}
+
+// Open gathers what crm/cli/site must know of this machine's web site. The caller locks the site before changing it.
+func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
+	client, err := c.Source.Client()
+	if err != nil {
+		return site.Site{}, err
+	}
+	doc, err1 := c.Source.Read(ctx)
+	answers, err2 := local.Read(template.LampAnswers)
+	if err := errors.Join(err1, err2); err != nil {
+		return site.Site{}, err
+	}
+	view := effective.Read(doc.Root(), c.Now())
+	app, hasApp := App(view)
+	db, hasDB := view.Resource("db")
+	if answers == "" || !hasApp || !hasDB {
+		return site.Site{}, exit.Errorf(exit.NoSuch, "this machine has no web site; set one up with crm template lamp-pair --apply")
+	}
+	lamp, err := template.ReadLamp(answers)
+	if err != nil {
+		return site.Site{}, err
+	}
+	served, err := lamp.ReadServed(local.Read)
+	param := func(r effective.Resource, name string) string {
+		value := view.Params(r, nil)[name]
+		if value != secret.Reference {
+			return value
+		}
+		stored, failure := secret.Admin{API: client}.Get(ctx, secret.Key{Resource: r.ID, Parameter: name})
+		err = errors.Join(err, source.Coded(failure))
+		return string(stored.Value)
+	}
+	s := site.Site{
+		Lamp: lamp, Served: served, Force: c.Force(), Dir: site.Dir, Socket: site.Socket,
+		Root: site.Account{User: "root", Password: param(db, "test_passwd")},
+		WordPress: site.Account{
+			Database: cmp.Or(param(app, "db_name"), "wordpress"), User: cmp.Or(param(app, "db_user"), "wordpress"), Password: param(app, "db_password"),
+		},
+		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
+		Cluster:     siteResources{c, app.ID, lamp},
+		Visit:       website.Visit,
+		Say:         func(text string) { c.IO.Println(text) },
+	}
+	return s, err
+}
+
+// siteResources controls the site's resources with the commands that a person would type.
+type siteResources struct {
+	call *shell.Call
+	app  string
+	lamp template.Lamp
+}
+
+func (r siteResources) StopWeb(ctx context.Context) error {
+	return r.run(ctx, "resource stop "+r.servers())
+}
+func (r siteResources) StartWeb(ctx context.Context) error {
+	var unshared error
+	if r.lamp.IsFarm() {
+		unshared = local.CarryOut(ctx, r.lamp.Share())
+	}
+	return errors.Join(unshared, r.run(ctx, "resource start "+r.servers()))
+}
+func (r siteResources) ReloadWeb(ctx context.Context) error { return r.run(ctx, "resource reload web") }
+
+func (r siteResources) SetURL(ctx context.Context, url string) error {
+	return r.run(ctx, "resource param "+r.app+" set url "+url)
+}
+
+// servers are those that run the site's code, and cache it.
+func (r siteResources) servers() string {
+	list := "web"
+	if r.lamp.Nginx {
+		list = "php web"
+	}
+	if r.lamp.IsFarm() {
+		list = "farm " + list
+	}
+	return list
+}
+
+func (r siteResources) run(ctx context.Context, command string) error {
+	return r.call.RunAndWait(ctx, strings.Fields(command)...)
+}

@@ -1,0 +1,295 @@
+package apply
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"text/tabwriter"
+
+	"systole/crm/api"
+	"systole/crm/cli"
+	"systole/crm/cli/clustercmd"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/cli/template"
+	"systole/crm/exit"
+	"systole/crm/service/cluster"
+	"systole/crm/service/secret"
+	"systole/crm/service/standby"
+	"systole/crm/status"
+)
+
+// This file sets up a site for two machines in a running cluster: it carries out the steps of the machine on which
+// it runs, and loads the configuration when the plan says so. crm/cli/template decides what the steps are.
+
+// widestValue keeps one long list from pushing a whole column off the screen.
+const widestValue = 48
+
+// tellValues prints the site's values, and where they came from.
+func (s *setup) tellValues() {
+	fmt.Fprintln(s.IO.Err, "Values (to change one, add NAME=VALUE to the command):")
+	table := tabwriter.NewWriter(s.IO.Err, 0, 0, 2, ' ', 0)
+	for _, c := range s.choices {
+		gap := "\t"
+		if len(c.Value) > widestValue {
+			gap = "  "
+		}
+		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, c.Value, gap, c.Origin)
+	}
+	table.Flush()
+}
+
+// tell prints all that a person is asked to agree to.
+func (s *setup) tell(site template.Site, plan template.Plan) {
+	s.tellValues()
+	if args := site.FencingSetup(s.Cluster); args != nil {
+		fmt.Fprintf(s.IO.Err, "To do first: crm cluster fencing setup %s\n", strings.Join(args, " "))
+	}
+	steps := maps.Clone(plan.Steps)
+	summary := "The configuration will be loaded once all machines are prepared."
+	if h := plan.Handover; h != nil {
+		steps[plan.Creator] = slices.Concat(steps[plan.Creator], h.Before, []template.Step{{What: "load the configuration, which starts the service"}})
+		summary = h.Data
+	}
+	for _, node := range slices.Sorted(maps.Keys(steps)) {
+		s.tellSteps("To do on "+node, steps[node])
+	}
+	s.tellSteps("To do with the configuration", plan.Properties)
+	if !plan.Loaded {
+		fmt.Fprintf(s.IO.Err, "%s\n%s\n", summary, site.Price(s.Cluster))
+		for _, warning := range site.Warnings(s.Cluster) {
+			s.Warn("%s", warning)
+		}
+	}
+}
+
+// apply prepares this machine, and loads the site if the plan then says so.
+func (s *setup) apply(ctx context.Context, site template.Site, plan template.Plan, secrets []string) (err error) {
+	here := s.status.Node
+	prepared := plan.Steps[here] == nil
+	script := site.Script()
+	switch {
+	case s.DryRun():
+		s.tell(site, plan)
+		return nil
+	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
+		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
+	case plan.Steps[here] != nil || plan.LoadsOn(here):
+		s.tell(site, plan)
+		if script, err = s.agreedScript(ctx, site, plan); err != nil {
+			return err
+		}
+		question := "Run these steps on " + here + " now (y/n)? "
+		if prepared && plan.Handover == nil {
+			question = "Both machines are prepared. Load the configuration now (y/n)? "
+		}
+		if err := s.Confirm(ctx, question); err != nil {
+			return err
+		}
+		if archive := archiveOf(plan.Steps[here]); archive != "" {
+			defer os.RemoveAll(template.Staging)
+			if err := s.stageNewSite(ctx, site, archive); err != nil {
+				return fmt.Errorf("%w\nnothing was changed", err)
+			}
+			secrets = append(secrets, template.AdminSecret)
+		}
+		if args := site.FencingSetup(s.Cluster); args != nil {
+			if err := clustercmd.SetUpFencing(ctx, s.Call, args[0], args[1:]); err != nil {
+				return err
+			}
+		}
+		if err := s.setSecrets(ctx, site, secrets, here == plan.Creator); err != nil {
+			return err
+		}
+		if plan, err = s.prepare(ctx, site, plan.Steps[here]); err != nil {
+			return err
+		}
+	}
+	loads := plan.LoadsOn(here)
+	if prepared && !loads {
+		s.IO.Printf("%s is already set up; nothing changed.\n", here)
+	}
+	switch {
+	case loads:
+	case len(plan.Pending()) > 0:
+		s.tellNext(plan.Pending()...)
+		return nil
+	case plan.Loaded:
+		if s.running(ctx, site) != nil { // the other machine may have loaded it a moment ago
+			if err := s.Idle(ctx); err != nil {
+				return err
+			}
+		}
+		if err := s.running(ctx, site); err != nil {
+			return err
+		}
+		if prepared || !s.warnOfStandby(s.AskStandbys(ctx)) {
+			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun())
+		}
+		return nil
+	}
+	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
+		return err
+	}
+	if err := s.load(ctx, site, plan, script); err != nil {
+		return err
+	}
+	if len(plan.Steps) == 0 {
+		s.warnOfStandby(s.AskStandbys(ctx))
+	}
+	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
+	return nil
+}
+
+// warnOfStandby tells what fresh standby checks have found, which crm health would show only after their next round.
+// It says whether they have left something to do: a problem to mend, or a check to repeat.
+func (s *setup) warnOfStandby(reports []standby.Report) bool {
+	gaps := standby.Gaps(reports)
+	if len(gaps) > 0 {
+		s.Warn("the standby checks did not finish (%s); repeat them with crm health --check", gaps[0])
+	}
+	found := standby.Update(nil, reports)
+	if len(found) == 0 {
+		return len(gaps) > 0
+	}
+	s.IO.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun())
+	s.TellProblems(found, nil)
+	return true
+}
+
+// tellNext names the nodes on which the same command is still to be run.
+func (s *setup) tellNext(nodes ...string) {
+	if where := strings.Join(nodes, " and "); where != "" {
+		s.IO.Printf("Next, on %s: %s\n", where, s.template.Command("--"+string(s.task)))
+	}
+}
+
+// agreedScript returns the configuration to load. Only a person can accept separate databases: after --yes, crm health warns of them.
+func (s *setup) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
+	unit := site.SeparateDatabase()
+	unattended, _ := s.Flags.GetBool("yes")
+	if unit == "" || unattended || plan.Loaded {
+		return site.Script(), nil
+	}
+	return site.AcceptingScript(), s.Confirm(ctx, "Does "+unit+" replicate its data by itself, or may the two databases differ (y/n)? ")
+}
+
+// prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
+// so it first checks that the steps are still the right ones.
+func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
+	plan, err := s.plan(ctx, site)
+	if err == nil && !slices.Equal(plan.Steps[s.status.Node], steps) {
+		err = exit.Errorf(exit.Old, "the state of the machines has changed in the meantime; run the command again")
+	}
+	if err != nil {
+		return plan, fmt.Errorf("%w\nnothing was changed", err)
+	}
+	if err := s.work(ctx, template.Work{Before: steps}, nil); err != nil {
+		return plan, err
+	}
+	return s.plan(ctx, site)
+}
+
+// setSecrets sets those that the cluster does not have yet. It asks for the passwords of the BMCs, and may generate the others.
+func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []string, generate bool) error {
+	vault := secret.Admin{API: s.client}
+	fromFile := sync.OnceValues(func() (cluster.Secret, error) { // standard input can be read only once
+		return clustercmd.PasswordFromFile(s.Call)
+	})
+	for _, name := range secrets {
+		resource, parameter, _ := strings.Cut(name, " ")
+		change := secret.Change{Key: secret.Key{Resource: resource, Parameter: parameter}}
+		_, err := vault.Get(ctx, change.Key)
+		switch {
+		case api.ExitCode(err) != api.CodeNoSuch:
+		case !site.Generates(name) && s.Flags.Changed("password-file"):
+			change.Value, err = fromFile()
+		case !site.Generates(name):
+			change.Value, err = s.askPassword(ctx, resource)
+		case generate:
+			change.Value, err = cluster.Secret(rand.Text()), nil
+		default:
+			continue
+		}
+		if err == nil && change.Value != nil {
+			_, err = vault.Set(ctx, change)
+		}
+		if err != nil {
+			return source.Coded(err)
+		}
+	}
+	return nil
+}
+
+func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, err error) {
+	if !s.OnTerminal() {
+		return nil, exit.Errorf(exit.NoInput, "cannot prompt for a password without a terminal; set the password first: crm resource secret set %s password -C", device)
+	}
+	for len(typed) == 0 && err == nil {
+		fmt.Fprintf(s.IO.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
+		typed, err = cli.Password(ctx, s.IO.In.(*os.File))
+		fmt.Fprintln(s.IO.Err)
+	}
+	return typed, err
+}
+
+// load commits the configuration and waits until the site runs.
+func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan, script string) error {
+	var work template.Work
+	if plan.Handover != nil {
+		work = plan.Handover.Work
+	}
+	work.Before = slices.Concat(plan.Properties, work.Before)
+	commit := func() error {
+		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun())
+		return s.RunScript(ctx, shell.Script{Name: "site.crm", Text: script})
+	}
+	switch err := s.work(ctx, work, commit); {
+	case err == nil:
+	case plan.Handover != nil:
+		return err
+	default:
+		plan, differs := s.plan(ctx, site)
+		if differs != nil || !plan.Loaded {
+			return err
+		}
+		s.IO.Println("The other machine has just loaded the same configuration.")
+	}
+	if err := s.Idle(ctx); err != nil {
+		return err
+	}
+	if err := s.running(ctx, site); err != nil {
+		return err
+	}
+	s.IO.Printf("%s", s.afterwards(ctx, site))
+	return nil
+}
+
+// running returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
+func (s *setup) running(ctx context.Context, site template.Site) error {
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return err
+	}
+	now := status.Unpack(doc.Root(), s.Now())
+	somewhere, here := site.Awaited(s.Cluster)
+	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // the administrator may have deleted or renamed some
+		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
+	})
+	for _, n := range now.Nodes {
+		for _, r := range n.Active {
+			active := &now.Resources[r]
+			counts := !active.Failed && (n.Name == s.Here || !slices.Contains(here, active.BaseID))
+			stopped = slices.DeleteFunc(stopped, func(id string) bool { return counts && id == active.BaseID })
+		}
+	}
+	if len(stopped) > 0 {
+		return exit.Errorf(exit.Unsatisfied, "the configuration is loaded, but these resources are not running: %s; run crm status and crm explain %s to see why", strings.Join(stopped, ", "), stopped[0])
+	}
+	return nil
+}

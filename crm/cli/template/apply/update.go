@@ -1,0 +1,235 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/aymanbagabas/go-udiff"
+	"github.com/google/renameio/v2"
+
+	"systole/crm/cli/shell"
+	"systole/crm/cli/site"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/local"
+	"systole/crm/clitext"
+	"systole/crm/exit"
+)
+
+// This file carries out crm template --update on one machine. It changes nothing before the differences have been shown and agreed to.
+
+// replacedFiles keeps the files that updates have changed, where no server reads them.
+const replacedFiles = "/var/backups/systole"
+
+func (s *setup) update(ctx context.Context, changes map[string]string) error {
+	delete(changes, "name")
+	u, err := s.template.Update(s.Cluster, s.status.Node, changes, s.Now().Format(time.DateOnly))
+	if err != nil {
+		return err
+	}
+	if !u.Done() {
+		if err := s.updateHere(ctx, u); err != nil || s.DryRun() {
+			return err
+		}
+	}
+	if u.Next != "" {
+		s.tellNext(u.Next)
+		return nil
+	}
+	if newcomers := u.Newcomers(s.Cluster); len(newcomers) > 0 {
+		s.task = applySite
+		s.tellNext(newcomers...)
+		return nil
+	}
+	s.IO.Printf("The %s is up to date.\n", s.template.Noun())
+	return nil
+}
+
+func (s *setup) updateHere(ctx context.Context, u template.Update) error {
+	if err := s.look(ctx, u.To.Questions(s.Cluster)); err != nil {
+		return err
+	}
+	work, err := u.Plan(s.Cluster)
+	if err != nil {
+		return fmt.Errorf("%w\nnothing was changed", err)
+	}
+	revisions, err := u.Revisions(local.Read)
+	if err != nil {
+		return err
+	}
+	for _, r := range revisions {
+		s.IO.Printf("%s", udiff.Unified(r.Path, r.Path, r.Before, r.After))
+		s.tellSkipped(r.Path, r.Skipped)
+	}
+	if u.Active {
+		if err := s.previewConfiguration(ctx, u); err != nil {
+			return fmt.Errorf("%w\nnothing was changed", err)
+		}
+	}
+	if err := u.CheckRoot(revisions); err != nil {
+		return err
+	}
+	conversion, converts := u.Conversion(s.Cluster)
+	if converts {
+		s.IO.Printf("First: %s.\n", conversion)
+	}
+	for _, step := range slices.Concat(work.Before, work.After) {
+		s.IO.Printf("Then: %s.\n", step.What)
+	}
+	if u.Active && u.To.Lamp().OwnApp {
+		s.IO.Println("Then: close the files that hold the database password to this machine's other users.")
+	}
+	for _, warning := range u.Warnings(s.Cluster) {
+		s.Warn("%s", warning)
+	}
+	if s.DryRun() {
+		return nil
+	}
+	if err := s.Confirm(ctx, "Make these changes on "+s.status.Node+" now (y/n)? "); err != nil {
+		return err
+	}
+	if converts {
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost ssh session must not leave the site stopped
+		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
+		if err := s.convert(ctx, u, conversion); err != nil {
+			return err
+		}
+	}
+	if err := s.revise(ctx, revisions); err != nil {
+		return err
+	}
+	if err := updateAddress(u); err != nil {
+		return err
+	}
+	if err := s.work(ctx, work, func() error { return s.updateShared(ctx, u) }); err != nil {
+		return err
+	}
+	if err := errors.Join(local.CarryOut(ctx, u.Finish()), s.Idle(ctx)); err != nil {
+		return err
+	}
+	return s.running(ctx, u.To)
+}
+
+// updateShared lets the active machine change what both have in common.
+func (s *setup) updateShared(ctx context.Context, u template.Update) (err error) {
+	if !u.Active {
+		return nil
+	}
+	if lamp := u.To.Lamp(); lamp.OwnApp {
+		files := site.Site{Lamp: lamp, Dir: site.Dir}
+		err = files.HidePasswords(ctx)
+	}
+	if err == nil {
+		err = s.commitConfiguration(ctx, u)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nthe update is not finished; fix this error, and run the command again", err)
+	}
+	return nil
+}
+
+func (s *setup) tellSkipped(where string, skipped []string) {
+	if skipped != nil {
+		s.Warn("your edits in %s are kept in place of:\n    %s", where, strings.Join(skipped, "\n    "))
+	}
+}
+
+// draftConfiguration returns the updated configuration, which is not committed yet.
+func (s *setup) draftConfiguration(ctx context.Context, u template.Update) (d *shell.Draft, skipped []string, err error) {
+	original, err1 := onPaper(ctx, s.Call, u.From)
+	wanted, err2 := onPaper(ctx, s.Call, u.To)
+	d, err3 := s.NewDraft(ctx)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return nil, nil, err
+	}
+	merged, skipped := template.MergeConfiguration(original.Configuration(), d.Objects.Configuration(), wanted.Configuration())
+	d.Objects.Replace(merged)
+	for _, node := range u.Nodes() {
+		err = errors.Join(err, d.Objects.Define(node, clitext.Create))
+	}
+	return d, skipped, err
+}
+
+// commitConfiguration drafts again, because the steps since the preview have stopped and started resources.
+func (s *setup) commitConfiguration(ctx context.Context, u template.Update) error {
+	d, _, err := s.draftConfiguration(ctx, u)
+	if err != nil {
+		return err
+	}
+	return d.Commit(ctx)
+}
+
+func (s *setup) previewConfiguration(ctx context.Context, u template.Update) error {
+	d, skipped, err := s.draftConfiguration(ctx, u)
+	if err != nil {
+		return err
+	}
+	differences, err := d.Differences(ctx)
+	if err == nil && differences != "" {
+		s.IO.Println("The cluster configuration changes as follows. Resources with new parameters restart, which interrupts the site for a few seconds.")
+		s.IO.Printf("%s", differences)
+		err = d.Verify(ctx)
+	}
+	s.tellSkipped("the cluster configuration", skipped)
+	return err
+}
+
+// revise writes the files, and puts all of them back if a server refuses one.
+func (s *setup) revise(ctx context.Context, revisions []template.Revision) error {
+	if revisions == nil {
+		return nil
+	}
+	kept := filepath.Join(replacedFiles, s.Now().Format("20060102-150405"))
+	for _, r := range revisions {
+		if current, err := local.Read(r.Path); err != nil || current != r.Before {
+			return exit.Errorf(exit.Old, "nothing was changed: %s has been edited in the meantime; run the command again", r.Path)
+		}
+		copied := filepath.Join(kept, r.Path)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(copied), 0o700), rewrite(copied, r.Before)); err != nil {
+			return err
+		}
+	}
+	err := writeRevisions(ctx, revisions)
+	if err == nil {
+		s.IO.Printf("Done: update the files; the old ones are in %s.\n", kept)
+		return nil
+	}
+	for _, r := range revisions {
+		err = errors.Join(err, rewrite(r.Path, r.Before))
+	}
+	return fmt.Errorf("nothing was changed: %w", err)
+}
+
+func writeRevisions(ctx context.Context, revisions []template.Revision) error {
+	for _, r := range revisions {
+		if err := rewrite(r.Path, r.After); err != nil {
+			return err
+		}
+		if err := local.CarryOut(ctx, template.Step{Script: r.Check}); err != nil {
+			return fmt.Errorf("%s fails with the updated %s: %w\ncorrect or remove the lines that it names, and run the command again", r.Check, r.Path, err)
+		}
+	}
+	return nil
+}
+
+// rewrite keeps a file's mode, and a symbolic link that leads to it. No text means no file.
+func rewrite(path, text string) error {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	if text != "" {
+		return renameio.WriteFile(path, []byte(text), 0o644, renameio.IgnoreUmask())
+	}
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

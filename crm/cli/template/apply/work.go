@@ -1,0 +1,81 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/crm/cli/source"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/local"
+	"systole/crm/effective"
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+)
+
+// This file carries out a template's steps on this machine.
+
+const undoWithin = 5 * time.Minute
+
+func (s *setup) tellSteps(heading string, steps []template.Step) {
+	if len(steps) > 0 {
+		fmt.Fprintf(s.IO.Err, "%s:\n", heading)
+	}
+	for _, step := range steps {
+		fmt.Fprintf(s.IO.Err, "  - %s\n", step.What)
+	}
+}
+
+// work carries out the steps around a commit, which may be nil. Meanwhile the machine counts as busy.
+func (s *setup) work(ctx context.Context, w template.Work, commit func() error) error {
+	busy, err := inspect.MarkBusy(ctx, inspect.AnswersDir)
+	if err != nil {
+		return source.Coded(err)
+	}
+	defer busy.Close()
+	err = s.carryOutAll(ctx, w.Before)
+	if err == nil && commit != nil {
+		err = commit()
+	}
+	if err != nil {
+		return errors.Join(err, s.undo(ctx, w.Undo))
+	}
+	return s.carryOutAll(ctx, w.After)
+}
+
+// undo also runs after an interrupt. It does nothing unless the site is known to have the same resources as before: a commit that
+// seems to have failed may have taken effect.
+func (s *setup) undo(ctx context.Context, steps []template.Step) error {
+	if steps == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
+	defer cancel()
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return fmt.Errorf("the service may be down until you run the command again: %w", err)
+	}
+	var ids []string
+	for _, r := range effective.Read(doc.Root(), s.Now()).Resources() {
+		ids = append(ids, r.ID)
+	}
+	if !slices.Equal(s.template.Own(ids), s.template.Own(s.Resources)) {
+		return nil
+	}
+	return s.carryOutAll(ctx, steps)
+}
+
+func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
+	for _, step := range steps {
+		switch err := local.CarryOut(ctx, step); {
+		case err != nil && ctx.Err() != nil:
+			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again with the same answers", step.What)
+		case err != nil:
+			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
+		}
+		s.IO.Printf("Done: %s.\n", step.What)
+	}
+	return nil
+}

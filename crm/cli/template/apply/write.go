@@ -1,0 +1,64 @@
+package apply
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/shell"
+	"systole/crm/cli/source"
+	"systole/crm/cli/template"
+	"systole/crm/exit"
+)
+
+// This file writes a site to --output.
+
+// writeSite writes the script to a file or standard output, or all files into a
+// directory. Unless forced it writes nothing where one of them is there already with another text.
+func writeSite(c *shell.Call, site template.Site, output string, force bool) error {
+	if output == "-" {
+		c.IO.Printf("%s", site.Script())
+		return nil
+	}
+	files := []template.File{{Path: output, Text: site.Script()}}
+	if st, err := os.Stat(output); strings.HasSuffix(output, "/") || err == nil && st.IsDir() {
+		files = slices.Clone(site.Files)
+		for i := range files {
+			files[i].Path = filepath.Join(output, files[i].Path)
+		}
+	}
+	files = slices.DeleteFunc(files, alreadyWritten)
+	if len(files) == 0 {
+		c.Info("%s is up to date; nothing changed", output)
+	}
+	for _, f := range files {
+		if _, err := os.Lstat(f.Path); !force && !errors.Is(err, fs.ErrNotExist) {
+			if err != nil {
+				return exit.With(exit.CantCreate, err)
+			}
+			return exit.Errorf(exit.Exists, "%s already exists, so nothing was written; choose another path, or overwrite it with --force", f.Path)
+		}
+	}
+	for _, f := range files {
+		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
+			return exit.With(exit.CantCreate, err)
+		}
+		if err := source.WriteFile(f.Path, []byte(f.Text)); err != nil {
+			return err
+		}
+		c.Info("wrote %s", f.Path)
+	}
+	return nil
+}
+
+func alreadyWritten(f template.File) bool {
+	info, err := os.Stat(f.Path)
+	if err != nil || info.Size() != int64(len(f.Text)) {
+		return false
+	}
+	text, err := os.ReadFile(f.Path)
+	return err == nil && string(text) == f.Text
+}

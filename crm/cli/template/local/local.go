@@ -1,0 +1,46 @@
+// Package local does on this machine what crm/cli/template only describes: it carries out steps, and reads the files
+// that a template asks for. crm template and crm site call it. It decides nothing, and asks nobody.
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/google/renameio/v2"
+
+	"systole/crm/cli/template"
+)
+
+// CarryOut does a step, and syncs: the machine may be the next one to lose its power.
+func CarryOut(ctx context.Context, step template.Step) error {
+	defer syscall.Sync()
+	if f := step.File; f.Path != "" {
+		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
+			return err
+		}
+		return renameio.WriteFile(f.Path, []byte(f.Text), 0o644, renameio.IgnoreUmask())
+	}
+	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
+	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
+	sh.Cancel = func() error { return sh.Process.Signal(syscall.SIGTERM) } // so that it can clean up
+	if said, err := sh.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(said)))
+	}
+	return nil
+}
+
+// Read returns the text of a file, or "" if there is no such file.
+func Read(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(text), err
+}
