@@ -82,8 +82,11 @@ func TestFailuresAndMembershipHaveOneReader(t *testing.T) {
 	}
 }
 
-// processListers are the files that may list /proc. The one besides the reader looks for a watchdog's holder.
-var processListers = []string{"agents/internal/proc/census.go", "crm/node/watchdog/try.go"}
+// processListers are the files that may list /proc. Those besides the reader look for a watchdog's holder, and for a
+// directory's writers.
+var processListers = []string{
+	"agents/internal/proc/census.go", "crm/node/watchdog/try.go", "crm/cli/template/datastep/tree.go",
+}
 
 func TestProcessesHaveOneReader(t *testing.T) {
 	listing := regexp.MustCompile(`^./proc(/?.$|/[[*])`)

@@ -85,7 +85,7 @@ func (r siteResources) StopWeb(ctx context.Context) error {
 func (r siteResources) StartWeb(ctx context.Context) error {
 	var unshared error
 	if r.lamp.IsFarm() {
-		unshared = local.CarryOut(ctx, r.lamp.Share())
+		unshared = local.CarryOut(ctx, r.call.Source, r.lamp.Share())
 	}
 	return errors.Join(unshared, r.run(ctx, "resource start "+r.servers()))
 }

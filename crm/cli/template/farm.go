@@ -226,5 +226,5 @@ func (l Lamp) IsFarm() bool { return l.values.isFarm() }
 
 // Share is the step that new files need in a farm.
 func (l Lamp) Share() Step {
-	return Step{What: "prepare the files for the farm", Script: l.values.render("shared.sh")}
+	return Step{What: "prepare the files for the farm", Action: l.values.shareAction()}
 }

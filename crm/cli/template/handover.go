@@ -53,7 +53,9 @@ func (p *planner) serviceStorage(i int) {
 	}
 }
 
-func (s side) seal() Step { return s.step("record that the data now lives on the storage", "seal.sh") }
+func (s side) seal() Step {
+	return Step{What: "record that the data now lives on the storage", Action: s.sealAction()}
+}
 
 // take stops some units, and leaves all of the service's to the cluster.
 func (s Site) take(stopped []string, what string) Step {
@@ -68,15 +70,15 @@ func (p *planner) volumeSize() int64 {
 
 func (p *planner) firstSide(i int) {
 	s := p.side(i)
-	s.values["kibibytes"] = fmt.Sprint(p.volumeSize() >> 10)
+	format := s.formatAction(p.volumeSize())
 	switch {
 	case s.mark == formatted || p.wasLoaded():
 	case s.mark == secondHalf:
 		p.refuse("%s on %s was set up as the empty half of the mirror; to use the data of %[2]s, erase that disk with wipefs --all", s.name, s.Node)
 	case p.values["storage_kind"] == "nfs":
-		p.add(s.Machine, s.step("check that "+s.name+" is writable and unused", "volume.sh"))
+		p.add(s.Machine, Step{What: "check that " + s.name + " is writable and unused", Action: format})
 	case p.mayFormat(i):
-		p.add(s.Machine, s.step("format the blank disk "+s.name, "volume.sh"))
+		p.add(s.Machine, Step{What: "format the blank disk " + s.name, Action: format})
 	}
 }
 
@@ -120,14 +122,9 @@ func (p *planner) handOver() {
 	h.Data = fmt.Sprintf("The service keeps the data of %s (%s), and not that of %s (%s). It is down while the data is copied. The originals stay on both machines.",
 		source.Node, amount(data), peer.Node, amount(dataOn(peer.Machine, dirs)))
 	units := p.values.takenUnits()
-	source.values["added"] = p.values["mounted"]
-	source.values["stopped"] = p.values["taken"]
-	source.values["shrunk"] = ""
-	if peer.disk.Size < source.disk.Size {
-		source.values["shrunk"] = fmt.Sprint(p.volumeSize() >> 10)
-	}
+	what := "stop " + strings.Join(units, ", ") + ", and copy " + strings.Join(dirs, ", ") + " to the storage"
 	h.Before = []Step{
-		source.step("stop "+strings.Join(units, ", ")+", and copy "+strings.Join(dirs, ", ")+" to the storage", "fill.sh"),
+		{What: what, Action: source.fillAction(peer, p.volumeSize())},
 		p.take(nil, "disable %s, which the cluster starts from now on"),
 	}
 	h.Undo = []Step{p.restore(source.Machine, units, true)}

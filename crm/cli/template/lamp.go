@@ -107,7 +107,6 @@ func lampNeeds(v values) needs {
 func lampValues(v values) values {
 	v = v.with("scheme", "http").with("start", "parallel")
 	v["app"] = v["app_layout"]
-	v["staging"] = Staging
 	v["mount"] = "/srv/site"
 	v["mark"] = storageMark
 	v["minor"] = "0"

@@ -22,7 +22,7 @@ const (
 const (
 	upstreamArchive = "https://wordpress.org/latest.tar.gz"
 	versionFile     = "/wp-includes/version.php"
-	// Staging is where the shell unpacks an archive, and where create.sh finds the files of a new site.
+	// Staging is where the shell unpacks an archive, and where datastep.CreateSite finds the files of a new site.
 	Staging = "/var/cache/systole-site"
 	// AdminSecret has the first password of WordPress's administrator, under one name for either source.
 	AdminSecret = "wordpress admin_password"
@@ -79,7 +79,7 @@ func (v values) archiveFile() string {
 
 // createData plans the step that creates the database and the site's files.
 func (p *planner) createData(s side, what string) {
-	step := s.step(what, "create.sh")
+	step := Step{What: what, Action: s.createSiteAction()}
 	step.Archive = p.values["archive"]
 	switch file := p.values.archiveFile(); {
 	case step.Archive == "":

@@ -66,7 +66,7 @@ func (u Update) lampSteps(c Cluster) []Step {
 	if !u.Active {
 		return append(steps, u.To.enable())
 	}
-	steps = append(steps, Step{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable())
+	steps = append(steps, Step{What: "add what /srv/site lacks", Action: u.To.values.layoutAction()}, u.To.enable())
 	for _, f := range u.To.needs.files {
 		outdated := u.From.text(f) != u.To.text(f) || u.getsArchive() || u.Renames()
 		if f.activate != "" && f != databaseFile && outdated {

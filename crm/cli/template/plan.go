@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 
+	"systole/crm/cli/template/datastep"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
 )
@@ -47,14 +49,20 @@ func (p Plan) LoadsOn(node string) bool {
 	return node == p.Creator && p.Steps[node] == nil && p.Handover.Awaits == nil
 }
 
-// Step is one change of a machine: it writes a file, or runs a script with sh -e.
+// Step is one change of a machine: it writes a file, runs a script with sh -e, or carries out an action.
 type Step struct {
 	What   string // for people
 	File   File   // with an absolute path
 	Script string
-	// Archive is the WordPress of which the script needs a new site in [Staging].
+	// Archive is the WordPress of which the action needs a new site in [Staging].
 	Archive string
+	Action  datastep.Action
+
+	_ [0]func() // forbids ==, which would panic on an action that has a list
 }
+
+// Equal says whether two steps do the same.
+func (s Step) Equal(other Step) bool { return reflect.DeepEqual(s, other) }
 
 // Questions are what must be known of the machines for [Site.Plan]. c has the answers to the template's questions.
 func (s Site) Questions(c Cluster) inspect.Questions {
@@ -138,7 +146,7 @@ func (p *planner) refuse(format string, args ...any) {
 }
 
 func (p *planner) add(m inspect.Machine, s Step) {
-	if !slices.Contains(p.plan.Steps[m.Node], s) {
+	if !slices.ContainsFunc(p.plan.Steps[m.Node], s.Equal) {
 		p.plan.Steps[m.Node] = append(p.plan.Steps[m.Node], s)
 	}
 }

@@ -3,10 +3,7 @@ package template
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +11,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/cli/template/datastep"
 	"systole/crm/clitext"
 	"systole/crm/options"
 	"systole/crm/service/inspect"
@@ -94,14 +92,14 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			m.Files[s.File.Path] = inspect.File{Path: s.File.Path, Checksum: inspect.Checksum(s.File.Text)}
 		case strings.HasPrefix(s.Script, "crm node attribute"):
 			c.Attributes[m.Node] = map[string]string{lampPair: "prepared"}
+		case s.Action != nil:
+			m.Disks[2].Use = "has data (drbd)"
+			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(markBy(s))}
 		case words[0] == "systemctl":
 			for _, unit := range words[3:] {
 				m.Units[unit] = inspect.Unit{Active: words[3] != "--now"}
 			}
 			clear(m.Ports)
-		case strings.Contains(s.Script, "create-md"):
-			m.Disks[2].Use = "has data (drbd)"
-			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(markBy(s))}
 		case strings.Contains(s.Script, "softdog"):
 			m.Watchdog = true
 		}
@@ -111,8 +109,13 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 
 // markBy is the mark that a step leaves.
 func markBy(s Step) string {
-	disk := regexp.MustCompile(`echo "\$1 ([^"]*)`).FindStringSubmatch(s.Script)[1]
-	return regexp.MustCompile(`(?m)^mark (\w+)`).FindStringSubmatch(s.Script)[1] + " " + disk + "\n"
+	switch a := s.Action.(type) {
+	case datastep.CreateSite:
+		return datastep.HasData.Text(a.Storage.Source)
+	case datastep.JoinMirror:
+		return datastep.SecondHalf.Text(a.Storage.Source)
+	}
+	return ""
 }
 
 const (
@@ -272,30 +275,6 @@ func TestMirrorWaitsForFencing(t *testing.T) {
 	}
 }
 
-// The script itself refuses a disk that has data, or that is not the one which DRBD would format. Files are the disks here.
-func TestOnlyTheCheckedBlankDiskIsFormatted(t *testing.T) {
-	dir, blank := t.TempDir(), make([]byte, 2<<20)
-	swap := slices.Concat(blank[:1024], []byte{1, 0, 0, 0, 0xff, 1}, blank[:4086-1030], []byte("SWAPSPACE2"), blank)
-	const drbdadm = "#!/bin/sh\ncase $1 in sh-ll-dev) echo $CONFIGURED ;; *) echo \"drbdadm $1\" ;; esac\n"
-	if err := errors.Join(os.WriteFile(dir+"/blank", blank, 0o600), os.WriteFile(dir+"/swap", swap, 0o600), os.WriteFile(dir+"/drbdadm", []byte(drbdadm), 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	const sbd = "#!/bin/sh\ngrep -q SBD_ $2\n"
-	if err := errors.Join(os.WriteFile(dir+"/shared", append([]byte("SBD_SBD_"), blank...), 0o600), os.WriteFile(dir+"/sbd", []byte(sbd), 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ disk, configured, want string }{
-		{"blank", "blank", "create-md"}, {"swap", "swap", "is not blank"}, {"blank", "swap", "does not name"}, {"shared", "shared", "is the sbd disk"},
-	} {
-		sh := exec.Command("sh", "-ec", values{"disk": dir + "/" + c.disk, "mark": dir + "/mark", "fencing": "sbd", "group": "site"}.render("mirror.sh"))
-		sh.Env = []string{"PATH=" + dir + ":/usr/sbin:/sbin:/usr/bin:/bin", "CONFIGURED=" + dir + "/" + c.configured}
-		said, err := sh.CombinedOutput()
-		if formats := c.want == "create-md"; !strings.Contains(string(said), c.want) || strings.Contains(string(said), "create-md") != formats || (err == nil) != formats {
-			t.Errorf("%+v: %v: %s", c, err, said)
-		}
-	}
-}
-
 // A site that runs is the administrator's. A new machine gets its files and an empty side of the mirror.
 func TestLoadedSite(t *testing.T) {
 	c := debianPair()
@@ -410,7 +389,6 @@ func everyVariant(choices [][]string, chosen []string, try func([]string)) {
 func TestAllVariantsRender(t *testing.T) {
 	common := [][]string{{"fencing=none", "fencing=ipmi", "fencing=configured", "fencing=watchdog", "fencing=proxmox"}, {"address=192.0.2.10", "address=2001:db8::10"}}
 	for _, tmpl := range pairs {
-		scripts := map[string]bool{}
 		everyVariant(slices.Concat(common, variants[tmpl.Name]), nil, func(chosen []string) {
 			answers, _ := tmpl.Answers(chosen)
 			site, err := tmpl.Render(answers, today)
@@ -420,15 +398,7 @@ func TestAllVariantsRender(t *testing.T) {
 			if err != nil || site.Afterwards() == "" || !strings.HasSuffix(site.Price(Cluster{Voters: 2}), ".") || !strings.HasSuffix(site.Price(Cluster{Voters: 3}), ".") {
 				t.Fatalf("%s %s: %v", tmpl.Name, chosen, err)
 			}
-			if tmpl.Name == "lamp-pair" {
-				scripts[site.values.with("disk", "/dev/sdb").with("mark", storageMark).render("create.sh")] = true
-			}
 		})
-		for script := range maps.Keys(scripts) {
-			if said, err := exec.Command("sh", "-n", "-c", script).CombinedOutput(); err != nil {
-				t.Errorf("%v: %s\n%s", err, said, script)
-			}
-		}
 	}
 }
 

@@ -83,7 +83,8 @@ func (s Site) Removal(c Cluster, by Return) (Removal, error) {
 		what = "enable and start " + strings.Join(v.takenUnits(), ", ")
 	}
 	if gotData {
-		r.After = append(r.After, here.step("make the directories on "+here.Node+" independent of the cluster", "settle.sh"))
+		what := "make the directories on " + here.Node + " independent of the cluster"
+		r.After = append(r.After, Step{What: what, Action: here.settleAction()})
 	}
 	_, keepsStorage := here.Files[v["mark"]+".fstab"] // as an interrupted run has chosen
 	if p.plan.Loaded {
@@ -110,19 +111,17 @@ func (p *planner) giveBack(here side, by Return) (w Work) {
 		return w
 	}
 	slices.Reverse(ids) // a group before its members
-	here.values["ids"] = strings.Join(ids, " ")
-	here.values["keeps"] = ""
 	pause, resume := here.pause(mounted)
 	w.Undo = []Step{resume}
 	if !p.template.isActive(here.Machine) {
-		w.Before = append(w.Before, here.step("move "+p.values["name"]+" to "+here.Node, "fetch.sh"))
+		w.Before = append(w.Before, Step{What: "move " + p.values["name"] + " to " + here.Node, Action: here.fetchAction()})
 	}
 	if by == ByCopy {
 		w.Before = append(w.Before, here.checkRoom(mounted), pause, here.copyOut(mounted))
 	} else {
-		here.values["keeps"] = "yes"
 		w.Before = append(w.Before, pause)
 	}
-	w.Before = append(w.Before, here.step("delete the resources of "+p.values["name"]+", including the address "+p.values["address"], "delete.sh"))
+	what := "delete the resources of " + p.values["name"] + ", including the address " + p.values["address"]
+	w.Before = append(w.Before, Step{What: what, Action: here.deleteAction(ids, by)})
 	return w
 }

@@ -43,18 +43,19 @@ func without(all, some []string) []string {
 
 // pause stops all of a service except for its storage, and resume ends that.
 func (s side) pause(mounted []string) (pause, resume Step) {
-	s.values = s.values.with("first", s.values.dirID(mounted[0])).with("mounted", strings.Join(mounted, ","))
-	return s.step("stop "+s.values["name"]+", and keep its storage mounted here", "pause.sh"), s.step("let "+s.values["name"]+" start again", "resume.sh")
+	pause = Step{What: "stop " + s.values["name"] + ", and keep its storage mounted here", Action: s.pauseAction(mounted)}
+	return pause, Step{What: "let " + s.values["name"] + " start again", Action: s.resumeAction(mounted)}
 }
 
 func (s side) copyOut(dirs []string) Step {
-	s.values = s.values.with("dropped", strings.Join(dirs, ","))
-	return s.step("copy "+strings.Join(dirs, ", ")+" back to "+s.Node+"; each old directory is kept as DIRECTORY.before-"+s.values["name"], "copyout.sh")
+	what := "copy " + strings.Join(dirs, ", ") + " back to " + s.Node +
+		"; each old directory is kept as DIRECTORY.before-" + s.values["name"]
+	return Step{What: what, Action: s.copyOutAction(dirs)}
 }
 
 func (s side) checkRoom(dirs []string) Step {
-	s.values = s.values.with("dropped", strings.Join(dirs, ","))
-	return s.step("check that "+s.Node+" has room for "+strings.Join(dirs, ", "), "room.sh")
+	what := "check that " + s.Node + " has room for " + strings.Join(dirs, ", ")
+	return Step{What: what, Action: s.checkRoomAction(dirs)}
 }
 
 func serviceWork(u Update, c Cluster) (w Work, err error) {
@@ -93,8 +94,8 @@ func serviceWork(u Update, c Cluster) (w Work, err error) {
 		w.Undo = append(w.Undo, p.restore(here.Machine, units, false))
 	}
 	if len(added) > 0 {
-		here.values["added"] = strings.Join(added, ",")
-		w.Before = append(w.Before, here.step("copy "+strings.Join(added, ", ")+" of "+here.Node+" to the storage; the originals stay", "copyin.sh"))
+		what := "copy " + strings.Join(added, ", ") + " of " + here.Node + " to the storage; the originals stay"
+		w.Before = append(w.Before, Step{What: what, Action: here.copyInAction(added)})
 	}
 	return w, p.err()
 }

@@ -162,7 +162,8 @@ func (s side) holds(other side) bool {
 func (p *planner) secondSide(i int) {
 	s := p.side(i)
 	if p.values["storage_kind"] == "disk" && s.mark == unmarked && p.mayFormat(i) {
-		p.add(s.Machine, s.step("format the blank disk "+s.name+" as the second half of the mirror", "mirror.sh"))
+		what := "format the blank disk " + s.name + " as the second half of the mirror"
+		p.add(s.Machine, Step{What: what, Action: s.joinMirrorAction()})
 	}
 }
 

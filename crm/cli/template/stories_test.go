@@ -147,6 +147,10 @@ func (o *transcript) steps(heading string, steps []Step) {
 		o.text(s.File.Path, s.File.Text)
 		o.text(words[0]+" "+fmt.Sprint(strings.Count(s.Script, "\n")/15), s.Script)
 		o.text("archive", s.Archive)
+		if s.Action != nil {
+			lines := strings.NewReplacer("} ", "}\n", " Storage:", "\nStorage:")
+			o.text(fmt.Sprintf("%T", s.Action), lines.Replace(fmt.Sprintf("%T%+[1]v\n", s.Action)))
+		}
 		o.scripts[s.Script] = true
 	}
 }

@@ -152,7 +152,7 @@ func TestOrderOfAnUpdate(t *testing.T) {
 		t.Errorf("--apply between the two machines: %v", err)
 	}
 	second, err := update(c, "b")
-	if err != nil || first.Next != "b" || second.Next != "" || second.Done() || second.Finish() != first.Finish() {
+	if err != nil || first.Next != "b" || second.Next != "" || second.Done() || !second.Finish().Equal(first.Finish()) {
 		t.Errorf("b does not follow a: %v\n%s", err, second.Finish().File.Text)
 	}
 }

@@ -183,7 +183,7 @@ func (s *setup) agreedScript(ctx context.Context, site template.Site, plan templ
 // so it first checks that the steps are still the right ones.
 func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
 	plan, err := s.plan(ctx, site)
-	if err == nil && !slices.Equal(plan.Steps[s.status.Node], steps) {
+	if err == nil && !slices.EqualFunc(plan.Steps[s.status.Node], steps, template.Step.Equal) {
 		err = exit.Errorf(exit.Old, "the state of the machines has changed in the meantime; run the command again")
 	}
 	if err != nil {

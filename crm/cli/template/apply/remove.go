@@ -31,7 +31,7 @@ func (s *setup) remove(ctx context.Context, answers map[string]string) error {
 		return err
 	}
 	r, err := s.removal(ctx, site)
-	if err != nil || !slices.Equal(r.Before, agreed.Before) {
+	if err != nil || !slices.EqualFunc(r.Before, agreed.Before, template.Step.Equal) {
 		return exit.Errorf(exit.Old, "nothing was changed: the state of the machines has changed in the meantime; run the command again")
 	}
 	if err := s.work(ctx, r.Work, nil); err != nil {

@@ -112,7 +112,7 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	if err := s.work(ctx, work, func() error { return s.updateShared(ctx, u) }); err != nil {
 		return err
 	}
-	if err := errors.Join(local.CarryOut(ctx, u.Finish()), s.Idle(ctx)); err != nil {
+	if err := errors.Join(local.CarryOut(ctx, s.Source, u.Finish()), s.Idle(ctx)); err != nil {
 		return err
 	}
 	return s.running(ctx, u.To)
@@ -213,7 +213,7 @@ func writeRevisions(ctx context.Context, revisions []template.Revision) error {
 		if err := rewrite(r.Path, r.After); err != nil {
 			return err
 		}
-		if err := local.CarryOut(ctx, template.Step{Script: r.Check}); err != nil {
+		if err := local.CarryOut(ctx, nil, template.Step{Script: r.Check}); err != nil {
 			return fmt.Errorf("%s fails with the updated %s: %w\ncorrect or remove the lines that it names, and run the command again", r.Check, r.Path, err)
 		}
 	}

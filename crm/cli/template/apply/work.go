@@ -69,7 +69,7 @@ func (s *setup) undo(ctx context.Context, steps []template.Step) error {
 
 func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
 	for _, step := range steps {
-		switch err := local.CarryOut(ctx, step); {
+		switch err := local.CarryOut(ctx, s.Source, step); {
 		case err != nil && ctx.Err() != nil:
 			return exit.Errorf(exit.Error, "%s: interrupted; to finish, run the command again with the same answers", step.What)
 		case err != nil:

@@ -15,12 +15,18 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"systole/crm/cli/source"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/datastep"
+	"systole/crm/cli/template/datastep/livecluster"
 )
 
-// CarryOut does a step, and syncs: the machine may be the next one to lose its power.
-func CarryOut(ctx context.Context, step template.Step) error {
+// CarryOut does a step, and syncs: the machine may be the next one to lose its power. Only an action needs the cluster.
+func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) error {
 	defer syscall.Sync()
+	if step.Action != nil {
+		return datastep.Do(ctx, step.Action, livecluster.Host(cluster))
+	}
 	if f := step.File; f.Path != "" {
 		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 			return err

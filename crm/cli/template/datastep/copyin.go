@@ -1,0 +1,111 @@
+package datastep
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file copies directories of this machine to a service's storage. No write may fall between the two copies.
+
+// CopyIn adds directories to the storage of a service that has been paused on this machine. The originals stay, and
+// what the storage had under the same name is moved to a directory named replaced.*.
+type CopyIn struct {
+	Service Service
+	Dirs    []string
+}
+
+// Run implements [Action].
+func (c CopyIn) Run(ctx context.Context, h Host) error {
+	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.Service.copyIn(c.Dirs))
+}
+
+func (c CopyIn) checkLocal(ctx context.Context, h Host) error {
+	dir, err := h.firstMounted(ctx, c.Dirs...)
+	if dir == "" {
+		return err
+	}
+	return fmt.Errorf("%s is on the storage by now", dir)
+}
+
+// copyAll names extended attributes on their own, which makes one that cannot be copied an error.
+func copyAll(args ...string) part {
+	return program(append([]string{"cp", "--archive", "--preserve=xattr"}, args...)...)
+}
+
+func (s Service) copyIn(dirs []string) part {
+	incoming := s.onStorage(incomingDir)
+	parts := []part{whileUnchanged(dirs,
+		removeTree(incoming),
+		s.makeDirs,
+		copyAll(slices.Concat([]string{"--parents"}, dirs, []string{incoming})...), // one cp keeps all hard links
+	)}
+	for _, dir := range dirs {
+		parts = append(parts, s.putInPlace(dir))
+	}
+	parts = append(parts, removeTree(incoming), syncing(s.Storage.Mount))
+	return func(ctx context.Context, h Host) error { return h.inOrder(ctx, parts...) }
+}
+
+func syncing(dir string) part {
+	return func(context.Context, Host) error { return syncFileSystem(dir) }
+}
+
+func (s Service) makeDirs(context.Context, Host) error {
+	if err := os.Mkdir(s.onStorage(incomingDir), 0o700); err != nil {
+		return err
+	}
+	return os.MkdirAll(s.onStorage(filesDir), 0o700)
+}
+
+// whileUnchanged runs parts, and fails if anything may have written to the directories meanwhile.
+func whileUnchanged(dirs []string, parts ...part) part {
+	return func(ctx context.Context, h Host) error {
+		if err := refuseWriters(dirs); err != nil {
+			return err
+		}
+		before, err := fingerprint(ctx, dirs)
+		if err != nil {
+			return err
+		}
+		if err := h.inOrder(ctx, parts...); err != nil {
+			return err
+		}
+		if err := refuseWriters(dirs); err != nil {
+			return err
+		}
+		after, err := fingerprint(ctx, dirs)
+		if err != nil || after == before {
+			return err
+		}
+		return fmt.Errorf("the files have changed during the copy; stop whatever else writes to %s",
+			strings.Join(dirs, " "))
+	}
+}
+
+func (s Service) putInPlace(dir string) part {
+	return func(context.Context, Host) error {
+		target := s.onStorage(filesDir, dir)
+		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+			return err
+		}
+		if err := s.setAside(target); err != nil {
+			return err
+		}
+		return os.Rename(s.onStorage(incomingDir, dir), target)
+	}
+}
+
+func (s Service) setAside(path string) error {
+	if found, err := exists(path); !found {
+		return err
+	}
+	aside, err := os.MkdirTemp(s.Storage.Mount, "replaced.")
+	if err != nil {
+		return err
+	}
+	return os.Rename(path, filepath.Join(aside, filepath.Base(path)))
+}

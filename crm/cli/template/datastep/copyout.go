@@ -1,0 +1,117 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file copies directories from a service's storage back to this machine. The storage is only read.
+
+// unfinished is where the copy of a directory is until all copies are complete.
+func unfinished(dir string) string { return dir + ".systole-new" }
+
+func removeUnfinished(dirs []string) part {
+	return func(ctx context.Context, h Host) (err error) {
+		for _, dir := range dirs {
+			err = errors.Join(err, removeTree(unfinished(dir))(ctx, h))
+		}
+		return err
+	}
+}
+
+// CheckRoom fails unless this machine has room for a [CopyOut]. The service may still be running.
+type CheckRoom struct {
+	Service Service
+	Dirs    []string
+}
+
+// Run implements [Action].
+func (c CheckRoom) Run(ctx context.Context, h Host) error {
+	return c.Service.locked(ctx, h, c.Service.checkMounted, removeUnfinished(c.Dirs), c.compare)
+}
+
+func (c CheckRoom) compare(ctx context.Context, _ Host) error {
+	needed := map[string]uint64{} // by mount point
+	for _, dir := range c.Dirs {
+		parent := filepath.Dir(dir)
+		if err := os.MkdirAll(parent, 0o755); err != nil {
+			return err
+		}
+		size, err := diskUsage(ctx, c.Service.onStorage(filesDir, dir))
+		if err != nil {
+			return err
+		}
+		top, free, err := fileSystemOf(parent)
+		if err != nil {
+			return err
+		}
+		needed[top] += size
+		if needed[top] > free {
+			return fmt.Errorf("%s has %d MiB free, but needs %d MiB\n"+
+				"make room there, or use --remove with --keep-storage", top, free>>20, needed[top]>>20+1)
+		}
+	}
+	return nil
+}
+
+// fileSystemOf returns where the file system of a directory is mounted, and the bytes that any user may still fill.
+func fileSystemOf(dir string) (top string, free uint64, err error) {
+	var space unix.Statfs_t
+	var own, above unix.Stat_t
+	top, err = filepath.EvalSymlinks(dir)
+	if err != nil {
+		return "", 0, err
+	}
+	if err := errors.Join(unix.Statfs(top, &space), unix.Stat(top, &own)); err != nil {
+		return "", 0, &os.PathError{Op: "stat", Path: top, Err: err}
+	}
+	for top != "/" && unix.Stat(filepath.Dir(top), &above) == nil && above.Dev == own.Dev {
+		top = filepath.Dir(top)
+	}
+	return top, space.Bavail * uint64(space.Frsize), nil
+}
+
+// CopyOut replaces directories of this machine with those on the storage of a paused service. Each old directory is
+// kept as DIRECTORY.before-NAME, and an earlier one of that name gets a number.
+type CopyOut struct {
+	Service Service
+	Dirs    []string
+}
+
+// Run implements [Action].
+func (c CopyOut) Run(ctx context.Context, h Host) error {
+	return c.Service.locked(ctx, h, c.Service.checkMounted, c.copyAndReplace)
+}
+
+func (c CopyOut) copyAndReplace(ctx context.Context, h Host) error {
+	parts := []part{removeUnfinished(c.Dirs)} // cp would merge with them
+	for _, dir := range c.Dirs {
+		copied := unfinished(dir)
+		parts = append(parts, copyAll("-T", c.Service.onStorage(filesDir, dir), copied), syncing(copied))
+	}
+	parts = append(parts, c.Service.checkMounted) // or else the service has moved, and the copies may be incomplete
+	for _, dir := range c.Dirs {
+		parts = append(parts, func(ctx context.Context, h Host) error { return h.regardless(ctx, c.replace(dir)) })
+	}
+	err := h.inOrder(ctx, parts...)
+	return errors.Join(err, h.regardless(ctx, removeUnfinished(c.Dirs)))
+}
+
+// replace uses mv, which can also move a directory of an overlay file system.
+func (c CopyOut) replace(dir string) part {
+	return func(ctx context.Context, h Host) error {
+		found, err := exists(dir)
+		if found {
+			err = h.run(ctx, "mv", "-T", "--backup=numbered", dir, dir+".before-"+c.Service.Name)
+		}
+		if err != nil {
+			return err
+		}
+		return h.run(ctx, "mv", "-T", unfinished(dir), dir)
+	}
+}

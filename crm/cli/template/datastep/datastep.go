@@ -1,0 +1,118 @@
+// Package datastep has the steps of a template that format, copy, move or delete data. ../DESIGN.md has the rules that
+// they keep.
+//
+// A step is a struct of plain values. A template plans it as an [Action], and [Do] carries it out on this machine.
+// The plan may be hours old by then, so each step checks again whatever it relies on. A step that has failed or was
+// interrupted can be repeated. No step deletes data that a service may have written, and none holds a password.
+package datastep
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// Action is a step. Compare two with reflect.DeepEqual, because == panics on their lists.
+type Action interface {
+	// Run returns when the step's programs have exited and it has cleaned up, also after ctx has ended.
+	Run(ctx context.Context, h Host) error
+}
+
+// Host is the machine on which a step runs.
+type Host struct {
+	Cluster  Cluster
+	Programs Programs
+	// Root is put before the system's own paths, such as /etc/fstab, but not before those in a step. Only tests set it.
+	Root string
+
+	lock *os.File // while a step holds it, its programs inherit it
+}
+
+// Cluster is what steps ask of the cluster. After an error, a change may or may not have been made.
+type Cluster interface {
+	// AnyNodeHas says whether a permanent attribute has this value on some node.
+	AnyNodeHas(ctx context.Context, attribute, value string) (bool, error)
+	Secret(ctx context.Context, resource, parameter string) (string, error)
+
+	// Start, Stop and Move wait for the result.
+	Start(ctx context.Context, resources []string) error
+	Stop(ctx context.Context, resources []string) error
+	Move(ctx context.Context, resource, node string) error
+	// RequestStart does not wait. It fails if a resource does not exist.
+	RequestStart(ctx context.Context, resources []string) error
+	// ClearMove removes the constraint of a Move.
+	ClearMove(ctx context.Context, resource string) error
+
+	// StopFrom stops a member of a group and those after it, and waits for that.
+	StopFrom(ctx context.Context, member string) error
+	// ClearTargetRole ends a StopFrom. It ignores members that do not exist.
+	ClearTargetRole(ctx context.Context, members []string) error
+
+	// Delete removes stopped resources in one commit.
+	Delete(ctx context.Context, resources []string) error
+}
+
+// Do carries out a step with the umask 022, which it sets for the whole process. A hangup interrupts the step as the
+// end of ctx does, unless the process ignores hangups.
+func Do(ctx context.Context, a Action, h Host) error {
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	previous := syscall.Umask(0o022)
+	defer syscall.Umask(previous)
+	return a.Run(ctx, h)
+}
+
+// part is a piece of a step.
+type part func(context.Context, Host) error
+
+// inOrder runs parts until one fails or ctx ends.
+func (h Host) inOrder(ctx context.Context, parts ...part) error {
+	for _, p := range parts {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := p(ctx, h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finishWithin bounds what goes on after an interrupt, in case the cluster or a file server does not answer.
+const finishWithin = 5 * time.Minute
+
+// regardless runs a part even if ctx has ended. It is for cleaning up, and for what must not be left half done.
+func (h Host) regardless(ctx context.Context, p part) error {
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(finishWithin):
+			cancel()
+		case <-lasting.Done():
+		}
+	})
+	defer stop()
+	return p(lasting, h)
+}
+
+func (h Host) systemPath(names ...string) string {
+	return filepath.Join("/", h.Root, filepath.Join(names...))
+}
+
+// exists also counts a dangling link. A path that cannot be examined is an error, and never taken for absent.
+func exists(path string) (bool, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,97 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+)
+
+// This file takes a service's resources out of the cluster. It never erases the storage.
+
+// Delete stops and deletes the resources of a service that has been paused on this machine, whose data then counts.
+// If the resources are still there after a failure, they start again, and the storage counts as before.
+type Delete struct {
+	Service   Service
+	Resources []string // a group before its members
+	// KeepMounted are the directories that [Settle] is to mount from the storage. There are none after a [CopyOut].
+	KeepMounted []string
+}
+
+// fstabFile has the lines that [Settle] adds to /etc/fstab. It exists only if the storage is kept.
+func (s Storage) fstabFile() string { return s.MarkFile + ".fstab" }
+
+// Run implements [Action].
+func (d Delete) Run(ctx context.Context, h Host) error {
+	return d.Service.locked(ctx, h, d.recordMounts, d.handBack)
+}
+
+func (d Delete) recordMounts(ctx context.Context, h Host) error {
+	s := d.Service.Storage
+	if len(d.KeepMounted) == 0 {
+		if err := os.Remove(s.fstabFile()); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	source, fsType, late := s.Source, "nfs", ",_netdev"
+	switch s.Kind {
+	case NFS:
+	case Shared:
+		source, fsType = "UUID="+s.UUID, "ext4"
+	case Mirrored:
+		uuid, err := d.mirrorUUID(ctx, h)
+		if err != nil {
+			return err
+		}
+		source, fsType, late = "UUID="+uuid, "ext4", ""
+	}
+	lines := fmt.Sprintf("%s %s %s %s%s,nofail 0 0\n", source, s.Mount, fsType, s.Options, late)
+	for _, dir := range d.KeepMounted {
+		const bind = "%s %s none bind%s,nofail,x-systemd.requires-mounts-for=%s 0 0\n"
+		lines += fmt.Sprintf(bind, d.Service.onStorage(filesDir, dir), dir, late, s.Mount)
+	}
+	return writeDurably(s.fstabFile(), lines)
+}
+
+// mirrorUUID refuses a disk that cannot stand on its own: a primary also works with the data of its peer.
+func (d Delete) mirrorUUID(ctx context.Context, h Host) (string, error) {
+	mirror := d.Service.Storage.DRBD
+	state, err := h.output(ctx, "drbdadm", "dstate", mirror.Resource)
+	if err != nil || !strings.HasPrefix(state, "UpToDate") {
+		return "", errors.Join(fmt.Errorf("the disk of %s is not up to date; see crm health", d.Service.Node), err)
+	}
+	return h.output(ctx, "blkid", "--probe", "--output", "value", "--match-tag", "UUID", mirror.device())
+}
+
+// handBack sets the mark first, because nothing else tells whose data counts once the resources are gone.
+func (d Delete) handBack(ctx context.Context, h Host) error {
+	if err := d.Service.Storage.mark(Returned)(ctx, h); err != nil {
+		return err
+	}
+	stop := func(ctx context.Context, h Host) error { return h.Cluster.Stop(ctx, d.Service.outermost()) }
+	remove := func(ctx context.Context, h Host) error { return h.Cluster.Delete(ctx, d.Resources) }
+	if err := h.inOrder(ctx, stop, d.checkUnmounted, remove); err != nil {
+		return errors.Join(err, h.regardless(ctx, d.takeBack))
+	}
+	return nil
+}
+
+func (d Delete) checkUnmounted(ctx context.Context, h Host) error {
+	s := d.Service
+	if mounted, err := h.isMounted(ctx, s.Storage.Mount); !mounted {
+		return err
+	}
+	return fmt.Errorf("the storage of %s is still mounted; see crm explain %s", s.Name, s.Volume)
+}
+
+// takeBack leaves the mark alone unless the resources are known to exist: a commit that seems to have failed may have
+// taken effect.
+func (d Delete) takeBack(ctx context.Context, h Host) error {
+	if err := h.Cluster.RequestStart(ctx, d.Service.outermost()); err != nil {
+		return err
+	}
+	return d.Service.Storage.mark(HasData)(ctx, h)
+}

@@ -1,0 +1,120 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file has the steps that take a service's data to its new storage.
+
+// Origin is the value of [Service.Attribute] that the source of the data gets with the configuration. It outlasts the
+// resources.
+const Origin = "origin"
+
+// Format prepares a storage for [Fill]. It formats a blank disk, or checks that an export is writable and unused.
+type Format struct {
+	Service Service
+	SizeKiB int64 // of the file system on a disk; it leaves room for DRBD's metadata
+}
+
+// Run implements [Action].
+func (f Format) Run(ctx context.Context, h Host) error {
+	s := f.Service.Storage
+	if s.Kind == NFS {
+		return f.Service.locked(ctx, h, s.whileMounted(f.checkExport, s.mark(Formatted)))
+	}
+	size := fmt.Sprint(f.SizeKiB, "k")
+	mkfs := program("mkfs.ext4", "-q", "-T", "default", "-E", "nodiscard", "-U", s.UUID, s.Source, size)
+	return f.Service.locked(ctx, h, s.checkBlank, s.mark(Formatted), mkfs)
+}
+
+func (f Format) checkExport(ctx context.Context, h Host) error {
+	export := f.Service.Storage.Source
+	if used, err := exists(f.Service.onStorage(filesDir)); used {
+		return fmt.Errorf("%s already has a directory named files; "+
+			"each service needs an export, or a subdirectory of one, to itself", export)
+	} else if err != nil && !errors.Is(err, os.ErrPermission) { // for that, the next error has the remedy
+		return err
+	}
+	if err := h.run(ctx, "install", "-d", "-m", "700", "-o", "root", f.Service.onStorage(incomingDir)); err != nil {
+		return fmt.Errorf("root cannot write to %s; export it with rw and no_root_squash\n%w", export, err)
+	}
+	return nil
+}
+
+// Fill stops a service that is not in the cluster yet, and copies its directories to the storage. It replaces what an
+// earlier Fill has copied, and so refuses a storage that the cluster may have used. The originals stay.
+type Fill struct {
+	Service Service
+	Units   []string
+	Dirs    []string
+	// ShrinkToKiB is the size of a mirror whose other disk is the smaller one, and otherwise 0.
+	ShrinkToKiB int64
+}
+
+// Run implements [Action].
+func (f Fill) Run(ctx context.Context, h Host) error {
+	s := f.Service
+	fill := s.Storage.whileMounted(removeTree(s.onStorage(filesDir)), f.stopUnits, s.copyIn(f.Dirs))
+	if s.Storage.Kind == Mirrored {
+		return s.locked(ctx, h, f.checkUnused, f.takeMirrorDown, fill, f.startMirror)
+	}
+	return s.locked(ctx, h, f.checkUnused, fill)
+}
+
+func (f Fill) checkUnused(ctx context.Context, h Host) error {
+	s := f.Service
+	wasLoaded, err := h.Cluster.AnyNodeHas(ctx, s.Attribute, Origin)
+	if err != nil {
+		return err
+	}
+	mark, err := os.ReadFile(s.Storage.MarkFile)
+	if wasLoaded || string(mark) != Formatted.Text(s.Storage.Source) {
+		return errors.Join(fmt.Errorf("the storage of %s is in use by now", s.Name), err)
+	}
+	return nil
+}
+
+// stopUnits also stops what a socket, a timer or a path has started, which would go on writing.
+func (f Fill) stopUnits(ctx context.Context, h Host) error {
+	show := []string{"systemctl", "show", "--value", "--property=Triggers"}
+	triggered, err := h.output(ctx, append(show, f.Units...)...)
+	if err != nil {
+		return err
+	}
+	return h.run(ctx, slices.Concat([]string{"systemctl", "stop"}, f.Units, strings.Fields(triggered))...)
+}
+
+// takeMirrorDown frees the disk after an earlier Fill.
+func (f Fill) takeMirrorDown(ctx context.Context, h Host) error {
+	mirror := f.Service.Storage.DRBD
+	if err := h.run(ctx, "modprobe", "drbd"); err != nil {
+		return err
+	}
+	if isUp, err := exists(h.systemPath("sys/block", fmt.Sprint("drbd", mirror.Minor))); !isUp {
+		return err
+	}
+	return mirror.adm("down")(ctx, h)
+}
+
+// startMirror makes this disk the mirror's source. The cluster takes it over as a secondary.
+func (f Fill) startMirror(ctx context.Context, h Host) error {
+	s := f.Service.Storage
+	parts := []part{s.createMetadata, s.DRBD.adm("up"), s.DRBD.adm("primary", "--force")}
+	if f.ShrinkToKiB > 0 {
+		size := fmt.Sprint("--size=", f.ShrinkToKiB, "K")
+		parts = append(parts, program("drbdsetup", "resize", strconv.Itoa(s.DRBD.Minor), size))
+	}
+	return h.inOrder(ctx, append(parts, awaitUdev, s.DRBD.adm("secondary"))...)
+}
+
+// awaitUdev gives udev time to close a new device. It may not be installed or running.
+func awaitUdev(ctx context.Context, h Host) error {
+	_ = h.run(ctx, "udevadm", "settle", "--timeout=10")
+	return nil
+}

@@ -1,0 +1,240 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+)
+
+// This file gives a site of lamp-pair its directories and files. The web server's user and the database's can put
+// symbolic links into theirs, so root never writes there: it acts as their owner.
+
+// The names in a site's directory.
+const (
+	databaseDir = "mysql"
+	ownDir      = "www"
+	contentDir  = "wp-content"
+	// newSuffix is on a directory until it is complete.
+	newSuffix = ".new"
+)
+
+// Layout adds what the directory of a site lacks besides the database. It keeps what is there.
+type Layout struct {
+	Dir     string // the mount point of the storage
+	WebUser string
+	Server  Server
+	// A site has either an application of its own, whose Docroot is in Dir/www, or the distribution's WordPress.
+	Docroot string
+	Package string
+	// FarmContent is the wp-content of a farm, for [Share]. A pair has none.
+	FarmContent string
+}
+
+// Server is a kind of database server.
+type Server string
+
+// The database servers.
+const (
+	MariaDB Server = "MariaDB"
+	MySQL   Server = "MySQL"
+)
+
+const databaseUser = "mysql"
+
+func (l Layout) path(names ...string) string { return filepath.Join(l.Dir, filepath.Join(names...)) }
+
+// Run implements [Action].
+func (l Layout) Run(ctx context.Context, h Host) error {
+	parts := []part{
+		l.refuseLinks,
+		program("install", "-d", "-m", "700", "-o", l.WebUser, "-g", l.WebUser, l.path("sessions"), l.path("opcache")),
+	}
+	if l.Server == MariaDB {
+		parts = append(parts, l.addDatabaseKey)
+	}
+	if l.Package == "" {
+		ownTree := program("install", "-d", "-o", l.WebUser, "-g", l.WebUser, l.path(ownDir))
+		parts = append(parts, unlessExists(l.path(ownDir), ownTree), l.addPlaceholder)
+	} else {
+		parts = append(parts,
+			unlessExists(l.path(contentDir), l.copyContent),
+			unlessExists(l.path(".htaccess"), l.copyHtaccess),
+			unlessExists(l.path("settings.php"), l.addSettings))
+	}
+	if l.FarmContent != "" {
+		parts = append(parts, Share{Dir: l.Dir, Content: l.FarmContent}.Run)
+	}
+	return h.inOrder(ctx, parts...)
+}
+
+func unlessExists(path string, p part) part {
+	return func(ctx context.Context, h Host) error {
+		if found, err := exists(path); found || err != nil {
+			return err
+		}
+		return p(ctx, h)
+	}
+}
+
+func (l Layout) refuseLinks(context.Context, Host) error {
+	for _, name := range []string{"sessions", "opcache", ".htaccess", "settings.php"} {
+		info, err := os.Lstat(l.path(name))
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return err
+		case info.Mode().Type() == fs.ModeSymlink && info.Sys().(*syscall.Stat_t).Uid != 0:
+			return fmt.Errorf("%s is a symbolic link that root has not made; remove it", l.path(name))
+		}
+	}
+	return nil
+}
+
+// addDatabaseKey saves MariaDB from generating a key at each start. skip-ssl would be as fast, but then the clients of
+// MariaDB 11.8 refuse to connect, even through the socket.
+func (l Layout) addDatabaseKey(ctx context.Context, h Host) error {
+	data := l.path(databaseDir)
+	if found, err := exists(data); err != nil {
+		return err
+	} else if !found {
+		data += newSuffix
+	}
+	name := filepath.Join(data, "systole-tls")
+	if found, err := exists(name + ".cnf"); found || err != nil || !h.Programs.Has("openssl") {
+		return err
+	}
+	owner := account{databaseUser, databaseUser}
+	pem, err := h.Programs.Run(ctx, Command{SecretOutput: true, Args: owner.runs("openssl", "req", "-x509",
+		"-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "36500", "-subj", "/CN=localhost",
+		"-keyout", "-")})
+	if err != nil {
+		return err
+	}
+	return h.inOrder(ctx,
+		owner.writes(name+".pem", pem, 0o600),
+		owner.writes(name+newSuffix, "[mysqld]\nssl-cert = "+l.path(databaseDir, "systole-tls.pem")+"\n", 0o600),
+		program(owner.runs("mv", name+newSuffix, name+".cnf")...))
+}
+
+// addPlaceholder gives an empty document root a page.
+func (l Layout) addPlaceholder(ctx context.Context, h Host) error {
+	if entries, err := os.ReadDir(l.Docroot + "/"); len(entries) > 0 { // the slash refuses a named pipe
+		return nil
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	owner, err := ownerOf(l.path(ownDir))
+	if err != nil {
+		return err
+	}
+	return h.inOrder(ctx,
+		program(owner.runs("mkdir", "-p", l.Docroot)...),
+		owner.writes(filepath.Join(l.Docroot, "index.php"), "This site is not set up yet.\n", 0o644))
+}
+
+func (l Layout) copyContent(ctx context.Context, h Host) error {
+	copied := l.path(contentDir + newSuffix)
+	return h.inOrder(ctx,
+		removeTree(copied),
+		program("cp", "-RL", filepath.Join(l.Package, contentDir), copied),
+		program("mkdir", "-p", filepath.Join(copied, "uploads")),
+		program("chown", "-R", l.WebUser+":", copied),
+		renaming(copied, l.path(contentDir)))
+}
+
+func renaming(from, to string) part {
+	return func(context.Context, Host) error { return os.Rename(from, to) }
+}
+
+func (l Layout) copyHtaccess(ctx context.Context, h Host) error {
+	text, err := os.ReadFile(filepath.Join(l.Package, ".htaccess"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return l.addFile(ctx, h, ".htaccess", string(text), 0o644, l.WebUser+":")
+}
+
+const firstSettings = `<?php
+// Your own settings, as you would write them in wp-config.php. Systole never changes this file.
+// The database, the table prefix and the URL are parameters of the resource wordpress, and cannot be set here.
+`
+
+func (l Layout) addSettings(ctx context.Context, h Host) error {
+	return l.addFile(ctx, h, "settings.php", firstSettings, 0o640, ":"+l.WebUser)
+}
+
+// addFile gives a file its name last, because the next run keeps a file that exists. owner is as chown takes it.
+func (l Layout) addFile(ctx context.Context, h Host, name, text string, perm fs.FileMode, owner string) error {
+	f, err := os.CreateTemp(l.Dir, ".systole-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.WriteString(text)
+	if err := errors.Join(err, f.Chmod(perm), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return h.inOrder(ctx, program("chown", "--no-dereference", owner, f.Name()), renaming(f.Name(), l.path(name)))
+}
+
+// Share adds what the directory of a site needs in a farm.
+type Share struct {
+	Dir     string // the mount point of the storage
+	Content string // wp-content, which an application other than WordPress lacks
+}
+
+const farmPlugin = `<?php
+// Plugin Name: Systole
+// Description: Keeps WordPress from repeating a query after a failover, which could save a comment or an order twice.
+(function () { $this->reconnect_retries = 0; })->call($GLOBALS['wpdb']);
+`
+
+// Run implements [Action].
+func (s Share) Run(ctx context.Context, h Host) error {
+	if err := os.MkdirAll(filepath.Join(s.Dir, "acme"), 0o755); err != nil {
+		return err
+	}
+	if info, err := os.Stat(s.Content); err != nil || !info.IsDir() {
+		return nil
+	}
+	owner, err := ownerOf(filepath.Join(s.Dir, ownDir))
+	if err != nil {
+		return err
+	}
+	plugins := filepath.Join(s.Content, "mu-plugins")
+	return h.inOrder(ctx,
+		program(owner.runs("mkdir", "-p", plugins)...),
+		owner.writes(filepath.Join(plugins, "systole-farm.php"), farmPlugin, 0o644))
+}
+
+// account is a user and a group, by name or by number.
+type account struct{ user, group string }
+
+func ownerOf(path string) (account, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return account{}, err
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	return account{fmt.Sprint(stat.Uid), fmt.Sprint(stat.Gid)}, nil
+}
+
+// runs returns a command line that has only the account's rights.
+func (a account) runs(args ...string) []string {
+	return slices.Concat([]string{"setpriv", "--reuid=" + a.user, "--regid=" + a.group, "--clear-groups"}, args)
+}
+
+// writes writes and syncs a file with only the account's rights. perm is for a file that does not exist yet.
+func (a account) writes(path, text string, perm fs.FileMode) part {
+	umask := fmt.Sprintf("%03o", 0o666&^perm)
+	const script = `umask "$1"; cat >"$2"; sync "$2"`
+	return func(ctx context.Context, h Host) error {
+		_, err := h.Programs.Run(ctx, Command{Args: a.runs("sh", "-ec", script, "sh", umask, path), Stdin: text})
+		return err
+	}
+}

@@ -1,0 +1,153 @@
+package datastep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// This file runs the programs that steps need.
+
+// Programs are those of a machine. [Installed] is the real thing.
+type Programs interface {
+	// Run returns a program's standard output. When ctx ends, it sends SIGTERM, and still waits for the program.
+	Run(ctx context.Context, c Command) (string, error)
+	Has(program string) bool
+}
+
+// Command is one run of a program. Passwords belong in Stdin or Env.
+type Command struct {
+	Args  []string
+	Stdin string
+	Env   []string // in addition to the caller's
+	Dir   string   // the default is /, which keeps no file system busy
+	// Lock stays held until the program exits, even if the caller is killed.
+	Lock *os.File
+	// Tethered sends the program SIGTERM if the caller is killed.
+	Tethered bool
+	// Untrusted keeps the program from the caller's terminal.
+	Untrusted bool
+	// SecretOutput keeps the standard output out of a [Failure].
+	SecretOutput bool
+}
+
+// Failure is the error of a program that has run.
+type Failure struct {
+	Program string
+	Status  int // -1 after a signal
+	Said    string
+}
+
+func (f *Failure) Error() string {
+	result := fmt.Sprintf("%s exited with status %d", f.Program, f.Status)
+	if f.Status < 0 {
+		result = f.Program + " was killed"
+	}
+	return strings.TrimSpace(result + "\n" + f.Said)
+}
+
+// Installed runs the programs in PATH, /usr/sbin and /sbin.
+type Installed struct{}
+
+func searchPath() string { return os.Getenv("PATH") + ":/usr/sbin:/sbin" }
+
+func locate(program string) (string, error) {
+	if filepath.IsAbs(program) {
+		return exec.LookPath(program)
+	}
+	for _, dir := range filepath.SplitList(searchPath()) {
+		if path, err := exec.LookPath(filepath.Join(dir, program)); err == nil && filepath.IsAbs(path) {
+			return path, nil
+		}
+	}
+	return "", &exec.Error{Name: program, Err: exec.ErrNotFound}
+}
+
+// Has implements [Programs].
+func (Installed) Has(program string) bool {
+	_, err := locate(program)
+	return err == nil
+}
+
+// Run implements [Programs].
+func (Installed) Run(ctx context.Context, c Command) (string, error) {
+	path, err := locate(c.Args[0])
+	if err != nil {
+		return "", err
+	}
+	var stdout, stderr strings.Builder
+	cmd := exec.CommandContext(ctx, path)
+	cmd.Args = c.Args
+	cmd.Dir = cmp.Or(c.Dir, "/")
+	cmd.Env = append(cmd.Environ(), "PATH="+searchPath())
+	cmd.Env = append(cmd.Env, c.Env...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(c.Stdin), &stdout, &stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: c.Untrusted}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	if c.Lock != nil {
+		cmd.ExtraFiles = []*os.File{c.Lock}
+	}
+	if err := cmd.Start(); err != nil {
+		return "", err
+	}
+	if c.Tethered {
+		defer tether(cmd.Process.Pid)()
+	}
+	err = cmd.Wait()
+	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
+		said := stderr.String()
+		if !c.SecretOutput {
+			said = stdout.String() + said
+		}
+		err = &Failure{Program: c.Args[0], Status: exited.ExitCode(), Said: strings.TrimSpace(said)}
+	}
+	return stdout.String(), err
+}
+
+// tether has a shell wait for the end of this process, and then terminate another. The kernel's parent-death signal
+// would not do: a server loses it when it drops its privileges. If the shell cannot start, the program runs untethered.
+func tether(pid int) (release func()) {
+	sh := exec.Command("/bin/sh", "-c", `read -r _; kill "$0"`, strconv.Itoa(pid))
+	sh.Dir = "/"
+	if _, err := sh.StdinPipe(); err != nil || sh.Start() != nil {
+		return func() {}
+	}
+	return func() {
+		_ = sh.Process.Kill()
+		_ = sh.Wait() // it reports the kill, and closes the pipe
+	}
+}
+
+func (h Host) output(ctx context.Context, args ...string) (string, error) {
+	out, err := h.Programs.Run(ctx, Command{Args: args, Lock: h.lock})
+	return strings.TrimSpace(out), err
+}
+
+func (h Host) run(ctx context.Context, args ...string) error {
+	_, err := h.output(ctx, args...)
+	return err
+}
+
+// program makes a command a part of a step.
+func program(args ...string) part {
+	return func(ctx context.Context, h Host) error { return h.run(ctx, args...) }
+}
+
+// succeeds runs a program that answers with its exit status. One that is missing or was killed has not answered.
+func (h Host) succeeds(ctx context.Context, args ...string) (bool, error) {
+	err := h.run(ctx, args...)
+	if f, ok := errors.AsType[*Failure](err); ok && f.Status > 0 {
+		return false, ctx.Err()
+	}
+	return err == nil, err
+}
+
+// removeTree leaves the work to rm, which can be interrupted.
+func removeTree(path string) part { return program("rm", "-rf", "--", path) }

@@ -1,0 +1,150 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+)
+
+// This file gives a machine what the cluster did for a service that has been deleted: its mounts and its exports.
+
+// Settle follows a [Delete]. If that has kept the storage, /etc/fstab mounts it from now on.
+type Settle struct {
+	Service Service
+	Units   []string
+	Dirs    []string
+	Exports []Export
+}
+
+// Export is a directory that the machine's own NFS server is to export.
+type Export struct {
+	Dir     string
+	Clients []string
+	Options string
+	FSID    string
+}
+
+// Run implements [Action].
+func (s Settle) Run(ctx context.Context, h Host) error {
+	return s.Service.locked(ctx, h, s.keepStorage, s.export)
+}
+
+func (s Settle) keepStorage(ctx context.Context, h Host) error {
+	entries, err := linesOf(s.Service.Storage.fstabFile())
+	if entries == nil {
+		return err
+	}
+	parts := []part{s.leaveMirror}
+	for _, unit := range s.Units {
+		parts = append(parts, s.requireMounts(unit))
+	}
+	for _, entry := range entries {
+		parts = append(parts, mountForGood(entry))
+	}
+	return h.inOrder(ctx, parts...)
+}
+
+// leaveMirror turns half of a mirror into an ordinary disk.
+func (s Settle) leaveMirror(ctx context.Context, h Host) error {
+	disk := s.Service.Storage
+	if disk.Kind != Mirrored {
+		return nil
+	}
+	if mounted, err := h.isMounted(ctx, disk.Mount); mounted || err != nil {
+		return err
+	}
+	return h.inOrder(ctx,
+		program("wipefs", "--quiet", "--all", "--types", "drbd", disk.Source),
+		program("mount", "-t", "ext4", "-o", disk.Options, disk.Source, disk.Mount))
+}
+
+// requireMounts keeps a unit from starting on the outdated originals beneath the mount points.
+func (s Settle) requireMounts(unit string) part {
+	return func(ctx context.Context, h Host) error {
+		id, err := h.output(ctx, "systemctl", "show", "--value", "--property=Id", unit)
+		if err != nil {
+			return err
+		}
+		dropIn := h.systemPath("etc/systemd/system", id+".d", "storage.conf")
+		return writeDurably(dropIn, "[Unit]\nRequiresMountsFor="+strings.Join(s.Dirs, " ")+"\n")
+	}
+}
+
+// mountForGood adds a line to /etc/fstab, and mounts it.
+func mountForGood(entry string) part {
+	return func(ctx context.Context, h Host) error {
+		fields := strings.Fields(entry)
+		if len(fields) < 2 {
+			return fmt.Errorf("%q is not a line for /etc/fstab", entry)
+		}
+		if err := addLine(h.systemPath("etc/fstab"), entry); err != nil {
+			return err
+		}
+		dir := fields[1]
+		if mounted, err := h.isMounted(ctx, dir); mounted || err != nil {
+			return err
+		}
+		h.lock = nil // mount may start a daemon, which would keep it
+		return h.run(ctx, "mount", "--target", dir)
+	}
+}
+
+// export leaves out the directories that the owner has in /etc/exports.
+func (s Settle) export(_ context.Context, h Host) error {
+	if len(s.Exports) == 0 {
+		return nil
+	}
+	own, err := linesOf(h.systemPath("etc/exports"))
+	if err != nil {
+		return err
+	}
+	text := ""
+	for _, e := range s.Exports {
+		if !slices.ContainsFunc(own, e.isExportedBy) {
+			text += e.line()
+		}
+	}
+	return writeDurably(h.systemPath("etc/exports.d", s.Service.Name+".exports"), text)
+}
+
+func (e Export) isExportedBy(line string) bool {
+	return strings.HasPrefix(line, e.Dir+" ") || strings.HasPrefix(line, e.Dir+"\t")
+}
+
+func (e Export) line() string {
+	line := e.Dir
+	for _, client := range e.Clients {
+		line += fmt.Sprintf(" %s(%s,fsid=%s)", client, e.Options, e.FSID)
+	}
+	return line + "\n"
+}
+
+// linesOf returns none for a file that does not exist.
+func linesOf(path string) (lines []string, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for line := range strings.Lines(string(text)) {
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+	}
+	return lines, err
+}
+
+// addLine appends a line unless the file has it. The file's last line may lack its end.
+func addLine(path, line string) error {
+	lines, err := linesOf(path)
+	if err != nil || slices.Contains(lines, line) {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString("\n" + line + "\n")
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,173 @@
+package datastep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/google/renameio/v2"
+	"golang.org/x/sys/unix"
+)
+
+// This file has what all steps do with a storage: check it, mount it, and mark it.
+
+// Kind is a kind of storage.
+type Kind string
+
+// The kinds of storage.
+const (
+	Mirrored Kind = "mirrored" // a disk in each machine, and DRBD
+	Shared   Kind = "shared"   // one disk that both machines see
+	NFS      Kind = "nfs"
+)
+
+// Storage is a site's storage as this machine has it.
+type Storage struct {
+	Kind     Kind
+	Source   string // this machine's disk, or SERVER:/EXPORT
+	Mount    string // the mount point
+	Options  string // for mount
+	MarkFile string
+	UUID     string // of the file system that [Format] makes on a disk
+	DRBD     DRBD   // only if it is Mirrored
+	// BesideSBD says that the cluster has an sbd disk, which looks blank.
+	BesideSBD bool
+}
+
+// DRBD names a mirror.
+type DRBD struct {
+	Resource string
+	Minor    int
+}
+
+func (d DRBD) device() string { return "/dev/drbd" + strconv.Itoa(d.Minor) }
+
+// adm is a command of drbdadm for this mirror.
+func (d DRBD) adm(args ...string) part {
+	return program(append(append([]string{"drbdadm"}, args...), d.Resource)...)
+}
+
+// Mark is what a step has done with this machine's side of a storage. Plans read it, also those of earlier releases.
+type Mark string
+
+// The marks.
+const (
+	Formatted  Mark = "new"      // at most, it has a copy of files that are still in use elsewhere
+	HasData    Mark = "data"     // the site's data was created here
+	SecondHalf Mark = "mirror"   // it gets its data from the other side
+	Returned   Mark = "returned" // the data has been given back to this machine
+)
+
+// Text is the content of the mark's file, for a [Storage.Source].
+func (m Mark) Text(source string) string { return string(m) + " " + source + "\n" }
+
+func (s Storage) mark(m Mark) part {
+	return func(context.Context, Host) error { return writeDurably(s.MarkFile, m.Text(s.Source)) }
+}
+
+// writeDurably replaces a file in one step, which a power cut does not undo.
+func writeDurably(path, text string) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	if err := renameio.WriteFile(path, []byte(text), 0o644, renameio.WithTempDir(dir)); err != nil {
+		return err
+	}
+	return syncFileSystem(dir)
+}
+
+func syncFileSystem(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		return &os.PathError{Op: "sync", Path: dir, Err: err}
+	}
+	return nil
+}
+
+// checkBlank refuses to format a disk that is not known to be blank, or that is not the one which DRBD would use.
+func (s Storage) checkBlank(ctx context.Context, h Host) error {
+	if s.Kind == Mirrored { // an existing resource file is not overwritten, and may name another disk
+		if named, err := h.output(ctx, "drbdadm", "sh-ll-dev", s.DRBD.Resource); err != nil || named != s.Source {
+			const remedy = "/etc/drbd.d/systole-%s.res does not name %s for this machine; correct it there"
+			return errors.Join(err, fmt.Errorf(remedy, s.DRBD.Resource, s.Source))
+		}
+	}
+	const nothingFound = 2
+	found, err := h.output(ctx, "blkid", "--probe", "--no-part-details", s.Source)
+	if err == nil {
+		return fmt.Errorf("%s is not blank\n%s", s.Source, found)
+	}
+	if f, ok := errors.AsType[*Failure](err); !ok || f.Status != nothingFound {
+		return fmt.Errorf("%s is not blank\n%w", s.Source, err)
+	}
+	if !s.BesideSBD || !h.Programs.Has("sbd") {
+		return nil
+	}
+	isSBD, err := h.succeeds(ctx, "sbd", "-d", s.Source, "dump")
+	if isSBD {
+		return fmt.Errorf("%s is the sbd disk; the data needs a disk of its own", s.Source)
+	}
+	return err
+}
+
+// createMetadata is not interrupted, because half of it would leave a disk that is neither blank nor usable.
+func (s Storage) createMetadata(ctx context.Context, h Host) error {
+	return h.regardless(ctx, s.DRBD.adm("create-md", "--force"))
+}
+
+func (h Host) isMounted(ctx context.Context, dir string) (bool, error) {
+	return h.succeeds(ctx, "mountpoint", "-q", dir)
+}
+
+// mount mounts the export, or the disk itself and not the mirror on it.
+func (s Storage) mount(ctx context.Context, h Host) error {
+	if s.Kind == NFS {
+		h.lock = nil // mount may start a daemon, which would keep it
+		return h.run(ctx, "mount", "-t", "nfs", "-o", s.Options, s.Source, s.Mount)
+	}
+	return h.run(ctx, "mount", "-t", "ext4", "-o", s.Options+",async", s.Source, s.Mount)
+}
+
+func (s Storage) unmount(ctx context.Context, h Host) error {
+	if mounted, err := h.isMounted(ctx, s.Mount); !mounted {
+		return err
+	}
+	return h.run(ctx, "umount", s.Mount)
+}
+
+// whileMounted runs parts on a storage that the cluster does not use. An earlier run may have left it mounted.
+func (s Storage) whileMounted(parts ...part) part {
+	return func(ctx context.Context, h Host) error {
+		if err := os.MkdirAll(s.Mount, 0o755); err != nil {
+			return err
+		}
+		if err := s.unmount(ctx, h); err != nil {
+			return err
+		}
+		err := h.inOrder(ctx, append([]part{s.mount}, parts...)...)
+		return errors.Join(err, h.regardless(ctx, s.unmount))
+	}
+}
+
+// JoinMirror makes a blank disk the half of a mirror that gets its data from the other.
+type JoinMirror struct{ Storage Storage }
+
+// Run implements [Action].
+func (j JoinMirror) Run(ctx context.Context, h Host) error {
+	s := j.Storage
+	return h.inOrder(ctx, s.checkBlank, s.mark(SecondHalf), s.createMetadata)
+}
+
+// Seal records that the storage has the data that counts. From then on, [Fill] refuses it.
+type Seal struct{ Storage Storage }
+
+// Run implements [Action].
+func (s Seal) Run(ctx context.Context, h Host) error { return s.Storage.mark(HasData)(ctx, h) }

@@ -1,0 +1,140 @@
+package datastep
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// This file is a part of [CreateSite]. It installs WordPress through a database server that has only a private socket.
+
+// Upstream is a WordPress that has been unpacked and configured, but has no tables yet.
+type Upstream struct {
+	Staged  string // has the files in www, and the database's account in account.json
+	Webroot string // where WordPress is, relative to www
+	Host    string
+	Title   string
+	// Admin is the first account, whose password is the secret admin_password of the resource wordpress.
+	Admin      string
+	AdminEmail string
+}
+
+const accountFile = "account.json"
+
+func (u Upstream) databasePassword() (string, error) {
+	text, err := os.ReadFile(filepath.Join(u.Staged, accountFile))
+	if err != nil {
+		return "", err
+	}
+	var account struct{ Password string }
+	if json.Unmarshal(text, &account) != nil || account.Password == "" {
+		return "", fmt.Errorf("%s has no password", filepath.Join(u.Staged, accountFile))
+	}
+	return account.Password, nil
+}
+
+func (c CreateSite) newFiles() string { return c.Layout.path(ownDir + newSuffix) }
+
+func (c CreateSite) installWordPress(ctx context.Context, h Host) error {
+	copyFiles := program("cp", "-a", filepath.Join(c.Upstream.Staged, ownDir), c.newFiles())
+	if err := h.inOrder(ctx, removeTree(c.newFiles()), copyFiles); err != nil {
+		return err
+	}
+	group, err := h.output(ctx, "id", "-g", c.Layout.WebUser)
+	if err != nil {
+		return err
+	}
+	private, err := os.MkdirTemp(h.systemPath("run"), "systole-site.")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(private)
+	socket := filepath.Join(private, "socket")
+	install := c.runInstaller(account{c.Layout.WebUser, group}, socket)
+	return h.inOrder(ctx,
+		program("chmod", "750", private),
+		program("chown", databaseUser+":"+group, private),
+		c.whileServing(socket, install))
+}
+
+// socketPoll is how often a starting server's socket is looked for.
+const socketPoll = 100 * time.Millisecond
+
+// whileServing starts the database server for a part, and returns when the server has shut down.
+func (c CreateSite) whileServing(socket string, p part) part {
+	pidFile := filepath.Join(filepath.Dir(socket), "pid")
+	server := Command{Args: c.server("--skip-networking", "--socket="+socket, "--pid-file="+pidFile), Tethered: true}
+	return func(ctx context.Context, h Host) error {
+		serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+		exited := make(chan struct{})
+		var failure error
+		go func() {
+			defer close(exited)
+			_, failure = h.Programs.Run(serving, server)
+		}()
+		defer func() {
+			stop()
+			<-exited
+		}()
+		for {
+			if info, err := os.Stat(socket); err == nil && info.Mode().Type() == os.ModeSocket {
+				return p(ctx, h)
+			}
+			select {
+			case <-exited:
+				return errors.Join(errors.New("the database server has not started"), failure)
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(socketPoll):
+			}
+		}
+	}
+}
+
+// installer gets its values from the environment, so none of them is read as code.
+const installer = `<?php
+$_SERVER['HTTP_HOST'] = $_SERVER['SERVER_NAME'] = getenv('SITE_HOST');
+$_SERVER['REQUEST_URI'] = '/';
+define('WP_INSTALLING', true);
+require './wp-load.php';
+require ABSPATH . 'wp-admin/includes/upgrade.php';
+add_filter('pre_wp_mail', '__return_true');
+add_filter('pre_http_request', function () { return new WP_Error('offline'); });
+wp_install(getenv('SITE_TITLE'), getenv('SITE_ADMIN'), getenv('SITE_EMAIL'), true, '',
+	wp_slash(getenv('SITE_PASSWORD')));
+echo is_blog_installed() ? "\ninstalled" : '';
+`
+
+// lastLines is how much an error shows of WordPress's output, which may be a whole page.
+const lastLines = 20
+
+func (c CreateSite) runInstaller(web account, socket string) part {
+	return func(ctx context.Context, h Host) error {
+		u := c.Upstream
+		password, err := h.Cluster.Secret(ctx, "wordpress", "admin_password")
+		if err != nil {
+			return err
+		}
+		said, err := h.Programs.Run(ctx, Command{
+			Args:  web.runs("php", "-d", "mysqli.default_socket="+socket),
+			Dir:   filepath.Join(c.newFiles(), u.Webroot),
+			Stdin: installer,
+			Env: []string{
+				"SITE_HOST=" + u.Host, "SITE_TITLE=" + u.Title,
+				"SITE_ADMIN=" + u.Admin, "SITE_EMAIL=" + u.AdminEmail, "SITE_PASSWORD=" + password,
+			},
+			Untrusted: true, SecretOutput: true,
+		})
+		lines := strings.Split(strings.TrimSpace(said), "\n")
+		if err == nil && lines[len(lines)-1] == "installed" {
+			return nil
+		}
+		tail := strings.Join(lines[max(0, len(lines)-lastLines):], "\n")
+		return masked(errors.Join(fmt.Errorf("WordPress could not be installed: %s", tail), err), password)
+	}
+}

@@ -1,2 +1,0 @@
-{{template "mark" .}}
-mark data
