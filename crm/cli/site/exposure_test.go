@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 )
 
 // treeOf makes a directory with files that all may read, each given as NAME or NAME=TEXT.
@@ -38,7 +38,7 @@ func TestWhatWouldBePublished(t *testing.T) {
 		{".", "index.php,data/.htaccess=<Files *>\nRequire all denied\n</Files>", "location ^~ /data/ "},
 		{".", "index.php,closed/.htaccess=Deny from all,lib/.htaccess=<Files *.php>\nDeny from all\n</Files>", "<nil>"},
 	} {
-		s := Site{Dir: t.TempDir(), Lamp: template.Lamp{Nginx: true}, Served: template.Served{Root: c.root, Rules: "location ^~ /closed/ { return 403; }"}}
+		s := Site{Dir: t.TempDir(), Setup: lamp.Setup{Nginx: true}, Served: lamp.Served{Root: c.root, Rules: "location ^~ /closed/ { return 403; }"}}
 		if err := s.checkExposure(treeOf(t, strings.Split(c.files, ",")...)); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
@@ -51,7 +51,7 @@ func TestPasswordsAreHidden(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := treeOf(t, accountFile+`={"password": "canary"}`, "outside", "www/wp-config.php~", "www/config/db.yml=pass: canary", "www/index.php")
-	s := Site{Dir: dir, Lamp: template.Lamp{OwnApp: true, WebUser: me.Username}}
+	s := Site{Dir: dir, Setup: lamp.Setup{OwnApp: true, WebUser: me.Username}}
 	if err := errors.Join(os.Symlink("../outside", dir+"/www/.env"), s.HidePasswords(t.Context())); err != nil {
 		t.Fatal(err)
 	}

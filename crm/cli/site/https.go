@@ -17,7 +17,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/agents/nofollow"
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/exit"
 )
 
@@ -47,7 +47,7 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 	}
 	args := []string{
 		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(s.Names, ","),
-		s.renewalOption(options), "--renew-with-new-domains", "--webroot", "--webroot-path", template.ChallengeDir, "--deploy-hook", "crm resource reload web",
+		s.renewalOption(options), "--renew-with-new-domains", "--webroot", "--webroot-path", lamp.ChallengeDir, "--deploy-hook", "crm resource reload web",
 	}
 	s.Say("Asking for a certificate for " + strings.Join(s.Names, ", ") + ".")
 	if err := run(exec.CommandContext(ctx, "certbot", append(args, options...)...)); err != nil {

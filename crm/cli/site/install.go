@@ -74,7 +74,7 @@ func newAccount() Account {
 }
 
 // wordpressIn is where the template puts WordPress, in a directory that is laid out like the site's.
-func (s Site) wordpressIn(dir string) string { return filepath.Join(dir, ownDir, s.Webroot()) }
+func (s Site) wordpressIn(dir string) string { return filepath.Join(dir, ownDir, s.Webroot) }
 
 // Create writes the files of a new site. The template moves them to the storage, and creates the database.
 func (s Site) Create(ctx context.Context, core Core, url string) error {

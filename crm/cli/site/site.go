@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/exit"
 )
 
@@ -45,8 +45,8 @@ const (
 // Site is the site on this machine. Fill it in, and hold [Site.Lock] while calling the method of a command, such as [Site.Import] or
 // [Site.Backup]: the methods do not lock by themselves. [Site.Create] needs no lock, because the site does not exist yet.
 type Site struct {
-	template.Lamp
-	Served      template.Served
+	lamp.Setup
+	Served      lamp.Served
 	Dir, Socket string
 	// Force accepts content that may not fit the web server's configuration.
 	Force bool

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 )
 
 // world is an own site with a real MariaDB. It stands in for the cluster.
@@ -46,7 +46,7 @@ func newWorldWith(t *testing.T, program string) *world {
 	t.Setenv("TMPDIR", t.TempDir())
 	w := &world{T: t}
 	w.Site = Site{
-		Lamp: template.Lamp{OwnApp: true, WebUser: "www-data", Database: program, Address: "192.0.2.1", Names: []string{"blog.example"}},
+		Setup: lamp.Setup{OwnApp: true, WebUser: "www-data", Database: program, Address: "192.0.2.1", Names: []string{"blog.example"}},
 		Dir:  t.TempDir(), Socket: filepath.Join(t.TempDir(), "s"), Root: Account{User: "root"}, Cluster: w, Say: func(text string) { t.Log(text) },
 	}
 	options := []string{"--no-defaults", "--user=root", "--datadir=" + w.path(databaseDir), "--innodb-log-file-size=8M"}

@@ -17,7 +17,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/site"
 	"systole/crm/cli/source"
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/cli/template/local"
 	"systole/crm/effective"
 	"systole/crm/exit"
@@ -229,7 +229,7 @@ func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files .
 // onSite runs a command that needs the site to itself.
 func onSite(run func(context.Context, *shell.Call, site.Site) error) func(context.Context, *shell.Call) error {
 	return func(ctx context.Context, c *shell.Call) error {
-		if _, err := os.Stat(template.SubstituteSign); err == nil {
+		if _, err := os.Stat(lamp.SubstituteSign); err == nil {
 			return exit.Errorf(exit.Unavailable, "this machine only helps to serve the site; run the command on the active machine (crm resource locate site)")
 		}
 		s, err := Open(ctx, c)

@@ -10,7 +10,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/site"
 	"systole/crm/cli/source"
-	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/cli/template/local"
 	"systole/crm/effective"
 	"systole/crm/exit"
@@ -34,21 +34,17 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 		return site.Site{}, err
 	}
 	doc, err1 := c.Source.Read(ctx)
-	answers, err2 := local.Read(template.LampAnswers)
+	setup, found, err2 := lamp.ReadSetup(local.Read)
 	if err := errors.Join(err1, err2); err != nil {
 		return site.Site{}, err
 	}
 	view := effective.Read(doc.Root(), c.Now())
 	app, hasApp := App(view)
 	db, hasDB := view.Resource("db")
-	if answers == "" || !hasApp || !hasDB {
+	if !found || !hasApp || !hasDB {
 		return site.Site{}, exit.Errorf(exit.NoSuch, "this machine has no web site; set one up with crm template lamp-pair --apply")
 	}
-	lamp, err := template.ReadLamp(answers)
-	if err != nil {
-		return site.Site{}, err
-	}
-	served, err := lamp.ReadServed(local.Read)
+	served, err := setup.ReadServed(local.Read)
 	param := func(r effective.Resource, name string) string {
 		value := view.Params(r, nil)[name]
 		if value != secret.Reference {
@@ -59,13 +55,13 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 		return string(stored.Value)
 	}
 	s := site.Site{
-		Lamp: lamp, Served: served, Force: c.Force(), Dir: site.Dir, Socket: site.Socket,
+		Setup: setup, Served: served, Force: c.Force(), Dir: site.Dir, Socket: site.Socket,
 		Root: site.Account{User: "root", Password: param(db, "test_passwd")},
 		WordPress: site.Account{
 			Database: cmp.Or(param(app, "db_name"), "wordpress"), User: cmp.Or(param(app, "db_user"), "wordpress"), Password: param(app, "db_password"),
 		},
 		TablePrefix: cmp.Or(param(app, "table_prefix"), "wp_"),
-		Cluster:     siteResources{c, app.ID, lamp},
+		Cluster:     siteResources{c, app.ID, setup},
 		Visit:       website.Visit,
 		Say:         func(text string) { c.IO.Println(text) },
 	}
@@ -76,7 +72,7 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 type siteResources struct {
 	call *shell.Call
 	app  string
-	lamp template.Lamp
+	lamp lamp.Setup
 }
 
 func (r siteResources) StopWeb(ctx context.Context) error {
@@ -84,7 +80,7 @@ func (r siteResources) StopWeb(ctx context.Context) error {
 }
 func (r siteResources) StartWeb(ctx context.Context) error {
 	var unshared error
-	if r.lamp.IsFarm() {
+	if r.lamp.IsFarm {
 		unshared = local.CarryOut(ctx, r.call.Source, r.lamp.Share())
 	}
 	return errors.Join(unshared, r.run(ctx, "resource start "+r.servers()))
@@ -101,7 +97,7 @@ func (r siteResources) servers() string {
 	if r.lamp.Nginx {
 		list = "php web"
 	}
-	if r.lamp.IsFarm() {
+	if r.lamp.IsFarm {
 		list = "farm " + list
 	}
 	return list

@@ -13,7 +13,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/site"
 	"systole/crm/cli/source"
-	"systole/crm/cli/template"
+	"systole/crm/control/catalog"
 	"systole/crm/exit"
 	"systole/crm/view/display"
 	"systole/crm/view/sitebackup"
@@ -88,7 +88,7 @@ func beginSchedule(ctx context.Context, c *shell.Call) (err error) {
 	}
 	schedule.Directory = filepath.Clean(c.Args[0])
 	return onSite(func(ctx context.Context, c *shell.Call, s site.Site) (err error) {
-		if err := needOnBoth(ctx, c, "timer for backups", "crm template lamp-pair --update", template.BackupTimer); err != nil {
+		if err := needOnBoth(ctx, c, "timer for backups", catalog.Lamp.Command("--update"), catalog.LampUnitDir+catalog.BackupTimer); err != nil {
 			return err
 		}
 		schedule.Saved, err = attemptBackup(ctx, c, s, schedule)

@@ -3,148 +3,254 @@ package template
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"systole/crm/cli/template/form"
 	"systole/crm/control/risk"
 	"systole/crm/service/fencesetup"
 	"systole/resources"
 )
 
-// This file has the variables that say what happens after a crash. A template configures BMCs and watchdogs by itself, and leaves
-// the other devices to crm cluster fencing setup.
+// Fencing says what happens after a crash. A template configures BMCs and watchdogs by itself, and leaves the other
+// devices to crm cluster fencing setup.
+type Fencing struct {
+	AfterCrash AfterCrash    // empty for a site without data
+	Deadline   time.Duration // only with [TakeOver]
 
-const afterCrash = "after-crash"
+	Way     Way
+	Options string // for crm cluster fencing setup; may be empty
 
-var (
-	afterCrashVariable = Variable{
-		Name: afterCrash, Meaning: "what should happen when the active machine crashes", Default: "wait", kind: oneOf("wait", "fence", "takeover"),
-		found: "detected: the cluster's fence devices, witness or options", find: findAfterCrash,
-		Prices: []string{
-			"wait      the site stays down until you confirm that the machine is off; the data is safe if it really is",
-			"fence     the other machine resets it and takes over; needs a BMC, a hypervisor, a shared disk or a witness",
-			"takeover  the other machine takes over after takeover-deadline; a split network or a frozen machine can lose data",
-		},
-	}
-	deadlineVariable = Variable{
-		Name: "takeover-deadline", Meaning: "how long a machine may be silent before the other takes over", Default: "30s",
-		kind: kind{"a time", parseDeadline}, find: findDeadline, when: "after_crash=takeover",
-	}
+	// Only with [ByIPMI].
+	BMC        form.Both[netip.Addr]
+	BMCUser    string
+	BMCOptions string
+
+	Watchdog string // the device; only with [ByWatchdog]
+
+	bmcGiven bool // BMC is set only after Way, which it helps to find
+}
+
+// AfterCrash is what happens to a site with data when the active machine crashes.
+type AfterCrash string
+
+// The choices.
+const (
+	Wait     AfterCrash = "wait"
+	Fence    AfterCrash = "fence"
+	TakeOver AfterCrash = "takeover"
 )
+
+// Way is one of these constants, or another name that crm cluster fencing setup knows.
+type Way string
+
+// The ways to fence.
+const (
+	ByIPMI     Way = "ipmi"
+	BySBD      Way = "sbd"
+	ByWatchdog Way = "watchdog"
+	Configured Way = "configured" // with the devices that the cluster has
+	Unfenced   Way = "none"
+)
+
+// Fences says that there is a way.
+func (f Fencing) Fences() bool { return f.Way != Unfenced }
+
+// BySetup says that crm cluster fencing setup makes the device.
+func (f Fencing) BySetup() bool {
+	return !slices.Contains([]Way{"", ByIPMI, ByWatchdog, Configured, Unfenced}, f.Way)
+}
+
+// DeadlineText is the deadline as crm reads it.
+func (f Fencing) DeadlineText() string { return deadline.Format(f.Deadline) }
+
+const (
+	afterCrashVariable = "after-crash"
+	deadlineVariable   = "takeover-deadline"
+	wayVariable        = "fencing"
+	optionsVariable    = "fence-options"
+	bmcVariable        = "bmc"
+)
+
+// CrashVariables are those of a site with data. They come before [Pair.FencingVariables].
+func (f *Fencing) CrashVariables(c Cluster) []form.Variable {
+	return []form.Variable{{
+		Name: afterCrashVariable, Value: form.Bind(&f.AfterCrash, form.OneOf(Wait, Fence, TakeOver)),
+		Meaning: "what should happen when the active machine crashes",
+		Prices: []string{
+			"wait      the site stays down until you confirm that the machine is off; " +
+				"the data is safe if it really is",
+			"fence     the other machine resets it and takes over; " +
+				"needs a BMC, a hypervisor, a shared disk or a witness",
+			"takeover  the other machine takes over after takeover-deadline; " +
+				"a split network or a frozen machine can lose data",
+		},
+		Default: string(Wait),
+		Find:    func() string { return string(c.findAfterCrash()) },
+		Found:   "detected: the cluster's fence devices, witness or options",
+	}, {
+		Name: deadlineVariable, Value: form.Bind(&f.Deadline, deadline),
+		Meaning: "how long a machine may be silent before the other takes over",
+		Default: "30s", Find: c.findDeadline,
+		When: form.Condition{Text: "after-crash=takeover", Holds: func() bool { return f.AfterCrash == TakeOver }},
+	}}
+}
+
+func (f *Fencing) variables(c Cluster, stake func() Stake) []form.Variable {
+	asked := form.Offered
+	if stake().Stores() {
+		asked = form.Required // whoever has chosen to fence has no use for the default
+	}
+	with := func(way Way) form.Condition {
+		return form.Condition{Text: "fencing=" + string(way), Holds: func() bool { return f.Way == way }}
+	}
+	return []form.Variable{{
+		Name: wayVariable, Value: form.Bind(&f.Way, wayKind()),
+		Meaning: "how to fence an unresponsive machine: with a new fence device, with a witness and watchdogs, " +
+			"with the cluster's existing fence devices, or not at all",
+		Default: string(Unfenced), Asked: asked, Follows: afterCrashVariable,
+		Find: func() string { return string(f.findWay(c, stake())) },
+	}, {
+		Name: optionsVariable, Value: form.Bind(&f.Options, fenceOptions),
+		Meaning: "the settings for crm cluster fencing setup, which asks for those that are missing",
+		Default: "none", Asked: form.Never, Follows: wayVariable,
+		When: form.Condition{Text: "a new fence device other than ipmi", Holds: func() bool { return f.BySetup() }},
+	}, {
+		Name: bmcVariable, Value: form.Bind(&f.BMC, form.Two("addresses", form.Exclusive(form.Address))),
+		Meaning: "the BMCs of the two machines",
+		Default: "10.77.9.11,10.77.9.12", Asked: form.Required, When: with(ByIPMI),
+	}, {
+		Name: "bmc-user", Value: form.Bind(&f.BMCUser, form.User),
+		Meaning: "the BMC user that is allowed to control the power",
+		Default: "cluster", When: with(ByIPMI),
+	}, {
+		Name: "bmc-options", Value: form.Bind(&f.BMCOptions, bmcOptions),
+		Meaning: "additional parameters for fence_ipmilan",
+		Default: "lanplus=1", Asked: form.Never, When: with(ByIPMI),
+	}, {
+		Name: "watchdog", Value: form.Bind(&f.Watchdog, form.File),
+		Meaning: "the watchdog device; if a machine does not have this device, the softdog kernel module is loaded",
+		Default: "/dev/watchdog", Asked: form.Never, When: with(ByWatchdog),
+	}}
+}
 
 // shortestDeadline leaves an isolated machine a few seconds for its stops, after the default ride-out.
 const shortestDeadline = 10 * time.Second
 
-func parseDeadline(s string) (value, error) {
-	d, err := resources.ParseTime(s)
-	if err != nil || d < shortestDeadline {
-		return value{}, fmt.Errorf("%q is not a time of at least %v, such as 30s", s, shortestDeadline)
+var deadline = form.Kind[time.Duration]{
+	What: "a time",
+	Parse: func(s string) (time.Duration, error) {
+		d, err := resources.ParseTime(s)
+		if err != nil || d < shortestDeadline {
+			return 0, fmt.Errorf("%q is not a time of at least %v, such as 30s", s, shortestDeadline)
+		}
+		return d, nil
+	},
+	Format: func(d time.Duration) string { return fmt.Sprintf("%ds", d/time.Second) },
+}
+
+func wayKind() form.Kind[Way] {
+	var ways []Way
+	for _, name := range fencesetup.Names() {
+		ways = append(ways, Way(name))
 	}
-	return value{text: fmt.Sprintf("%ds", d/time.Second)}, nil
-}
-
-// fencingKind has the part by, which is "setup" for the devices of crm cluster fencing setup.
-func fencingKind() kind {
-	own := []string{"watchdog", "configured", "none"}
-	words := oneOf(append(fencesetup.Names(), own...)...)
-	return kind{words.what, func(s string) (value, error) {
-		v, err := words.parse(s)
+	names := form.OneOf(append(ways, ByWatchdog, Configured, Unfenced)...)
+	return form.Text(names.What, func(s string) (Way, error) {
 		if s == "witness" {
-			v.text = "watchdog"
+			return ByWatchdog, nil
 		}
-		v.parts = map[string]string{"by": "setup"}
-		if v.text == "ipmi" || slices.Contains(own, v.text) {
-			v.parts["by"] = "template"
-		}
-		return v, err
-	}}
+		return names.Parse(s)
+	})
 }
 
-var fenceSettings = matching("a list of NAME=VALUE, or none", `^(none|\w[\w.-]*=[\w.@:/,+-]+( \w[\w.-]*=[\w.@:/,+-]+)*)$`, `"ip=pve1 username=fence@pve"`)
+var (
+	bmcOptions = form.Matching[string]("a list of NAME=VALUE",
+		`^[a-z_]+=[A-Za-z0-9._-]+( [a-z_]+=[A-Za-z0-9._-]+)*$`, `"lanplus=1 cipher=17"`)
+	fenceSettings = form.Matching[string]("a list of NAME=VALUE, or none",
+		`^\w[\w.-]*=[\w.@:/,+-]+( \w[\w.-]*=[\w.@:/,+-]+)*$`, `"ip=pve1 username=fence@pve"`)
+	fenceOptions = form.ZeroAs("none", form.Text(fenceSettings.What, parseFenceOptions))
+)
 
-// fenceOptions are printed and saved, so they must not include a password.
-var fenceOptions = kind{fenceSettings.what, func(s string) (value, error) {
+// parseFenceOptions refuses a password, because the options are printed and saved.
+func parseFenceOptions(s string) (string, error) {
 	for setting := range strings.FieldsSeq(s) {
 		if name, text, _ := strings.Cut(setting, "="); fencesetup.IsSecret(name, text) {
-			return value{}, errors.New("a password cannot be given here; type it at the prompt, or use --password-file")
+			return "", errors.New("a password cannot be given here; type it at the prompt, or use --password-file")
 		}
 	}
-	return fenceSettings.parse(s)
-}}
+	return fenceSettings.Parse(s)
+}
 
 // findAfterCrash also keeps the choice of an earlier site, because it holds for the whole cluster.
-func findAfterCrash(c Cluster, _ values) string {
+func (c Cluster) findAfterCrash() AfterCrash {
 	_, waived := c.Options.Lookup(risk.Waiver)
 	switch {
 	case c.Devices || c.Voters >= 3:
-		return "fence"
-	case c.takesOverEverything():
-		return "takeover"
+		return Fence
+	case c.TakesOverEverything():
+		return TakeOver
 	case waived && c.Runs:
-		return "wait"
+		return Wait
 	}
 	return ""
 }
 
-func (c Cluster) takesOverEverything() bool {
-	return c.Options.Text("two-node-takeover") == "everything"
-}
-
-func findDeadline(c Cluster, _ values) string {
+func (c Cluster) findDeadline() string {
 	deadline, _ := c.Options.Lookup("takeover-deadline")
 	return deadline
 }
 
-func findFencing(c Cluster, v values) string {
-	switch addressesOnly := v["runs"] == "both" || v["servers"] != ""; {
-	case v["after_crash"] == "wait", v["after_crash"] == "takeover":
-		return "none"
-	case v["bmc"] != "":
-		return "ipmi"
+func (f *Fencing) findWay(c Cluster, stake Stake) Way {
+	switch {
+	case f.AfterCrash == Wait, f.AfterCrash == TakeOver:
+		return Unfenced
+	case f.bmcGiven:
+		return ByIPMI
 	case c.Devices:
-		return "configured"
+		return Configured
 	case c.Voters < 3:
 		return ""
-	case addressesOnly:
-		return "none" // an address falls silent with its lease, long before a watchdog would act
+	case stake.Stateless():
+		return Unfenced // an address falls silent with its lease, long before a watchdog would act
 	}
-	return "watchdog"
+	return ByWatchdog
 }
 
 // implyAfterCrash adds the answer that follows from the others.
-func (t *Template) implyAfterCrash(answers map[string]string) {
-	switch _, given := answers[afterCrash]; {
-	case given || !t.stores():
-	case answers["takeover-deadline"] != "":
-		answers[afterCrash] = "takeover"
-	case answers["fencing"] == "none":
-		answers[afterCrash] = "wait"
-	case answers["fencing"] != "", answers["bmc"] != "":
-		answers[afterCrash] = "fence"
+func implyAfterCrash(answers form.Answers) {
+	switch _, given := answers[afterCrashVariable]; {
+	case given:
+	case answers[deadlineVariable] != "":
+		answers[afterCrashVariable] = string(TakeOver)
+	case answers[wayVariable] == string(Unfenced):
+		answers[afterCrashVariable] = string(Wait)
+	case answers[wayVariable] != "", answers[bmcVariable] != "":
+		answers[afterCrashVariable] = string(Fence)
 	}
 }
 
-func (v values) checkAfterCrash() error {
-	switch choice, fences := v["after_crash"], v["fencing"] != "none"; {
-	case choice == "fence" && !fences:
-		return errors.New("after-crash=fence needs a way to fence; set fencing= to one of " + strings.Join(fencesetup.Names(), ", "))
-	case choice != "" && choice != "fence" && fences:
-		return fmt.Errorf("after-crash=%s contradicts fencing=%s; leave one of them out", choice, v["fencing"])
+func (f Fencing) check() error {
+	switch {
+	case f.AfterCrash == Fence && !f.Fences():
+		ways := strings.Join(fencesetup.Names(), ", ")
+		return errors.New("after-crash=fence needs a way to fence; set fencing= to one of " + ways)
+	case f.AfterCrash != "" && f.AfterCrash != Fence && f.Fences():
+		return fmt.Errorf("after-crash=%s contradicts fencing=%s; leave one of them out", f.AfterCrash, f.Way)
 	}
 	return nil
 }
 
 // FencingSetup returns the arguments of crm cluster fencing setup, if that must run before the site is loaded.
 func (s Site) FencingSetup(c Cluster) []string {
-	if s.values["fencing_by"] != "setup" || s.template.Loaded(c) {
+	f := s.Fencing
+	if !f.BySetup() || s.Template.Loaded(c) {
 		return nil
 	}
-	if saved := s.template.latest(c); c.Devices && saved["fencing"] == s.values["fencing"] && saved["fence-options"] == s.values["fence_options"] {
-		return nil // a machine saves its answers only after the setup
+	saved := s.Template.Latest(c) // a machine saves its answers only after the setup
+	if c.Devices && saved[wayVariable] == string(f.Way) && saved[optionsVariable] == fenceOptions.Format(f.Options) {
+		return nil
 	}
-	if s.values["fence_options"] == "none" {
-		return []string{s.values["fencing"]}
-	}
-	return strings.Fields(s.values["fencing"] + " " + s.values["fence_options"])
+	return append([]string{string(f.Way)}, strings.Fields(f.Options)...)
 }

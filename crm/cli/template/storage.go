@@ -3,35 +3,191 @@ package template
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
+	"systole/crm/cli/template/datastep"
+	"systole/crm/cli/template/form"
 	"systole/crm/service/inspect"
 )
 
-// This file has the storage of all sites with data: a mirror, a shared disk or an NFS export. Only a blank disk may be formatted, and
-// only one machine may ever create a site's data.
+// Storage is where a site has its data: on a mirror, a shared disk or an NFS export. A template lists those of the
+// variables in this file that it offers, and describes its use of the storage as a [Volume].
+type Storage struct {
+	Source
+
+	// Only for a mirror.
+	Mirror    form.Both[netip.Addr]
+	Hostnames form.Both[string]
+	DRBD      string // the major version of the kernel module
+	Minor     int
+
+	NFSOptions string // only for NFS
+}
+
+// Source is the value of the variable storage.
+type Source struct {
+	Kind   datastep.Kind
+	Disks  form.Both[string] // unless it is NFS
+	Server string            // only for NFS
+	// Text is the variable's value. For NFS that is the export.
+	Text string
+}
+
+// IsMirrored says that each machine has a disk, and DRBD keeps them alike.
+func (s Source) IsMirrored() bool { return s.Kind == datastep.Mirrored }
+
+// IsNFS says that the data is on another server.
+func (s Source) IsNFS() bool { return s.Kind == datastep.NFS }
+
+// OnDisks says that the storage is a mirror or a shared disk.
+func (s Source) OnDisks() bool { return s.IsMirrored() || s.Kind == datastep.Shared }
+
+// The kinds of [Source].
+var (
+	MirrorOrNFS = form.Kind[Source]{What: "DISK, DISK,DISK or SERVER:/EXPORT", Parse: parseSource, Format: Source.text}
+	AnySource   = form.Kind[Source]{
+		What: "DISK, DISK,DISK, shared:DISK or SERVER:/EXPORT", Parse: parseAnySource, Format: Source.text,
+	}
+	twoDisks = form.Two("disks", form.File)
+)
+
+func (s Source) text() string { return s.Text }
+
+func parseSource(s string) (Source, error) {
+	isPath := strings.HasPrefix(s, "/")
+	if server, export, nfs := strings.Cut(s, ":/"); nfs && !isPath {
+		_, err := form.Host.Parse(server)
+		if err == nil && export != "" {
+			_, err = form.File.Parse("/" + export)
+		}
+		return Source{Kind: datastep.NFS, Server: server, Text: s}, err
+	}
+	if !isPath {
+		return Source{}, fmt.Errorf("%q is neither a disk such as /dev/sdb nor an export such as nas:/srv/site", s)
+	}
+	if !strings.Contains(s, ",") {
+		s += "," + s
+	}
+	disks, err := twoDisks.Parse(s)
+	return Source{Kind: datastep.Mirrored, Disks: disks, Text: twoDisks.Format(disks)}, err
+}
+
+func parseAnySource(s string) (Source, error) {
+	disks, shared := strings.CutPrefix(s, "shared:/")
+	if !shared {
+		return parseSource(s)
+	}
+	source, err := parseSource("/" + disks)
+	return Source{Kind: datastep.Shared, Disks: source.Disks, Text: s}, err
+}
+
+const storageVariable = "storage"
+
+// StorageVariable says where the data is.
+func (p *Pair) StorageVariable(c Cluster, kind form.Kind[Source], meaning string) form.Variable {
+	return form.Variable{
+		Name: storageVariable, Value: form.Bind(&p.Storage.Source, kind), Meaning: meaning,
+		Default: "/dev/sdb", Asked: form.Required,
+		Find: func() string { return p.each(c, onlyBlankDisk) }, Found: "detected: the only blank disk of each machine",
+	}
+}
+
+func (p *Pair) withMirror() form.Condition {
+	return form.Condition{Text: "storage on mirrored disks", Holds: func() bool { return p.Storage.IsMirrored() }}
+}
+
+var hostname = form.Matching[string]("a host name", `^[A-Za-z0-9][A-Za-z0-9._-]*$`, "a.example.org")
+
+// MirrorVariables are what DRBD must know of the machines.
+func (p *Pair) MirrorVariables(c Cluster) []form.Variable {
+	clusterAddress := func(m inspect.Machine) string {
+		if a := c.Addresses[m.Node]; a.IsGlobalUnicast() {
+			return a.String()
+		}
+		return ""
+	}
+	majorVersion := func(m inspect.Machine) string {
+		major, _, _ := strings.Cut(m.DRBD, ".")
+		return major
+	}
+	return []form.Variable{{
+		Name: "mirror", Value: form.Bind(&p.Storage.Mirror, form.Two("addresses", form.Exclusive(form.Address))),
+		Meaning: "the machines' addresses for DRBD's traffic",
+		Default: "10.77.0.11,10.77.0.12", Asked: form.Required, When: p.withMirror(),
+		Find: func() string { return p.each(c, clusterAddress) }, Found: "detected: the cluster's addresses",
+	}, {
+		Name: "hostnames", Value: form.Bind(&p.Storage.Hostnames, form.Two("host names", hostname)),
+		Meaning: "the host names of the machines, as printed by uname -n",
+		Default: "{nodes}", Derive: p.NodeList, Asked: form.Never, When: p.withMirror(),
+		Find: func() string { return p.each(c, func(m inspect.Machine) string { return m.Hostname }) },
+	}, {
+		Name: "drbd", Value: form.Bind(&p.Storage.DRBD, form.OneOf("8", "9")),
+		Meaning: "the version of DRBD in the kernel",
+		Default: "8", Asked: form.Never, When: p.withMirror(),
+		Find: func() string { return p.Agreed(c, majorVersion) },
+	}}
+}
 
 var (
-	mirrorVariable = Variable{Name: "mirror", Meaning: "the machines' addresses for DRBD's traffic", Default: "10.77.0.11,10.77.0.12", kind: addresses(2), asked: always,
-		found: "detected: the cluster's addresses", find: findMirror, when: "storage_kind=disk"}
-	hostnamesVariable = Variable{Name: "hostnames", Meaning: "the host names of the machines, as printed by uname -n", Default: "{nodes}", kind: hostnames, asked: never,
-		find: findHostnames, when: "storage_kind=disk"}
-	drbdVariable = Variable{Name: "drbd", Meaning: "the version of DRBD in the kernel", Default: "8", kind: oneOf("8", "9"), asked: never,
-		find: findDRBD, when: "storage_kind=disk"}
-	minorVariable = Variable{Name: "minor", Meaning: "the number of the DRBD device; the mirror uses TCP port 7788 plus this number", Default: "1",
-		kind: matching("a number from 1 to 999", `^[1-9]\d{0,2}$`, "2"), asked: never, found: "detected: the first free one", find: findMinor, when: "storage_kind=disk"}
-	nfsOptionsVariable = Variable{Name: "nfs-options", Meaning: "the NFS mount options; with NFS 4, a failover waits until the failed machine's locks have expired",
-		Default: "vers=3,hard,nolock", kind: mountOptions, asked: never, when: "storage_kind=nfs"}
+	minorDigits = form.Matching[string]("a number from 1 to 999", `^[1-9]\d{0,2}$`, "2")
+	minorKind   = form.Kind[int]{What: minorDigits.What, Format: strconv.Itoa, Parse: func(s string) (int, error) {
+		if _, err := minorDigits.Parse(s); err != nil {
+			return 0, err
+		}
+		return strconv.Atoi(s)
+	}}
 )
+
+// MinorVariable tells several mirrors apart. A template without it has the device 0.
+func (p *Pair) MinorVariable(c Cluster) form.Variable {
+	return form.Variable{
+		Name: "minor", Value: form.Bind(&p.Storage.Minor, minorKind),
+		Meaning: "the number of the DRBD device; the mirror uses TCP port 7788 plus this number",
+		Default: "1", Asked: form.Never, When: p.withMirror(),
+		Find: c.findMinor, Found: "detected: the first free one",
+	}
+}
+
+// NFSVariable says how an export is mounted.
+func (p *Pair) NFSVariable() form.Variable {
+	return form.Variable{
+		Name: "nfs-options", Value: form.Bind(&p.Storage.NFSOptions, form.MountOptions),
+		Meaning: "the NFS mount options; with NFS 4, a failover waits until the failed machine's locks have expired",
+		Default: "vers=3,hard,nolock", Asked: form.Never,
+		When: form.Condition{Text: "storage on NFS", Holds: func() bool { return p.Storage.IsNFS() }},
+	}
+}
+
+// SmallestDisk has room for an empty database. It keeps out the partitions of boot loaders, which look blank too.
+const SmallestDisk = 400 << 20
+
+func blankDisks(m inspect.Machine) (names []string) {
+	for _, d := range m.Disks {
+		if d.Use == "" && d.Size >= SmallestDisk {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
+func onlyBlankDisk(m inspect.Machine) string {
+	if blank := blankDisks(m); len(blank) == 1 {
+		return blank[0]
+	}
+	return ""
+}
 
 const firstMirrorPort = 7788
 
-// findMinor leaves 0 to lamp-pair.
-func findMinor(c Cluster, _ values) string {
+// MirrorPort is the TCP port of DRBD's traffic.
+func (s Storage) MirrorPort() uint16 { return uint16(firstMirrorPort + s.Minor) }
+
+func (c Cluster) findMinor() string {
 	minor := 1
-	for slices.ContainsFunc(c.Machines, func(m inspect.Machine) bool { return hasMinor(m, minor) }) {
+	for c.Any(func(m inspect.Machine) bool { return hasMinor(m, minor) }) {
 		minor++
 	}
 	return strconv.Itoa(minor)
@@ -41,158 +197,66 @@ func hasMinor(m inspect.Machine, minor int) bool {
 	return slices.Contains(m.Mirrors.Minors, minor) || slices.Contains(m.Mirrors.Ports, firstMirrorPort+minor)
 }
 
-func (v values) minor() int {
-	minor, _ := strconv.Atoi(v["minor"])
-	return minor
+// Volume is the file system on a site's storage. Get one from [Pair.NewVolume].
+type Volume struct {
+	Device  string
+	Mount   string
+	Type    string
+	Options string
+	UUID    string // of a file system that the template makes before there is a mirror
+	// MarkFile records on each machine what a step has done with its side.
+	MarkFile string
 }
 
-// storageValues adds what the texts in storage.tmpl need.
-func storageValues(v values) values {
-	v = v.with("fstype", "ext4")
-	v["uuid"] = uuidOf(v["group"], v["nodes"], v["storage"])
-	switch v["storage_kind"] {
-	case "disk":
-		v["device"] = "/dev/drbd" + v["minor"]
-		v["mirror_port"] = strconv.Itoa(firstMirrorPort + v.minor())
-	case "shared":
-		v["device"] = "UUID=" + v["uuid"]
-	case "nfs":
-		v["device"] = v["storage"]
-		v["fstype"] = "nfs"
-		v["mount_options"] = v["nfs_options"]
+// NewVolume describes the file system. diskOptions are the mount options unless it is on NFS.
+func (p *Pair) NewVolume(mount, markFile, diskOptions string) Volume {
+	s := p.Storage
+	v := Volume{Mount: mount, MarkFile: markFile, Type: "ext4", Options: diskOptions}
+	v.UUID = UUID(p.Names().Group(), p.NodeList(), s.Text)
+	switch s.Kind {
+	case datastep.Mirrored:
+		v.Device = "/dev/drbd" + strconv.Itoa(s.Minor)
+	case datastep.Shared:
+		v.Device = "UUID=" + v.UUID
+	case datastep.NFS:
+		v.Device = s.Text
+		v.Type = "nfs"
+		v.Options = s.NFSOptions
 	}
 	return v
 }
 
-// uuidOf is the same on both machines.
-func uuidOf(names ...string) string {
+// UUID makes one that is the same on both machines.
+func UUID(names ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(names, "\n")))
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-func mirrorFileOf(name string) siteFile {
-	return siteFile{name: "site.res", path: "/etc/drbd.d/systole-" + name + ".res", check: "drbdadm dump " + name}
-}
+// MirrorFile is DRBD's configuration for the site.
+func (p *Pair) MirrorFile() string { return "/etc/drbd.d/systole-" + p.Names().Group() + ".res" }
 
-var nfsClient = debian{"nfs-common", []string{"/sbin/mount.nfs"}}
-
-func (n needs) withStorage(v values) needs {
-	mkfs := debian{"e2fsprogs", []string{"/sbin/mkfs.ext4"}}
-	switch v["storage_kind"] {
-	case "nfs":
-		n.packages = append(n.packages, nfsClient)
-		n.hosts = append(n.hosts, v["storage_server"]+":2049")
-	case "shared":
-		n.packages = append(n.packages, mkfs)
-	case "disk":
-		n.packages = append(n.packages, debian{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, mkfs)
-		n.modules = append(n.modules, "drbd")
-		n.disabled = append(n.disabled, "drbd")
-		n.ports[uint16(firstMirrorPort+v.minor())] = nil
-		n.files = append(n.files, mirrorFileOf(v["group"]))
-	}
-	return n
-}
-
-// mark is what a step has done with a machine's side of the storage. Its file has this word, and the disk or the export.
-type mark string
-
-const (
-	unmarked   mark = ""
-	formatted  mark = "new"      // at most, it has a copy of files that are still in use elsewhere
-	hasData    mark = "data"     // the site's data was created here
-	secondHalf mark = "mirror"   // it gets its data from the other side
-	returned   mark = "returned" // the data has been given back to this machine
+// NFSClient and NFSServer are the packages for NFS.
+var (
+	NFSClient = Package{"nfs-common", []string{"/sbin/mount.nfs"}}
+	NFSServer = Package{"nfs-kernel-server", []string{"/usr/sbin/rpc.nfsd"}}
 )
 
-// side is the storage as one machine of the site has it.
-type side struct {
-	inspect.Machine
-	name   string
-	disk   inspect.Disk // zero if there is none of that name, and for NFS
-	mark   mark
-	values values
-}
-
-func (p *planner) side(i int) side {
-	s := side{name: p.values["storage"]}
-	s.Machine, _ = p.cluster.machine(p.Nodes[i])
-	onDisks := p.values["storage_on"] == "disks"
-	if onDisks {
-		s.name = p.values[fmt.Sprint("storage_", i+1)]
-		if at := slices.IndexFunc(s.Disks, func(d inspect.Disk) bool { return d.Path == s.Files[s.name].Path }); at >= 0 {
-			s.disk = s.Disks[at]
-		}
+// addStorage adds what the storage needs.
+func (d *Design) addStorage(v Values) {
+	p := v.Common()
+	mkfs := Package{"e2fsprogs", []string{"/sbin/mkfs.ext4"}}
+	switch p.Storage.Kind {
+	case datastep.NFS:
+		d.Packages = append(d.Packages, NFSClient)
+		d.Hosts = append(d.Hosts, p.Storage.Server+":2049")
+	case datastep.Shared:
+		d.Packages = append(d.Packages, mkfs)
+	case datastep.Mirrored:
+		d.Packages = append(d.Packages, Package{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, mkfs)
+		d.Modules = append(d.Modules, "drbd")
+		d.Disabled = append(d.Disabled, "drbd")
+		d.Ports = append(d.Ports, Port{Number: p.Storage.MirrorPort()})
+		mirror := File{p.MirrorFile(), common.Render("site.res", v)}
+		d.Files = append(d.Files, SiteFile{File: mirror, Check: "drbdadm dump " + p.Names().Group()})
 	}
-	s.values = p.values.with("disk", s.name).with("here", s.Node)
-	for _, m := range []mark{formatted, hasData, secondHalf, returned} {
-		if s.Files[p.values["mark"]].Checksum == inspect.Checksum(string(m)+" "+s.name+"\n") {
-			s.mark = m
-		}
-	}
-	replaced := s.disk.Use == "" || s.mark == formatted && !s.hasVolume()
-	if onDisks && replaced {
-		s.mark = unmarked
-	}
-	return s
-}
-
-// hasVolume says that the disk has the file system that a service has made for itself.
-func (s side) hasVolume() bool {
-	return s.Volumes[s.name].ID == strings.ReplaceAll(s.values["uuid"], "-", "")
-}
-
-func (s side) step(what, script string) Step {
-	return Step{What: what, Script: s.values.render(script)}
-}
-
-// mirrorSize is what is left of a disk beside DRBD's metadata, with a margin.
-func mirrorSize(d inspect.Disk) int64 {
-	const mebibyte = 1 << 20
-	return (d.Size - d.Size/16384 - mebibyte) / mebibyte * mebibyte
-}
-
-// holds says whether this side's disk is large enough for the data of another.
-func (s side) holds(other side) bool {
-	volume, known := other.Volumes[other.name]
-	return s.disk.Size >= other.disk.Size || known && mirrorSize(s.disk) >= volume.Size
-}
-
-// secondSide plans for a machine that does not create the data.
-func (p *planner) secondSide(i int) {
-	s := p.side(i)
-	if p.values["storage_kind"] == "disk" && s.mark == unmarked && p.mayFormat(i) {
-		what := "format the blank disk " + s.name + " as the second half of the mirror"
-		p.add(s.Machine, Step{What: what, Action: s.joinMirrorAction()})
-	}
-}
-
-// mayFormat refuses a disk unless it is blank and fit for the site.
-func (p *planner) mayFormat(i int) bool {
-	s, other := p.side(i), p.side(1-i)
-	remedy := "the machine has no blank disk: add one, or specify storage=SERVER:/EXPORT"
-	if blank := blankDisks(s.Machine); blank != nil {
-		remedy = "its blank disks are " + strings.Join(blank, ", ")
-	}
-	_, deviceExists := s.Files[p.values["device"]]
-	_, hasOwnFile := s.Files[mirrorFileOf(p.values["group"]).path]
-	configured := p.values["storage_kind"] == "disk" && !hasOwnFile && hasMinor(s.Machine, p.values.minor())
-	otherHasData := other.mark == hasData || other.mark == formatted
-	switch {
-	case s.disk.Path == "":
-		p.refuse("%s has no disk %s; %s", s.Node, s.name, remedy)
-	case s.disk.Use != "":
-		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)
-	case s.disk.Size < p.needs.disk:
-		p.refuse("%s on %s has only %d MiB, but the site needs at least %d MiB; %s", s.name, s.Node, s.disk.Size>>20, p.needs.disk>>20, remedy)
-	case otherHasData && !s.holds(other):
-		p.refuse("%s on %s is smaller than the disk on %s, which has the data; %s", s.name, s.Node, other.Node, remedy)
-	case deviceExists && !p.plan.Loaded:
-		p.refuse("%s is already using the DRBD device %s, which the site needs; take down the DRBD resource that uses this device", s.Node, p.values["device"])
-	case configured:
-		p.refuse("another DRBD resource on %s has %s or port %s, which the site needs; see drbdadm dump", s.Node, p.values["device"], p.values["mirror_port"])
-	default:
-		return true
-	}
-	return false
 }

@@ -1,123 +1,133 @@
 package template
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"systole/crm/cli/template/form"
+	"systole/crm/cli/template/merge"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
 )
 
-// This file plans crm template --update. What a machine was set up with is rendered again from its saved answers, so the owner's
-// edits can be told from the template's changes.
+// This file plans crm template --update: a three-way merge of what a machine was set up with, what it has now, and what
+// the template renders today.
 
-// updating is what a template adds to an update.
-type updating struct {
-	changeable []string // the variables that a running site can change
-	// adding are those that may add data. Beside one of them, from= says whose data is meant.
-	adding []string
-	// answers returns all answers of the updated site.
-	answers func(t *Template, c Cluster, changes map[string]string) (map[string]string, error)
-	// plan returns the work on this machine, or why the update is not possible.
-	plan func(Update, Cluster) (Work, error)
+// Updater is implemented by the [Values] of a template whose running sites can be updated.
+type Updater interface {
+	Values
+	// IsActive says that a machine runs the site.
+	IsActive(m inspect.Machine) bool
+	// Changed returns all answers of the updated site. It is called with only the leading variables set.
+	Changed(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
+	// PlanUpdate is called on the new values. It completes the plan for this machine, and refuses through p.
+	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
 }
 
 // Updates says whether a running site of this template can be updated.
-func (t *Template) Updates() bool { return t.Applies() && t.pair.update != nil }
+func (t *Template) Updates() bool {
+	_, updates := t.New().(Updater)
+	return updates
+}
 
 // Changeable are the variables that an update can change.
-func (t *Template) Changeable() []string { return t.pair.update.changeable }
-
-// Work surrounds one change of the cluster's configuration. Each step can be repeated.
-type Work struct {
-	Before []Step
-	// Undo lets the site run as it did, after a failure that has left the configuration unchanged.
-	Undo  []Step
-	After []Step
+func (t *Template) Changeable() []string {
+	return form.Names(form.Settable(t.Variables()), func(v form.Variable) bool { return v.Update == form.Changeable })
 }
 
-// Update takes one machine from the site that it has to the one that it is to have.
+// Update takes one machine from the site that it has to the one that it is to have. Unless it is [Update.Done], a
+// command writes the [Update.Revisions], carries out the [Update.Plan], and ends with [Update.Finish].
 type Update struct {
 	From, To Site
-	// Active says that this machine runs the site. It then also updates the shared storage and the cluster's configuration.
+	// Active says that this machine runs the site. It then also updates the storage and the cluster's configuration.
 	Active bool
+	// Follows says that the other machine has made the update already.
+	Follows bool
 	// Next is the other machine, if it has yet to be updated.
 	Next string
-	// follows says that the other machine has been updated.
-	follows bool
-	// source is the machine whose files the owner has chosen for the added directories, or "". It is not saved.
-	source string
+	// NextIsOlder says that it needs a newer release for that.
+	NextIsOlder bool
+	// Once are the answers that hold for this run only.
+	Once form.Answers
+
+	// result is what this machine remembers afterwards.
+	result Rendering
 }
 
-// Update plans for a node. changes are the variables that the owner has given; the second machine learns them from the first.
-func (t *Template) Update(c Cluster, node string, changes map[string]string, today string) (Update, error) {
-	source, changes := t.takeSource(changes)
-	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		if !slices.Contains(t.Changeable(), name) {
-			return Update{}, exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest", name, strings.Join(t.Changeable(), ", "))
+// Update plans for this machine. changes are what the owner has given; the second machine learns them from the first.
+func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Update, err error) {
+	if changes, u.Once, err = t.sortChanges(changes); err != nil {
+		return Update{}, err
+	}
+	here, names := c.Machine(c.Here), t.Names()
+	if t.IsFurther(c) {
+		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not one of the pair; run this command on the active "+
+			"machine (crm resource locate %s)", c.Here, names.Group())
+	}
+	if here.Answers == "" || !t.Loaded(c) {
+		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s",
+			c.Here, t.Noun, names.Command("--apply"))
+	}
+	if u.From, err = t.SiteOn(here); err != nil {
+		return Update{}, err
+	}
+	answers, err := t.leadingValues().(Updater).Changed(t, c, changes)
+	if err != nil {
+		return Update{}, err
+	}
+	if u.To, err = t.render(answers); err != nil {
+		return Update{}, err
+	}
+	u.From.today, u.To.today = today, today
+	u.Active = u.To.Values.(Updater).IsActive(here)
+	peer := c.Machine(u.From.PeerOf(c.Here))
+	u.compareWith(peer)
+	return u, u.obstacle(peer)
+}
+
+// sortChanges separates the answers for this run only from those that change the site.
+func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, err error) {
+	changes, once = form.Answers{}, form.Answers{}
+	maps.Copy(changes, given)
+	delete(changes, NameVariable)
+	isGiven := func(name string) bool { return given[name] != "" }
+	for _, v := range t.Variables() {
+		if slices.ContainsFunc(v.Beside, isGiven) {
+			once[v.Name] = changes[v.Name]
+			delete(changes, v.Name)
 		}
 	}
-	if t.FurtherMachine(c, node) {
-		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not one of the pair; run this command on the active machine (crm resource locate site)", node)
+	if fixed := Without(slices.Sorted(maps.Keys(changes)), t.Changeable()); len(fixed) > 0 {
+		err = exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest",
+			fixed[0], strings.Join(t.Changeable(), ", "))
 	}
-	here, _ := c.machine(node)
-	if here.Answers == "" || !t.Loaded(c) {
-		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s", node, t.Noun(), t.Command("--apply"))
+	return changes, once, err
+}
+
+// IsFurther says that this machine has no files of its own to update, so that --apply is all that it needs.
+func (t *Template) IsFurther(c Cluster) bool {
+	s, err := t.render(t.Latest(c))
+	return err == nil && slices.Contains(s.FurtherNodes(), c.Here)
+}
+
+func (u *Update) compareWith(peer inspect.Machine) {
+	theirs := u.From.Rendered
+	if s, err := u.To.Template.SiteOn(peer); err == nil && peer.Answers != "" {
+		theirs = s.Rendered
 	}
-	from, err := t.Render(t.saved(here.Answers), today)
-	if err != nil {
-		return Update{}, err
-	}
-	answers, err := t.pair.update.answers(t, c, changes)
-	if err != nil {
-		return Update{}, err
-	}
-	to, err := t.Render(answers, today)
-	if err != nil {
-		return Update{}, err
-	}
-	peer, _ := c.machine(from.peerOf(node))
-	u := Update{From: from.asRunIn(c, from), To: to.asRunIn(c, from), Active: t.isActive(here), source: source}
-	u.follows = peer.Answers == to.answers.Text
-	if !u.follows && peer.Answers != "" {
+	sameAnswers := peer.Answers == u.To.Answers.Text
+	isCurrent := sameAnswers && theirs.equal(u.To.Rendered)
+	u.NextIsOlder = sameAnswers && !isCurrent && !remembers(peer)
+	u.Follows = isCurrent || u.NextIsOlder
+	if !isCurrent && peer.Answers != "" {
 		u.Next = peer.Node
 	}
-	return u, exit.With(exit.Unsatisfied, u.obstacle(peer))
-}
-
-// takeSource separates from= from the changes, if they may add data.
-func (t *Template) takeSource(changes map[string]string) (source string, rest map[string]string) {
-	if !slices.ContainsFunc(t.pair.update.adding, func(name string) bool { return changes[name] != "" }) {
-		return "", changes
+	u.result = u.To.Rendered
+	if !u.Active { // the cluster has the configuration that the other machine has merged
+		u.result.Configuration = theirs.Configuration
 	}
-	rest = maps.Clone(changes)
-	delete(rest, "from")
-	return changes["from"], rest
-}
-
-// activeSign is a directory that exists only on the machine that has the site's storage mounted.
-func (t *Template) activeSign() string {
-	if t.Name == serviceName {
-		return serviceMounts + "/" + t.site + "/files"
-	}
-	return databaseDir
-}
-
-func (t *Template) isActive(m inspect.Machine) bool {
-	_, mounted := m.Files[t.activeSign()]
-	_, substitutes := m.Files[SubstituteSign]
-	return mounted && !(substitutes && t.Name == lampPair)
-}
-
-func (s Site) peerOf(node string) string {
-	if s.Nodes[0] == node {
-		return s.Nodes[1]
-	}
-	return s.Nodes[0]
 }
 
 func (u Update) obstacle(peer inspect.Machine) error {
@@ -125,30 +135,22 @@ func (u Update) obstacle(peer inspect.Machine) error {
 	case u.Done():
 		return nil
 	case peer.Release == "":
-		return errors.New(peer.Node + " is offline or runs an earlier release of Systole; start or upgrade it first")
-	case !u.Active && !u.follows:
-		return fmt.Errorf("this machine does not run the %s; run this command on the active machine first (crm resource locate %s)", u.To.values["noun"], u.To.values["group"])
+		return exit.Errorf(exit.Unsatisfied,
+			"%s is offline or runs an earlier release of Systole; start or upgrade it first", peer.Node)
+	case !u.Active && !u.Follows:
+		return exit.Errorf(exit.Unsatisfied, "this machine does not run the %s; run this command on the active "+
+			"machine first (crm resource locate %s)", u.To.Noun(), u.To.Names().Group())
 	}
 	return nil
 }
 
-// asRunIn renders the script with what has become of a site since it was made. It may have been switched to HTTPS. And if the owner has
-// changed the members of its group, they rely on starting one after the other.
-func (s Site) asRunIn(c Cluster, made Site) Site {
-	if strings.HasPrefix(c.URL, "https:") {
-		s.values = s.values.with("scheme", "https")
-	}
-	group := made.statements("group")[0]
-	if !slices.Equal(c.Groups[group[0]], group[1:slices.Index(group, "meta")]) {
-		s.values = s.values.with("start", "serial")
-	}
-	s.Files = slices.Clone(s.Files)
-	s.Files[0].Text = s.values.render(s.template.Name + ".crm")
-	return s
-}
-
 // Done says that this machine is up to date.
-func (u Update) Done() bool { return u.From.answers == u.To.answers }
+func (u Update) Done() bool { return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) }
+
+// Changes says whether the template has another text for a file than before.
+func (u Update) Changes(path string) bool {
+	return u.From.Rendered.Text(path) != u.To.Rendered.Text(path)
+}
 
 // Revision is the change of one file.
 type Revision struct {
@@ -161,16 +163,17 @@ type Revision struct {
 // Revisions returns the files that change or have conflicts. read returns "" for a file that does not exist.
 func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, error) {
 	var all []Revision
-	for _, f := range u.To.needs.files {
-		current, err := read(f.path)
+	for _, f := range u.To.Files {
+		current, err := read(f.Path)
 		if err != nil {
 			return nil, err
 		}
-		r := Revision{Path: f.path, Before: current, Check: f.check}
-		r.After, r.Skipped = mergeText(u.From.text(f), current, u.To.text(f))
-		if current == "" && u.From.text(f) != "" { // the owner has moved it
-			r.After = ""
-			r.Skipped = []string{"the whole file, which does not exist; " + u.To.template.Command("--output DIR/") + " writes a copy"}
+		base := u.From.Rendered.Text(f.Path)
+		r := Revision{Path: f.Path, Before: current, Check: f.Check}
+		r.After, r.Skipped = merge.Text(base, current, f.Text)
+		if current == "" && base != "" { // the owner has moved it
+			command := u.To.Names().Command("--output DIR/")
+			r.After, r.Skipped = "", []string{"the whole file, which does not exist; " + command + " writes a copy"}
 		}
 		if r.After != r.Before || r.Skipped != nil {
 			all = append(all, r)
@@ -179,32 +182,44 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 	return all, nil
 }
 
-// text is a file as the template writes it, or "" if the site has no such file.
-func (s Site) text(f siteFile) string {
-	if !slices.Contains(s.needs.files, f) {
-		return ""
-	}
-	return s.values.render(f.name)
+// UpdatePlan is what follows the revisions on one machine.
+type UpdatePlan struct {
+	Work
+	// The active machine changes the cluster's configuration as Base differs from Wanted.
+	Base, Wanted string
+	// Warnings are what a person should know before agreeing.
+	Warnings []string
 }
 
-// Plan returns the work that follows the revisions. c has the answers to the questions of u.To.
-func (u Update) Plan(c Cluster) (Work, error) { return u.To.template.pair.update.plan(u, c) }
-
-// Warnings are what a person should know before agreeing.
-func (u Update) Warnings(c Cluster) []string {
-	return slices.Concat(u.To.serviceWarnings(c), u.conversionWarnings(c), u.farmWarnings(c))
+// Plan returns the work, or why the update is not possible. c has the answers to the questions of u.To.
+func (u Update) Plan(c Cluster) (UpdatePlan, error) {
+	p := u.To.planner(c)
+	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Configuration}
+	u.To.Values.(Updater).PlanUpdate(p, u, &plan)
+	return plan, p.err()
 }
 
-// Nodes are the statements that give the nodes the attribute which a first edition lacks.
+// Nodes are the statements for the nodes that the site did not define before. A merge leaves nodes alone.
 func (u Update) Nodes() (all []clitext.Statement) {
-	if u.From.needs.attribute != "" {
-		return nil
-	}
-	for _, args := range u.To.statements("node") {
-		all = append(all, clitext.FromArgs(append([]string{"node"}, args...)))
+	for _, args := range u.To.Statements("node") {
+		if !slices.Contains(u.From.Named("node"), args[0]) {
+			all = append(all, clitext.FromArgs(append([]string{"node"}, args...)))
+		}
 	}
 	return all
 }
 
 // Finish is the last step. Until it is done, the update starts over when it is run again.
-func (u Update) Finish() Step { return u.To.saveAnswers() }
+func (u Update) Finish() Step { return u.To.remember(u.result) }
+
+// Newcomers are the further machines on which the template has yet to be applied.
+func (u Update) Newcomers(c Cluster) (nodes []string) {
+	for _, f := range u.To.Further {
+		for _, role := range f.Roles {
+			if !c.HasAttribute(f.Node, role) {
+				nodes = append(nodes, f.Node)
+			}
+		}
+	}
+	return slices.Compact(nodes)
+}

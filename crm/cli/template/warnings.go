@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"strings"
 
-	"systole/crm/control/risk"
-	"systole/crm/service/inspect"
+	"systole/crm/cli/template/form"
+	"systole/crm/options"
 )
 
 // This file has the advice about machines on which a site can run, but perhaps not as its owner expects.
@@ -14,57 +15,49 @@ import (
 // Warnings are what a person should know before the site is loaded.
 func (s Site) Warnings(c Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	address := s.values["address"]
-	for _, node := range s.Nodes {
-		m, _ := c.machine(node)
-		nic := netOf(m, address).Device
+	for _, node := range s.Nodes.List() {
+		m := c.Machine(node)
+		nic := NetOf(m, s.Address).Device
 		if nic == "" {
-			nic = s.values["interface"]
-			warn("%s is outside the subnets of %s on %s; check it for a typo, because clients reach it only if it is routed there", address, nic, node)
+			nic = cmp.Or(s.NIC, "auto")
+			warn("%s is outside the subnets of %s on %s; check it for a typo, because clients reach it only if it is "+
+				"routed there", s.Address, nic, node)
 		}
 		if file, ok := m.Networkd[nic]; ok {
-			warn("systemd-networkd on %s removes the virtual IP whenever it reconfigures %s; to prevent that, set KeepConfiguration=static "+
-				"under [Network] in /etc/systemd/network/%s.d/keep.conf, and run networkctl reload", node, nic, path.Base(file))
+			warn("systemd-networkd on %s removes the virtual IP whenever it reconfigures %s; to prevent that, set "+
+				"KeepConfiguration=static under [Network] in /etc/systemd/network/%s.d/keep.conf, and run networkctl "+
+				"reload", node, nic, path.Base(file))
 		}
 	}
-	if unit := s.SeparateDatabase(); unit != "" {
-		warn("%s is a database, and each machine has its own data, so after a failover clients do not see what they wrote before; "+
-			"crm health warns until you accept that, at the prompt or with: crm resource meta %sservice set %s true; "+
-			"to fail over with the data, use crm template service", unit, s.values["prefix"], risk.AcceptSeparate)
+	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.tiebreakerIn(c) {
+		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
+			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
 	}
-	chosen := s.values["tiebreaker"]
-	if chosen != s.tiebreaker(c) {
-		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property two-node-tiebreaker yourself", chosen)
-	}
-	return append(warnings, s.serviceWarnings(c)...)
+	return append(warnings, s.Values.Warnings(c)...)
 }
 
-// SeparateDatabase is the site's unit if that is a database, whose data the site does not copy; otherwise "".
-func (s Site) SeparateDatabase() string {
-	if s.values["clone"] != "new" || !risk.IsDatabase(s.values["service"]) {
-		return ""
+// tiebreakerIn is the one that the cluster will have when the site is loaded, or "".
+func (s Site) tiebreakerIn(c Cluster) string {
+	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.Runs {
+		return own
 	}
-	return s.values["service"]
+	return form.Address.Format(s.Tiebreaker)
 }
 
-// AcceptingScript is [Site.Script] for a person who has accepted the [Site.SeparateDatabase].
-func (s Site) AcceptingScript() string {
-	return s.values.with("acceptance", " "+risk.AcceptSeparate+"=true").render(s.template.Name + ".crm")
-}
-
-// tiebreaker is the one that the cluster will have when the site is loaded, or "none".
-func (s Site) tiebreaker(c Cluster) string {
-	own, set := c.Options.Lookup("two-node-tiebreaker")
-	if set || c.Runs {
-		return cmp.Or(own, "none")
+// Price says what happens when a machine fails, and what that may cost.
+func (s Site) Price(c Cluster) string {
+	policy := c.Options.UnfencedTakeover()
+	if policy == options.TakeoverUnchosen && s.Grows {
+		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
 	}
-	return s.values["tiebreaker"]
-}
-
-// moduleRemedy says where a machine gets a kernel module that it lacks.
-func moduleRemedy(m inspect.Machine) string {
-	if m.Distribution == "ubuntu" {
-		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
-	}
-	return "install a kernel that has it (Debian's cloud kernels have fewer modules)"
+	hasMajority := c.Voters > 2
+	stake := s.Values.Stake()
+	price := common.Render("price.txt", struct {
+		*Pair
+		Stake
+		RunsOnce, HasMajority, Confirms bool
+		Tiebreaker                      string
+	}{s.Pair, stake, stake == UnitStake, hasMajority, hasMajority && policy == options.TakeoverOnConfirmation,
+		s.tiebreakerIn(c)})
+	return strings.TrimSpace(s.Caveat + "\n" + price)
 }

@@ -1,7 +1,7 @@
 // Package inspect finds out what crm template must know about the machines of a cluster: their networks, disks, programs, units and
 // ports. Each daemon inspects its own machine, and [Cluster] asks them all.
 //
-// It never changes a machine. Of a file it returns only the checksum, except for the answers that crm template has saved
+// It never changes a machine. Of a file it returns only the checksum, except for what crm template has saved
 // and the AppArmor rules of the servers.
 package inspect
 
@@ -28,8 +28,12 @@ import (
 	"systole/crm/api"
 )
 
-// AnswersDir has a file for each template that was applied on this machine.
-const AnswersDir = "/etc/systole/templates"
+const (
+	// AnswersDir has a file for each template that was applied on this machine.
+	AnswersDir = "/etc/systole/templates"
+	// RenderedDir has a file of the same name, with what the template made of the answers.
+	RenderedDir = AnswersDir + "/rendered"
+)
 
 // Questions say what to look for.
 type Questions struct {
@@ -69,6 +73,8 @@ type Machine struct {
 
 	Answers  string    `json:"answers"` // the template's file in AnswersDir
 	Answered time.Time `json:"answered"`
+	// Rendered is the template's file in RenderedDir, which may be empty. Releases up to 1.2.0 report nil.
+	Rendered *string `json:"rendered,omitempty"`
 
 	Files   map[string]File     `json:"files"`
 	Units   map[string]Unit     `json:"units"`
@@ -157,6 +163,7 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Groups = groups(q.Groups)
 	m.Sites = sites()
 	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
+	m.Rendered = rendered(q.Template)
 
 	for _, pattern := range q.Files {
 		if f, ok := file(pattern); ok {
@@ -199,6 +206,11 @@ func sites() map[string]Saved {
 		}
 	}
 	return all
+}
+
+func rendered(template string) *string {
+	text, _ := os.ReadFile(filepath.Join(RenderedDir, filepath.Base("/"+template))) // a site of 1.2.0 has none
+	return new(string(text))
 }
 
 func groups(names []string) map[string]string {

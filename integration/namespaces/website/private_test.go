@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/cli/template/lamp"
+	"systole/crm/service/inspect"
 )
 
 // requests has a status and a file for each request. A script answers 202 if it runs.
@@ -59,16 +62,14 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 // rendered returns a directory with the files of lamp-pair.
 func rendered(t *testing.T, words string) string {
 	s := site{T: t}
-	lamp, _ := template.Find("lamp-pair")
-	answers := map[string]string{}
-	for word := range strings.FieldsSeq(words) {
-		name, value, _ := strings.Cut(word, "=")
-		answers[name] = value
+	answers := form.Read(strings.ReplaceAll(words, " ", "\n"))
+	made, err := lamp.Template.Render(answers, template.Cluster{}, "2026-01-01")
+	if answers["edition"] != "" { // as an earlier release has made it
+		made, err = lamp.Template.SiteOn(inspect.Machine{Answers: made.Answers.Text})
 	}
-	made, err := lamp.Render(answers, "2026-01-01")
 	s.must(err)
 	dir := t.TempDir()
-	for _, f := range made.Files {
+	for _, f := range made.Rendered.Files {
 		s.must(os.WriteFile(filepath.Join(dir, filepath.Base(f.Path)), []byte(f.Text), 0o644))
 	}
 	return dir

@@ -22,11 +22,11 @@ const (
 
 // afterwards is the last word of a template whose site is running.
 func (s *setup) afterwards(ctx context.Context, site template.Site) string {
-	server, check := site.Server()
+	server := site.Server.At
 	if !server.IsValid() {
-		return site.Afterwards()
+		return site.Afterwards
 	}
-	running := "WARNING: the " + s.template.Noun() + " is running"
+	running := "WARNING: the " + s.template.Noun + " is running"
 	awaitPort(ctx, server)
 	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Hosts: []string{server.String()}})
 	if err != nil {
@@ -39,10 +39,10 @@ func (s *setup) afterwards(ctx context.Context, site template.Site) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverAnswersWithin)
 	defer cancel()
-	if check != "tcp" && probe.Alive(ctx, server) != nil {
+	if site.Server.Check != template.TCPCheck && probe.Alive(ctx, server) != nil {
 		return fmt.Sprintf("%s, but the server at %s does not answer; run crm health\n", running, server)
 	}
-	return site.Afterwards()
+	return site.Afterwards
 }
 
 // awaitPort gives a server time to listen, because its unit may be active before that.

@@ -17,6 +17,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/source"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
@@ -78,7 +79,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		s.tell(site, plan)
 		return nil
 	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
-		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
+		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes.List(), " and "))
 	case plan.Steps[here] != nil || plan.LoadsOn(here):
 		s.tell(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
@@ -92,11 +93,11 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 			return err
 		}
 		if archive := archiveOf(plan.Steps[here]); archive != "" {
-			defer os.RemoveAll(template.Staging)
+			defer os.RemoveAll(lamp.Staging)
 			if err := s.stageNewSite(ctx, site, archive); err != nil {
 				return fmt.Errorf("%w\nnothing was changed", err)
 			}
-			secrets = append(secrets, template.AdminSecret)
+			secrets = append(secrets, lamp.AdminSecret)
 		}
 		if args := site.FencingSetup(s.Cluster); args != nil {
 			if err := clustercmd.SetUpFencing(ctx, s.Call, args[0], args[1:]); err != nil {
@@ -129,7 +130,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 			return err
 		}
 		if prepared || !s.warnOfStandby(s.AskStandbys(ctx)) {
-			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun())
+			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
 		}
 		return nil
 	}
@@ -157,7 +158,7 @@ func (s *setup) warnOfStandby(reports []standby.Report) bool {
 	if len(found) == 0 {
 		return len(gaps) > 0
 	}
-	s.IO.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun())
+	s.IO.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun)
 	s.TellProblems(found, nil)
 	return true
 }
@@ -165,18 +166,18 @@ func (s *setup) warnOfStandby(reports []standby.Report) bool {
 // tellNext names the nodes on which the same command is still to be run.
 func (s *setup) tellNext(nodes ...string) {
 	if where := strings.Join(nodes, " and "); where != "" {
-		s.IO.Printf("Next, on %s: %s\n", where, s.template.Command("--"+string(s.task)))
+		s.IO.Printf("Next, on %s: %s\n", where, s.template.Names().Command("--"+string(s.task)))
 	}
 }
 
-// agreedScript returns the configuration to load. Only a person can accept separate databases: after --yes, crm health warns of them.
+// agreedScript returns the configuration to load. Only a person can accept a risk: after --yes, crm health warns of it.
 func (s *setup) agreedScript(ctx context.Context, site template.Site, plan template.Plan) (string, error) {
-	unit := site.SeparateDatabase()
+	risk := site.Acceptance
 	unattended, _ := s.Flags.GetBool("yes")
-	if unit == "" || unattended || plan.Loaded {
+	if risk.Question == "" || unattended || plan.Loaded {
 		return site.Script(), nil
 	}
-	return site.AcceptingScript(), s.Confirm(ctx, "Does "+unit+" replicate its data by itself, or may the two databases differ (y/n)? ")
+	return site.Dated(risk.Configuration), s.Confirm(ctx, risk.Question+" (y/n)? ")
 }
 
 // prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
@@ -204,12 +205,13 @@ func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []st
 	for _, name := range secrets {
 		resource, parameter, _ := strings.Cut(name, " ")
 		change := secret.Change{Key: secret.Key{Resource: resource, Parameter: parameter}}
+		generated := slices.Contains(site.Secrets, name)
 		_, err := vault.Get(ctx, change.Key)
 		switch {
 		case api.ExitCode(err) != api.CodeNoSuch:
-		case !site.Generates(name) && s.Flags.Changed("password-file"):
+		case !generated && s.Flags.Changed("password-file"):
 			change.Value, err = fromFile()
-		case !site.Generates(name):
+		case !generated:
 			change.Value, err = s.askPassword(ctx, resource)
 		case generate:
 			change.Value, err = cluster.Secret(rand.Text()), nil
@@ -246,7 +248,7 @@ func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan
 	}
 	work.Before = slices.Concat(plan.Properties, work.Before)
 	commit := func() error {
-		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun())
+		s.IO.Printf("Loading the configuration, and waiting for the %s to start.\n", s.template.Noun)
 		return s.RunScript(ctx, shell.Script{Name: "site.crm", Text: script})
 	}
 	switch err := s.work(ctx, work, commit); {
@@ -277,7 +279,7 @@ func (s *setup) running(ctx context.Context, site template.Site) error {
 		return err
 	}
 	now := status.Unpack(doc.Root(), s.Now())
-	somewhere, here := site.Awaited(s.Cluster)
+	somewhere, here := site.Awaited(s.Here)
 	stopped := slices.DeleteFunc(slices.Concat(somewhere, here), func(id string) bool { // the administrator may have deleted or renamed some
 		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
 	})

@@ -145,8 +145,8 @@ func TestPreviewWarnsOnlyOfWhatHolds(t *testing.T) {
 	}
 }
 
-func siteOf(script string) template.Site {
-	return template.Site{Nodes: []string{"a", "b"}, Files: []template.File{{Path: "site.crm", Text: script}}}
+func siteOf(script string) template.Output {
+	return template.Output{Nodes: []string{"a", "b"}, Files: []template.File{{Path: "site.crm", Text: script}}}
 }
 
 func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {

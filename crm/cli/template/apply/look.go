@@ -5,25 +5,22 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/cli/shell"
-	"systole/crm/cli/sitecmd"
 	"systole/crm/cli/source"
 	"systole/crm/cli/template"
-	"systole/crm/cli/verify"
+	"systole/crm/cli/template/builtin"
+	"systole/crm/cli/template/form"
 	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/model"
 	"systole/crm/service/inspect"
-	"systole/crm/view/readiness"
 )
 
 // This file inspects a running cluster for a template. It changes nothing.
 
-// setup is one run of a template in a running cluster. The command gets it from [newSetup], and calls one of apply,
+// setup is one run of a template in a running cluster. The command gets it from [newSetup], and calls one of setUp,
 // update and remove; look refreshes what it knows of the cluster.
 type setup struct {
 	*shell.Call
@@ -31,16 +28,13 @@ type setup struct {
 	status   api.Status
 	template *template.Template // for the one site that is meant
 	task     templateTask
-	choices  []template.Choice
+	choices  []form.Choice
 	template.Cluster
 }
 
-// newSetup inspects the cluster for a template that can be applied. Where no daemon answers, the site is made on paper unless it is to be
+// newSetup inspects the cluster for a template. Where no daemon answers, the site is made on paper unless it is to be
 // applied, and the setup has no client.
-func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task templateTask, answers map[string]string) (*setup, error) {
-	if !t.Applies() {
-		return &setup{template: t}, nil
-	}
+func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task templateTask, answers form.Answers) (*setup, error) {
 	client, err := c.Source.Client()
 	if err == nil {
 		_, err = client.Status(ctx)
@@ -52,14 +46,14 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 		return nil, fmt.Errorf("%w\nthis command needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
 	case err != nil:
 		c.Info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
-		return &setup{template: t}, nil
+		return &setup{Call: c, template: t, task: task}, nil
 	}
 	s := &setup{Call: c, client: client, task: task}
 	if err := s.look(ctx, t.Questions()); err != nil {
 		return nil, err
 	}
 	if task == updateSite || task == removeSite {
-		if err := t.Existing(s.Cluster, answers["name"]); err != nil {
+		if err := t.Existing(s.Cluster, answers); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +65,7 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 
 // look inspects the cluster and all its machines.
 func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
-	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Groups: map[string][]string{}, Attributes: map[string]map[string]string{}}
+	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Attributes: map[string]map[string]string{}}
 	if s.Machines, err = s.steadyMachines(ctx, q); err != nil {
 		return source.Coded(err)
 	}
@@ -88,8 +82,6 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	}
 	view := effective.Read(doc.Root(), s.Now())
 	s.Here = s.status.Node
-	s.Options = view.Options()
-	s.Runs, s.Devices = verify.InUse(doc.Root())
 	for _, n := range s.status.Nodes {
 		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
 		s.Addresses[n.Name] = at.Addr()
@@ -98,10 +90,7 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 			s.Voters++
 		}
 	}
-	s.noteResources(view)
-	if app, found := sitecmd.App(view); found {
-		s.URL = view.Params(app, nil)["url"]
-	}
+	s.Cluster = builtin.Configured(s.Cluster, doc.Root(), view)
 	return nil
 }
 
@@ -113,31 +102,6 @@ func (s *setup) bothAnswer() error {
 		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
 	}
 	return nil
-}
-
-func (s *setup) noteResources(view *effective.View) {
-	s.Units, s.Mounts, s.VirtualIPs = map[string]template.Managed{}, map[string]string{}, map[string]string{}
-	for _, r := range view.Resources() {
-		s.Resources = append(s.Resources, r.ID)
-		for _, member := range r.Members {
-			s.Groups[r.ID] = append(s.Groups[r.ID], member.ID)
-		}
-		params := view.Params(r, nil)
-		switch {
-		case readiness.Mounts(r.Agent()):
-			s.Mounts[readiness.MountPoint(r.Agent(), params)] = r.ID
-		case r.Type == "nfsserver":
-			s.NFSServer = r.ID
-		case r.Type == "IPaddr2":
-			s.VirtualIPs[r.ID] = params["ip"]
-		case r.Class == "systemd" || r.Class == "service" || r.Class == "lsb":
-			unit := template.Managed{ID: r.ID}
-			if r.Outermost().Kind == model.Clone {
-				unit.Clone = r.Outermost().ID
-			}
-			s.Units[strings.TrimSuffix(r.Type, ".service")] = unit
-		}
-	}
 }
 
 // How long a template waits for another machine.

@@ -29,7 +29,7 @@ func (elsewhere) Elsewhere(_ context.Context, id resources.AgentID) bool {
 
 // verifySite loads a site into a cluster of its nodes, on paper, and verifies it
 // as configure verify does. It returns the secrets the configuration refers to.
-func verifySite(ctx context.Context, c *shell.Call, site template.Site) (secrets []string, found []verify.Finding, err error) {
+func verifySite(ctx context.Context, c *shell.Call, site template.Output) (secrets []string, found []verify.Finding, err error) {
 	base, err := onPaper(ctx, c, site)
 	if err != nil {
 		return nil, nil, err
@@ -46,8 +46,8 @@ func holdingIn(cluster template.Cluster, found []verify.Finding) []verify.Findin
 }
 
 // onPaper loads a site into an empty configuration.
-func onPaper(ctx context.Context, c *shell.Call, site template.Site) (*cib.CIB, error) {
-	nodes := "configure\nnode " + strings.Join(site.Members(), "\nnode ") + "\n" + site.Assumed()
+func onPaper(ctx context.Context, c *shell.Call, site template.Output) (*cib.CIB, error) {
+	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n" + site.Assumed
 	return c.OnPaper(ctx, shell.Script{Name: "nodes", Text: nodes}, shell.Script{Name: "script", Text: "up\n" + site.Script()})
 }
 

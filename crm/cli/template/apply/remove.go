@@ -6,16 +6,17 @@ import (
 	"slices"
 
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/exit"
 )
 
 // This file carries out crm template service --remove on one machine. It also works while the other machine is away.
 
-func (s *setup) remove(ctx context.Context, answers map[string]string) error {
+func (s *setup) remove(ctx context.Context, answers form.Answers) error {
 	if len(answers) > 1 {
 		return exit.Errorf(exit.Usage, "--remove takes only name=NAME; run it on the machine that is to keep the service")
 	}
-	site, err := s.template.Saved(s.Cluster, s.Here)
+	site, err := s.template.ToRemove(s.Cluster)
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,10 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/cli/shell"
-	"systole/crm/cli/site"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/local"
+	"systole/crm/cli/template/merge"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )
@@ -29,9 +30,8 @@ import (
 // replacedFiles keeps the files that updates have changed, where no server reads them.
 const replacedFiles = "/var/backups/systole"
 
-func (s *setup) update(ctx context.Context, changes map[string]string) error {
-	delete(changes, "name")
-	u, err := s.template.Update(s.Cluster, s.status.Node, changes, s.Now().Format(time.DateOnly))
+func (s *setup) update(ctx context.Context, changes form.Answers) error {
+	u, err := s.template.Update(s.Cluster, changes, s.Now().Format(time.DateOnly))
 	if err != nil {
 		return err
 	}
@@ -40,32 +40,75 @@ func (s *setup) update(ctx context.Context, changes map[string]string) error {
 			return err
 		}
 	}
-	if u.Next != "" {
+	switch newcomers := u.Newcomers(s.Cluster); {
+	case u.NextIsOlder:
+		s.IO.Printf("Next, on %s: upgrade Systole, and run %s\n", u.Next, s.template.Names().Command("--update"))
+	case u.Next != "":
 		s.tellNext(u.Next)
-		return nil
-	}
-	if newcomers := u.Newcomers(s.Cluster); len(newcomers) > 0 {
+	case newcomers != nil:
 		s.task = applySite
 		s.tellNext(newcomers...)
-		return nil
+	default:
+		s.IO.Printf("The %s is up to date.\n", s.template.Noun)
 	}
-	s.IO.Printf("The %s is up to date.\n", s.template.Noun())
 	return nil
 }
 
-func (s *setup) updateHere(ctx context.Context, u template.Update) error {
-	if err := s.look(ctx, u.To.Questions(s.Cluster)); err != nil {
+// plannedUpdate is all that a person is asked to agree to.
+type plannedUpdate struct {
+	template.Update
+	template.UpdatePlan
+	revisions []template.Revision
+	app       application
+}
+
+// application is what an update does to the application on a site's storage, which the template's steps leave alone.
+type application interface {
+	// check refuses revised files with which it would not work.
+	check([]template.Revision) error
+	// describe returns the lines for what comes before and after the template's steps.
+	describe() (first, last []string)
+	// beforeFiles, afterFiles and beforeCommit are called in this order.
+	beforeFiles(context.Context) error
+	afterFiles() error
+	beforeCommit(context.Context) error
+}
+
+// untouched is an application that an update does not change.
+type untouched struct{}
+
+func (untouched) check([]template.Revision) error    { return nil }
+func (untouched) describe() (first, last []string)   { return nil, nil }
+func (untouched) beforeFiles(context.Context) error  { return nil }
+func (untouched) afterFiles() error                  { return nil }
+func (untouched) beforeCommit(context.Context) error { return nil }
+
+func (s *setup) updateHere(ctx context.Context, update template.Update) (err error) {
+	if err := s.look(ctx, update.To.Questions(s.Cluster)); err != nil {
 		return err
 	}
-	work, err := u.Plan(s.Cluster)
-	if err != nil {
+	u := plannedUpdate{Update: update, app: s.applicationOf(update)}
+	if u.UpdatePlan, err = u.Plan(s.Cluster); err != nil {
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
-	revisions, err := u.Revisions(local.Read)
-	if err != nil {
+	if u.revisions, err = u.Revisions(local.Read); err != nil {
 		return err
 	}
-	for _, r := range revisions {
+	if err := s.previewUpdate(ctx, u); err != nil || s.DryRun() {
+		return err
+	}
+	if err := s.Confirm(ctx, "Make these changes on "+s.Here+" now (y/n)? "); err != nil {
+		return err
+	}
+	if first, _ := u.app.describe(); first != nil { // a lost ssh session must not leave a conversion half done
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
+	}
+	return s.carryOutUpdate(ctx, u)
+}
+
+func (s *setup) previewUpdate(ctx context.Context, u plannedUpdate) error {
+	for _, r := range u.revisions {
 		s.IO.Printf("%s", udiff.Unified(r.Path, r.Path, r.Before, r.After))
 		s.tellSkipped(r.Path, r.Skipped)
 	}
@@ -74,42 +117,36 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 			return fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
-	if err := u.CheckRoot(revisions); err != nil {
+	if err := u.app.check(u.revisions); err != nil {
 		return err
 	}
-	conversion, converts := u.Conversion(s.Cluster)
-	if converts {
-		s.IO.Printf("First: %s.\n", conversion)
+	first, last := u.app.describe()
+	for _, what := range first {
+		s.IO.Printf("First: %s.\n", what)
 	}
-	for _, step := range slices.Concat(work.Before, work.After) {
+	for _, step := range slices.Concat(u.Before, u.After) {
 		s.IO.Printf("Then: %s.\n", step.What)
 	}
-	if u.Active && u.To.Lamp().OwnApp {
-		s.IO.Println("Then: close the files that hold the database password to this machine's other users.")
+	for _, what := range last {
+		s.IO.Printf("Then: %s.\n", what)
 	}
-	for _, warning := range u.Warnings(s.Cluster) {
+	for _, warning := range u.Warnings {
 		s.Warn("%s", warning)
 	}
-	if s.DryRun() {
-		return nil
-	}
-	if err := s.Confirm(ctx, "Make these changes on "+s.status.Node+" now (y/n)? "); err != nil {
+	return nil
+}
+
+func (s *setup) carryOutUpdate(ctx context.Context, u plannedUpdate) error {
+	if err := u.app.beforeFiles(ctx); err != nil {
 		return err
 	}
-	if converts {
-		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost ssh session must not leave the site stopped
-		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
-		if err := s.convert(ctx, u, conversion); err != nil {
-			return err
-		}
-	}
-	if err := s.revise(ctx, revisions); err != nil {
+	if err := s.revise(ctx, u.revisions); err != nil {
 		return err
 	}
-	if err := updateAddress(u); err != nil {
+	if err := u.app.afterFiles(); err != nil {
 		return err
 	}
-	if err := s.work(ctx, work, func() error { return s.updateShared(ctx, u) }); err != nil {
+	if err := s.work(ctx, u.Work, func() error { return s.updateShared(ctx, u) }); err != nil {
 		return err
 	}
 	if err := errors.Join(local.CarryOut(ctx, s.Source, u.Finish()), s.Idle(ctx)); err != nil {
@@ -119,14 +156,11 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 }
 
 // updateShared lets the active machine change what both have in common.
-func (s *setup) updateShared(ctx context.Context, u template.Update) (err error) {
+func (s *setup) updateShared(ctx context.Context, u plannedUpdate) error {
 	if !u.Active {
 		return nil
 	}
-	if lamp := u.To.Lamp(); lamp.OwnApp {
-		files := site.Site{Lamp: lamp, Dir: site.Dir}
-		err = files.HidePasswords(ctx)
-	}
+	err := u.app.beforeCommit(ctx)
 	if err == nil {
 		err = s.commitConfiguration(ctx, u)
 	}
@@ -143,14 +177,14 @@ func (s *setup) tellSkipped(where string, skipped []string) {
 }
 
 // draftConfiguration returns the updated configuration, which is not committed yet.
-func (s *setup) draftConfiguration(ctx context.Context, u template.Update) (d *shell.Draft, skipped []string, err error) {
-	original, err1 := onPaper(ctx, s.Call, u.From)
-	wanted, err2 := onPaper(ctx, s.Call, u.To)
+func (s *setup) draftConfiguration(ctx context.Context, u plannedUpdate) (d *shell.Draft, skipped []string, err error) {
+	original, err1 := onPaper(ctx, s.Call, u.From.OutputOf(u.Base))
+	wanted, err2 := onPaper(ctx, s.Call, u.To.OutputOf(u.Wanted))
 	d, err3 := s.NewDraft(ctx)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, nil, err
 	}
-	merged, skipped := template.MergeConfiguration(original.Configuration(), d.Objects.Configuration(), wanted.Configuration())
+	merged, skipped := merge.Configuration(original.Configuration(), d.Objects.Configuration(), wanted.Configuration())
 	d.Objects.Replace(merged)
 	for _, node := range u.Nodes() {
 		err = errors.Join(err, d.Objects.Define(node, clitext.Create))
@@ -159,7 +193,7 @@ func (s *setup) draftConfiguration(ctx context.Context, u template.Update) (d *s
 }
 
 // commitConfiguration drafts again, because the steps since the preview have stopped and started resources.
-func (s *setup) commitConfiguration(ctx context.Context, u template.Update) error {
+func (s *setup) commitConfiguration(ctx context.Context, u plannedUpdate) error {
 	d, _, err := s.draftConfiguration(ctx, u)
 	if err != nil {
 		return err
@@ -167,7 +201,7 @@ func (s *setup) commitConfiguration(ctx context.Context, u template.Update) erro
 	return d.Commit(ctx)
 }
 
-func (s *setup) previewConfiguration(ctx context.Context, u template.Update) error {
+func (s *setup) previewConfiguration(ctx context.Context, u plannedUpdate) error {
 	d, skipped, err := s.draftConfiguration(ctx, u)
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"systole/crm/cli/site"
 	"systole/crm/cli/sitecmd"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/cli/template/lamp"
 	"systole/crm/effective"
 	"systole/crm/exit"
 )
@@ -18,9 +20,9 @@ import (
 // This file gives lamp-pair the files of WordPress, for a new site or for one that is converted. crm/cli/site does the work.
 
 // absoluteArchive completes a relative path, because the daemons look for the file.
-func absoluteArchive(answers map[string]string) (err error) {
-	if archive := answers["archive"]; archive != "" && !strings.Contains(archive, "://") {
-		answers["archive"], err = filepath.Abs(archive)
+func absoluteArchive(answers form.Answers) (err error) {
+	if archive := answers[lamp.ArchiveVariable]; archive != "" && !strings.Contains(archive, "://") {
+		answers[lamp.ArchiveVariable], err = filepath.Abs(archive)
 	}
 	return err
 }
@@ -37,31 +39,62 @@ func (s *setup) stageNewSite(ctx context.Context, planned template.Site, archive
 	if err != nil {
 		return err
 	}
-	staged := site.Site{Lamp: planned.Lamp(), Dir: template.Staging}
-	return staged.Create(ctx, core, planned.URL())
+	setup, _ := lamp.SetupOf(planned) // only its steps have an archive
+	staged := site.Site{Setup: setup, Dir: lamp.Staging}
+	return staged.Create(ctx, core, "http://"+setup.Names[0])
 }
 
 func (s *setup) fetchCore(ctx context.Context, archive string) (site.Core, error) {
 	s.IO.Printf("Reading %s.\n", archive)
-	return site.FetchCore(ctx, archive, template.Staging)
+	return site.FetchCore(ctx, archive, lamp.Staging)
 }
 
-// convert leaves the site running, and the web server's configuration as it is.
-func (s *setup) convert(ctx context.Context, u template.Update, how template.Conversion) error {
+// webApplication is that of lamp-pair.
+type webApplication struct {
+	s *setup
+	u lamp.Change
+}
+
+func (s *setup) applicationOf(update template.Update) application {
+	if u, isWebSite := lamp.ChangeOf(update, s.Cluster); isWebSite {
+		return webApplication{s, u}
+	}
+	return untouched{}
+}
+
+func (a webApplication) check(revisions []template.Revision) error { return a.u.CheckRoot(revisions) }
+
+func (a webApplication) describe() (first, last []string) {
+	if conversion, converts := a.u.Conversion(); converts {
+		first = []string{conversion.String()}
+	}
+	if a.u.Active && a.u.Setup().OwnApp {
+		last = []string{"close the files that hold the database password to this machine's other users"}
+	}
+	return first, last
+}
+
+// beforeFiles converts the site. That leaves it running, and the web server's configuration as it is.
+func (a webApplication) beforeFiles(ctx context.Context) error {
+	s, u := a.s, a.u
+	how, converts := u.Conversion()
+	if !converts {
+		return nil
+	}
 	running, err := sitecmd.Open(ctx, s.Call)
 	if err != nil {
 		return err
 	}
-	running.Lamp = u.To.Lamp()
+	running.Setup = u.Setup()
 	unlock, err := running.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	defer os.RemoveAll(template.Staging)
-	c := site.Conversion{URL: u.To.URL(), Keep: filepath.Join(replacedFiles, s.Now().Format("20060102-150405"))}
+	defer os.RemoveAll(lamp.Staging)
+	c := site.Conversion{URL: u.URL(), Keep: filepath.Join(replacedFiles, s.Now().Format("20060102-150405"))}
 	if !u.Renames() { // the owner may have edited the resource's
-		c.URL = cmp.Or(strings.TrimSuffix(s.URL, "/"), c.URL)
+		c.URL = cmp.Or(strings.TrimSuffix(lamp.URLIn(s.Cluster), "/"), c.URL)
 	}
 	if u.LeavesPackage() {
 		c.Package, c.Settings, err = s.packagedSite(ctx)
@@ -76,12 +109,21 @@ func (s *setup) convert(ctx context.Context, u template.Update, how template.Con
 	return running.Convert(ctx, c)
 }
 
-// updateAddress comes before the servers are reloaded, which makes PHP read wp-config.php again.
-func updateAddress(u template.Update) error {
-	if !u.Active || !u.Renames() {
+func (a webApplication) files() site.Site { return site.Site{Setup: a.u.Setup(), Dir: site.Dir} }
+
+// afterFiles comes before the servers are reloaded, which makes PHP read wp-config.php again.
+func (a webApplication) afterFiles() error {
+	if !a.u.Active || !a.u.Renames() {
 		return nil
 	}
-	return site.Site{Lamp: u.To.Lamp(), Dir: site.Dir}.SetAddress(u.To.URL())
+	return a.files().SetAddress(a.u.URL())
+}
+
+func (a webApplication) beforeCommit(ctx context.Context) error {
+	if !a.u.Setup().OwnApp {
+		return nil
+	}
+	return a.files().HidePasswords(ctx)
 }
 
 // packagedSite reads the parameters of the resource wordpress, which its owner may have changed.

@@ -16,9 +16,26 @@ import (
 
 // This file writes a site to --output.
 
+// writeOutput writes a site where --output says, and names the secrets that it needs.
+func writeOutput(c *shell.Call, site template.Output, secrets []string) error {
+	if c.DryRun() {
+		return nil
+	}
+	output, _ := c.Flags.GetString("output")
+	force, _ := c.Flags.GetBool("force")
+	if err := writeSite(c, site, output, force || c.Force()); err != nil {
+		return err
+	}
+	for _, s := range secrets {
+		c.Info("before loading the configuration, run: crm resource secret set %s -C "+
+			"(prompts for the value, which is not stored in the site's files)", s)
+	}
+	return nil
+}
+
 // writeSite writes the script to a file or standard output, or all files into a
 // directory. Unless forced it writes nothing where one of them is there already with another text.
-func writeSite(c *shell.Call, site template.Site, output string, force bool) error {
+func writeSite(c *shell.Call, site template.Output, output string, force bool) error {
 	if output == "-" {
 		c.IO.Printf("%s", site.Script())
 		return nil

@@ -27,11 +27,13 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 	if step.Action != nil {
 		return datastep.Do(ctx, step.Action, livecluster.Host(cluster))
 	}
-	if f := step.File; f.Path != "" {
-		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
+	if step.Record.Path != "" {
+		if err := write(step.Record); err != nil {
 			return err
 		}
-		return renameio.WriteFile(f.Path, []byte(f.Text), 0o644, renameio.IgnoreUmask())
+	}
+	if step.File.Path != "" {
+		return write(step.File)
 	}
 	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
 	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
@@ -40,6 +42,13 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(said)))
 	}
 	return nil
+}
+
+func write(f template.File) error {
+	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
+		return err
+	}
+	return renameio.WriteFile(f.Path, []byte(f.Text), 0o644, renameio.IgnoreUmask())
 }
 
 // Read returns the text of a file, or "" if there is no such file.

@@ -1,0 +1,368 @@
+package builtin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/clitext"
+	"systole/crm/effective"
+	"systole/crm/service/inspect"
+)
+
+// This file has the machines on which the stories play. Like a daemon, a machine answers only what it is asked.
+
+// world is a cluster of machines, with its configuration.
+type world struct {
+	t          *testing.T
+	machines   []*machine
+	voters     int
+	draft      *clitext.Draft
+	attributes map[string]map[string]string
+	clock      time.Time
+}
+
+// machine is all that could be known of one machine.
+type machine struct {
+	inspect.Machine
+	texts map[string]string // of the files that steps or their owner have written
+}
+
+// installed are the files of all packages that any template needs.
+var installed = strings.Fields(`/usr/sbin/apache2 /etc/apache2/mods-enabled/php*.load /usr/sbin/mariadbd /usr/sbin/mysqld
+	/usr/bin/php /usr/lib/php/*/mysqli.so /usr/share/wordpress/wp-includes/version.php
+	/usr/share/wordpress/wp-content/themes/*/style.css /usr/sbin/drbdadm /sbin/mkfs.ext4 /sbin/mount.nfs
+	/usr/sbin/rpc.nfsd /usr/sbin/fence_ipmilan /usr/bin/ipmitool /var/lib/postgresql`)
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, draft: clitext.NewDraft(cib.Empty().Configuration()), attributes: map[string]map[string]string{}}
+	w.join("a")
+	w.join("b")
+	return w
+}
+
+// join adds a Debian machine with Apache, MariaDB, PostgreSQL and a blank disk. The first has the most data.
+func (w *world) join(node string) {
+	number := len(w.machines) + 1
+	net := func(device, format string) inspect.Net {
+		return inspect.Net{Device: device, Address: netip.MustParsePrefix(fmt.Sprintf(format, number))}
+	}
+	running := func(name string) inspect.Unit { return inspect.Unit{Name: name, Enabled: true, Active: true} }
+	postgres := []string{"postgres"}
+	m := inspect.Machine{
+		Node: node, Release: "1.2.0", Rendered: new(""), Hostname: node + ".example.org", DRBD: "8.4.11",
+		Nets:     []inspect.Net{net("ens3", "192.0.2.1%d/24"), net("ens4", "10.1.0.%d/24"), net("ens3", "2001:db8::1%d/64")},
+		Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+		Disks: []inspect.Disk{
+			{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"},
+			{Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30},
+		},
+		Files: map[string]inspect.File{"/dev/disk/by-id/" + node: {Path: "/dev/vdb"}},
+		Units: map[string]inspect.Unit{
+			"apache2": running("apache2"), "mariadb": running("mariadb"), "postgresql": running("postgresql"),
+			"postgresql@15-main": {Name: "postgresql@15-main", Active: true}, "haproxy": {Name: "haproxy"},
+			"dovecot": running("dovecot"), "nfs-server": {Name: "nfs-server"},
+		},
+		Users:   map[string]string{"www-data": "33", "mysql": "104", "postgres": "105"},
+		Groups:  map[string]string{"postgres": "110"},
+		Modules: map[string]bool{"drbd": true, "ip_vs": true, "softdog": true, "nfsd": true},
+		Ports:   map[uint16][]string{80: {"apache2"}},
+		Sites:   map[string]inspect.Saved{},
+		Volumes: map[string]inspect.Volume{},
+		Services: map[string][]inspect.Service{
+			"postgresql": {{
+				Name: "postgresql@15-main", Umbrella: "postgresql", Users: postgres,
+				Listens: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:5432")},
+			}},
+			"dovecot": {{Name: "dovecot", Listens: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:143")}}},
+		},
+		Dirs: map[string]inspect.Dir{
+			"/var/lib/postgresql": {Files: 900, Bytes: int64(90/number) << 20, Users: postgres, Groups: postgres},
+			"/etc/postgresql":     {Files: 5, Bytes: 40 << 10, Links: map[string]string{"/etc/postgresql/k": "/srv/keys"}},
+			"/srv/share":          {Files: 3, Bytes: 1 << 20},
+			"/var/mail":           {},
+		},
+	}
+	for _, file := range append(installed, "/dev/vda", "/dev/vdb") {
+		m.Files[file] = inspect.File{Path: file}
+	}
+	w.machines = append(w.machines, &machine{m, map[string]string{}})
+	w.attributes[node] = map[string]string{}
+	w.voters++
+}
+
+func (w *world) machine(node string) *machine {
+	i := slices.IndexFunc(w.machines, func(h *machine) bool { return h.Node == node })
+	if i < 0 {
+		w.t.Fatalf("there is no machine %q", node)
+	}
+	return w.machines[i]
+}
+
+func only[K comparable, V any](all map[K]V, asked []K) map[K]V {
+	some := maps.Clone(all)
+	maps.DeleteFunc(some, func(key K, _ V) bool { return !slices.Contains(asked, key) })
+	return some
+}
+
+func among[T comparable](all, asked []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !slices.Contains(asked, item) })
+}
+
+func (h *machine) answer(q inspect.Questions) inspect.Machine {
+	if h.Error != "" {
+		return inspect.Machine{Node: h.Node, Error: h.Error}
+	}
+	m := h.Machine
+	m.Disks = slices.Clone(m.Disks)
+	m.Files = only(m.Files, q.Files)
+	m.Units = only(m.Units, q.Units)
+	m.Users = only(m.Users, q.Users)
+	m.Groups = only(m.Groups, q.Groups)
+	m.Modules = only(m.Modules, q.Modules)
+	m.Ports = only(m.Ports, q.Ports)
+	m.Dirs = only(m.Dirs, q.Dirs)
+	m.Services = only(m.Services, q.Services)
+	m.Volumes = only(m.Volumes, q.Volumes)
+	m.Taken = among(m.Taken, q.Addresses)
+	m.Silent = among(m.Silent, q.Hosts)
+	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
+	if m.Rendered != nil {
+		m.Rendered = new(h.texts[path.Join(inspect.RenderedDir, q.Template)])
+	}
+	return m
+}
+
+// look is the cluster as a command on one node finds it.
+func (w *world) look(here string, q inspect.Questions) Cluster {
+	c := Cluster{Here: here, Voters: w.voters, Attributes: w.attributes, Addresses: map[string]netip.Addr{}}
+	for _, h := range w.machines {
+		c.Machines = append(c.Machines, h.answer(q))
+		c.Addresses[h.Node] = h.Nets[0].Address.Addr()
+	}
+	return Configured(c, w.root(), effective.Read(w.root(), time.Time{}))
+}
+
+func (w *world) root() *cib.Element { return cib.New("cib").Append(w.draft.Configuration()) }
+
+func (w *world) write(h *machine, f File) {
+	if f.Path == "" {
+		return
+	}
+	h.texts[f.Path] = f.Text
+	h.Files[f.Path] = inspect.File{Path: f.Path, Checksum: inspect.Checksum(f.Text)}
+	if dir, name := path.Split(f.Path); dir == inspect.AnswersDir+"/" {
+		w.clock = w.clock.Add(time.Second)
+		h.Sites[name] = inspect.Saved{Text: f.Text, Written: w.clock}
+	}
+}
+
+func (h *machine) remove(file string) {
+	delete(h.texts, file)
+	delete(h.Files, file)
+}
+
+func (h *machine) read(file string) (string, error) { return h.texts[file], nil }
+
+func draftable(script string) string {
+	return strings.NewReplacer("\nconfigure\n", "\n", "\ncommit", "\n").Replace(script)
+}
+
+// configure adds crm text to the configuration.
+func (w *world) configure(script string) {
+	if err := w.draft.Load(draftable(script), clitext.LoadUpdate); err != nil {
+		w.t.Fatal(err)
+	}
+	for _, set := range regexp.MustCompile(`(?m)^node (\S+) attributes (\S+)=(\S+)`).FindAllStringSubmatch(script, -1) {
+		w.attributes[set[1]][set[2]] = set[3]
+	}
+}
+
+func (w *world) shown() string {
+	text, err := w.draft.Show(nil, nil, clitext.ShowOptions{})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return text
+}
+
+// place is where a site has its things on a machine.
+type place struct {
+	key     string // of its answers
+	name    string
+	mark    string
+	mounted string // exists where it runs
+	storage map[string]string
+}
+
+// placeOf reads a site's saved answers.
+func placeOf(answers File) place {
+	value := func(name string) string {
+		_, rest, _ := strings.Cut("\n"+answers.Text, "\n"+name+"=")
+		text, _, _ := strings.Cut(rest, "\n")
+		return text
+	}
+	p := place{key: path.Base(answers.Path), mark: "/etc/systole/site/storage", mounted: "/srv/site/mysql"}
+	if name, ok := strings.CutPrefix(p.key, "service-"); ok {
+		p.name, p.mark, p.mounted = name, "/etc/systole/services/"+name, "/srv/systole/"+name+"/files"
+	}
+	first, second, _ := strings.Cut(strings.TrimPrefix(value("storage"), "shared:"), ",")
+	p.storage = map[string]string{"a": first, "b": cmp.Or(second, first)}
+	return p
+}
+
+// activate moves a site's storage to a node.
+func (w *world) activate(p place, node string) {
+	for _, h := range w.machines {
+		h.remove(p.mounted)
+	}
+	if p.storage["a"] != "" {
+		w.write(w.machine(node), File{Path: p.mounted})
+	}
+}
+
+// carryOut changes the world as some steps would.
+func (w *world) carryOut(h *machine, p place, steps ...Step) {
+	for _, s := range steps {
+		says := func(words string) bool { return strings.Contains(s.What, words) }
+		switch words := strings.Fields(strings.Replace(s.Script, "crm -w ", "crm ", 1)); {
+		case s.File.Path != "":
+			w.write(h, s.Record)
+			w.write(h, s.File)
+		case strings.HasPrefix(s.Script, "crm node attribute"):
+			w.attributes[words[3]][words[5]] = words[6]
+		case strings.HasPrefix(s.Script, "crm -w node attribute"):
+			delete(w.attributes[words[3]], words[5])
+		case strings.HasPrefix(s.Script, "crm configure property"):
+			w.configure("property " + words[3])
+		case says("second half of the mirror"):
+			w.mark(h, p, "mirror")
+		case says("create the database"), says("record that the data"):
+			w.mark(h, p, "data")
+		case says("is writable and unused"):
+			w.mark(h, p, "new")
+		case says("format the blank disk"):
+			w.mark(h, p, "new")
+			w.format(h, p, s)
+		case says("delete the resources"):
+			w.mark(h, p, "returned")
+			w.deleteResources(p)
+		case says("remove the template's files"):
+			delete(h.Sites, p.key)
+			delete(w.attributes[h.Node], p.key)
+			h.remove(p.mark)
+		case says("feed the watchdog"):
+			h.Watchdog = true
+		case says("AppArmor"):
+			h.Profiles = nil
+		case says("disable "), says("enable and start"):
+			h.switchUnits(s.What)
+		}
+	}
+}
+
+func (w *world) mark(h *machine, p place, word string) {
+	w.write(h, File{Path: p.mark, Text: word + " " + p.storage[h.Node] + "\n"})
+	if strings.HasPrefix(p.storage[h.Node], "/") {
+		h.Disks[1].Use = "is in use"
+	}
+}
+
+// format gives a disk the UUID that the step names. Both machines see a disk that has one name.
+func (w *world) format(h *machine, p place, s Step) {
+	uuid := regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}`).FindString(fmt.Sprintf("%+v", s))
+	for _, other := range w.machines {
+		if other == h || p.storage[other.Node] == p.storage[h.Node] {
+			other.Volumes[p.storage[h.Node]] = inspect.Volume{ID: strings.ReplaceAll(uuid, "-", ""), Size: 7 << 30}
+		}
+	}
+}
+
+func (w *world) deleteResources(p place) {
+	ids := w.look("a", inspect.Questions{}).Resources
+	for _, id := range ids {
+		if w.draft.Has(id) && strings.HasPrefix(id+"-", p.name+"-") {
+			if _, err := w.draft.Delete(id); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+	}
+	for _, h := range w.machines {
+		h.remove(p.mounted)
+	}
+}
+
+func (h *machine) switchUnits(what string) {
+	starts := strings.Contains(what, "enable and start")
+	for _, name := range strings.FieldsFunc(what, func(r rune) bool { return strings.ContainsRune(" ,;", r) }) {
+		if u, has := h.Units[name]; has {
+			u.Enabled = starts
+			u.Active = starts || u.Active && strings.Contains(what, "without stopping")
+			h.Units[name] = u
+		}
+	}
+	if !h.Units["apache2"].Active {
+		clear(h.Ports)
+	}
+}
+
+// change makes a machine differ from the usual one.
+func (w *world) change(h *machine, how string, args []string) {
+	arg := strings.Join(args, " ")
+	switch how {
+	case "has":
+		h.Files[arg] = inspect.File{Path: arg}
+	case "lacks": // a file, unit, user, group, module or directory
+		h.remove(arg)
+		delete(h.Units, arg)
+		delete(h.Users, arg)
+		delete(h.Groups, arg)
+		delete(h.Modules, arg)
+		delete(h.Dirs, arg)
+	case "edits":
+		w.write(h, File{Path: args[0], Text: strings.Replace(h.texts[args[0]], args[1], args[2], 1)})
+	case "numbers":
+		h.Users[args[0]] = args[1]
+	case "listens":
+		h.Ports[80] = args
+	case "sees":
+		h.Taken = append(h.Taken, netip.MustParseAddr(arg))
+	case "misses":
+		h.Silent = append(h.Silent, arg)
+	case "exports":
+		h.Exports = args
+	case "mirrors":
+		h.Mirrors = inspect.Mirrors{Minors: []int{0, 1}, Ports: []int{7790}}
+	case "confines":
+		h.Profiles = append(h.Profiles, inspect.Profile{Name: arg, Program: arg, File: "/p/" + arg, Local: "/p/local/" + arg})
+	case "drbd":
+		h.DRBD = arg
+	case "nic":
+		h.Nets[0].Device, h.Nets[2].Device = arg, arg
+	case "networkd":
+		h.Networkd = map[string]string{"ens3": "/run/systemd/network/10-lan.network"}
+	case "shrinks":
+		h.Disks[1].Size /= 2
+	case "runs":
+		h.Rendered = map[string]*string{"today's": new("")}[arg]
+	case "fails":
+		h.Error = "it does not answer"
+	default:
+		w.t.Fatalf("a machine cannot do that: %s", how)
+	}
+}
+
+// replace puts a new machine in the place of one.
+func (w *world) replace(node string) {
+	fresh := newWorld(w.t)
+	*w.machine(node) = *fresh.machine(node)
+	clear(w.attributes[node])
+}

@@ -1,0 +1,92 @@
+package builtin
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/control/division"
+	"systole/crm/effective"
+)
+
+// quickIn lists what moves before the fencing.
+func quickIn(t *testing.T, script string, layout division.Layout) string {
+	_, script, _ = strings.Cut(script, "\nconfigure\n")
+	root := cib.New("cib").Append(configuration(t, "node one\nnode two\n"+script))
+	return string(division.Reprieve(effective.Read(root, time.Now()), layout).Quick)
+}
+
+func TestWhatTemplatesMoveBeforeFencing(t *testing.T) {
+	for command, want := range map[string]string{
+		"vip":                           "vip",
+		"vip service=haproxy":           "vip",
+		"vip service=mariadb runs=once": "",
+		"lvs-pair":                      "lvs vip",
+		"lvs-pair forward=masq":         "gateway lvs vip",
+		"lamp-pair":                     "",
+	} {
+		for _, fencing := range []string{"fencing=ipmi", "fencing=configured"} {
+			words := strings.Fields(command + " " + fencing)
+			tmpl := find(words[0])
+			answers, _ := parse(tmpl, words[1:])
+			site, err := tmpl.Render(answers, Cluster{}, today)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pair := quickIn(t, site.Script(), division.Pair)
+			withWitness := quickIn(t, site.Script(), division.Majority)
+			if pair != want || withWitness != want {
+				t.Errorf("%s: got %q in a pair and %q with a witness, want %q", words, pair, withWitness, want)
+			}
+		}
+	}
+}
+
+// The other templates are made from these examples.
+func TestWhatExamplesMoveBeforeFencing(t *testing.T) {
+	const dir = "../../../../conf/examples/"
+	want := map[string]string{
+		"ha-lamp": "lvs vip", "ha-lamp-three": "lvs vip", "lamp-3node.crm": "site-vip",
+		"lvs-dr": "lvs vip", "lvs-dr-ipv6": "lvs vip", "lvs-tun": "lvs vip", "lvs-nat": "gateway lvs vip", "lvs-fullnat": "local-1 local-2 lvs vip",
+		"vip-nginx.crm": "vip web", "web-clone.crm": "vip",
+	}
+	single, _ := filepath.Glob(dir + "*.crm")
+	sites, _ := filepath.Glob(dir + "*/*.crm")
+	if len(single) == 0 || len(sites) == 0 {
+		t.Fatal("there are no examples in ", dir)
+	}
+	for _, path := range slices.Concat(single, sites) {
+		if filepath.Base(path) == "fencing.crm" {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		example, _, _ := strings.Cut(strings.TrimPrefix(path, dir), "/")
+		fenced := strings.ReplaceAll(string(text), "stonith-enabled=false", "stonith-enabled=true")
+		quick := want[example]
+		if filepath.Base(path) == "resource-agents.crm" { // its address has no kernel guard
+			quick = ""
+		}
+		if got := quickIn(t, fenced, division.Majority); got != quick {
+			t.Errorf("%s: got %q, want %q", path, got, quick)
+		}
+	}
+}
+
+func TestUpdateAppliesTheMirrorsTimeoutsOnBothMachines(t *testing.T) {
+	c := firstSite("apache")
+	for _, node := range []string{"a", "b"} {
+		u, err := update(c, node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantInOrder(t, scriptsOf(updatePlan(t, u, c).Before), "drbdadm --dry-run adjust site")
+		c.Machines[0].Answers, c.Machines[0].Rendered = u.Finish().File.Text, new(u.Finish().Record.Text)
+	}
+}

@@ -1,0 +1,148 @@
+package template
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/cli/verify"
+	"systole/crm/control/catalog"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/options"
+	"systole/crm/service/inspect"
+	"systole/crm/view/readiness"
+)
+
+// Cluster is what is known of the cluster for which a site is made. The zero value is none: the site is made on paper.
+// A command fills in the first fields from the daemons, and the rest with [Cluster.Configured].
+type Cluster struct {
+	Here       string                       // the node on which the template runs
+	Machines   []inspect.Machine            // all members except witnesses
+	Addresses  map[string]netip.Addr        // at which the members reach each other
+	Attributes map[string]map[string]string // of each node
+	Voters     int
+	// Displaced are the units in whose place a site runs servers of its own, each with that site's template.
+	Displaced map[string]catalog.Template
+
+	Options    options.Options
+	Devices    bool                  // it has fence devices
+	Runs       bool                  // it has other resources
+	Resources  []string              // the IDs of all that it has
+	Groups     map[string][]string   // their members
+	Units      map[string]Managed    // the units that are resources, without ".service"
+	Mounts     map[string]string     // by directory: the resource that mounts it
+	NFSServer  string                // the resource that runs the kernel's NFS server
+	VirtualIPs map[string]netip.Addr // by resource
+	URLs       map[string]string     // by resource, for those that have one
+}
+
+// Managed is the resource of a unit.
+type Managed struct {
+	ID    string
+	Clone string // the clone around it, if any
+}
+
+// Configured returns the cluster with what its configuration says.
+func (c Cluster) Configured(root *cib.Element, view *effective.View) Cluster {
+	c.Runs, c.Devices = verify.InUse(root)
+	c.Options = view.Options()
+	c.Groups = map[string][]string{}
+	c.Units = map[string]Managed{}
+	c.Mounts = map[string]string{}
+	c.VirtualIPs = map[string]netip.Addr{}
+	c.URLs = map[string]string{}
+	for _, r := range view.Resources() {
+		c.Resources = append(c.Resources, r.ID)
+		for _, member := range r.Members {
+			c.Groups[r.ID] = append(c.Groups[r.ID], member.ID)
+		}
+		if r.Kind == model.Primitive {
+			c.notePrimitive(r, view.Params(r, nil))
+		}
+	}
+	return c
+}
+
+func (c *Cluster) notePrimitive(r effective.Resource, params map[string]string) {
+	agent := r.Agent()
+	switch {
+	case readiness.Mounts(agent):
+		c.Mounts[readiness.MountPoint(agent, params)] = r.ID
+	case agent.Type == "nfsserver":
+		c.NFSServer = r.ID
+	case agent.Type == "IPaddr2":
+		c.VirtualIPs[r.ID], _ = netip.ParseAddr(params["ip"]) // a wrong one equals no other
+	case slices.Contains([]string{"systemd", "service", "lsb"}, string(agent.Class)):
+		unit := Managed{ID: r.ID}
+		if r.Outermost().Kind == model.Clone {
+			unit.Clone = r.Outermost().ID
+		}
+		c.Units[UnitName(agent.Type)] = unit
+	case params["url"] != "":
+		c.URLs[r.ID] = params["url"]
+	}
+}
+
+// UnitName is a unit's name as [Cluster.Units] has it.
+func UnitName(unit string) string { return strings.TrimSuffix(unit, ".service") }
+
+// Has says whether there is a resource with an ID.
+func (c Cluster) Has(id string) bool { return slices.Contains(c.Resources, id) }
+
+// HasAttribute says whether a node has some value for an attribute.
+func (c Cluster) HasAttribute(node string, a catalog.Attribute) bool {
+	return c.Attributes[node][string(a)] != ""
+}
+
+// IsMember says that a node belongs to the cluster, and is no witness.
+func (c Cluster) IsMember(node string) bool {
+	return slices.ContainsFunc(c.Machines, func(m inspect.Machine) bool { return m.Node == node })
+}
+
+// Machine has nothing but its name unless the node is a member.
+func (c Cluster) Machine(node string) inspect.Machine {
+	if i := slices.IndexFunc(c.Machines, func(m inspect.Machine) bool { return m.Node == node }); i >= 0 {
+		return c.Machines[i]
+	}
+	return inspect.Machine{Node: node}
+}
+
+// Any says whether something holds for one of the machines.
+func (c Cluster) Any(holds func(inspect.Machine) bool) bool {
+	return slices.ContainsFunc(c.Machines, holds)
+}
+
+// LastPrepared is the machine that has saved the site's answers last.
+func (c Cluster) LastPrepared() inspect.Machine {
+	if len(c.Machines) == 0 {
+		return inspect.Machine{}
+	}
+	return slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) })
+}
+
+// sites are the keys of all sites for which a machine has saved answers.
+func (c Cluster) sites() []string {
+	all := map[string]inspect.Saved{}
+	for _, m := range c.Machines {
+		maps.Copy(all, m.Sites)
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// About returns the cluster with the answers of another site.
+func (c Cluster) About(site catalog.Site) Cluster {
+	c.Machines = slices.Clone(c.Machines)
+	for i, m := range c.Machines {
+		saved := m.Sites[site.Key()]
+		c.Machines[i].Answers, c.Machines[i].Answered = saved.Text, saved.Written
+	}
+	return c
+}
+
+// TakesOverEverything says that the survivor of a pair takes over data without proof.
+func (c Cluster) TakesOverEverything() bool {
+	return c.Options.Text("two-node-takeover") == "everything"
+}

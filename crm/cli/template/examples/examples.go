@@ -1,0 +1,133 @@
+// Package examples makes sites from the examples in conf/examples, for crm template. They are only written, never
+// applied.
+//
+// An example is complete and proven as it is. An [Example] is a table that says which of its literals belong to that one
+// site, and what may take their place. With every variable at its default the files are the example, byte for byte.
+package examples
+
+import (
+	"io/fs"
+	"path"
+	"strings"
+
+	"systole/conf/examples"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/exit"
+)
+
+// Example is one of [All]. It is immutable.
+type Example struct {
+	Name  string
+	Short string // what comes of it, in one line
+	// dir and files are the example's; scripts are in the order in which they are loaded.
+	dir       string
+	files     []string
+	variables []variable // later ones may build on earlier ones
+}
+
+// variable is a literal of the example.
+type variable struct {
+	name    string
+	meaning string
+	// example is its text; {name} in it is another variable's value, and {name.part} a part of that.
+	example string
+	kind    kind
+	// forms are where the value stands: {} for all of it, and {part} for one of the parts that its kind has. None is {}
+	// alone. The nodes of a list stand by their fields.
+	forms []string
+	// in names the network that must contain the address, or the nodes' addresses.
+	in string
+}
+
+// settings are the values of a site, by variable.
+type settings map[string]*value
+
+// bind returns the variables for a new site.
+func (e *Example) bind() (all []form.Variable, s settings) {
+	s = settings{}
+	for _, v := range e.variables {
+		s[v.name] = &value{}
+		k := v.kind
+		if v.in != "" {
+			k = inNetwork(k, v.in, s[v.in])
+		}
+		bound := form.Variable{Name: v.name, Meaning: v.meaning, Default: v.example, Value: form.Bind(s[v.name], k)}
+		if strings.Contains(v.example, "{") {
+			bound.Derive = func() string { return s.expand(v.example) }
+		}
+		all = append(all, bound)
+	}
+	return all, s
+}
+
+// expand puts the values set so far into a default.
+func (s settings) expand(text string) string {
+	for name, v := range s {
+		text = strings.ReplaceAll(text, "{"+name+"}", v.text)
+		for part, value := range v.parts {
+			text = strings.ReplaceAll(text, "{"+name+"."+part+"}", value)
+		}
+	}
+	return text
+}
+
+// Variables describe the example.
+func (e *Example) Variables() []form.Variable {
+	all, _ := e.bind()
+	return all
+}
+
+func (e *Example) settle(answers form.Answers) (settings, error) {
+	variables, s := e.bind()
+	_, err := form.Fill(variables, answers)
+	return s, err
+}
+
+// Render makes the site of some answers. What is not answered has its default, and all wrong values are reported.
+func (e *Example) Render(answers form.Answers) (site template.Output, err error) {
+	mine, err := e.settle(answers)
+	if err != nil {
+		return site, err
+	}
+	if site.Files, err = e.adapt(mine); err != nil {
+		return site, exit.With(exit.Software, err) // a slip in the table
+	}
+	for _, v := range e.variables {
+		for _, fields := range mine[v.name].nodes {
+			site.Nodes = append(site.Nodes, fields[0])
+		}
+	}
+	return site, nil
+}
+
+func (e *Example) adapt(mine settings) ([]template.File, error) {
+	example, err := e.settle(nil)
+	if err != nil {
+		return nil, err
+	}
+	files, err := e.read()
+	literals := e.literals(example, mine)
+	for i := 0; i < len(files) && err == nil; i++ {
+		files[i].Text, err = render(files[i], literals)
+	}
+	return files, err
+}
+
+// read gives the example's files.
+func (e *Example) read() (files []template.File, err error) {
+	add := func(p string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := examples.Files.ReadFile(p)
+		files = append(files, template.File{Path: strings.TrimPrefix(p, e.dir+"/"), Text: string(text)})
+		return err
+	}
+	for _, name := range e.files {
+		if err := fs.WalkDir(examples.Files, path.Join(e.dir, name), add); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}

@@ -1,1 +1,0 @@
-{{template "as web user"}} rm -f {{.content}}/mu-plugins/systole-farm.php

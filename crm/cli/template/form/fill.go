@@ -1,0 +1,165 @@
+package form
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"systole/crm/exit"
+)
+
+// This file sets the fields of a list of variables.
+
+// Fill gives each variable its answer or its default, and returns the text to save. It reports all wrong values.
+func Fill(variables []Variable, answers Answers) (saved string, err error) {
+	f := newFilling()
+	var wrong []error
+	for _, v := range variables {
+		text, given := answers[v.Name]
+		if !v.isUsed() {
+			if given && wrong == nil {
+				const unused = "%s does not apply to this site: it is only used with %s"
+				wrong = append(wrong, fmt.Errorf(unused, v.Name, v.When.Text))
+			}
+			continue
+		}
+		if !given {
+			text = v.usual()
+		}
+		err := f.set(v, text)
+		mayBuildOnWrong := !given && v.Derive != nil && wrong != nil
+		if err != nil && !mayBuildOnWrong {
+			wrong = append(wrong, err)
+		}
+		if !v.Implicit || f.texts[v.Name] != v.usual() {
+			saved += v.Name + "=" + f.texts[v.Name] + "\n"
+		}
+	}
+	return saved, exit.With(exit.DataErr, errors.Join(wrong...))
+}
+
+// Question asks a person for a variable. It gets the default, and what was wrong with the last answer. An empty answer
+// is the default.
+type Question func(v Variable, def string, wrong error) (string, error)
+
+// Sources are where [Choose] looks for a missing answer, in this order.
+type Sources struct {
+	Saved   Answers
+	SavedIn string // for people
+	// Cluster says that there is a running one. Values are then found in it, and examples do not count.
+	Cluster bool
+	Person  Question // nil if there is nobody to ask
+}
+
+// Choice is the value of a variable, and where it came from.
+type Choice struct {
+	Name, Value, Origin string
+}
+
+// FromPerson is the origin of a value for which a person was asked.
+const FromPerson = "your answer"
+
+// Choose adds the missing answers, and returns all values that a person can set. A person is asked again while an
+// answer will not do.
+func Choose(variables []Variable, answers Answers, from Sources) (choices []Choice, err error) {
+	f := newFilling()
+	for _, v := range variables {
+		if !v.isUsed() {
+			continue
+		}
+		choice, known := f.lookUp(v, answers, from)
+		def := v.usual()
+		if from.Cluster && v.Example() {
+			def = ""
+		}
+		keptDefault := len(from.Saved) > 0 && v.Implicit
+		switch {
+		case known:
+		case from.Person != nil && v.Asked != Never && !keptDefault:
+			choice.Origin = FromPerson
+			if choice.Value, err = f.ask(v, def, from.Person); err != nil {
+				return nil, err
+			}
+		case def == "":
+			const missing = "%s is missing: %s; specify %[1]s=VALUE (%[3]s)"
+			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, v.Kind())
+		default:
+			choice.Value, choice.Origin = def, "default"
+		}
+		answers[v.Name] = choice.Value
+		if choice.Origin != FromPerson && f.set(v, choice.Value) != nil {
+			_, err := Fill(variables, answers) // which reports all wrong values
+			return nil, err
+		}
+		if !v.Recorded {
+			choices = append(choices, choice)
+		}
+	}
+	return choices, nil
+}
+
+// filling is what has been set so far.
+type filling struct {
+	texts Answers           // in their usual spelling
+	taken map[string]string // by address or node: the variable that has it
+}
+
+func newFilling() filling { return filling{texts: Answers{}, taken: map[string]string{}} }
+
+func (f filling) lookUp(v Variable, answers Answers, from Sources) (c Choice, known bool) {
+	if text, given := answers[v.Name]; given {
+		return Choice{v.Name, text, "command line"}, true
+	}
+	if text, saved := from.Saved[v.Name]; saved && from.Saved[v.Follows] == f.texts[v.Follows] {
+		return Choice{v.Name, text, from.SavedIn}, true
+	}
+	c = Choice{Name: v.Name, Origin: cmp.Or(v.Found, "detected")}
+	if from.Cluster && v.Find != nil {
+		c.Value = v.Find()
+	}
+	return c, c.Value != ""
+}
+
+// ask sets a variable to the first answer that will do.
+func (f filling) ask(v Variable, def string, question Question) (string, error) {
+	for wrong := error(nil); ; {
+		text, err := question(v, def, wrong)
+		if err != nil {
+			return "", err
+		}
+		if text = cmp.Or(text, def); text == "" {
+			wrong = fmt.Errorf("%s has no default", v.Name)
+		} else if wrong = f.set(v, text); wrong == nil {
+			return text, nil
+		}
+	}
+}
+
+// set reads a value and holds it against those before it. An error changes nothing.
+func (f filling) set(v Variable, text string) error {
+	value, err := v.Value.parse(strings.TrimSpace(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w", v.Name, err)
+	}
+	var wrong []error
+	mine := map[string]bool{}
+	for _, c := range value.claims {
+		if by := f.taken[c]; by != "" {
+			const taken = "%s: %s is already used by the variable %s; each machine and address can be used only once"
+			wrong = append(wrong, fmt.Errorf(taken, v.Name, c, by))
+		} else if mine[c] {
+			wrong = append(wrong, fmt.Errorf("%s: %s is listed twice", v.Name, c))
+		}
+		mine[c] = true
+	}
+	if wrong != nil {
+		return errors.Join(wrong...)
+	}
+	for c := range mine {
+		f.taken[c] = v.Name
+	}
+	f.texts[v.Name] = value.text
+	value.store()
+	return nil
+}

@@ -1,0 +1,182 @@
+package form
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// This file has the means to make kinds of values.
+
+// Kind reads and writes the values of one type.
+type Kind[T any] struct {
+	What  string // a noun with its article
+	Parse func(string) (T, error)
+	// Format gives the spelling that is saved. Machines compare it, so it must not change between releases.
+	Format func(T) string
+	// Claims returns the nodes and addresses in a value that no other variable may have. It may be nil.
+	Claims func(T) []string
+}
+
+// Value is the field that a variable sets. Make one with [Bind].
+type Value struct {
+	what  string
+	parse func(string) (parsed, error)
+}
+
+// parsed is a value that is not stored yet.
+type parsed struct {
+	text   string
+	claims []string
+	store  func()
+}
+
+// Bind lets a variable set a field.
+func Bind[T any](field *T, k Kind[T]) Value {
+	return Value{k.What, func(s string) (parsed, error) {
+		value, err := k.Parse(s)
+		if err != nil {
+			return parsed{}, err
+		}
+		return parsed{k.Format(value), k.claims(value), func() { *field = value }}, nil
+	}}
+}
+
+func (k Kind[T]) claims(value T) []string {
+	if k.Claims == nil {
+		return nil
+	}
+	return k.Claims(value)
+}
+
+// Exclusive is a node or an address that a site can use only once.
+func Exclusive[T any](k Kind[T]) Kind[T] {
+	k.Claims = func(value T) []string { return []string{k.Format(value)} }
+	return k
+}
+
+// Text is a kind of string that parse checks.
+func Text[T ~string](what string, parse func(string) (T, error)) Kind[T] {
+	return Kind[T]{What: what, Parse: parse, Format: func(value T) string { return string(value) }}
+}
+
+// Matching is a kind that a pattern says everything about.
+func Matching[T ~string](what, pattern, example string) Kind[T] {
+	// Every tool starts with this package in it, so a pattern is compiled only when it is needed.
+	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+	return Text(what, func(s string) (T, error) {
+		if !re().MatchString(s) {
+			return "", fmt.Errorf("%q is not %s, such as %s", s, what, example)
+		}
+		return T(s), nil
+	})
+}
+
+// OneOf is a choice among constants.
+func OneOf[T ~string](choices ...T) Kind[T] {
+	words := make([]string, len(choices))
+	for i, c := range choices {
+		words[i] = string(c)
+	}
+	last := len(words) - 1
+	what := strings.Join(words[:last], ", ") + " or " + words[last]
+	return Text(what, func(s string) (T, error) {
+		if !slices.Contains(words, s) {
+			return "", fmt.Errorf("%q is not valid: expected %s", s, what)
+		}
+		return T(s), nil
+	})
+}
+
+// ZeroAs lets a word stand for the zero value, which k must format as "".
+func ZeroAs[T any](word string, k Kind[T]) Kind[T] {
+	optional := k
+	optional.Format = func(value T) string { return cmp.Or(k.Format(value), word) }
+	optional.Parse = func(s string) (zero T, err error) {
+		if s == word {
+			return zero, nil
+		}
+		return k.Parse(s)
+	}
+	optional.Claims = func(value T) []string {
+		if k.Format(value) == "" {
+			return nil
+		}
+		return k.claims(value)
+	}
+	return optional
+}
+
+// Or is [ZeroAs], and also says so in the description of the kind.
+func Or[T any](word string, k Kind[T]) Kind[T] {
+	k.What += ", or " + word
+	return ZeroAs(word, k)
+}
+
+// mostItems bounds a list: the members of a cluster as the project tests it.
+const mostItems = 64
+
+// List is one or more items with commas between them.
+func List[T any](plural string, item Kind[T]) Kind[[]T] { return ListOf(0, plural, item) }
+
+// ListOf is a [List] of exactly so many items, or of any number for 0.
+func ListOf[T any](many int, plural string, item Kind[T]) Kind[[]T] {
+	k := Kind[[]T]{What: plural + ", separated by commas"}
+	if many > 0 {
+		k.What = fmt.Sprint(many, " ", k.What)
+	}
+	k.Parse = func(s string) (all []T, err error) {
+		texts := strings.Split(s, ",")
+		if many != 0 && len(texts) != many || len(texts) > mostItems {
+			return nil, fmt.Errorf("%q has the wrong number of items (%d): expected %s", s, len(texts), k.What)
+		}
+		for _, text := range texts {
+			one, err := item.Parse(strings.TrimSpace(text))
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, one)
+		}
+		return all, nil
+	}
+	k.Format = func(all []T) string {
+		texts := make([]string, len(all))
+		for i, one := range all {
+			texts[i] = item.Format(one)
+		}
+		return strings.Join(texts, ",")
+	}
+	k.Claims = func(all []T) (claims []string) {
+		for _, one := range all {
+			claims = append(claims, item.claims(one)...)
+		}
+		return claims
+	}
+	return k
+}
+
+// Both is something of which each machine of a pair has one.
+type Both[T any] struct{ First, Second T }
+
+// List returns the two in their order.
+func (b Both[T]) List() []T { return []T{b.First, b.Second} }
+
+// Two is a list of two items.
+func Two[T any](plural string, item Kind[T]) Kind[Both[T]] {
+	list := ListOf(2, plural, item)
+	return Kind[Both[T]]{
+		What: list.What,
+		Parse: func(s string) (Both[T], error) {
+			two, err := list.Parse(s)
+			if err != nil {
+				return Both[T]{}, err
+			}
+			return Both[T]{two[0], two[1]}, nil
+		},
+		Format: func(b Both[T]) string { return list.Format(b.List()) },
+		Claims: func(b Both[T]) []string { return list.Claims(b.List()) },
+	}
+}

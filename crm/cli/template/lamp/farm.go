@@ -1,0 +1,238 @@
+package lamp
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/service/cluster"
+	"systole/crm/service/inspect"
+)
+
+// This file has what follows from the variables that turn the pair into a farm. texts/farm.tmpl uses most of it.
+
+// NodeSet has the machines of a role, sorted. A machine can have several roles.
+type NodeSet []string
+
+func union(sets ...NodeSet) (all NodeSet) {
+	for _, set := range sets {
+		all = template.Union(all, set)
+	}
+	return all
+}
+
+func (s NodeSet) String() string { return strings.Join(s, ",") }
+
+// Instances is the size of a clone on the machines. It is never 1, which would mean that a second instance does harm.
+func (s NodeSet) Instances() int { return max(2, len(s)) }
+
+var (
+	nodeList = form.List("nodes", form.Node)
+	nodeSet  = form.Or("none", form.Kind[NodeSet]{
+		What: nodeList.What, Format: NodeSet.String,
+		Parse: func(s string) (NodeSet, error) {
+			nodes, err := nodeList.Parse(s)
+			return union(nodes), err
+		},
+	})
+)
+
+// Place is where a machine is in the network of the virtual IP.
+type Place struct {
+	Node    string
+	Address netip.Addr
+	NIC     string
+}
+
+func (p Place) String() string { return p.Node + "/" + p.Address.String() + "/" + p.NIC }
+
+var placeList = form.List("NODE/ADDRESS/NIC", form.Kind[Place]{Parse: parsePlace, Format: Place.String})
+
+func parsePlace(s string) (Place, error) {
+	node, rest, _ := strings.Cut(s, "/")
+	text, nic, _ := strings.Cut(rest, "/")
+	if nic == "" {
+		return Place{}, fmt.Errorf("%q is not NODE/ADDRESS/NIC, such as c/192.0.2.13/eth0", s)
+	}
+	address, wrongAddress := form.Address.Parse(text)
+	_, wrongNIC := form.Device.Parse(nic)
+	return Place{node, address, nic}, cmp.Or(cluster.CheckName(node), wrongAddress, wrongNIC)
+}
+
+func (p Place) fits(m inspect.Machine) bool {
+	isThere := func(n inspect.Net) bool { return n.Device == p.NIC && n.Address.Addr() == p.Address }
+	return slices.ContainsFunc(m.Nets, isThere)
+}
+
+func placesOf(nodes NodeSet, all []Place) []Place {
+	return slices.DeleteFunc(slices.Clone(all), func(p Place) bool { return !slices.Contains(nodes, p.Node) })
+}
+
+// Places returns those that are known of some machines.
+func (v *Values) Places(nodes NodeSet) []Place { return placesOf(nodes, v.Machines) }
+
+// findPlaces keeps what was saved of a machine, unless that machine now says otherwise.
+func (v *Values) findPlaces(c template.Cluster) string {
+	known, _ := placeList.Parse(form.Read(c.LastPrepared().Answers)[machinesVariable]) // a pair has saved none
+	virtual := slices.Collect(maps.Values(c.VirtualIPs))
+	isVirtual := func(n inspect.Net) bool { return slices.Contains(virtual, n.Address.Addr()) }
+	var found []Place
+	for _, node := range v.everyone() {
+		m := c.Machine(node)
+		m.Nets = slices.DeleteFunc(slices.Clone(m.Nets), isVirtual)
+		saved := placesOf(NodeSet{node}, known)
+		switch own := template.NetOf(m, v.Address); {
+		case len(saved) > 0 && (m.Nets == nil || saved[0].fits(m)):
+			found = append(found, saved[0])
+		case own.Device != "":
+			found = append(found, Place{node, own.Address.Addr(), own.Device})
+		}
+	}
+	return placeList.Format(found)
+}
+
+// IsFarm says that several machines serve the site.
+func (v *Values) IsFarm() bool { return union(v.Webs, v.PHP, v.Directors) != nil }
+
+// PairNodes are the machines with the storage.
+func (v *Values) PairNodes() NodeSet { return union(v.Nodes.List()) }
+
+// everyone is empty unless the site is a farm.
+func (v *Values) everyone() NodeSet {
+	if !v.IsFarm() {
+		return nil
+	}
+	return union(v.PairNodes(), v.Webs, v.PHP, v.Directors)
+}
+
+// further are the machines of a farm besides the pair.
+func (v *Values) further() []string { return template.Without(v.everyone(), v.PairNodes()) }
+
+// WebNodes serve visitors.
+func (v *Values) WebNodes() NodeSet {
+	if v.Webs == nil {
+		return v.PairNodes()
+	}
+	return v.Webs
+}
+
+// PHPNodes run php-fpm.
+func (v *Values) PHPNodes() NodeSet {
+	switch {
+	case v.Web != Nginx:
+		return nil
+	case v.PHP == nil:
+		return v.WebNodes()
+	}
+	return v.PHP
+}
+
+// Mounters get the files and the database from the active machine.
+func (v *Values) Mounters() NodeSet { return union(v.WebNodes(), v.PHPNodes()) }
+
+// PHPClients may connect to php-fpm.
+func (v *Values) PHPClients() NodeSet { return union(v.WebNodes(), v.PairNodes()) }
+
+// RouteNodes need a route to [Values.Share].
+func (v *Values) RouteNodes() NodeSet { return union(v.Mounters(), v.Directors) }
+
+// RealNodes accept packets for the virtual IP. With directors apart, either machine of the pair may be the fallback.
+func (v *Values) RealNodes() NodeSet {
+	if v.Directors == nil {
+		return v.WebNodes()
+	}
+	return union(v.WebNodes(), v.PairNodes())
+}
+
+// UsualNIC is that of the first machine. The others get a rule if theirs differs.
+func (v *Values) UsualNIC() string { return v.Places(NodeSet{v.Nodes.First})[0].NIC }
+
+// DirectorNIC is the one for the virtual IP. It is empty if each director must find its own.
+func (v *Values) DirectorNIC() string {
+	if slices.ContainsFunc(v.Places(v.Directors), func(p Place) bool { return p.NIC != v.NIC }) {
+		return ""
+	}
+	return v.NIC
+}
+
+// FreshOptions let each machine see at once a file that another has made, and a change after a second.
+func (v *Values) FreshOptions() string { return "actimeo=1,lookupcache=positive" }
+
+// seed is where a farm's numbers come from, so that two farms in one network differ.
+func (v *Values) seed() [sha256.Size]byte { return sha256.Sum256([]byte(v.Address.String())) }
+
+// SyncID tells the directors' connection table from that of other farms.
+func (v *Values) SyncID() uint8 { return 2 + v.seed()[0]%250 }
+
+// Share is the address at which the farm reaches the active machine.
+func (v *Values) Share() netip.Addr {
+	switch seed := v.seed(); {
+	case v.ShareAddress.IsValid():
+		return v.ShareAddress
+	case v.Address.Is6():
+		return netip.AddrFrom16([16]byte{0xfd, seed[1], seed[2], seed[3], seed[4], seed[5], 15: 1})
+	default: // clouds use the ranges above and below
+		return netip.AddrFrom4([4]byte{169, 254, 32 + seed[1]%128, 1 + seed[2]%254})
+	}
+}
+
+// Loopback is in the family of the virtual IP.
+func (v *Values) Loopback() netip.Addr {
+	if v.Address.Is6() {
+		return netip.IPv6Loopback()
+	}
+	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+}
+
+// Fallback is where the director finds the active machine.
+func (v *Values) Fallback() netip.Addr {
+	if v.Directors == nil {
+		return v.Loopback()
+	}
+	return v.Share()
+}
+
+func (v *Values) checkFarm() error {
+	switch {
+	case !v.IsFarm() && (v.ShareAddress.IsValid() || v.Machines != nil):
+		return errors.New("share-address and machines apply only to a farm; add webs=NODE,NODE, or leave them out")
+	case !v.IsFarm():
+		return nil
+	case !v.HasOwnFiles():
+		return errors.New("a farm cannot run the distribution's WordPress; " +
+			"specify app=upstream, which also converts a running site with --update")
+	case v.PHP != nil && v.Web != Nginx:
+		return errors.New("php= needs web=nginx, because Apache runs PHP itself; list those machines in webs= instead")
+	case len(v.Directors) == 1:
+		return errors.New("directors: the site would fail with its only director; specify at least two machines, or none")
+	case v.Share().Is6() != v.Address.Is6():
+		return errors.New("share-address must be in the same address family (IPv4 or IPv6) as the virtual IP")
+	case v.ShareAddress.IsValid() && form.AsHost(v.ShareAddress) == v.Storage.Server:
+		return errors.New("share-address is the address of the NFS server; specify a free one")
+	}
+	return v.checkPlaces()
+}
+
+func (v *Values) checkPlaces() error {
+	taken := []netip.Addr{v.Address, v.ShareAddress}
+	for _, node := range v.everyone() {
+		at := v.Places(NodeSet{node})
+		switch {
+		case len(at) != 1 || at[0].Address.Is6() != v.Address.Is6():
+			return fmt.Errorf("no address of %s is known in the network of %s; join it to the cluster and start it, "+
+				"or list all of %s once in machines=NODE/ADDRESS/NIC,…", node, v.Address, v.everyone())
+		case slices.Contains(taken, at[0].Address):
+			return fmt.Errorf("%s is the address of %s, and is also used for something else; "+
+				"correct machines=, address= or share-address=", at[0].Address, node)
+		}
+		taken = append(taken, at[0].Address)
+	}
+	return nil
+}

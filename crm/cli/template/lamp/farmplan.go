@@ -1,0 +1,167 @@
+package lamp
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+)
+
+// This file prepares the machines of a farm for their roles. A further machine gets copies of the pair's files.
+
+// role lets the cluster use a machine for one part of a farm. The machine sets the attribute when it is prepared.
+type role struct {
+	attribute catalog.Attribute
+	purpose   string
+}
+
+var (
+	shareRole = role{catalog.ShareRole, "for sharing the site"}
+	webRole   = role{catalog.WebRole, "as a web machine"}
+	phpRole   = role{catalog.PHPRole, "for PHP"}
+	// roles are in the order in which they are given and withdrawn.
+	roles = []role{shareRole, webRole, phpRole}
+)
+
+func (r role) giveTo(node string) template.Step {
+	what := "let the cluster use " + node + " " + r.purpose
+	return template.Step{What: what, Script: template.SetAttribute(node, r.attribute, "prepared")}
+}
+
+// has says whether a machine is to have a role.
+func (v *Values) has(node string, r role) bool {
+	machines := map[role]NodeSet{shareRole: v.PairNodes(), webRole: v.WebNodes(), phpRole: v.PHPNodes()}
+	return v.IsFarm() && slices.Contains(machines[r], node)
+}
+
+// addFarm adds the further machines and the share's address.
+func (v *Values) addFarm(d *template.Design) {
+	d.Addresses = []netip.Addr{v.Share()}
+	d.Grows = true
+	d.Routed = d.Addresses
+	d.Dispensable = []string{"farm-db"}
+	for _, r := range []catalog.Resource{
+		catalog.FarmFiles, catalog.FarmPHP, catalog.FarmWeb, catalog.RealServer, catalog.ShareRoute,
+	} {
+		d.Dispensable = append(d.Dispensable, v.Names().ID(r))
+	}
+	for _, node := range v.further() {
+		f := template.Further{Node: node}
+		if v.has(node, phpRole) {
+			f.Roles = append(f.Roles, phpRole.attribute)
+			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmPHP))
+		}
+		if v.has(node, webRole) {
+			f.Roles = append(f.Roles, webRole.attribute)
+			f.Runs = append(f.Runs, v.Names().ID(catalog.FarmWeb))
+		}
+		d.Further = append(d.Further, f)
+	}
+}
+
+// roleNeeds are what a farm asks of one machine.
+func (v *Values) roleNeeds(node string) template.Needs {
+	n := template.Needs{AppArmor: v.appArmorRules()}
+	if v.has(node, shareRole) && v.Storage.IsMirrored() {
+		n.Packages = append(n.Packages, template.NFSServer)
+		n.Modules = append(n.Modules, "nfsd")
+	}
+	directsWhenActive := v.has(node, shareRole) && v.Directors == nil
+	if directsWhenActive || slices.Contains(v.Directors, node) {
+		n.Modules = append(n.Modules, "ip_vs")
+	}
+	if v.has(node, webRole) {
+		n.Packages = append(n.Packages, stacks[v.Web].server)
+		n.Stopped = webUnits
+	}
+	if v.has(node, phpRole) || v.has(node, webRole) && v.Web == Apache {
+		n.Packages = append(n.Packages, stacks[v.Web].interpreter, mysqlDriver)
+	}
+	if v.has(node, webRole) || v.has(node, phpRole) {
+		n.Packages = append(n.Packages, template.NFSClient)
+		n.Users = []string{v.WebUser}
+		n.Stopped = slices.Concat(n.Stopped, databaseUnits)
+	}
+	return n
+}
+
+// prepareFarm plans for all machines, after the steps that they have as a pair.
+func (p planner) prepareFarm() {
+	if !p.v.IsFarm() {
+		return
+	}
+	if r := p.Cluster.NFSServer; r != "" && r != "share-nfs" && p.Storage.IsMirrored() {
+		p.Refuse("a farm needs the kernel's NFS server, which the resource %s runs; "+
+			"a cluster can have only one of the two", r)
+	}
+	for _, at := range p.v.Places(p.v.everyone()) {
+		switch m := p.Cluster.Machine(at.Node); {
+		case !p.Cluster.IsMember(at.Node):
+			p.Refuse("%s is not a cluster member that runs resources; "+
+				"join it, or leave it out of webs=, php= and directors=", at.Node)
+		case m.Error != "": // the others do without it
+		case !at.fits(m):
+			p.Refuse("%s does not have the address %s on %s; run %s on the active machine, or correct machines=",
+				at.Node, at.Address, at.NIC, p.Names().Command("--update"))
+		case m.Groups == nil: // as up to release 1.1.0
+			p.Refuse("%s runs a release of Systole that cannot be part of a farm; upgrade it first", m.Node)
+		default:
+			p.prepareRoles(m)
+		}
+	}
+}
+
+func (p planner) prepareRoles(m inspect.Machine) {
+	p.CheckSoftware(m, p.v.roleNeeds(m.Node))
+	lacking := slices.DeleteFunc(slices.Clone(roles), func(r role) bool {
+		return !p.v.has(m.Node, r) || p.Cluster.HasAttribute(m.Node, r.attribute)
+	})
+	if slices.Contains(p.v.further(), m.Node) {
+		p.prepareFurther(m, lacking)
+	}
+	if slices.Contains(lacking, shareRole) && p.Storage.IsMirrored() {
+		const what = "stop and mask nfs-server, which the cluster will run instead"
+		p.Add(m.Node, template.Step{What: what, Script: texts.Render("takenfs.sh", p.v)})
+	}
+	if slices.Contains(lacking, shareRole) || slices.Contains(lacking, webRole) {
+		what := "let " + m.Node + " answer the certificate authority"
+		p.Add(m.Node, template.Step{What: what, Script: texts.Render("challenges.sh", p.v)})
+	}
+	for _, r := range lacking {
+		p.Add(m.Node, r.giveTo(m.Node))
+	}
+}
+
+func (p planner) prepareFurther(m inspect.Machine, lacking []role) {
+	if p.Loaded {
+		for _, step := range p.Cluster.Dispense(m.Node) {
+			p.Add(m.Node, step)
+		}
+	}
+	if len(lacking) == 0 {
+		return
+	}
+	source := p.Cluster.LastPrepared()
+	if source.Answers != p.Answers.Text && m.Node == p.Cluster.Here {
+		p.Refuse("%s gets its files from the pair; run this command on %s first", m.Node, p.Nodes.First)
+	}
+	if source.Answers == "" {
+		source = p.Cluster.Machine(p.Nodes.First)
+	}
+	if user := p.v.WebUser; m.Users[user] != "" && m.Users[user] != source.Users[user] {
+		p.Refuse("the user %s has UID %s on %s but %s on %s; run usermod -u %[2]s %[1]s on %[5]s",
+			user, source.Users[user], source.Node, m.Users[user], m.Node)
+	}
+	needs := p.v.roleNeeds(m.Node)
+	p.AllowInAppArmor(m, needs)
+	p.StopUnits(m, needs)
+	configuration := map[role][]string{webRole: p.v.WebFiles(), phpRole: p.v.PHPFiles()}
+	for _, r := range lacking {
+		paths := strings.Join(configuration[r], " ")
+		script := texts.Render("copy.sh", struct{ Source, Here, Paths string }{source.Node, m.Node, paths})
+		p.Add(m.Node, template.Step{What: "copy from " + source.Node + ": " + paths, Script: script})
+	}
+}

@@ -1,0 +1,156 @@
+package lamp
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+)
+
+// This file lets a running site grow into a farm, and shrink again.
+
+// refreshFarm brings up to date what the owner has not given.
+func refreshFarm(c template.Cluster, answers, changes form.Answers) {
+	var next Values
+	_, _ = form.Fill(next.Variables(c), answers) // a wrong value is reported when the site is rendered
+	answers[machinesVariable] = cmp.Or(changes[machinesVariable], next.findPlaces(c), "none")
+	if !next.IsFarm() && changes[shareVariable] == "" {
+		delete(answers, shareVariable)
+	}
+}
+
+// planFarm adds the steps of this machine to those that it has as one of the pair, and checks the other machines.
+func (u Change) planFarm(p planner, w *template.Work) {
+	p.prepareFarm()
+	w.Before = slices.Concat(p.Steps[u.c.Here], w.Before)
+	if u.from.IsFarm() && !u.to.IsFarm() {
+		w.After = append(w.After, u.endOfFarm()...)
+	}
+	if !u.Active {
+		return
+	}
+	if u.to.IsFarm() {
+		u.checkGrowth(p)
+	}
+	waits := u.to.Fencing.AfterCrash == template.Wait && !u.c.Options.Fencing() && !u.c.TakesOverEverything()
+	withdrawals := u.withdrawals()
+	w.Before = slices.Concat(u.To.CrashSettings(u.c, waits), w.Before, u.handToFarm(), withdrawals.Before)
+	w.Undo = slices.Concat(withdrawals.Undo, w.Undo)
+	if list := strings.Join(u.retired(), " "); list != "" {
+		what := "stop " + list + "; the site may be down until the new configuration is loaded"
+		w.Before = append(w.Before, template.Step{What: what, Script: "crm -w resource stop " + list})
+		w.Undo = append(w.Undo, template.Step{What: "start " + list + " again", Script: "crm -w resource start " + list})
+	}
+}
+
+func (u Change) checkGrowth(p planner) {
+	if u.LeavesPackage() {
+		p.Refuse("convert the site before it grows: run %s on both machines first",
+			u.to.Names().Command("--update app=upstream"))
+	}
+	shareIP := catalog.Lamp.ID(catalog.ShareIP)
+	if !u.c.Has(shareIP) {
+		kinds := []string{"primitive", "group", "clone"}
+		for _, id := range template.Without(u.To.Named(kinds...), u.From.Named(kinds...)) {
+			if u.c.Has(id) {
+				p.Refuse("a farm needs the resource name %s, which is already in use; "+
+					"rename the existing resource with crm configure rename", id)
+			}
+		}
+	}
+	here, share := u.c.Machine(u.c.Here), u.to.Share()
+	inUse := template.HasAddress(here, share) || slices.Contains(here.Taken, share)
+	if inUse && u.c.VirtualIPs[shareIP] != share {
+		p.Refuse("%s is already in use; specify a free share-address", share)
+	}
+}
+
+// handToFarm gives changed files to the machines that are serving.
+func (u Change) handToFarm() (steps []template.Step) {
+	for _, f := range stacks[u.to.Web].files {
+		r := webRole
+		if f == phpFile {
+			r = phpRole
+		}
+		for _, m := range u.c.Machines {
+			keepsRole := u.c.HasAttribute(m.Node, r.attribute) && u.to.has(m.Node, r)
+			if m.Node != u.c.Here && m.Error == "" && keepsRole && u.Changes(f.path) {
+				steps = append(steps, template.Step{
+					What:   "copy " + f.path + " to " + m.Node,
+					Script: "crm cluster copy --yes --from " + u.c.Here + " --to " + m.Node + " " + f.path,
+				})
+			}
+		}
+	}
+	return steps
+}
+
+// withdrawals drain and stop what a machine is to give up, while the export still admits it. The active machine comes
+// last.
+func (u Change) withdrawals() (w template.Work) {
+	others := template.Without(slices.Sorted(maps.Keys(u.c.Attributes)), []string{u.c.Here})
+	for _, node := range append(others, u.c.Here) {
+		for _, r := range roles {
+			if !u.c.HasAttribute(node, r.attribute) || u.to.has(node, r) {
+				continue
+			}
+			w.Before = append(w.Before, template.Step{
+				What:   "stop using " + node + " " + r.purpose,
+				Script: "crm -w node attribute " + node + " delete " + string(r.attribute),
+			})
+			w.Undo = slices.Insert(w.Undo, 0, r.giveTo(node))
+		}
+	}
+	return w
+}
+
+// retired are the resources that go away or change their kind, and that no withdrawal stops.
+func (u Change) retired() (ids []string) {
+	wereApart, areApart := u.from.Directors != nil, u.to.Directors != nil
+	committed := u.c.Has("directors") == areApart
+	switch {
+	case wereApart == areApart, committed:
+	case areApart:
+		ids = []string{catalog.Lamp.ID(catalog.Director)}
+	case u.to.IsFarm():
+		ids = []string{"directors"}
+	default:
+		ids = []string{"directors", "reals", "share-routes"}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return !u.c.Has(id) })
+}
+
+func (u Change) endOfFarm() (steps []template.Step) {
+	if u.from.Storage.IsMirrored() {
+		const what = "unmask nfs-server, and leave it disabled"
+		steps = append(steps, template.Step{What: what, Script: texts.Render("releasenfs.sh", u.from)})
+	}
+	if u.Active {
+		steps = append(steps, template.Step{What: "remove the farm's plugin", Script: texts.Render("unshare.sh", u.from)})
+	}
+	return steps
+}
+
+func (u Change) farmWarnings() (all []string) {
+	if !u.Active {
+		return nil
+	}
+	if u.to.IsFarm() && !u.from.IsFarm() {
+		all = append(all, "/srv/site will be mounted on every web machine; "+
+			"a cron job that must run only once has to test for /run/systole-website/app instead")
+	}
+	if u.to.IsFarm() && u.c.Voters > 2 && u.c.TakesOverEverything() && !u.c.Options.Fencing() {
+		all = append(all, "takeover-deadline has no effect with more than two machines, so a takeover waits for "+
+			"minutes; to shorten that, run crm cluster fencing setup witness")
+	}
+	for _, node := range template.Without(u.From.Members(), u.To.Members()) {
+		if u.c.IsMember(node) {
+			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster leave there")
+		}
+	}
+	return all
+}

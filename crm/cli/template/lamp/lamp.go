@@ -1,0 +1,200 @@
+// Package lamp is the template of WordPress or another PHP site, with its database and uploads on the pair's storage.
+// The pair can grow into a farm behind LVS; ../DESIGN.md has the reasons for its parts.
+//
+// The commands of crm site know such a site through [Setup].
+package lamp
+
+import (
+	"cmp"
+	"embed"
+	"path"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+	"systole/resources/servers"
+)
+
+//go:embed texts
+var files embed.FS
+
+var texts = template.NewTexts(files)
+
+// Template is crm template lamp-pair.
+var Template = &template.Template{
+	Name: catalog.LampTemplate,
+	Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, " +
+		"on a mirrored disk or an NFS server; can grow into a farm behind LVS",
+	Noun:  "site",
+	Main:  []catalog.Resource{catalog.WordPress, catalog.App},
+	New:   func() template.Values { return &Values{} },
+	Imply: imply,
+	Amend: amend,
+}
+
+const (
+	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might refuse the authority.
+	ChallengeDir = "/var/www/systole-acme"
+	// SubstituteSign exists on the machines of a farm that mount the site, but are not active (agents/substitute).
+	SubstituteSign = "/run/resource-agents/substitutes/data.json"
+	// Staging is where an archive is unpacked, and where datastep.CreateSite finds the files of a new site.
+	Staging = "/var/cache/systole-site"
+	// AdminSecret has the first password of WordPress's administrator, under one name for either source.
+	AdminSecret = "wordpress admin_password"
+
+	debianWordPress = "/usr/share/wordpress"
+	versionFile     = "/wp-includes/version.php"
+	storageMark     = "/etc/systole/site/storage"
+	ownDir          = catalog.LampDir + "/www"
+)
+
+// Stake implements [template.Values].
+func (v *Values) Stake() template.Stake { return template.DataStake }
+
+// IsActive implements [template.Updater].
+func (v *Values) IsActive(m inspect.Machine) bool {
+	return template.HasFile(m, catalog.LampDatabaseDir) && !template.HasFile(m, SubstituteSign)
+}
+
+// HasOwnFiles says that the whole application is on the storage.
+func (v *Values) HasOwnFiles() bool { return v.App != Packaged }
+
+// IsMySQL tells MySQL's server from MariaDB's.
+func (v *Values) IsMySQL() bool { return strings.HasPrefix(path.Base(v.Database), "mysql") }
+
+// Volume is the site's file system. PHP never syncs a file, so a disk is mounted with the option sync.
+func (v *Values) Volume() template.Volume {
+	volume := v.NewVolume(catalog.LampDir, storageMark, "noatime,sync")
+	if v.IsFarm() && v.Storage.IsNFS() {
+		volume.Options += "," + v.FreshOptions()
+	}
+	return volume
+}
+
+// Docroot is what the web server publishes.
+func (v *Values) Docroot() string {
+	if v.HasOwnFiles() {
+		return path.Join(ownDir, v.Webroot)
+	}
+	return v.WordPress
+}
+
+// Content is WordPress's directory for uploads, plugins and themes.
+func (v *Values) Content() string {
+	if v.HasOwnFiles() {
+		return v.Docroot() + "/wp-content"
+	}
+	return catalog.LampDir + "/wp-content"
+}
+
+// Challenges is [ChallengeDir], for the texts.
+func (v *Values) Challenges() string { return ChallengeDir }
+
+// archiveFile is "" unless the archive is a file.
+func (v *Values) archiveFile() string {
+	if strings.HasPrefix(v.Archive, "/") {
+		return v.Archive
+	}
+	return ""
+}
+
+// URLIn is the address of the site that a cluster has, or "".
+func URLIn(c template.Cluster) string {
+	return cmp.Or(c.URLs[catalog.Lamp.ID(catalog.WordPress)], c.URLs[catalog.Lamp.ID(catalog.App)])
+}
+
+// Displaced returns the units whose servers a loaded site runs in their place, as [template.Cluster] has them.
+func Displaced(c template.Cluster) map[string]catalog.Template {
+	answers := c.About(catalog.Lamp).LastPrepared().Answers
+	if answers == "" || URLIn(c) == "" {
+		return nil
+	}
+	web := servers.Apache
+	if form.Read(answers)[webVariable] == string(Nginx) {
+		web = servers.Nginx
+	}
+	displaced := map[string]catalog.Template{}
+	for _, unit := range slices.Concat(web.Units, servers.MySQL.Units) {
+		displaced[unit] = catalog.LampTemplate
+	}
+	return displaced
+}
+
+// Questions implements [template.Values].
+func (v *Values) Questions(template.Cluster) inspect.Questions {
+	q := inspect.Questions{Users: slices.Clone(webUsers)}
+	q.Files = []string{catalog.LampDatabaseDir, SubstituteSign, debianWordPress + versionFile, v.archiveFile()}
+	q.Files = slices.Concat(q.Files, servers.MySQL.Programs, stacks[Apache].server.Files, stacks[Nginx].server.Files)
+	for _, node := range v.everyone() {
+		v.roleNeeds(node).Ask(&q)
+	}
+	return q
+}
+
+// start is how the members of the site's group start.
+type start string
+
+const (
+	sideBySide start = "parallel"
+	inTurn     start = "serial"
+)
+
+func (v *Values) configuration(s start) string {
+	return texts.Render("lamp-pair.crm", struct {
+		*Values
+		Parallel bool
+	}{v, s == sideBySide})
+}
+
+// Design implements [template.Values].
+func (v *Values) Design() (template.Design, error) {
+	if v.Edition == firstEdition && v.HasOwnFiles() {
+		return template.Design{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to convert it, run %s",
+			v.Names().Command("--update app="+string(v.App)))
+	}
+	if err := v.checkFarm(); err != nil {
+		return template.Design{}, exit.With(exit.DataErr, err)
+	}
+	d := template.Design{
+		Configuration: v.configuration(sideBySide), Afterwards: texts.Render("lamp-pair.txt", v),
+		SameFiles: v.SameFiles(), Secrets: v.secrets(), Needs: v.needs(),
+		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
+	}
+	for _, f := range v.siteFiles() {
+		file := template.File{Path: f.path, Text: texts.Render(f.name, v)}
+		d.Files = append(d.Files, template.SiteFile{File: file, Check: f.check})
+	}
+	if v.Edition != firstEdition {
+		d.Attribute = v.Names().Attribute()
+		d.Enable = []template.Step{v.enable()}
+	}
+	if v.IsFarm() {
+		v.addFarm(&d)
+	}
+	return d, nil
+}
+
+func (v *Values) enable() template.Step {
+	const what = "enable the site's timers, and what the web server needs"
+	return template.Step{What: what, Script: texts.Render("enable.sh", v)}
+}
+
+func (v *Values) secrets() (all []string) {
+	switch v.App {
+	case Packaged:
+		all = []string{"wordpress db_password", AdminSecret}
+	case Upstream:
+		all = []string{AdminSecret}
+	}
+	if v.IsMySQL() {
+		all = append(all, "db test_passwd")
+	}
+	return all
+}
+
+// Warnings implements [template.Values].
+func (v *Values) Warnings(template.Cluster) []string { return nil }

@@ -1,0 +1,1 @@
+{{template "as web user"}} rm -f {{.Content}}/mu-plugins/systole-farm.php

@@ -1,0 +1,134 @@
+package lamp
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+)
+
+// This file has the pair's part of an update.
+
+// unusedWith are the variables that a site loses when it gets another application.
+var unusedWith = map[App][]string{
+	Packaged: {ArchiveVariable, webrootVariable},
+	Upstream: {wordPressVariable},
+	Own:      {ArchiveVariable, wordPressVariable, titleVariable, adminVariable, adminEmailVariable},
+}
+
+// Changed implements [template.Updater].
+func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.Latest(c)
+	before := App(answers[appVariable])
+	maps.Copy(answers, changes)
+	answers[editionVariable] = string(lastEdition)
+	after := App(answers[appVariable])
+	for _, name := range unusedWith[after] {
+		if changes[name] == "" {
+			delete(answers, name)
+		}
+	}
+	refreshFarm(c, answers, changes)
+	return answers, checkDirection(c, before, after)
+}
+
+// Change is an update of the site, on one machine. Get it from [ChangeOf].
+type Change struct {
+	template.Update
+	from, to *Values
+	c        template.Cluster
+}
+
+// ChangeOf says whether an update is one of this template. c is the cluster as it is now.
+func ChangeOf(u template.Update, c template.Cluster) (Change, bool) {
+	from, _ := u.From.Values.(*Values)
+	to, ours := u.To.Values.(*Values)
+	return Change{u, from, to, c}, ours
+}
+
+// scheme is what has become of the site since it was made: crm site https changes the configuration.
+func (u Change) scheme() string {
+	if strings.HasPrefix(URLIn(u.c), "https:") {
+		return "https"
+	}
+	return "http"
+}
+
+// URL is the site's address after the update.
+func (u Change) URL() string { return u.scheme() + "://" + u.to.Host }
+
+// Renames says that the site gets another host name.
+func (u Change) Renames() bool { return u.from.Host != u.to.Host }
+
+// Setup describes the site after the update.
+func (u Change) Setup() Setup { return setupOf(u.to, u.To.Rendered) }
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(common *template.Planner, update template.Update, plan *template.UpdatePlan) {
+	u, _ := ChangeOf(update, common.Cluster)
+	if u.mustStartInTurn() {
+		plan.Wanted = v.configuration(inTurn)
+	}
+	asRun := strings.NewReplacer(`url="http://`, `url="`+u.scheme()+`://`)
+	plan.Base, plan.Wanted = asRun.Replace(plan.Base), asRun.Replace(plan.Wanted)
+	plan.Warnings = slices.Concat(u.conversionWarnings(), u.farmWarnings())
+	plan.Before = u.steps()
+	if u.stopsWordPress() {
+		plan.Undo = []template.Step{{What: "keep the site running", Script: "crm -w resource start wordpress"}}
+	}
+	u.planFarm(planner{common, v}, &plan.Work)
+}
+
+// mustStartInTurn says that the owner has changed the members of a group that has always started one after the other.
+func (u Change) mustStartInTurn() bool {
+	made := u.From.Statements("group")[0]
+	members := made[1:slices.Index(made, "meta")]
+	return u.from.Edition == firstEdition && !slices.Equal(u.c.Groups[catalog.Lamp.Group()], members)
+}
+
+func (u Change) stopsWordPress() bool { return u.Active && u.LeavesPackage() && !isConverted(u.c) }
+
+// applyMirrorTimeouts runs one part of "drbdadm adjust"; the others would start a mirror that is down or disconnected
+// on purpose. "drbdadm net-options" does not read the options from the file.
+const applyMirrorTimeouts = `if drbdadm cstate site >/dev/null 2>&1; then
+	commands=$(drbdadm --dry-run adjust site)
+	printf '%s\n' "$commands" | sed -n '/ net-options /p' | PATH=$PATH:/lib/drbd sh -e
+fi`
+
+func (u Change) steps() (steps []template.Step) {
+	if u.Changes(u.to.MirrorFile()) {
+		steps = append(steps, template.Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
+	}
+	if !u.Active {
+		return append(steps, u.to.enable())
+	}
+	steps = append(steps, template.Step{What: "add what /srv/site lacks", Action: u.to.layout()}, u.to.enable())
+	for _, f := range stacks[u.to.Web].files {
+		if outdated := u.Changes(f.path) || u.getsArchive() || u.Renames(); outdated && f.activate != "" {
+			steps = append(steps, f.activation())
+		}
+	}
+	steps = append(steps, u.handToPeer()...)
+	if u.stopsWordPress() {
+		const what = "stop the resource wordpress, which app replaces"
+		steps = append(steps, template.Step{What: what, Script: "crm -w resource stop wordpress"})
+	}
+	if !slices.Equal(urgentDatabaseSettings(u.From), urgentDatabaseSettings(u.To)) {
+		steps = append(steps, databaseFile.activation())
+	}
+	return steps
+}
+
+func (f siteFile) activation() template.Step {
+	return template.Step{What: "run " + f.activate, Script: f.activate}
+}
+
+// urgentDatabaseSettings are those that are worth a restart. The TLS key only shortens the next start.
+func urgentDatabaseSettings(s template.Site) []string {
+	return slices.DeleteFunc(strings.Split(s.Rendered.Text(databaseFile.path), "\n"), func(line string) bool {
+		return strings.HasSuffix(line, "/systole-tls.cnf") || strings.HasPrefix(line, "#")
+	})
+}

@@ -1,0 +1,130 @@
+// Package lvs is the template of two LVS directors, for real servers that need not be members of the cluster.
+package lvs
+
+import (
+	"embed"
+	"net/netip"
+	"slices"
+
+	"systole/agents/ipvs/table"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+)
+
+//go:embed texts
+var files embed.FS
+
+var texts = template.NewTexts(files)
+
+// Template is crm template lvs-pair.
+var Template = &template.Template{
+	Name:  catalog.LVSTemplate,
+	Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
+	Noun:  "site",
+	Main:  []catalog.Resource{"directors"},
+	New:   func() template.Values { return &Values{} },
+}
+
+// Values are those of one site.
+type Values struct {
+	template.Pair
+	Servers   []netip.Addr
+	Port      uint16
+	Forward   Forward
+	Gateway   netip.Addr // only with [NAT]
+	Page      string     // that the health check requests; empty if it only connects
+	Scheduler table.Scheduler
+}
+
+// Forward is how packets reach the real servers.
+type Forward string
+
+// The forwarding methods.
+const (
+	Direct Forward = "dr"
+	NAT    Forward = "masq"
+	Tunnel Forward = "tun"
+)
+
+const serversVariable = "servers"
+
+var pageOrTCP = form.ZeroAs("tcp", form.Matching[string]("a URL path, or tcp", `^/[A-Za-z0-9._~/+-]*$`, "/health"))
+
+// Variables implements [template.Values].
+func (v *Values) Variables(c template.Cluster) []form.Variable {
+	return slices.Concat(v.AddressVariables(c, form.Fixed), []form.Variable{{
+		Name: serversVariable, Value: form.Bind(&v.Servers, form.List("addresses", form.Exclusive(form.Address))),
+		Meaning: "the real servers",
+		Default: "10.77.0.13,10.77.0.14", Asked: form.Required,
+	}, {
+		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
+		Meaning: "the port to which clients connect, and on which the real servers listen",
+		Default: "80",
+	}, {
+		Name: "forward", Value: form.Bind(&v.Forward, form.OneOf(Direct, NAT, Tunnel)),
+		Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel",
+		Default: string(Direct), Asked: form.Required, Follows: serversVariable,
+		Find: func() string { return v.Agreed(c, v.forwardFrom) }, Found: "detected: the real servers' network",
+	}, {
+		Name: "gateway", Value: form.Bind(&v.Gateway, form.Exclusive(form.Address)),
+		Meaning: "the real servers' default gateway: a free address in their network; " +
+			"this address moves with the virtual IP",
+		Default: "10.78.0.254", Asked: form.Required,
+		When: form.Condition{Text: "forward=masq", Holds: func() bool { return v.Forward == NAT }},
+	}, {
+		Name: "check", Value: form.Bind(&v.Page, pageOrTCP),
+		Meaning: `the health check page, which must return status 200; use "tcp" to test only the connection`,
+		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable,
+	}, {
+		Name: "scheduler", Value: form.Bind(&v.Scheduler, form.Scheduler),
+		Meaning: "the scheduling algorithm that selects a real server",
+		Default: "wlc", Asked: form.Never,
+	}}, v.FencingVariables(c, v.Stake))
+}
+
+// forwardFrom goes by where all real servers are: in the network of the virtual IP, or in another of the director's.
+func (v *Values) forwardFrom(m inspect.Machine) string {
+	theirs := template.NetOf(m, v.Servers[0])
+	elsewhere := func(server netip.Addr) bool { return template.NetOf(m, server) != theirs }
+	switch {
+	case theirs.Device == "" || slices.ContainsFunc(v.Servers, elsewhere):
+		return ""
+	case theirs == template.NetOf(m, v.Address):
+		return string(Direct)
+	}
+	return string(NAT)
+}
+
+func (v *Values) findPage() string {
+	if v.Port == 80 {
+		return "/"
+	}
+	return ""
+}
+
+// Questions implements [template.Values]. A machine reports its networks without being asked.
+func (v *Values) Questions(template.Cluster) inspect.Questions { return inspect.Questions{} }
+
+// Stake implements [template.Values].
+func (v *Values) Stake() template.Stake { return template.NoStake }
+
+// Design implements [template.Values].
+func (v *Values) Design() (template.Design, error) {
+	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
+	d.Modules = []string{"ip_vs"}
+	if v.Forward == NAT {
+		d.Addresses = []netip.Addr{v.Gateway}
+	}
+	return d, nil
+}
+
+// Plan implements [template.Values].
+func (v *Values) Plan(p *template.Planner) {
+	p.CheckCluster()
+	p.PrepareMachines(nil)
+}
+
+// Warnings implements [template.Values].
+func (v *Values) Warnings(template.Cluster) []string { return nil }

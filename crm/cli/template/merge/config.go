@@ -1,0 +1,104 @@
+package merge
+
+import (
+	"fmt"
+	"slices"
+
+	"systole/crm/cib"
+)
+
+// This file applies the template's changes to a cluster configuration that its owner may have edited.
+
+// Configuration changes the resources and constraints of current as original has been changed into wanted. Where the owner has
+// changed the same value, it stays, and the template's is returned as skipped.
+func Configuration(original, current, wanted *cib.Element) (merged *cib.Element, skipped []string) {
+	var m merger
+	merged = current
+	for i, section := range current.Children() {
+		if name := section.Name(); name == "resources" || name == "constraints" {
+			merged = merged.ReplaceChild(i, m.element(original.Child(name), section, wanted.Child(name)))
+		}
+	}
+	return merged, m.skipped
+}
+
+type merger struct{ skipped []string }
+
+func (m *merger) element(original, current, wanted *cib.Element) *cib.Element {
+	switch {
+	case cib.Equal(original, wanted), cib.Equal(current, wanted):
+		return current
+	case cib.Equal(original, current):
+		return wanted
+	case current.Name() == "rule": // half of one would mean something else
+		m.skipped = append(m.skipped, "a new rule "+wanted.ID())
+		return current
+	}
+	return m.attributes(original, current, wanted).WithChildren(m.children(original, current, wanted)...)
+}
+
+func (m *merger) attributes(original, current, wanted *cib.Element) *cib.Element {
+	for _, a := range wanted.AttrList() {
+		switch was, is := original.Get(a.Name), current.Get(a.Name); {
+		case a.Name == "id", a.Value == was, a.Value == is:
+		case is == was:
+			current = current.With(a.Name, a.Value)
+		default:
+			m.skipped = append(m.skipped, fmt.Sprintf("%s: %s=%q", wanted.ID(), a.Name, a.Value))
+		}
+	}
+	return current
+}
+
+// children puts a new child behind its predecessor in wanted. One that the owner has deleted stays deleted.
+func (m *merger) children(original, current, wanted *cib.Element) []*cib.Element {
+	children := slices.DeleteFunc(slices.Clone(current.Children()), func(c *cib.Element) bool {
+		return original.IndexFunc(sameAs(c)) >= 0 && wanted.IndexFunc(sameAs(c)) < 0
+	})
+	next := 0
+	for _, want := range wanted.Children() {
+		was, is := original.IndexFunc(sameAs(want)), slices.IndexFunc(children, sameAs(want))
+		switch {
+		case is >= 0 && was >= 0:
+			children[is] = m.element(original.Children()[was], children[is], want)
+			next = is + 1
+		case is >= 0:
+			children[is] = m.element(cib.New(want.Name()), children[is], want)
+			next = is + 1
+		case was < 0:
+			children = slices.Insert(children, next, want)
+			next++
+		}
+	}
+	if wanted.Name() == "group" && !slices.IsSortedFunc(known(original.Children(), wanted), inOrderOf(wanted)) {
+		reorder(children, wanted)
+	}
+	return children
+}
+
+// reorder sorts the children that wanted has too. The others keep their places.
+func reorder(children []*cib.Element, wanted *cib.Element) {
+	sorted := slices.SortedFunc(slices.Values(known(children, wanted)), inOrderOf(wanted))
+	for i, c := range children {
+		if wanted.IndexFunc(sameAs(c)) >= 0 {
+			children[i], sorted = sorted[0], sorted[1:]
+		}
+	}
+}
+
+func known(children []*cib.Element, to *cib.Element) []*cib.Element {
+	return slices.DeleteFunc(slices.Clone(children), func(c *cib.Element) bool { return to.IndexFunc(sameAs(c)) < 0 })
+}
+
+func inOrderOf(parent *cib.Element) func(a, b *cib.Element) int {
+	return func(a, b *cib.Element) int { return parent.IndexFunc(sameAs(a)) - parent.IndexFunc(sameAs(b)) }
+}
+
+// sameAs recognises a name-value pair by its name, because each tool makes up other IDs.
+func sameAs(e *cib.Element) func(*cib.Element) bool {
+	key := "id"
+	if e.Name() == "nvpair" {
+		key = "name"
+	}
+	return func(other *cib.Element) bool { return other.Name() == e.Name() && other.Get(key) == e.Get(key) }
+}

@@ -1,0 +1,164 @@
+package template
+
+import (
+	"net/netip"
+	"strings"
+
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
+)
+
+// Pair has the values that all templates have. Each embeds it in its own, and lists [Pair.AddressVariables] and
+// [Pair.FencingVariables] among its variables.
+type Pair struct {
+	Name    string // empty unless it tells the site from others of its template
+	Address netip.Addr
+	Nodes   form.Both[string]
+	NIC     string // empty if each machine takes the one on the network of the address
+
+	Storage Storage // zero for a site without data
+	Fencing Fencing
+
+	Tiebreaker netip.Addr // may be zero
+	Notify     string     // a mail address; may be empty
+	MailServer string
+
+	template catalog.Template
+	noun     string
+}
+
+// Stake is what fails over with a site's address. It decides what a takeover must wait for.
+type Stake int
+
+// The stakes.
+const (
+	NoStake   Stake = iota // the address need not wait for fencing
+	UnitStake              // a unit that runs on one machine at a time
+	DataStake
+)
+
+// Stateless says that no data is tied to the address.
+func (s Stake) Stateless() bool { return s == NoStake }
+
+// Stores says that the site has storage.
+func (s Stake) Stores() bool { return s == DataStake }
+
+// Common implements [Values].
+func (p *Pair) Common() *Pair { return p }
+
+// Names spells the names of what the site has.
+func (p *Pair) Names() catalog.Site { return catalog.Site{Template: p.template, Name: p.Name} }
+
+// Noun is what messages call the site.
+func (p *Pair) Noun() string { return p.noun }
+
+// PeerOf returns the other machine of the two.
+func (p *Pair) PeerOf(node string) string {
+	if p.Nodes.First == node {
+		return p.Nodes.Second
+	}
+	return p.Nodes.First
+}
+
+// NodeList is the two machines as a person types them.
+func (p *Pair) NodeList() string { return strings.Join(p.Nodes.List(), ",") }
+
+const addressVariable = "address"
+
+// AddressVariables say where the site runs. address says whether a running site can get another virtual IP.
+func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable {
+	return []form.Variable{{
+		Name: addressVariable, Value: form.Bind(&p.Address, form.Exclusive(form.Address)),
+		Meaning: "the virtual IP that clients connect to; choose an unused address",
+		Default: "10.77.0.100", Asked: form.Required, Update: address,
+	}, {
+		Name: "nodes", Value: form.Bind(&p.Nodes, form.Two("nodes", form.Exclusive(form.Node))),
+		Meaning: "the two machines",
+		Default: "a,b", Asked: form.Required,
+		Find: c.findNodes, Found: "detected: the cluster's members",
+	}, {
+		Name: "interface", Value: form.Bind(&p.NIC, form.ZeroAs("auto", form.Device)),
+		Meaning: `the NIC for the virtual IP; "auto" selects the NIC on the same network as that address`,
+		Default: "eth0", Asked: form.Required, Update: address, Follows: addressVariable,
+		Find: func() string { return p.findNIC(c) }, Found: "detected: the machines' networks",
+	}}
+}
+
+var (
+	mailOrNone = form.ZeroAs("none", form.Matching[string]("a mail address, or none",
+		`^[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+$`, "admin@example.org"))
+	mailServer = form.Matching[string]("a host, or HOST:PORT",
+		`^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
+)
+
+// FencingVariables say what happens when a machine fails, and who is notified. They follow those on which stake depends.
+func (p *Pair) FencingVariables(c Cluster, stake func() Stake) []form.Variable {
+	return append(p.Fencing.variables(c, stake), form.Variable{
+		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),
+		Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other " +
+			"machine takes over only if it can still reach this host",
+		Default: "none", Asked: form.Never, Follows: addressVariable,
+		Find: func() string { return p.findTiebreaker(c) }, Found: "detected: the default gateway",
+	}, form.Variable{
+		Name: "notify", Value: form.Bind(&p.Notify, mailOrNone),
+		Meaning: "the email address that receives problem notifications",
+		Default: "none", Asked: form.Never,
+	}, form.Variable{
+		Name: "mail-server", Value: form.Bind(&p.MailServer, mailServer),
+		Meaning: "the mail server for these notifications",
+		Default: "localhost", Asked: form.Never,
+	})
+}
+
+// each asks both machines, and returns their answers with a comma between them, or "" unless both have one.
+func (p *Pair) each(c Cluster, ask func(inspect.Machine) string) string {
+	first, second := ask(c.Machine(p.Nodes.First)), ask(c.Machine(p.Nodes.Second))
+	if first == "" || second == "" {
+		return ""
+	}
+	return first + "," + second
+}
+
+// Agreed is the answer that both machines give, or "".
+func (p *Pair) Agreed(c Cluster, ask func(inspect.Machine) string) string {
+	if first, second, _ := strings.Cut(p.each(c, ask), ","); first == second {
+		return first
+	}
+	return ""
+}
+
+func (c Cluster) findNodes() string {
+	if len(c.Machines) != 2 {
+		return ""
+	}
+	return c.Machines[0].Node + "," + c.Machines[1].Node
+}
+
+func (p *Pair) findNIC(c Cluster) string {
+	nic := func(m inspect.Machine) string { return NetOf(m, p.Address).Device }
+	first, second, _ := strings.Cut(p.each(c, nic), ",")
+	if first != second {
+		return "auto"
+	}
+	return first
+}
+
+func (p *Pair) findTiebreaker(c Cluster) string {
+	return p.Agreed(c, func(m inspect.Machine) string {
+		for _, g := range m.Gateways {
+			if NetOf(m, p.Address).Address.Contains(g) {
+				return g.String()
+			}
+		}
+		return ""
+	})
+}
+
+// of returns the one of two things that belongs to a node.
+func of[T any](p *Pair, both form.Both[T], node string) T {
+	if node == p.Nodes.First {
+		return both.First
+	}
+	return both.Second
+}

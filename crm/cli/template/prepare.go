@@ -1,0 +1,242 @@
+package template
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template/form"
+	"systole/crm/service/inspect"
+)
+
+// This file plans the steps that prepare one machine.
+
+// PrepareMachines plans for all members. storage plans one side of the storage and what depends on it, and is nil for a
+// site without data.
+func (p *Planner) PrepareMachines(storage func(Side)) {
+	for _, m := range p.Cluster.Machines {
+		inPair := slices.Contains(p.Nodes.List(), m.Node)
+		switch {
+		case m.Error != "" && (inPair || p.Fencing.Way == ByWatchdog):
+			p.Refuse("%s cannot be checked: %s", m.Node, m.Error)
+		case inPair:
+			p.prepare(m, storage)
+		default:
+			p.watchdog(m)
+		}
+	}
+}
+
+// prepare puts what may still fail before what stops a server.
+func (p *Planner) prepare(m inspect.Machine, storage func(Side)) {
+	if p.isHalfUpdated(m) {
+		p.Refuse("%s has yet to be updated; run %s there", m.Node, p.Names().Command("--update"))
+	}
+	p.CheckSoftware(m, p.Needs)
+	p.checkNetwork(m)
+	p.tryBMC(m)
+	p.AllowInAppArmor(m, p.Needs)
+	p.writeFiles(m)
+	p.copyFromPeer(m)
+	if storage != nil {
+		storage(p.Side(m.Node))
+	}
+	if p.lacksAnswers(m) {
+		for _, step := range p.Enable {
+			p.Add(m.Node, step)
+		}
+	}
+	p.StopUnits(m, p.Needs)
+	p.watchdog(m)
+	p.SaveAnswers(m)
+	if p.isLeftAlone(m) {
+		what := "let the cluster use " + m.Node + " for the " + p.Noun()
+		p.Add(m.Node, Step{What: what, Script: SetAttribute(m.Node, p.Attribute, "prepared")})
+	}
+}
+
+// LacksWatchdog says that a machine does not feed the watchdog on which the site's fencing relies.
+func (p *Planner) LacksWatchdog(m inspect.Machine) bool {
+	return p.Fencing.Way == ByWatchdog && !m.Watchdog
+}
+
+func (p *Planner) watchdog(m inspect.Machine) {
+	if !p.LacksWatchdog(m) {
+		return
+	}
+	device := p.Fencing.Watchdog
+	if !HasFile(m, device) && !m.Modules["softdog"] {
+		p.Refuse("%s has no %s, and its kernel has no softdog module; "+
+			"load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
+	}
+	p.Add(m.Node, Step{What: "let systoled feed the watchdog " + device, Script: common.Render("watchdog.sh", p.Fencing)})
+}
+
+// lacksAnswers says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
+func (p *Planner) lacksAnswers(m inspect.Machine) bool {
+	settled := p.Loaded && m.Answers != "" && p.Steps[m.Node] == nil
+	return m.Answers != p.Answers.Text && !settled
+}
+
+// SaveAnswers adds that step if the machine needs it. It comes last, unless a template calls this earlier.
+func (p *Planner) SaveAnswers(m inspect.Machine) {
+	if p.lacksAnswers(m) {
+		p.Add(m.Node, p.remember(p.Rendered))
+	}
+}
+
+// isHalfUpdated says that only the other machine has been updated. New answers on this one would make its old files
+// look like the owner's edits.
+func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
+	if !p.Loaded || m.Answers == "" {
+		return false
+	}
+	own, latest := p.Template.completed(m), p.Template.completed(p.Cluster.LastPrepared())
+	differs := func(v form.Variable) bool { return v.Update == form.Changeable && own[v.Name] != latest[v.Name] }
+	return slices.ContainsFunc(p.Template.Variables(), differs)
+}
+
+// isLeftAlone says that a machine lacks the site's attribute, and will not get it with the configuration.
+func (p *Planner) isLeftAlone(m inspect.Machine) bool {
+	getsIt := !p.Loaded && slices.Contains(p.Named("node"), m.Node)
+	return p.Attribute != "" && !p.Admits(m.Node) && !getsIt
+}
+
+// Admits says that the cluster may run the site on a node.
+func (p *Planner) Admits(node string) bool { return p.Cluster.HasAttribute(node, p.Attribute) }
+
+// writeFiles writes the site's files. Once it is loaded they are the owner's, and only missing ones are written.
+func (p *Planner) writeFiles(m inspect.Machine) {
+	for _, f := range p.Rendered.Files {
+		if old, has := m.Files[f.Path]; !has || !p.Loaded && old.Checksum != inspect.Checksum(f.Text) {
+			p.Add(m.Node, Step{What: "write " + f.Path, File: f})
+		}
+	}
+}
+
+// copyFromPeer gives a replacement the files as they are today. If it has another disk, it keeps its own DRBD file.
+func (p *Planner) copyFromPeer(m inspect.Machine) {
+	if !p.isLeftAlone(m) || !p.Loaded {
+		return
+	}
+	peer, mirror := p.Cluster.Machine(p.PeerOf(m.Node)), p.MirrorFile()
+	paths := Without(p.SameFiles, []string{mirror})
+	edited := HasFile(peer, mirror) && peer.Files[mirror].Checksum != inspect.Checksum(p.Rendered.Text(mirror))
+	if edited && p.Template.Latest(p.Cluster)[storageVariable] == p.Storage.Text {
+		paths = append(paths, mirror)
+	}
+	if len(paths) == 0 {
+		return
+	}
+	list := strings.Join(paths, " ")
+	p.Add(m.Node, Step{
+		What:   "copy from " + peer.Node + ": " + list,
+		Script: "set -f; crm cluster copy --yes --from " + peer.Node + " --to " + m.Node + " " + list,
+	})
+}
+
+// tryBMC asks the peer's BMC while the answers can still be corrected.
+func (p *Planner) tryBMC(m inspect.Machine) {
+	if p.Fencing.Way != ByIPMI || p.Loaded || m.Answers == p.Answers.Text {
+		return
+	}
+	peer := p.PeerOf(m.Node)
+	script := common.Render("bmc.sh", struct {
+		Fencing
+		Peer    string
+		Address netip.Addr
+	}{p.Fencing, peer, of(p.Pair, p.Fencing.BMC, peer)})
+	p.Add(m.Node, Step{What: "ask the BMC of " + peer + " for its power status", Script: script})
+}
+
+// CheckSoftware refuses a machine that lacks a package, a user, a module or a unit.
+func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
+	var missing []string
+	for _, pkg := range n.Packages {
+		if !pkg.IsOn(m) {
+			missing = append(missing, pkg.Name)
+		}
+	}
+	if missing != nil {
+		p.Refuse("%s is missing packages; on Debian, run: apt install %s", m.Node, strings.Join(missing, " "))
+	}
+	for _, name := range n.Users {
+		if m.Users[name] == "" && missing == nil { // else a package will create it
+			p.Refuse("%s has no user %s; create it with useradd --system", m.Node, name)
+		}
+	}
+	for _, name := range n.Modules {
+		if !m.Modules[name] {
+			p.Refuse("the kernel on %s does not have the %s module; %s", m.Node, name, moduleRemedy(m))
+		}
+	}
+	for _, unit := range n.Units {
+		switch u, has := m.Units[unit]; {
+		case !has:
+			p.Refuse("%s has no systemd unit %s, or the unit is masked; "+
+				"install the unit on that machine, or specify another unit", m.Node, unit)
+		case u.Name == "systoled":
+			p.Refuse("on %s, the specified unit is the cluster's own daemon (systoled), which cannot be a resource; "+
+				"specify another unit", m.Node)
+		}
+	}
+	if HasFile(m, n.Foreign) && m.Answers == "" {
+		p.Refuse("%s already has the file %s, which the cluster must write itself; move or rename the existing file",
+			m.Node, n.Foreign)
+	}
+}
+
+// moduleRemedy says where a machine gets a kernel module that it lacks.
+func moduleRemedy(m inspect.Machine) string {
+	if m.Distribution == "ubuntu" {
+		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
+	}
+	return "install a kernel that has it (Debian's cloud kernels have fewer modules)"
+}
+
+// StopUnits keeps systemd from running what the cluster is to run.
+func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
+	var stop []string
+	for _, name := range n.Stopped {
+		if u := m.Units[name]; u.Name == name && (u.Enabled || u.Active) { // an alias is listed under its own name too
+			stop = append(stop, name)
+		}
+	}
+	if list := strings.Join(stop, " "); list != "" {
+		p.Add(m.Node, Step{
+			What: "stop and disable " + list + " (anything currently being served will go offline); " +
+				"the cluster will start the site's own servers instead",
+			Script: "systemctl --quiet disable --now " + list,
+		})
+	}
+	for _, name := range n.Disabled {
+		if m.Units[name].Enabled {
+			p.Add(m.Node, Step{
+				What:   "disable " + name + " without stopping it, because the cluster will start it from now on",
+				Script: "systemctl --quiet disable " + name,
+			})
+		}
+	}
+}
+
+// AllowInAppArmor adds the rules that the site's servers lack where a profile confines them.
+func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
+	inService := p.Loaded && m.Answers != "" // its owner may have written other rules to the same effect
+	for _, profile := range m.Profiles {
+		switch missing := Without(n.AppArmor[profile.Program], profile.Rules); {
+		case len(missing) == 0:
+		case profile.Local != "":
+			script := common.Render("apparmor.sh", struct {
+				*Pair
+				Profile inspect.Profile
+				Rules   string
+			}{p.Pair, profile, strings.Join(missing, "\n")})
+			p.Add(m.Node, Step{What: "add AppArmor rules for the site's files to " + profile.Local, Script: script})
+		case !inService:
+			p.Refuse("on %s, the AppArmor profile %s includes no file for local rules; "+
+				"add these rules to it in %s, and reload it with apparmor_parser -r:\n    %s",
+				m.Node, profile.Name, cmp.Or(profile.File, "a file in /etc/apparmor.d"), strings.Join(missing, "\n    "))
+		}
+	}
+}

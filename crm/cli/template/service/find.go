@@ -1,0 +1,190 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/service/inspect"
+	"systole/resources/servers"
+)
+
+// This file reads a service from the machine that has it now: its real units, its accounts and its data.
+
+// Questions implements [template.Values].
+func (v *Values) Questions(c template.Cluster) inspect.Questions {
+	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
+	q.Files = append(usualData(), v.activeSign(), v.fstabMark())
+	q.Users, q.Groups = v.accounts(c)
+	if v.Storage.OnDisks() {
+		q.Volumes = v.Storage.Disks.List()
+	}
+	return q
+}
+
+// usualData are the directories in which well-known databases keep their data.
+func usualData() (dirs []string) {
+	for _, unit := range servers.Units(servers.Database) {
+		server, _ := servers.Lookup(unit)
+		dirs = append(dirs, server.Data...)
+	}
+	return template.Union(dirs)
+}
+
+// sourceIn is the machine that has the data.
+func (v *Values) sourceIn(c template.Cluster) inspect.Machine {
+	if i := slices.IndexFunc(c.Machines, v.IsActive); i >= 0 {
+		return c.Machines[i]
+	}
+	if c.IsMember(v.From) {
+		return c.Machine(v.From)
+	}
+	return c.Machine(v.Nodes.First)
+}
+
+// servicesOn are the real units, each once. One that the machine lacks stays as it was named, for the plan to refuse.
+func (v *Values) servicesOn(m inspect.Machine) (all []inspect.Service) {
+	for _, unit := range v.Units {
+		real, found := m.Services[unit]
+		if !found {
+			real = []inspect.Service{{Name: unit}}
+		}
+		for _, s := range real {
+			if !slices.ContainsFunc(all, func(earlier inspect.Service) bool { return earlier.Name == s.Name }) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
+}
+
+// accounts are those that own the files or run the units. Files that are only exported belong to the clients' accounts.
+func (v *Values) accounts(c template.Cluster) (users, groups []string) {
+	source := v.sourceIn(c)
+	for _, dir := range v.Dirs {
+		users = template.Union(users, source.Dirs[dir].Users)
+		groups = template.Union(groups, source.Dirs[dir].Groups)
+	}
+	for _, service := range v.servicesOn(source) {
+		users = template.Union(users, service.Users)
+		groups = template.Union(groups, service.Groups)
+	}
+	return users, groups
+}
+
+// finder has the Find functions of the variables.
+type finder struct {
+	*Values
+	c template.Cluster
+}
+
+func (f finder) noUnits() string {
+	if f.Exports != nil {
+		return "none"
+	}
+	return ""
+}
+
+// dirs knows only databases. Other servers, such as Samba, also serve directories that their owner has chosen.
+func (f finder) dirs() string {
+	exists := func(dir string) bool {
+		return f.c.Any(func(m inspect.Machine) bool { return template.HasFile(m, dir) })
+	}
+	var dirs []string
+	for _, unit := range f.Units {
+		server, _ := servers.Lookup(unit)
+		dir := template.Single(server.Data, exists)
+		if dir == "" || server.Kind != servers.Database {
+			return ""
+		}
+		dirs = append(dirs, dir)
+	}
+	return cmp.Or(strings.Join(template.Union(dirs), ","), "none")
+}
+
+// source takes the machine on which the command was typed, unless the other has more data.
+func (f finder) source() string {
+	here, peer := f.c.Machine(f.Nodes.First), f.c.Machine(f.Nodes.Second)
+	if peer.Node == f.c.Here {
+		here, peer = peer, here
+	}
+	return likelySource(here, peer, f.Mounted())
+}
+
+// likelySource compares some directories. It returns "" if a person must choose.
+func likelySource(here, peer inspect.Machine, dirs []string) string {
+	const noise = 256 // such as a PID file, in bytes
+	ours, theirs := dataOn(here, dirs), dataOn(peer, dirs)
+	switch {
+	case ours.Files == 0 && (theirs.Files > 0 || countOn(here, dirs) < countOn(peer, dirs)):
+		return peer.Node
+	case theirs.Partial || theirs.Bytes > ours.Bytes+noise:
+		return ""
+	}
+	return here.Node
+}
+
+// dataOn adds up some directories.
+func dataOn(m inspect.Machine, dirs []string) (sum inspect.Dir) {
+	for _, dir := range dirs {
+		sum.Files += m.Dirs[dir].Files
+		sum.Bytes += m.Dirs[dir].Bytes
+		sum.Partial = sum.Partial || m.Dirs[dir].Partial
+	}
+	return sum
+}
+
+// countOn is how many of some directories exist.
+func countOn(m inspect.Machine, dirs []string) (n int) {
+	for _, dir := range dirs {
+		if _, exists := m.Dirs[dir]; exists {
+			n++
+		}
+	}
+	return n
+}
+
+func amount(d inspect.Dir) string {
+	size := fmt.Sprintf("%d KiB", (d.Bytes+1023)>>10)
+	if d.Bytes >= 1<<20 {
+		size = fmt.Sprintf("%.1f MiB", float64(d.Bytes)/(1<<20))
+	}
+	switch {
+	case d.Partial:
+		return "more than " + size
+	case d.Files == 0:
+		return "no files"
+	}
+	return size
+}
+
+func (f finder) members() string {
+	var all []Member
+	for _, s := range f.servicesOn(f.sourceIn(f.c)) {
+		all = append(all, Member{s.Name, s.Umbrella})
+	}
+	return memberList.Format(all)
+}
+
+// clients never widens an export that exists.
+func (f finder) clients() string {
+	source := f.sourceIn(f.c)
+	network := template.NetOf(source, f.Address).Address
+	if !network.IsValid() || source.Exports != nil {
+		return ""
+	}
+	return network.Masked().String()
+}
+
+func (f finder) port() string {
+	all := f.servicesOn(f.sourceIn(f.c))
+	if all == nil {
+		return fmt.Sprint(nfsPort)
+	}
+	if listens := all[len(all)-1].Listens; listens != nil {
+		return fmt.Sprint(listens[0].Port())
+	}
+	return ""
+}

@@ -1,0 +1,9 @@
+{{- if .Storage.IsMirrored}}
+if [ -e /etc/drbd.d/systole-{{.Names.Group}}.res ]; then
+	[ ! -e /sys/block/drbd{{.Storage.Minor}} ] || drbdadm down {{.Names.Group}}
+	rm /etc/drbd.d/systole-{{.Names.Group}}.res
+fi
+{{- end}}
+crm_attribute --node {{.Here}} --name {{.Names.Attribute}} --delete
+rm -f {{.Answers}} {{.Volume.MarkFile}} {{.Volume.MarkFile}}.fstab
+rmdir {{.Volume.Mount}} 2>/dev/null || true

@@ -1,0 +1,110 @@
+package template
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template/datastep"
+	"systole/crm/service/inspect"
+)
+
+// This file plans for the two sides of the storage. Only a blank disk may be formatted, and only one machine may ever
+// create a site's data.
+
+// Unmarked is the mark of a side that no step has touched, or whose disk has been replaced since.
+const Unmarked datastep.Mark = ""
+
+// Side is the storage as one machine of the pair has it. Get one from [Planner.Side].
+type Side struct {
+	inspect.Machine
+	Storage datastep.Storage
+	Disk    inspect.Disk // zero if there is none of that name, and for NFS
+	Mark    datastep.Mark
+}
+
+// Side returns that of one of the two nodes.
+func (p *Planner) Side(node string) Side {
+	s := Side{Machine: p.Cluster.Machine(node), Storage: datastep.Storage{
+		Kind: p.Storage.Kind, Source: p.Storage.Text, Mount: p.Volume.Mount, Options: p.Volume.Options,
+		MarkFile: p.Volume.MarkFile, UUID: p.Volume.UUID, BesideSBD: p.Fencing.Way == BySBD,
+	}}
+	if p.Storage.IsMirrored() {
+		s.Storage.DRBD = datastep.DRBD{Resource: p.Names().Group(), Minor: p.Storage.Minor}
+	}
+	if p.Storage.OnDisks() {
+		s.Storage.Source = of(p.Pair, p.Storage.Disks, node)
+		isOurs := func(d inspect.Disk) bool { return d.Path == s.Files[s.Storage.Source].Path }
+		if at := slices.IndexFunc(s.Disks, isOurs); at >= 0 {
+			s.Disk = s.Disks[at]
+		}
+	}
+	for _, m := range []datastep.Mark{datastep.Formatted, datastep.HasData, datastep.SecondHalf, datastep.Returned} {
+		if s.Files[p.Volume.MarkFile].Checksum == inspect.Checksum(m.Text(s.Storage.Source)) {
+			s.Mark = m
+		}
+	}
+	replaced := s.Disk.Use == "" || s.Mark == datastep.Formatted && !s.HasVolume()
+	if p.Storage.OnDisks() && replaced {
+		s.Mark = Unmarked
+	}
+	return s
+}
+
+// Opposite returns the other side.
+func (p *Planner) Opposite(s Side) Side { return p.Side(p.PeerOf(s.Node)) }
+
+// HasVolume says that the disk has the file system with the site's UUID.
+func (s Side) HasVolume() bool {
+	return s.Volumes[s.Storage.Source].ID == strings.ReplaceAll(s.Storage.UUID, "-", "")
+}
+
+// Capacity is what is left of the disk beside DRBD's metadata, with a margin.
+func (s Side) Capacity() int64 {
+	const mebibyte = 1 << 20
+	return (s.Disk.Size - s.Disk.Size/16384 - mebibyte) / mebibyte * mebibyte
+}
+
+// holds says whether this side's disk is large enough for the data of another.
+func (s Side) holds(other Side) bool {
+	volume, known := other.Volumes[other.Storage.Source]
+	return s.Disk.Size >= other.Disk.Size || known && s.Capacity() >= volume.Size
+}
+
+// SecondSide plans for a machine that does not create the data.
+func (p *Planner) SecondSide(s Side) {
+	if p.Storage.IsMirrored() && s.Mark == Unmarked && p.MayFormat(s) {
+		what := "format the blank disk " + s.Storage.Source + " as the second half of the mirror"
+		p.Add(s.Node, Step{What: what, Action: datastep.JoinMirror{Storage: s.Storage}})
+	}
+}
+
+// MayFormat refuses a disk unless it is blank and fit for the site.
+func (p *Planner) MayFormat(s Side) bool {
+	name, other := s.Storage.Source, p.Opposite(s)
+	remedy := "the machine has no blank disk: add one, or specify storage=SERVER:/EXPORT"
+	if blank := blankDisks(s.Machine); blank != nil {
+		remedy = "its blank disks are " + strings.Join(blank, ", ")
+	}
+	configured := p.Storage.IsMirrored() && !HasFile(s.Machine, p.MirrorFile()) && hasMinor(s.Machine, p.Storage.Minor)
+	otherHasData := other.Mark == datastep.HasData || other.Mark == datastep.Formatted
+	switch {
+	case s.Disk.Path == "":
+		p.Refuse("%s has no disk %s; %s", s.Node, name, remedy)
+	case s.Disk.Use != "":
+		p.Refuse("%s on %s %s; %s", name, s.Node, s.Disk.Use, remedy)
+	case s.Disk.Size < p.SmallestDisk:
+		p.Refuse("%s on %s has only %d MiB, but the site needs at least %d MiB; %s",
+			name, s.Node, s.Disk.Size>>20, p.SmallestDisk>>20, remedy)
+	case otherHasData && !s.holds(other):
+		p.Refuse("%s on %s is smaller than the disk on %s, which has the data; %s", name, s.Node, other.Node, remedy)
+	case HasFile(s.Machine, p.Volume.Device) && !p.Loaded:
+		p.Refuse("%s is already using the DRBD device %s, which the site needs; "+
+			"take down the DRBD resource that uses this device", s.Node, p.Volume.Device)
+	case configured:
+		p.Refuse("another DRBD resource on %s has %s or port %d, which the site needs; see drbdadm dump",
+			s.Node, p.Volume.Device, p.Storage.MirrorPort())
+	default:
+		return true
+	}
+	return false
+}

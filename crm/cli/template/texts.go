@@ -1,0 +1,44 @@
+package template
+
+import (
+	"embed"
+	"io/fs"
+	"strings"
+	"sync"
+	text "text/template"
+
+	"systole/crm/cli/template/form"
+	"systole/crm/service/fencesetup"
+)
+
+//go:embed texts
+var commonFiles embed.FS
+
+var common = NewTexts(commonFiles)
+
+// Texts are Go templates. A package makes them once, from its directory texts; they may use the definitions in this
+// package's. A change to any of them reaches existing sites with their next update.
+type Texts struct{ parsed func() *text.Template }
+
+// NewTexts parses nothing yet, because every tool starts with this package in it.
+func NewTexts(own fs.FS) Texts {
+	return Texts{sync.OnceValue(func() *text.Template {
+		all := text.New("").Funcs(text.FuncMap{
+			"host":   form.AsHost,
+			"words":  func(list []string) string { return strings.Join(list, " ") },
+			"list":   func(items ...string) []string { return items },
+			"script": fencesetup.ScriptText,
+		})
+		all = text.Must(all.ParseFS(commonFiles, "texts/*.tmpl"))
+		return text.Must(all.ParseFS(own, "texts/*"))
+	})}
+}
+
+// Render fills in a text from a struct. The tests render all texts in all variants, so an error is a bug.
+func (t Texts) Render(name string, data any) string {
+	var b strings.Builder
+	if err := t.parsed().ExecuteTemplate(&b, name, data); err != nil {
+		panic(err)
+	}
+	return strings.TrimLeft(b.String(), "\n")
+}

@@ -1,0 +1,147 @@
+// Package vip is the template of one virtual IP in front of a systemd unit. It copies no data.
+package vip
+
+import (
+	"embed"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/control/catalog"
+	"systole/crm/control/risk"
+)
+
+//go:embed texts
+var files embed.FS
+
+var texts = template.NewTexts(files)
+
+// Template is crm template vip.
+var Template = &template.Template{
+	Name:  catalog.VIPTemplate,
+	Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit; copies no data",
+	Noun:  "site",
+	Main:  []catalog.Resource{catalog.Server},
+	New:   func() template.Values { return &Values{} },
+}
+
+// Values are those of one site.
+type Values struct {
+	template.Pair
+	Unit string
+	Runs Runs
+	// Clone is empty unless another site runs the unit on both machines already.
+	Clone string
+	Port  uint16
+	Check template.Check
+}
+
+// Runs says where the unit runs.
+type Runs string
+
+// The unit runs on both machines, or only beside the address.
+const (
+	OnBoth Runs = "both"
+	Once   Runs = "once"
+)
+
+const unitVariable = "service"
+
+var cloneKind = form.ZeroAs("new", form.Matching[string]("a resource", `^[A-Za-z_][\w.-]*$`, "web"))
+
+// Variables implements [template.Values].
+func (v *Values) Variables(c template.Cluster) []form.Variable {
+	name := []form.Variable{{
+		Name: template.NameVariable, Value: form.Bind(&v.Name, template.SiteName),
+		Meaning: "a name that tells this virtual IP from the cluster's other sites",
+		Default: "none", Asked: form.Never, Leads: true,
+	}}
+	f := finder{v, c}
+	return slices.Concat(name, v.AddressVariables(c, form.Fixed), []form.Variable{{
+		Name: unitVariable, Value: form.Bind(&v.Unit, form.Unit),
+		Meaning: "the systemd unit that serves clients on the virtual IP",
+		Default: "nginx", Asked: form.Required,
+		Find: f.unit, Found: "detected: the only such server that runs or is installed",
+	}, {
+		Name: "runs", Value: form.Bind(&v.Runs, form.OneOf(OnBoth, Once)),
+		Meaning: `where the unit runs: "both" runs it on both machines, so that only the virtual IP moves; ` +
+			`"once" runs it only on the machine that has the virtual IP`,
+		Default: string(OnBoth), Asked: form.Never,
+	}, {
+		Name: "clone", Value: form.Bind(&v.Clone, cloneKind),
+		Default: "new", Asked: form.Never, Recorded: true, Find: f.clone, Follows: unitVariable,
+	}, {
+		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
+		Meaning: "the port on which the server is checked",
+		Default: "80", Asked: form.Never, Find: f.port, Follows: unitVariable,
+	},
+		v.Check.Variable(f.check, form.Fixed),
+	}, v.FencingVariables(c, v.Stake))
+}
+
+// Stake implements [template.Values].
+func (v *Values) Stake() template.Stake {
+	if v.Runs == Once {
+		return template.UnitStake
+	}
+	return template.NoStake
+}
+
+// Checked is the check that the unit gets.
+func (v *Values) Checked() template.Check { return v.Check.Of(v.Unit) }
+
+// isSeparateDatabase says that the site's own unit is a database, whose data it does not copy.
+func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
+
+// configuration gives the unit further meta attributes, each after a space.
+func (v *Values) configuration(meta string) string {
+	return texts.Render("vip.crm", struct {
+		*Values
+		Meta string
+	}{v, meta})
+}
+
+// Design implements [template.Values].
+func (v *Values) Design() (template.Design, error) {
+	d := template.Design{
+		Configuration: v.configuration(""),
+		Afterwards:    texts.Render("vip.txt", v),
+		Caveat: "This template copies no data: whatever " + v.Unit +
+			" stores on one machine is missing on the other after a failover.",
+	}
+	if v.Clone == "" {
+		d.Units = []string{v.Unit}
+		d.Disabled = []string{v.Unit}
+	} else {
+		d.Assumed = texts.Render("assumed.crm", v)
+	}
+	if v.Checked() != template.NoCheck {
+		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
+	}
+	if v.isSeparateDatabase() {
+		d.Acceptance = template.Acceptance{
+			Question:      "Does " + v.Unit + " replicate its data by itself, or may the two databases differ",
+			Configuration: v.configuration(" " + risk.AcceptSeparate + "=true"),
+		}
+	}
+	return d, nil
+}
+
+// Plan implements [template.Values].
+func (v *Values) Plan(p *template.Planner) {
+	p.CheckCluster()
+	p.PrepareMachines(nil)
+}
+
+// Warnings implements [template.Values].
+func (v *Values) Warnings(template.Cluster) []string {
+	if !v.isSeparateDatabase() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is a database, and each machine has its own data, so after a failover clients do "+
+		"not see what they wrote before; crm health warns until you accept that, at the prompt or with: "+
+		"crm resource meta %s set %s true; to fail over with the data, use crm template service",
+		v.Unit, v.Names().ID(catalog.Server), risk.AcceptSeparate)}
+}
