@@ -85,6 +85,17 @@ func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
 	return r, known
 }
 
+// baseOf returns the text from which a machine's file has been edited. Release 1.2.0 left the units of 1.1.0 as they
+// were when it updated a site, so one that is exactly as 1.1.0 wrote it has no edits.
+func (s Site) baseOf(file, current string) string {
+	if path.Ext(file) == ".service" && current != "" {
+		if second, _ := s.renderedBy(released.Second); current == second.Text(file) {
+			return current
+		}
+	}
+	return s.Rendered.Text(file)
+}
+
 // renderedFor returns the texts with which the site is set up in a cluster. Both machines must get the same.
 func (s Site) renderedFor(c Cluster) (Rendering, error) {
 	if s.Template.Loaded(c) {

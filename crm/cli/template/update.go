@@ -168,7 +168,7 @@ func (u Update) Revisions(read func(path string) (string, error)) ([]Revision, e
 		if err != nil {
 			return nil, err
 		}
-		base := u.From.Rendered.Text(f.Path)
+		base := u.From.baseOf(f.Path, current)
 		r := Revision{Path: f.Path, Before: current, Check: f.Check}
 		r.After, r.Skipped = merge.Text(base, current, f.Text)
 		if current == "" && base != "" { // the owner has moved it

@@ -25,7 +25,7 @@ type Release string
 // The releases.
 const (
 	first  Release = "1.0"
-	second Release = "1.1"
+	Second Release = "1.1"
 	// Last is the last release that remembered no texts.
 	Last Release = "1.2"
 )
@@ -35,7 +35,7 @@ func Of(template catalog.Template, answers string) Release {
 	saved := read(answers)
 	switch {
 	case template == catalog.LampTemplate && saved["edition"] == "2":
-		return second
+		return Second
 	case template == catalog.LampTemplate && saved["edition"] != "3":
 		return first
 	case template == catalog.VIPTemplate && saved["check"] == "":
@@ -118,7 +118,7 @@ func read(answers string) map[string]string {
 
 func (r Release) parse() *text.Template {
 	all := text.New("").Option("missingkey=error").Funcs(functions)
-	for _, layer := range []Release{Last, second, first} {
+	for _, layer := range []Release{Last, Second, first} {
 		if layer >= r {
 			own, _ := fs.Sub(texts, string(layer)) // the name is valid
 			all = text.Must(all.ParseFS(own, "*"))

@@ -5,5 +5,5 @@ if [ -e /etc/drbd.d/systole-{{.Names.Group}}.res ]; then
 fi
 {{- end}}
 crm_attribute --node {{.Here}} --name {{.Names.Attribute}} --delete
-rm -f {{.Answers}} {{.Volume.MarkFile}} {{.Volume.MarkFile}}.fstab
+rm -f {{.Answers}} {{.Record}} {{.Volume.MarkFile}} {{.Volume.MarkFile}}.fstab
 rmdir {{.Volume.Mount}} 2>/dev/null || true
