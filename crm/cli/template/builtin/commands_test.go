@@ -232,6 +232,9 @@ func (s *story) update(t *Template, c Cluster, changes form.Answers) error {
 		}
 	}
 	s.out.say("next: %q; to be applied on: %s", u.Next, u.Newcomers(c))
+	if u.NextIsOlder {
+		s.out.say("it must be upgraded first")
+	}
 	return nil
 }
 

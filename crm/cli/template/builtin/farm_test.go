@@ -69,6 +69,7 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 	}
 
 	c.Machines[0].Answers, c.Machines[1].Answers, c.Here = grown.To.Answers.Text, grown.To.Answers.Text, "c"
+	c.Machines[0].Rendered, c.Machines[1].Rendered = new(grown.Finish().Record.Text), new(grown.Finish().Record.Text)
 	_, plan, err := planned(c, "lamp-pair")
 	if err != nil {
 		t.Fatal(err)

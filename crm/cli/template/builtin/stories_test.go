@@ -30,7 +30,7 @@ import (
 // Within a file, a text is printed in full only the first time, and after that by its differences.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, file string) {
-		out := &transcript{first: map[string]string{}, seen: map[string]bool{}, scripts: map[string]bool{}}
+		out := newTranscript()
 		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
 			out.Reset()
 			s := story{world: newWorld(t), out: out}
@@ -95,6 +95,10 @@ type transcript struct {
 	first   map[string]string // by label
 	seen    map[string]bool
 	scripts map[string]bool // all shell scripts
+}
+
+func newTranscript() *transcript {
+	return &transcript{first: map[string]string{}, seen: map[string]bool{}, scripts: map[string]bool{}}
 }
 
 func (o *transcript) say(format string, args ...any) {

@@ -1,5 +1,6 @@
 # SERVER FILES DOCROOT [PARENT-OF-WP-CONTENT]: runs the web server of lamp-pair or of an example, in the caller's new namespaces.
-# For each line "STATUS FILE" of standard input, it makes that file and requests it.
+# For each line "STATUS FILE" of standard input, it makes that file and requests it. The template's site must not log
+# the cluster's checks.
 server=$1 files=$2 docroot=$3 content=${4:-$3}
 example=$PWD/../../../conf/examples/$server/files
 umask 022
@@ -38,6 +39,13 @@ nginx) php; cp "$files/systole-site.conf" /etc/nginx/conf.d; /usr/sbin/nginx ;;
 ha-lamp) php; /usr/sbin/nginx -c "$example/pictures.conf"; /usr/sbin/nginx -c "$example/nginx.conf" ;;
 lvs-gfs2) php; /usr/sbin/nginx -c "$example/nginx.conf" ;;
 esac
+if [ ! -d "$example" ]; then
+	for agent in systole browser; do
+		[ "$(curl -s --noproxy '*' -m 60 -H 'Host: blog.example.org' -A $agent -w '%{http_code}' http://127.0.0.1/)" = 202 ]
+	done
+	timeout 20 sh -c 'until grep -qr browser /var/log; do sleep .1; done'
+	! grep -r '"systole"' /var/log || exit 1
+fi
 awk '{ print "url = http://127.0.0.1/" $2 "\noutput = /dev/null" }' /run/requests |
 	curl -s --noproxy '*' -m 60 -H 'Host: blog.example.org' -w '%{http_code}\n' -K - | paste - /run/requests |
 	awk '$1 !~ "^(" $2 ")$" { print "/" $3 ": status " $1 ", want " $2; wrong = 1 } END { exit wrong }'
