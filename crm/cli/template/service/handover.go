@@ -12,9 +12,6 @@ import (
 // This file plans how a running service passes to the cluster. Storage that the cluster may have used is never written
 // over.
 
-// origin is the value of the node attribute that the creator gets with the configuration. It outlasts the resources.
-const origin = "origin"
-
 // Plan implements [template.Values].
 func (v *Values) Plan(common *template.Planner) {
 	p := planner{common, v}
@@ -38,7 +35,7 @@ func (p planner) checkAccounts() {
 func (p planner) wasLoaded() bool {
 	return slices.ContainsFunc(p.Nodes.List(), func(node string) bool {
 		mark := p.Side(node).Mark
-		isOrigin := p.Cluster.Attributes[node][string(p.Attribute)] == origin
+		isOrigin := p.Cluster.Attributes[node][string(p.Attribute)] == datastep.Origin
 		return mark == datastep.HasData || mark == datastep.Returned || isOrigin
 	})
 }
