@@ -16,8 +16,7 @@ func Of(all []Problem, resources ...string) (Problem, bool) {
 
 // SpeaksAgainst says whether a problem is a reason not to move a primitive to a node.
 func (p Problem) SpeaksAgainst(resource, node string) bool {
-	unready := slices.Contains([]Kind{NotReady, Versions, Files, Stray, Unreachable}, p.Kind)
-	return unready && p.SeenBy == node && p.Subject == resource
+	return p.Kind.Traits().Move == DiscouragesMove && p.SeenBy == node && p.Subject == resource
 }
 
 // ComingUp says whether the problem is only that the cluster has yet to start or promote something.
@@ -44,14 +43,4 @@ func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 		return all[i], true
 	}
 	return Problem{}, false
-}
-
-// Label is a few words to put beside an affected resource: "down".
-func (k Kind) Label() string {
-	return map[Kind]string{
-		Held: "cannot unmount", Versions: "versions differ", Unreachable: "unreachable", SeparateData: "data not shared",
-		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "down",
-		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
-		NoFailover: "no failover", Busy: "busy", Advisory: "needs attention",
-	}[k]
 }

@@ -12,46 +12,6 @@ import (
 	"time"
 )
 
-// Kind is what sort of thing is wrong.
-type Kind string
-
-// The kinds. Programs read these names.
-const (
-	NoQuorum    Kind = "no-quorum"   // this node is not part of a majority
-	PairWaits   Kind = "pair-waits"  // this machine of a pair has lost the other, and has no proof that it is off
-	Unfenced    Kind = "unfenced"    // nobody knows what a node runs, so that cannot start elsewhere
-	Blocked     Kind = "blocked"     // the cluster does not touch a resource, after a failure or for lack of fencing
-	Down        Kind = "down"        // a resource should run, and runs nowhere or serves nobody
-	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
-	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
-	Busy        Kind = "busy"        // a server does not answer its check, but makes progress or waits for something else
-	NotReady    Kind = "not-ready"   // a node may have to take over a resource, and the agent's validation fails there
-	Files       Kind = "files"       // the files that a resource lists in same-files are not the same on two nodes
-	Drill       Kind = "drill"       // the last drill has failed
-	NoFailover  Kind = "no-failover" // a service runs, and would not start elsewhere if its node failed
-	NodeOffline Kind = "offline"     // a node is known to run nothing
-	Machine     Kind = "machine"     // a node answers, but its disk or its network does not work, it is too slow, or it keeps being fenced
-	Link        Kind = "link"        // one of the links to another node is broken
-	Undelivered Kind = "alert"       // an alert cannot be delivered
-	Failed      Kind = "failed"      // a resource keeps failing, or a failure has banned it from a node
-	Outdated    Kind = "outdated"    // a template has made the site, and has had a security fix since
-	Moved       Kind = "moved"       // a move or ban was not taken back
-	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
-
-	Stray        Kind = "stray"         // a service runs on a node on which the cluster has not started it
-	Held         Kind = "held"          // something outside the cluster would keep a file system from being unmounted
-	SeparateData Kind = "separate-data" // a virtual IP moves between databases that each have their own data
-	Unreachable  Kind = "unreachable"   // since a virtual IP has moved, it does not answer as it did before
-	Unwatched    Kind = "unwatched"     // the cluster would not notice that a unit's server has died
-	Versions     Kind = "versions"      // two nodes have different releases of a resource's software
-	Advisory     Kind = "advisory"      // an agent reports something that has no bearing on a failover
-	NotEnabled   Kind = "not-enabled"   // a node would not start the daemon at boot
-	Backup       Kind = "backup"        // the site's scheduled backup has failed, or is overdue
-)
-
-// kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Unreachable, Undelivered, Failed, Busy, Degraded, Stray, SeparateData, NoFailover, Versions, NotReady, Held, Files, Drill, Unwatched, NotEnabled, Advisory, Backup, Outdated, Moved, Maintenance}
-
 // Severity is how bad a problem is.
 type Severity string
 
@@ -185,15 +145,15 @@ func (p Problem) gravity() int {
 // Compare puts the worst problem first, and those that are over last.
 func Compare(a, b Problem) int {
 	rank := func(p Problem) int {
-		n := slices.Index(kinds, p.Kind)
+		n := p.Kind.rank()
 		if p.Severity != Critical {
-			n += 2 * len(kinds)
+			n += 2 * len(table)
 		}
 		if p.Handling == Recovering || p.Handling == Deliberate {
-			n += len(kinds)
+			n += len(table)
 		}
 		if p.Over() {
-			n += 4 * len(kinds)
+			n += 4 * len(table)
 		}
 		return n
 	}

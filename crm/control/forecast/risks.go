@@ -68,27 +68,39 @@ func (s Service) fencesWith(device string) bool {
 // risk is what a problem means for the failover of a service; zero if nothing.
 func (s Service) risk(p problem.Problem) Cause {
 	concerned := s.involves(p.Subject)
-	onTarget := slices.Contains(p.Nodes, s.To)
-	hasFailed := p.Kind == problem.Failed || p.Kind == problem.Down
-	switch {
-	case (p.Kind == problem.NotReady || p.Kind == problem.Versions) && concerned && onTarget:
-		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
-	case p.Kind == problem.Held && concerned && p.SeenBy == s.Node:
-		return Cause{Reason: Held, Subject: p.Subject, Node: s.Node}
-	case hasFailed && concerned && onTarget:
-		return Cause{Reason: Retried, Subject: p.Subject, Node: s.To}
-	case p.Kind == problem.Drill:
-		return Cause{Reason: DrillFailed}
-	case p.Kind == problem.Files && concerned && onTarget:
-		return Cause{Reason: FilesDiffer, Subject: p.Subject}
-	case p.Kind == problem.Degraded && concerned:
-		return Cause{Reason: Degraded, Subject: p.Subject}
-	case p.Kind == problem.Machine && p.Subject == TieBreakerSubject && s.Verdict == Ready:
-		return Cause{Reason: TieBreaker, Node: p.SeenBy}
-	case p.Kind == problem.Machine && (p.Subject == s.To || (p.Subject == "disk" && onTarget)):
-		return Cause{Reason: NodeTrouble, Node: s.To}
-	case p.Kind == problem.Unfenced:
+	onTarget := concerned && slices.Contains(p.Nodes, s.To)
+	switch p.Kind.Traits().Forecast {
+	case problem.RiskStandby, problem.RiskStandbyOrDevice:
+		return causeIf(onTarget, Cause{Reason: NotReady, Subject: p.Subject, Node: s.To})
+	case problem.RiskFiles:
+		return causeIf(onTarget, Cause{Reason: FilesDiffer, Subject: p.Subject})
+	case problem.RiskRetried:
+		return causeIf(onTarget, Cause{Reason: Retried, Subject: p.Subject, Node: s.To})
+	case problem.RiskHeld:
+		return causeIf(concerned && p.SeenBy == s.Node, Cause{Reason: Held, Subject: p.Subject, Node: s.Node})
+	case problem.RiskDegraded:
+		return causeIf(concerned, Cause{Reason: Degraded, Subject: p.Subject})
+	case problem.RiskMachine:
+		return s.machineRisk(p)
+	case problem.RiskUnfenced:
 		return Cause{Reason: NodeTrouble, Node: p.Subject}
+	case problem.RiskDrill:
+		return Cause{Reason: DrillFailed}
+	}
+	return Cause{}
+}
+
+func (s Service) machineRisk(p problem.Problem) Cause {
+	if p.Subject == TieBreakerSubject && s.Verdict == Ready {
+		return Cause{Reason: TieBreaker, Node: p.SeenBy}
+	}
+	targetsDisk := p.Subject == "disk" && slices.Contains(p.Nodes, s.To)
+	return causeIf(p.Subject == s.To || targetsDisk, Cause{Reason: NodeTrouble, Node: s.To})
+}
+
+func causeIf(applies bool, c Cause) Cause {
+	if applies {
+		return c
 	}
 	return Cause{}
 }
@@ -98,7 +110,7 @@ func (s Service) fencingRisk(open []problem.Problem) (risk Cause) {
 	for _, w := range s.Fencing {
 		i := slices.IndexFunc(open, func(p problem.Problem) bool {
 			uses := func(d Device) bool { return d.ID == p.Subject && slices.Contains(d.Nodes, p.SeenBy) }
-			return p.Kind == problem.NotReady && slices.ContainsFunc(w.Devices, uses)
+			return p.Kind.Traits().Forecast == problem.RiskStandbyOrDevice && slices.ContainsFunc(w.Devices, uses)
 		})
 		if i < 0 {
 			return Cause{}

@@ -118,15 +118,18 @@ func (t Target) Wants(e Event) bool {
 
 // topics are the choices that include a kind of problem.
 func topics(k problem.Kind) []Kind {
-	switch k {
-	case problem.NoQuorum:
-		return []Kind{Problem, Node, Resource}
-	case problem.Unfenced, problem.PairWaits:
-		return []Kind{Problem, Node, Fencing, Resource}
-	case problem.NodeOffline, problem.Machine, problem.Link, problem.Undelivered:
-		return []Kind{Problem, Node}
+	choices := []Kind{Problem}
+	about := k.Traits().Topics
+	if about.Has(problem.OfNodes) {
+		choices = append(choices, Node)
 	}
-	return []Kind{Problem, Resource}
+	if about.Has(problem.OfFencing) {
+		choices = append(choices, Fencing)
+	}
+	if about.Has(problem.OfResources) {
+		choices = append(choices, Resource)
+	}
+	return choices
 }
 
 // settings are the attributes of the elements; the first that has one counts. It is not ok

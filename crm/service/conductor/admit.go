@@ -67,13 +67,13 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	tolerated := []problem.Kind{problem.Undelivered, problem.Drill, problem.Outdated, problem.Unwatched, problem.Advisory, problem.Backup}
-	if !r.Fence {
-		tolerated = append(tolerated, problem.NotEnabled)
+	barring := problem.BarsDrill
+	if r.Fence {
+		barring |= problem.BarsFencingDrill
 	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if !slices.Contains(tolerated, p.Kind) {
+		if p.Kind.Traits().Drill.Has(barring) {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}

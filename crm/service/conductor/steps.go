@@ -116,7 +116,7 @@ func (r *run) idle(ctx context.Context) bool {
 func (r *run) check(ctx context.Context, services drill.Services) error {
 	degrades := func(p problem.Problem) bool {
 		affected := func(v drill.Service) bool { return !v.Promoted && slices.Contains(v.Members, p.Subject) }
-		return (p.Kind == problem.Degraded || p.Kind == problem.Down) && slices.ContainsFunc(services, affected)
+		return p.Kind.Traits().Drill.Has(problem.FailsDrill) && slices.ContainsFunc(services, affected)
 	}
 	began := time.Now()
 	return r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
@@ -159,7 +159,7 @@ func (r *run) obstacle(ctx context.Context, services drill.Services) error {
 	}
 	r.CatchUp(ctx)
 	grave := func(p problem.Problem) bool {
-		return p.Kind == problem.Degraded || p.Kind == problem.Busy || p.Severity == problem.Critical || p.ComingUp()
+		return p.Kind.Traits().Drill.Has(problem.DelaysReturn) || p.Severity == problem.Critical || p.ComingUp()
 	}
 	if err := r.firstProblem(ctx, grave); err != nil {
 		return err

@@ -99,6 +99,9 @@ func listed(all []problem.Problem) string {
 	var b strings.Builder
 	for _, p := range all {
 		fmt.Fprintf(&b, "%s %s %s %v\n  %s\n", p.ID(), p.Severity, p.Handling, p.Resources, p)
+		if p.Kind.Traits().Meaning == "" || p.Severity == problem.Critical && p.Kind.Traits().Worst != problem.Critical {
+			b.WriteString("  THE TABLE OF KINDS DOES NOT ALLOW THIS\n")
+		}
 	}
 	if len(all) == 0 {
 		return "none\n"

@@ -32,6 +32,10 @@ func references(bin string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	problems, err := problemsPage()
+	if err != nil {
+		return nil, err
+	}
 	pages := map[string]string{
 		"crm.md":          commands,
 		"crmsh.md":        shell.CrmshPage(),
@@ -43,6 +47,7 @@ func references(bin string) (map[string]string, error) {
 		"checks.md":       checksPage(),
 		"exit-status.md":  exitPage(),
 		"metrics.md":      metricsPage(),
+		"problems.md":     problems,
 	}
 	if err := agentPages(pages); err != nil {
 		return nil, err

@@ -1,0 +1,112 @@
+package problem
+
+// This file is the one place that describes the kinds of problem. A new kind needs a constant and a row here, and
+// "make gen" for the manual.
+
+// Kind is what sort of thing is wrong. [Kind.Traits] says what each one means.
+type Kind string
+
+// The kinds. Programs read these names.
+const (
+	NoQuorum     Kind = "no-quorum"
+	PairWaits    Kind = "pair-waits"
+	Unfenced     Kind = "unfenced"
+	NodeOffline  Kind = "offline"
+	Machine      Kind = "machine"
+	Link         Kind = "link"
+	Blocked      Kind = "blocked"
+	Down         Kind = "down"
+	NoPrimary    Kind = "no-primary"
+	Unreachable  Kind = "unreachable"
+	Undelivered  Kind = "alert"
+	Failed       Kind = "failed"
+	Busy         Kind = "busy"
+	Degraded     Kind = "degraded"
+	Stray        Kind = "stray"
+	SeparateData Kind = "separate-data"
+	NoFailover   Kind = "no-failover"
+	Versions     Kind = "versions"
+	NotReady     Kind = "not-ready"
+	Held         Kind = "held"
+	Files        Kind = "files"
+	Drill        Kind = "drill"
+	Unwatched    Kind = "unwatched"
+	NotEnabled   Kind = "not-enabled"
+	Advisory     Kind = "advisory"
+	Backup       Kind = "backup"
+	Outdated     Kind = "outdated"
+	Moved        Kind = "moved"
+	Maintenance  Kind = "maintenance"
+)
+
+// table is in the order of rank: among problems of the same severity, causes come before their effects. Its rows have
+// no field names, so that one that lacks a part does not compile.
+var table = []Traits{
+	{NoQuorum, Critical, "no quorum", OfNodes | OfResources, BarsDrill, AllowsMove, NoRisk,
+		"This node is not part of a majority."},
+	{PairWaits, Critical, "waits", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, NoRisk,
+		"The peer is lost, without proof that it is off. This is a warning if no resource waits."},
+	{Unfenced, Critical, "waits", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, RiskUnfenced,
+		"A node has yet to be fenced, so its resources cannot fail over."},
+	{NodeOffline, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
+		"A node is offline. A clean shutdown counts as [deliberate](../operating/problems.md#when-you-are-notified)."},
+	{Machine, Warning, "", OfNodes, BarsDrill, AllowsMove, RiskMachine,
+		"A node's disk is full or hung, or the node is not working properly, is too slow, or keeps being fenced."},
+	{Link, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
+		"A [link](../operating/network.md) has failed."},
+	{Blocked, Critical, "blocked", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A stop has failed without fencing, or `on-fail=block` or `multiple-active=block` applies."},
+	{Down, Critical, "down", OfResources, BarsDrill | FailsDrill, AllowsMove, RiskRetried,
+		"A resource runs nowhere, fails after every recovery, or is a web site that " +
+			"[serves nobody](../operating/site.md#what-health-reports). " +
+			"In the first minute of a planned move, this is a warning."},
+	{NoPrimary, Critical, "no primary", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A promotable clone has no promoted instance, for example because another one " +
+			"[may still be promoted](../configuring.md#promotable-clones). " +
+			"In the first minute of a planned move, this is a warning."},
+	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,
+		"Since a virtual IP has moved, it [does not answer as before](../operating/standby.md#asking-as-a-client)."},
+	{Undelivered, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,
+		"An alert cannot be delivered."},
+	{Failed, Warning, "has failed", OfResources, BarsDrill, AllowsMove, RiskRetried,
+		"A resource is banned from a node by a failure, or keeps failing there. " +
+			"A cleanup or `failure-timeout` ends this."},
+	{Busy, Critical, "busy", OfResources, BarsDrill | DelaysReturn, AllowsMove, NoRisk,
+		"A server does not answer its check, but [is not hung](../operating/busy.md). " +
+			"This is a warning until it has served nobody for 30 s."},
+	{Degraded, Warning, "degraded", OfResources, BarsDrill | FailsDrill | DelaysReturn, AllowsMove, RiskDegraded,
+		"An agent reports a fault in a running service, such as a lagging replica, " +
+			"or a promotable clone lacks an instance."},
+	{Stray, Warning, "", OfResources, BarsDrill, DiscouragesMove, NoRisk,
+		"A unit runs on a node where the cluster has not started it."},
+	{SeparateData, Warning, "data not shared", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A virtual IP moves between [databases that each have their own data](../templates.md#vip)."},
+	{NoFailover, Warning, "no failover", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A service [would not fail over](../operating/failover.md), " +
+			"or a node with `needs-fencing=false` runs something that needs fencing."},
+	{Versions, Warning, "versions differ", OfResources, BarsDrill, DiscouragesMove, RiskStandby,
+		"The nodes have different releases of a server."},
+	{NotReady, Warning, "standby not ready", OfResources, BarsDrill, DiscouragesMove, RiskStandbyOrDevice,
+		"A [standby check](../operating/standby.md) fails."},
+	{Held, Warning, "cannot unmount", OfResources, BarsDrill, AllowsMove, RiskHeld,
+		"A container or another mount would keep a file system from being unmounted, " +
+			"so a [move](../operating/moves.md) would fail."},
+	{Files, Warning, "", OfResources, BarsDrill, DiscouragesMove, RiskFiles,
+		"A resource's files differ between the nodes."},
+	{Drill, Warning, "", OfResources, AllowsDrill, AllowsMove, RiskDrill,
+		"The last drill failed."},
+	{Unwatched, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
+		"No monitor would notice that a unit's server has died."},
+	{NotEnabled, Warning, "", OfResources, BarsFencingDrill, AllowsMove, NoRisk,
+		"A node would not start `systoled` at boot."},
+	{Advisory, Warning, "needs attention", OfResources, AllowsDrill, AllowsMove, NoRisk,
+		"An agent reports something that does not affect a failover, such as a file system that is 90% full."},
+	{Backup, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
+		"The site's [scheduled backup](../operating/site.md#back-up-every-day) has failed or is overdue."},
+	{Outdated, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
+		"A template's web site needs an [update](../operating/site.md#update-a-site-from-an-earlier-release)."},
+	{Moved, Warning, "moved", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A `move` or `ban` without a time limit is in effect."},
+	{Maintenance, Warning, "", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"`maintenance-mode` or `stop-all-resources` is set."},
+}
