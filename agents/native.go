@@ -45,7 +45,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	takingTurns := func(a substitute.Watcher) resources.Agent {
-		return substitute.Agent{Watcher: a, Dir: filepath.Join(tmp, "substitutes")}
+		return substitute.Agent{Watcher: a, Dir: cfg.claims()}
 	}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
@@ -90,6 +90,9 @@ func (cfg Config) database() mysql.Agent {
 
 // tmp is the directory for state that ends with the boot.
 func (cfg Config) tmp() string { return cmp.Or(cfg.OCF.RscTmp, "/run/resource-agents") }
+
+// claims is the directory in which substitutes note whose place they have.
+func (cfg Config) claims() string { return filepath.Join(cfg.tmp(), "substitutes") }
 
 // versions is where web nodes tell theirs; a script that runs alone has nobody to tell.
 func versions(cfg Config) wordpress.Cluster {

@@ -187,7 +187,15 @@ type Result struct {
 	Busy Busy `json:",omitempty"`
 	// Impact says how much a degraded state weighs. Only native agents set it.
 	Impact Impact `json:",omitempty"`
+	// Advice is what would repair a failure. Only native agents set it.
+	Advice Advice `json:",omitempty"`
 }
+
+// Advice is a remedy that programs can recognise; the reason words it for people. It is "" if there is none.
+type Advice string
+
+// AdviceRebuild says that an instance cannot run until its data is replaced with a copy of the primary's.
+const AdviceRebuild Advice = "rebuild"
 
 // Impact is what a degraded state means for clients. With "", they are served, but a failover may not work.
 type Impact string

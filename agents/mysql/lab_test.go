@@ -266,6 +266,10 @@ func (m *machine) says(action resources.Action, want resources.Code, words ...st
 			m.t.Errorf("%s of %s says %q, and not %q", action, m.op.Node, res.Reason, w)
 		}
 	}
+	asksForRebuild := res.Code == resources.ErrPerm && strings.Contains(res.Reason, "replace its data with")
+	if asksForRebuild != (res.Advice == resources.AdviceRebuild) {
+		m.t.Errorf("%s of %s says %q, but its advice is %q", action, m.op.Node, res.Reason, res.Advice)
+	}
 	return res
 }
 

@@ -20,9 +20,10 @@ import (
 
 // needsRebuild says why this instance cannot rejoin, and what to do.
 func (r *replica) needsRebuild(why error) error {
-	return ocferr.Errorf(resources.ErrPerm, "%w; %s", why, r.rebuilding())
+	return ocferr.WithAdvice(resources.AdviceRebuild, ocferr.Errorf(resources.ErrPerm, "%w; %s", why, r.rebuilding()))
 }
 
+// rebuilding words the advice. A node of release 1.2 or earlier looks for the quoted command.
 func (r *replica) rebuilding() string {
 	return fmt.Sprintf(`replace its data with "crm database rebuild %s %s"`, r.name(), r.op.Node)
 }

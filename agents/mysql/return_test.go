@@ -125,9 +125,7 @@ func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	c.running("b")
 	b.do(resources.ActionPromote, resources.OK)
 	c.running("a", "b")
-	if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "crm database rebuild db a") {
-		t.Errorf("reason %q", res.Reason)
-	}
+	a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin", "crm database rebuild db a")
 	a.probe(resources.NotRunning)
 
 	a.copyOf(b)

@@ -42,6 +42,14 @@ type Agent struct {
 	Dir string
 }
 
+// DefaultDir is the [Agent.Dir] of a daemon that has not been given another directory for its agents' state.
+const DefaultDir = "/run/resource-agents/substitutes"
+
+// ClaimFile returns the file in such a directory that exists while a substitute has the place of an original.
+func ClaimFile(dir, original string) string {
+	return filepath.Join(dir, url.PathEscape(original)+".json")
+}
+
 // claim is the content of a file that is named after the original.
 type claim struct {
 	Resource  string `json:"resource"`
@@ -58,10 +66,6 @@ func claimOf(op resources.Op) claim {
 func (c claim) resembles(other claim) bool {
 	c.Resource = other.Resource
 	return c == other
-}
-
-func (a Agent) file(original string) string {
-	return filepath.Join(a.Dir, url.PathEscape(original)+".json")
 }
 
 // readClaim returns the zero value if there is none.
@@ -93,7 +97,7 @@ func (a Agent) MetaData(ctx context.Context) ([]byte, error) {
 // Execute runs one operation of an original or of a substitute.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	own, original := claimOf(op), op.Params[resources.InPlaceOf]
-	file := a.file(cmp.Or(original, own.Resource))
+	file := ClaimFile(a.Dir, cmp.Or(original, own.Resource))
 	held, err := readClaim(file)
 	claimed := held != claim{}
 	displaced := claimed && held.resembles(own)

@@ -34,6 +34,9 @@ const AttrBusy = "busy"
 // AttrImpact is the key in [Result.Extra] for [resources.Result.Impact].
 const AttrImpact = "impact"
 
+// AttrAdvice is the key in [Result.Extra] for [resources.Result.Advice].
+const AttrAdvice = "advice"
+
 // History is the recorded operations of one resource on one node. The zero value has none.
 type History struct{ element *cib.Element }
 
@@ -294,6 +297,9 @@ func (o Operation) Busy() resources.Busy { return resources.Busy(o.get(AttrBusy)
 
 // Impact is the record's [AttrImpact].
 func (o Operation) Impact() resources.Impact { return resources.Impact(o.get(AttrImpact)) }
+
+// Advice is the record's [AttrAdvice]. Releases up to 1.2 record none.
+func (o Operation) Advice() resources.Advice { return resources.Advice(o.get(AttrAdvice)) }
 
 // NeedsPerson says whether the record has [AttrNeedsPerson].
 func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }

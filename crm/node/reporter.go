@@ -145,6 +145,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Result.Impact != "" {
 		out.Extra[command.AttrImpact] = string(r.Result.Impact)
 	}
+	if r.Result.Advice != "" {
+		out.Extra[command.AttrAdvice] = string(r.Result.Advice)
+	}
 	if r.Unpromoted {
 		out.Extra[command.AttrUnpromoted] = "true"
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"testing"
@@ -50,6 +51,19 @@ func TestFailure(t *testing.T) {
 	}
 	if got := failure(cib.Empty(), executor.Report{Op: resources.Op{Action: "start"}, Key: key(0), Result: done(1), Interrupted: true}); got != command.HistoryOnly {
 		t.Errorf("a start that a restart of the daemon cut short: %q, want %q", got, command.HistoryOnly)
+	}
+}
+
+func TestAdviceIsRecorded(t *testing.T) {
+	rp := &reporter{name: "a", paramCache: newParamCache(nil, nil), harmless: func(resources.AgentID) bool { return false }}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so that it does not wait for the agent's metadata
+	got := rp.result(ctx, cib.Empty(), executor.Report{
+		Op:     resources.Op{Resource: "db", Action: resources.ActionMonitor, Interval: time.Second},
+		Result: resources.Result{Code: resources.ErrPerm, Advice: resources.AdviceRebuild},
+	})
+	if got.Extra[command.AttrAdvice] != string(resources.AdviceRebuild) {
+		t.Errorf("the record has %v", got.Extra)
 	}
 }
 

@@ -27,6 +27,21 @@ func Errorf(code resources.Code, format string, args ...any) error {
 	return Error{code, fmt.Errorf(format, args...)}
 }
 
+type advised struct {
+	error
+	advice resources.Advice
+}
+
+func (a advised) Unwrap() error { return a.error }
+
+// WithAdvice says what would repair a failure. The error's code and text stay.
+func WithAdvice(advice resources.Advice, err error) error { return advised{err, advice} }
+
+func advice(err error) resources.Advice {
+	a, _ := errors.AsType[advised](err)
+	return a.advice
+}
+
 // Unsupported is the error of an agent that is asked for an action that it does not implement.
 func Unsupported(agent string, action resources.Action) error {
 	return Errorf(resources.ErrUnimplemented, "the %s agent does not support the action %q", agent, action)
@@ -44,7 +59,8 @@ func Result(ctx context.Context, err error) resources.Result {
 	if err == nil {
 		return resources.Result{}
 	}
-	res := resources.Result{Code: resources.ErrGeneric, Reason: err.Error(), Wrong: resources.WrongParams(err), NeedsPerson: needsPerson(err), Busy: Busy(err), Impact: Impact(err)}
+	res := resources.Result{Code: resources.ErrGeneric, Reason: err.Error(), Wrong: resources.WrongParams(err),
+		NeedsPerson: needsPerson(err), Busy: Busy(err), Impact: Impact(err), Advice: advice(err)}
 	if e, ok := errors.AsType[Error](err); ok {
 		res.Code = e.Code
 	}

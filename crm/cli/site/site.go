@@ -16,12 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/cli/template/lamp"
+	"systole/crm/control/catalog"
 	"systole/crm/exit"
 )
 
 // Where lamp-pair has its storage and its database server.
 const (
-	Dir    = "/srv/site"
+	Dir    = catalog.LampDir
 	Socket = "/run/mysqld/mysqld.sock"
 )
 

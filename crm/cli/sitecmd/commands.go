@@ -19,6 +19,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/cli/template/lamp"
 	"systole/crm/cli/template/local"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
@@ -217,7 +218,7 @@ func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files .
 	if err != nil {
 		return err
 	}
-	machines, err := inspect.Cluster(ctx, client, inspect.Questions{Template: "lamp-pair", Files: files})
+	machines, err := inspect.Cluster(ctx, client, inspect.Questions{Template: catalog.Lamp.Key(), Files: files})
 	for _, m := range machines {
 		if m.Answers != "" && len(m.Files) == 0 {
 			return exit.Errorf(exit.Unsatisfied, "%s has no %s; on both machines, run: %s", m.Node, what, remedy)

@@ -12,6 +12,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/cli/template/lamp"
 	"systole/crm/cli/template/local"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/secret"
@@ -21,10 +22,10 @@ import (
 
 // App is the resource that has the site's URL.
 func App(view *effective.View) (effective.Resource, bool) {
-	if r, found := view.Resource("wordpress"); found {
+	if r, found := view.Resource(catalog.Lamp.ID(catalog.WordPress)); found {
 		return r, true
 	}
-	return view.Resource("app")
+	return view.Resource(catalog.Lamp.ID(catalog.App))
 }
 
 // Open gathers what crm/cli/site must know of this machine's web site. The caller locks the site before changing it.
@@ -40,7 +41,7 @@ func Open(ctx context.Context, c *shell.Call) (site.Site, error) {
 	}
 	view := effective.Read(doc.Root(), c.Now())
 	app, hasApp := App(view)
-	db, hasDB := view.Resource("db")
+	db, hasDB := view.Resource(catalog.Lamp.ID(catalog.Database))
 	if !found || !hasApp || !hasDB {
 		return site.Site{}, exit.Errorf(exit.NoSuch, "this machine has no web site; set one up with crm template lamp-pair --apply")
 	}

@@ -155,10 +155,15 @@ const (
 	BackupCommand = "crm site schedule --now"
 )
 
+// WatchesWebApp says whether an agent has the type of [App] or [WordPress], whose code another resource runs.
+func WatchesWebApp(agent resources.AgentID) bool {
+	return agent.Type == "wordpress" || agent.Type == "website"
+}
+
 // UnitFiles returns patterns for the files of the units that a template installs beside a resource of an OCF agent.
 // The cluster does not run these units, but they must be alike on all nodes.
 func UnitFiles(agent resources.AgentID) []string {
-	if agent.Type == "wordpress" || agent.Type == "website" {
+	if WatchesWebApp(agent) {
 		return []string{LampUnitDir + LampUnitPrefix + "*"}
 	}
 	return nil

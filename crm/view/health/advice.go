@@ -1,11 +1,12 @@
 package health
 
 import (
-	"strings"
+	"cmp"
 
 	"systole/crm/command"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // This file passes on what agents advise.
@@ -14,11 +15,11 @@ import (
 func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
 	for _, f := range bans {
 		site := c.siteOf(f)
-		rebuild := "crm database rebuild " + site.Resource + " " + site.Node
-		if strings.Contains(command.ReadOperation(f.Op).Reason(), `"`+rebuild+`"`) {
+		op := command.ReadOperation(f.Op)
+		if cmp.Or(op.Advice(), formerAdvice(op, site.Resource, site.Node)) == resources.AdviceRebuild {
 			p.Handling = problem.NeedsPerson
 			p.Fix = problem.Fix{}
-			p.Command = rebuild
+			p.Command = "crm database rebuild " + site.Resource + " " + site.Node
 			p.Remedy = "Run %s, which keeps the old files."
 			return true
 		}

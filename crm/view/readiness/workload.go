@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/model"
@@ -35,7 +36,7 @@ func IsServer(agent resources.AgentID) bool {
 
 // IsSite says whether an agent watches a web application, whose code another resource runs.
 func IsSite(agent resources.AgentID) bool {
-	return agent.Provider == "systole" && (agent.Type == "wordpress" || agent.Type == "website")
+	return agent.Provider == "systole" && catalog.WatchesWebApp(agent)
 }
 
 // Workloads returns the primitives that a node runs or may run.

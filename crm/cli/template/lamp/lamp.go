@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/substitute"
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
 	"systole/crm/control/catalog"
@@ -39,8 +40,6 @@ var Template = &template.Template{
 const (
 	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might refuse the authority.
 	ChallengeDir = "/var/www/systole-acme"
-	// SubstituteSign exists on the machines of a farm that mount the site, but are not active (agents/substitute).
-	SubstituteSign = "/run/resource-agents/substitutes/data.json"
 	// Staging is where an archive is unpacked, and where datastep.CreateSite finds the files of a new site.
 	Staging = "/var/cache/systole-site"
 	// AdminSecret has the first password of WordPress's administrator, under one name for either source.
@@ -51,6 +50,9 @@ const (
 	storageMark     = "/etc/systole/site/storage"
 	ownDir          = catalog.LampDir + "/www"
 )
+
+// SubstituteSign exists on the machines of a farm that mount the site, but are not active.
+var SubstituteSign = substitute.ClaimFile(substitute.DefaultDir, catalog.Lamp.ID(catalog.Data))
 
 // Stake implements [template.Values].
 func (v *Values) Stake() template.Stake { return template.DataStake }

@@ -1,0 +1,14 @@
+package agents
+
+import (
+	"testing"
+
+	"systole/agents/substitute"
+)
+
+// The commands look there to tell the active machine of a farm from the others.
+func TestClaimsAreInTheDefaultDirectory(t *testing.T) {
+	if got := (Config{}).claims(); got != substitute.DefaultDir {
+		t.Errorf("claims are in %s, not in %s", got, substitute.DefaultDir)
+	}
+}
