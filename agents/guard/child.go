@@ -250,7 +250,8 @@ func shortenAddress(a Address, seconds int) (there bool, err error) {
 func withLifetime(have netquery.Address, seconds int) *netlink.Addr {
 	mask := net.CIDRMask(have.Bits, have.IP.BitLen())
 	addr := netlink.Addr{
-		IPNet: &net.IPNet{IP: have.IP.AsSlice(), Mask: mask}, Flags: have.Flags, Scope: int(have.Scope), ValidLft: seconds,
+		IPNet: &net.IPNet{IP: have.IP.AsSlice(), Mask: mask},
+		Flags: have.Flags, Scope: int(have.Scope), ValidLft: seconds,
 	}
 	if have.Peer.IsValid() {
 		addr.Peer = &net.IPNet{IP: have.Peer.AsSlice(), Mask: mask}
