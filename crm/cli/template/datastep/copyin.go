@@ -2,6 +2,7 @@ package datastep
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,7 +21,16 @@ type CopyIn struct {
 
 // Run implements [Action].
 func (c CopyIn) Run(ctx context.Context, h Host) error {
-	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.Service.copyIn(c.Dirs))
+	return c.Service.locked(ctx, h, c.Service.checkMounted, c.checkLocal, c.copyOrDiscard)
+}
+
+// copyOrDiscard leaves no partial copy, which may have filled the storage on which the service is about to start again.
+func (c CopyIn) copyOrDiscard(ctx context.Context, h Host) error {
+	err := c.Service.copyIn(c.Dirs)(ctx, h)
+	if err == nil {
+		return nil
+	}
+	return errors.Join(err, h.regardless(ctx, removeTree(c.Service.onStorage(incomingDir))))
 }
 
 func (c CopyIn) checkLocal(ctx context.Context, h Host) error {

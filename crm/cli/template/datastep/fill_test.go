@@ -192,6 +192,20 @@ func TestCopyInKeepsWhatItReplaces(t *testing.T) {
 	})
 }
 
+func TestFailedCopyInLeavesTheServiceItsRoom(t *testing.T) {
+	t.Setenv("LC_ALL", "C")
+	m := newMachine(t, Shared)
+	m.formatted()
+	m.write(m.disk+"/files"+m.dirs[0]+"/order", "written in the cluster")
+	m.write(m.dirs[1]+"/large", strings.Repeat("x", 17<<20))
+	must(t, bind(m.disk, m.Storage.Mount))
+	original, stored := m.local(), m.stored()
+	wantError(t, m.do(CopyIn{Service: m.Service, Dirs: m.dirs[1:]}), "No space left")
+	m.wantTree("the originals", m.local(), original)
+	m.wantTree("the storage", m.stored(), stored)
+	must(t, os.WriteFile(m.disk+"/files"+m.dirs[0]+"/next", make([]byte, 12<<20), 0o600))
+}
+
 func TestCopyInRefusals(t *testing.T) {
 	m := newMachine(t, Shared)
 	m.inCluster()
