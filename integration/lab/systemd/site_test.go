@@ -18,11 +18,16 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
 	"systole/integration/namespaces/netlab"
+	releases "systole/integration/namespaces/stage"
 )
 
 func TestMain(m *testing.M) {
 	if order := os.Getenv(holderVariable); order != "" {
 		os.Exit(holderMain(order))
+	}
+	if os.Getenv("SYSTOLE_SERVICE_ROOT") != "" {
+		// It must be built outside the lab. The test that needs it reports a failure.
+		_, _ = releases.Released(releases.Release120)
 	}
 	if !benchmarking() {
 		lab.Main(m)

@@ -1,0 +1,73 @@
+package systemd
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"systole/integration/lab/stage"
+	releases "systole/integration/namespaces/stage"
+)
+
+// TestServiceOfEarlierRelease updates and removes a service that 1.2.0 has set up, while a still runs that release.
+func TestServiceOfEarlierRelease(t *testing.T) {
+	t.Setenv("SYSTOLE_ROOT", os.Getenv("SYSTOLE_SERVICE_ROOT"))
+	s := newSite(t, "a", "b")
+	a, b := s.machines[0], s.machines[1]
+	s.formWithRelease(t, releases.Release120)
+	prints := func(m *machine, script, want string) {
+		t.Helper()
+		if said := run(t, m, "exec 2>&1\n"+script); !strings.Contains(said, want) {
+			t.Fatalf("%q is missing:\n%s# %s\n%s", want, m.name, script, said)
+		}
+	}
+	const (
+		apply  = template + "--apply name=counter"
+		update = template + "--update name=counter"
+		remove = template + "--remove name=counter"
+	)
+
+	s.everywhere(t, addAccounts+"\n"+installCounter+"\nsystemctl start counter; mkdir /etc/counter")
+	// The machines share a kernel, so one may find the disk in use while the other inspects it.
+	until(t, a, apply+" units=counter dirs=/var/lib/counter address=10.77.0.24 port=8080 storage=shared:"+s.loopDisk(t))
+	run(t, b, apply)
+	run(t, a, getCount+"; crm resource meta counter set resource-stickiness 555")
+	configured := run(t, a, "crm configure show")
+
+	t.Log("b is upgraded, and finds nothing to change")
+	run(t, b, "dpkg -i /root/build/*.deb")
+	until(t, b, "cmp /proc/$(systemctl show -P MainPID systoled)/exe /usr/sbin/systoled; crm health")
+	prints(b, apply, "nothing changed")
+	prints(b, update, "up to date")
+	prints(b, "crm configure show", configured)
+
+	t.Log("each release follows a change of the other")
+	run(t, a, "echo first >/etc/counter/note; "+update+" dirs=/var/lib/counter,/etc/counter")
+	prints(b, update, "up to date")
+	run(t, b, "crm -w resource move counter b; crm -w resource clear counter; echo second >>/etc/counter/note")
+	prints(b, update+" check=/health; crm configure show counter-unit-counter", `check="/health"`)
+	prints(a, update, "up to date")
+	prints(b, "crm configure show counter", "resource-stickiness=555")
+	until(t, b, "crm health --check")
+
+	t.Log("back to one machine")
+	run(t, b, getCount)
+	prints(b, remove, "runs on b alone")
+	prints(a, remove, "no longer runs on a")
+	prints(b, "cat /etc/counter/note /var/lib/counter/visits", "first\nsecond\nxx")
+	until(t, a, "curl -sS http://b:8080/")
+}
+
+// formWithRelease forms a pair that has today's package, but the daemon and the shell of an earlier commit.
+func (s *site) formWithRelease(t *testing.T, commit string) {
+	a, b := s.machines[0], s.machines[1]
+	old, err := releases.Released(commit)
+	must(t, err)
+	s.everywhere(t, "systemctl disable --now postgresql; dpkg -i /root/build/*.deb\n"+slowMachines)
+	for _, m := range s.machines {
+		must(t, exec.Command("install", "-t", m.root+"/usr/sbin", old+"/crm", old+"/systoled").Run())
+	}
+	run(t, b, "crm cluster join a --start <<< "+stage.Token(run(t, a, "crm cluster init --start")))
+	until(t, a, "crm status | grep -c 'Pair: together'")
+}
