@@ -33,7 +33,7 @@ func daemonConf(c *shell.Call) (conf.Config, error) {
 	return cfg, nil
 }
 
-// openAdmin is the daemon's administration.
+// openAdmin returns a client for the daemon's administration.
 func openAdmin(c *shell.Call) (cluster.Admin, error) {
 	client, err := c.Source.Client()
 	return cluster.Admin{API: client}, err

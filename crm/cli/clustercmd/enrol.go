@@ -17,7 +17,10 @@ import (
 // This file has what init, join and form share: they can be repeated, and do not take a former cluster's daemon for the new one.
 
 // enrol makes this machine a node with create, unless it is one already, and may start its daemon.
-func enrol(ctx context.Context, c *shell.Call, cfg conf.Config, intent cluster.Intent, start bool, create func() (cluster.Report, error)) (changed bool, _ error) {
+func enrol(
+	ctx context.Context, c *shell.Call, cfg conf.Config, intent cluster.Intent, start bool,
+	create func() (cluster.Report, error),
+) (changed bool, _ error) {
 	dir, err := cluster.OpenDir(cfg.ClusterDir)
 	if err == nil {
 		return enrolAgain(ctx, c, dir, intent, start)
@@ -44,7 +47,9 @@ var errFormerDaemon = exit.Errorf(exit.Exists, "systoled is still running this m
 	"run systemctl stop systoled, which also stops that cluster's resources here, delete the cluster directory again, and repeat the command")
 
 // enrolAgain does what an earlier command has left undone.
-func enrolAgain(ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool) (changed bool, _ error) {
+func enrolAgain(
+	ctx context.Context, c *shell.Call, dir *cluster.Dir, intent cluster.Intent, start bool,
+) (changed bool, _ error) {
 	if err := intent.Check(ctx, dir); err != nil {
 		return false, source.Coded(err)
 	}

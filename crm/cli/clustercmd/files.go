@@ -46,7 +46,9 @@ type fileDifference struct {
 }
 
 // compareFiles completes a request from the command line, and sends it.
-func compareFiles(ctx context.Context, c *shell.Call, client *api.Client, r samefiles.Request) ([]samefiles.Comparison, error) {
+func compareFiles(
+	ctx context.Context, c *shell.Call, client *api.Client, r samefiles.Request,
+) ([]samefiles.Comparison, error) {
 	r.From, _ = c.Flags.GetString("from")
 	r.To, _ = c.Flags.GetString("to")
 	for _, arg := range c.Args {

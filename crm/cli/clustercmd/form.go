@@ -71,7 +71,9 @@ func clusterForm(ctx context.Context, c *shell.Call) error {
 }
 
 // awaitPair waits until the pair is complete, so that the next command can configure it.
-func awaitPair(ctx context.Context, c *shell.Call, peer netip.AddrPort, within time.Duration, complete func(cluster.Status) bool) error {
+func awaitPair(
+	ctx context.Context, c *shell.Call, peer netip.AddrPort, within time.Duration, complete func(cluster.Status) bool,
+) error {
 	a, err := openAdmin(c)
 	if err != nil {
 		return err

@@ -188,7 +188,7 @@ func clusterJoin(ctx context.Context, c *shell.Call) error {
 	return err
 }
 
-// readToken comes from a file, from standard input, or from a person who types it unseen.
+// readToken takes it from a file, from standard input, or from a person who types it unseen.
 func readToken(ctx context.Context, c *shell.Call) (string, error) {
 	file, _ := c.Flags.GetString("token-file")
 	switch {

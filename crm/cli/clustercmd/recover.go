@@ -1,15 +1,59 @@
 package clustercmd
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
+	"strings"
+
+	"github.com/spf13/pflag"
 
 	"systole/crm/api"
+	"systole/crm/cli/shell"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
+	"systole/crm/exit"
 	"systole/crm/lease"
 	"systole/crm/service/cluster"
 	"systole/crm/service/events"
 )
+
+// This file has "crm cluster recover".
+
+func recoverFlags(fs *pflag.FlagSet) {
+	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat the option for each lost node")
+	fs.Bool("yes", false, "confirm that the lost nodes are powered off")
+}
+
+// clusterRecover makes one survivor a cluster of its own, after a majority is gone for ever.
+func clusterRecover(ctx context.Context, c *shell.Call) error {
+	cfg, err := daemonConf(c)
+	if err != nil {
+		return err
+	}
+	lost, _ := c.Flags.GetStringArray("lost")
+	if len(lost) == 0 {
+		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is only temporarily down, bring it back online instead")
+	}
+	sure, _ := c.Flags.GetBool("yes")
+	if !sure && !c.Force() {
+		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
+		if !c.OnTerminal() || c.AskTerminal(ctx, question) != "yes" {
+			return exit.Errorf(exit.Unsafe, "nothing was recovered, because you did not confirm that the lost nodes are off. If a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
+		}
+	}
+	dir, err := cluster.OpenDir(cfg.ClusterDir)
+	if err != nil {
+		return err
+	}
+	id := dir.Identity()
+	report, err := cluster.Recover(ctx, cluster.RecoverOptions{
+		Dir: cfg.ClusterDir, Lost: lost, User: who(), Now: c.Now(),
+		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
+		Rebuild: func() error { return rebuild(dir) },
+	})
+	return tellReport(c, report, err)
+}
 
 // closedStore opens this node's store while the daemon does not run.
 func closedStore(path string, id cluster.Identity) store.Config {

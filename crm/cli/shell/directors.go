@@ -9,7 +9,8 @@ import (
 	"systole/crm/service/lvs/directors"
 )
 
-// Directors are the LVS directors of all nodes, or those of this one; alone says why. crm monitor and crm lvs show them.
+// Directors are the LVS directors of all nodes, or those of this one; alone says why.
+// Both crm monitor and crm lvs status show them.
 func (c *Call) Directors(ctx context.Context) (nodes []api.NodeDirectors, alone string, err error) {
 	if c.Source.Live() {
 		client, err := c.Source.Client()

@@ -116,7 +116,9 @@ func followSchedule(ctx context.Context, c *shell.Call, s site.Site, schedule si
 // maxBackupError bounds what a failure puts into the CIB, in characters.
 const maxBackupError = 500
 
-func attemptBackup(ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule) (a sitebackup.Attempt, err error) {
+func attemptBackup(
+	ctx context.Context, c *shell.Call, s site.Site, schedule sitebackup.Schedule,
+) (a sitebackup.Attempt, err error) {
 	a.Time = c.Now()
 	a.Node, err = c.LocalName(ctx)
 	if err == nil {
