@@ -285,13 +285,19 @@ func (c *Controller) want(cause string) {
 	}
 }
 
+// mostPlansAtOnce keeps a plan that ends at once, and asks for another, from occupying the DC for ever.
+const mostPlansAtOnce = 8
+
 // advance does everything that is possible now: it sends the next actions, ends transitions, and makes plans.
 func (c *Controller) advance() {
 	if c.state == Waiting && len(c.waitingFor(c.now)) == 0 {
 		c.state = Idle
 	}
 	c.walkAll()
-	for c.state != Waiting {
+	for plans := 0; c.state != Waiting; plans++ {
+		if plans == mostPlansAtOnce {
+			c.holdOff()
+		}
 		if c.cause == "" {
 			c.want(c.timeForPlan())
 		}
@@ -388,7 +394,7 @@ func (c *Controller) makePlan() {
 	finishMigrations(p.Graph)
 	r := c.beginRun(p.Graph, c.transition)
 	r.level, r.mayRetry = c.logLevel(), p.MayRetry
-	if len(pins) > 0 {
+	if len(pins) > 0 && !r.onlyMonitors() {
 		r.sequel = migrationEnded
 	}
 	r.untold, r.named = p.Intents, nodes

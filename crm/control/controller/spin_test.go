@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"slices"
 	"testing"
 
+	"systole/crm/transition"
 	"systole/resources"
 )
 
@@ -20,5 +22,33 @@ func TestFailingMonitorIsNotRepeatedAtOnce(t *testing.T) {
 	s.pass(holdOff)
 	if s.planned != 3 {
 		t.Errorf("%d plans after the pause, want 3", s.planned)
+	}
+}
+
+// The monitors of a suspect are not really cancelled, so every plan has those actions again, and they end at once.
+func TestMigrationBesideASuspectNeedsOnePlan(t *testing.T) {
+	s := newScript(t, "a b c", noFencing...)
+	s.loadText("primitive r ocf:heartbeat:VirtualDomain")
+	s.elect("a", "b", "c")
+	s.happened("VirtualDomain", "a r start 0, c r monitor 7, a r migrate_to 0")
+	s.next(chain("cancel q b"))
+	s.plans = append(s.plans, slices.Repeat(s.plans[s.planned:], 100)...)
+	before := s.planned
+	s.step(NodeSuspect{Node: "b"})
+	s.reconsider("news")
+	if plans := s.planned - before; plans == 0 || plans > 2 {
+		t.Errorf("%d plans, want at most one for each piece of news", plans)
+	}
+}
+
+func TestPlansThatEndAtOnceAreBounded(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	before := s.planned
+	s.next(func(*transition.Graph) { s.ctl.want("the plan") })
+	s.plans = append(s.plans, slices.Repeat(s.plans[s.planned:], 100)...)
+	s.reconsider("news")
+	if plans := s.planned - before; plans != mostPlansAtOnce {
+		t.Errorf("%d plans without a pause, want %d", plans, mostPlansAtOnce)
 	}
 }
