@@ -50,6 +50,7 @@ var edits = []edit{
 	{"a failed stop has demoted", "command/activity.go", "return unknown\n}", "return MayRun\n}", handovers + "blocked"},
 	{"what is not probed is stopped", "control/activity/activity.go", "!recorded[id] && ", "false && ", handovers + "cleaned_up"},
 	{"an action outlives its boot", "control/controller/nodes.go", "if rebooted {", "if false {", control + "TestActionsEndWithTheirBoot"},
+	{"a silent node's start is done", "control/controller/rideout.go", "last.Pending() && activates", "false && activates", control + "TestUnansweredStartHoldsItsDependents"},
 	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},

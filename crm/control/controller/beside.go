@@ -39,11 +39,11 @@ func (c *Controller) slowAt() (at time.Time) {
 // planBeside makes a plan without what must wait for the running actions, and returns it with its input.
 func (c *Controller) planBeside(input *cib.CIB) (Plan, *cib.CIB, error) {
 	c.waits, c.asideAt = nil, time.Time{}
-	if len(c.runs) == 0 {
+	running := c.unanswered()
+	if len(c.runs) == 0 && len(running) == 0 {
 		return c.planAroundMisses(input)
 	}
 	c.readTies()
-	var running []interlock.Running
 	for r, p := range c.running() {
 		aside := c.setsAside(r, p)
 		if aside {

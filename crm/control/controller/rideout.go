@@ -6,9 +6,11 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/division"
+	"systole/crm/control/interlock"
 	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/lease"
+	"systole/resources"
 )
 
 // This file is for a node that is silent, but not yet lost. The CIB still shows it online. Only its quick resources move,
@@ -47,6 +49,21 @@ func (c *Controller) withSuspectsFrozen() *cib.CIB {
 		input, _ = command.Apply(input, e) // whatever is planned, such a node gets no order
 	}
 	return input
+}
+
+// unanswered are the starts and promotions that the suspects have recorded as pending (rule I12 of the interlock).
+func (c *Controller) unanswered() (all []interlock.Running) {
+	for _, node := range c.suspectNodes() {
+		for h := range c.record(node).Histories() {
+			last := h.Last()
+			activates := last.Action() == resources.ActionStart || last.Action() == resources.ActionPromote
+			if last.Pending() && activates {
+				a := Unfinished{Instance: h.Resource(), Action: last.Action()}.action(0, node)
+				all = append(all, interlock.Running{Action: a, Unanswered: true})
+			}
+		}
+	}
+	return all
 }
 
 // quickSet is the quick resources of one configuration.

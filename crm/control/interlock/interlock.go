@@ -1,5 +1,5 @@
 // Package interlock takes out of a plan what must wait for operations that earlier plans have begun. The controller calls it. It never adds
-// or reorders an action, and it is pure. DESIGN.md has the rules I1 to I11.
+// or reorders an action, and it is pure. DESIGN.md has the rules I1 to I12.
 package interlock
 
 import (
@@ -8,6 +8,7 @@ import (
 	"systole/crm/control/division"
 	"systole/crm/status"
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 // Running is an action that has begun and has no result yet.
@@ -15,6 +16,8 @@ type Running struct {
 	*transition.Action
 	// Aside says that the plan was made without this instance of a clone.
 	Aside bool
+	// Unanswered says that it is a start or a promotion on a node that has fallen silent.
+	Unanswered bool
 }
 
 // Wait is a withheld action, and the running one that is the cause.
@@ -25,9 +28,12 @@ func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node
 	s := newSieve(t, g, isLost)
 	for _, r := range running {
 		s.cause = r.Action
-		if r.Resource == nil {
+		switch {
+		case r.Resource == nil:
 			s.besideNodeAction(r.Action)
-		} else {
+		case r.Unanswered:
+			s.besideUnanswered(r.Action)
+		default:
 			s.besideOperation(r)
 		}
 	}
@@ -114,6 +120,17 @@ func (s *sieve) besideOperation(r Running) {
 			s.holdAll(s.consumers, node, up)
 		}
 	}
+}
+
+// besideUnanswered is rule I12. A clone's dependents on other nodes do not need one more instance.
+func (s *sieve) besideUnanswered(a *transition.Action) {
+	id, reach := primitiveOf(a), anywhere
+	if r, configured := s.View.Resource(id); configured && a.Is(resources.ActionStart) {
+		if _, cloned := s.View.Cloned(r); cloned {
+			reach = a.Node
+		}
+	}
+	s.holdDependents(hold{id, reach, up})
 }
 
 // besideNodeAction is rule I9, for a node that may be back before its fence device has answered.

@@ -86,7 +86,7 @@ func TestWithhold(t *testing.T) {
 			}
 		}
 		text, aside := strings.CutPrefix(c.running, "aside ")
-		rest, waits := tiesOf(t, c.config).Withhold(&g, []Running{{action(text), aside}}, func(node string) bool { return node == "lost" })
+		rest, waits := tiesOf(t, c.config).Withhold(&g, []Running{{Action: action(text), Aside: aside}}, func(node string) bool { return node == "lost" })
 		run := transition.NewRun(rest)
 		for a := range run.Ready(time.Time{}) {
 			got = append(got, a.Key)
