@@ -28,14 +28,15 @@ func (p *Planner) checkFencing() {
 	case f.AfterCrash == TakeOver && c.Voters > 2:
 		p.Refuse("after-crash=takeover works only with two voters; with a witness, specify after-crash=fence")
 	case f.AfterCrash == Wait && c.TakesOverEverything():
-		p.Refuse("after-crash=wait contradicts the cluster's two-node-takeover=everything, which holds for all sites; " +
-			"specify after-crash=takeover, or change that property")
+		p.Refuse("after-crash=wait contradicts the cluster's two-node-takeover=everything, " +
+			"which holds for all sites; specify after-crash=takeover, or change that property")
 	case f.BySetup(): // which makes its own checks
 	case f.Way == Configured && !c.Devices:
 		p.Refuse("fencing=configured, but the cluster has no fence device; " +
 			"configure one first, or specify bmc=ADDRESS,ADDRESS")
 	case f.Way != Configured && c.Devices:
-		p.Refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete the devices", f.Way)
+		p.Refuse("fencing=%s, but the cluster has fence devices; "+
+			"specify fencing=configured, or delete the devices", f.Way)
 	case f.Way == ByWatchdog && c.Voters < 3:
 		p.Refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the " +
 			"voters is up; add one with crm cluster join --witness")
@@ -97,8 +98,8 @@ func (p *Planner) checkNames() {
 func (p *Planner) CheckUnits(units []string) {
 	for _, unit := range units {
 		if r, managed := p.Cluster.Units[UnitName(unit)]; managed {
-			p.Refuse("the cluster already runs %s as the resource %s; delete that resource first, or choose another unit",
-				unit, r.ID)
+			p.Refuse("the cluster already runs %s as the resource %s; "+
+				"delete that resource first, or choose another unit", unit, r.ID)
 		}
 		if by, displaced := p.Cluster.Displaced[UnitName(unit)]; displaced && by != p.Template.Name {
 			p.Refuse("%s would clash with the server that %s runs in its place; choose another unit", unit, by)

@@ -92,7 +92,8 @@ var (
 		`^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
 )
 
-// FencingVariables say what happens when a machine fails, and who is notified. They follow those on which stake depends.
+// FencingVariables say what happens when a machine fails, and who is notified. They come after the variables on which
+// stake depends.
 func (p *Pair) FencingVariables(c Cluster, stake func() Stake) []form.Variable {
 	return append(p.Fencing.variables(c, stake), form.Variable{
 		Name: "tiebreaker", Value: form.Bind(&p.Tiebreaker, form.Or("none", form.Address)),

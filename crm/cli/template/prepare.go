@@ -70,7 +70,8 @@ func (p *Planner) watchdog(m inspect.Machine) {
 		p.Refuse("%s has no %s, and its kernel has no softdog module; "+
 			"load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
 	}
-	p.Add(m.Node, Step{What: "let systoled feed the watchdog " + device, Script: common.Render("watchdog.sh", p.Fencing)})
+	what := "let systoled feed the watchdog " + device
+	p.Add(m.Node, Step{What: what, Script: common.Render("watchdog.sh", p.Fencing)})
 }
 
 // lacksAnswers says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
@@ -236,7 +237,8 @@ func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
 		case !inService:
 			p.Refuse("on %s, the AppArmor profile %s includes no file for local rules; "+
 				"add these rules to it in %s, and reload it with apparmor_parser -r:\n    %s",
-				m.Node, profile.Name, cmp.Or(profile.File, "a file in /etc/apparmor.d"), strings.Join(missing, "\n    "))
+				m.Node, profile.Name, cmp.Or(profile.File, "a file in /etc/apparmor.d"),
+				strings.Join(missing, "\n    "))
 		}
 	}
 }

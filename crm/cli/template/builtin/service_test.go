@@ -160,6 +160,7 @@ func TestServiceRefusals(t *testing.T) {
 		{" dirs=/var/lib", nil, "needs its own"},
 		{" dirs=/etc/systemd/system", nil, "needs its own /etc/systemd"},
 		{" dirs=/var/lib/postgres", nil, "a has no directory"},
+		{" dirs=/srv/a-b,/srv/a/b", nil, "rename one of the directories"},
 		{" dirs=none", nil, "crm template vip"},
 		{" from=c", nil, "not one of the machines"},
 	} {

@@ -211,7 +211,8 @@ func (v *Values) checkFarm() error {
 	case v.PHP != nil && v.Web != Nginx:
 		return errors.New("php= needs web=nginx, because Apache runs PHP itself; list those machines in webs= instead")
 	case len(v.Directors) == 1:
-		return errors.New("directors: the site would fail with its only director; specify at least two machines, or none")
+		return errors.New("directors: the site would fail with its only director; " +
+			"specify at least two machines, or none")
 	case v.Share().Is6() != v.Address.Is6():
 		return errors.New("share-address must be in the same address family (IPv4 or IPv6) as the virtual IP")
 	case v.ShareAddress.IsValid() && form.AsHost(v.ShareAddress) == v.Storage.Server:

@@ -43,7 +43,8 @@ func (u Change) planFarm(p planner, w *template.Work) {
 	if list := strings.Join(u.retired(), " "); list != "" {
 		what := "stop " + list + "; the site may be down until the new configuration is loaded"
 		w.Before = append(w.Before, template.Step{What: what, Script: "crm -w resource stop " + list})
-		w.Undo = append(w.Undo, template.Step{What: "start " + list + " again", Script: "crm -w resource start " + list})
+		what = "start " + list + " again"
+		w.Undo = append(w.Undo, template.Step{What: what, Script: "crm -w resource start " + list})
 	}
 }
 
@@ -130,7 +131,8 @@ func (u Change) endOfFarm() (steps []template.Step) {
 		steps = append(steps, template.Step{What: what, Script: texts.Render("releasenfs.sh", u.from)})
 	}
 	if u.Active {
-		steps = append(steps, template.Step{What: "remove the farm's plugin", Script: texts.Render("unshare.sh", u.from)})
+		const what = "remove the farm's plugin"
+		steps = append(steps, template.Step{What: what, Script: texts.Render("unshare.sh", u.from)})
 	}
 	return steps
 }

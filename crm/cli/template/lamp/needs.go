@@ -32,7 +32,9 @@ var (
 		name: "nginx.conf", path: "/etc/nginx/conf.d/systole-site.conf",
 		check: "nginx -t", activate: "crm resource reload web",
 	}
-	phpFile = siteFile{name: "php-fpm.conf", path: "/etc/systole/site/php-fpm.conf", activate: "crm resource reload php"}
+	phpFile = siteFile{
+		name: "php-fpm.conf", path: "/etc/systole/site/php-fpm.conf", activate: "crm resource reload php",
+	}
 )
 
 // stack is a web server with its way to run PHP.
@@ -45,10 +47,12 @@ type stack struct {
 
 var stacks = map[WebServer]stack{
 	Apache: {
-		server:      template.Package{Name: "apache2", Files: servers.Apache.Programs},
-		interpreter: template.Package{Name: "libapache2-mod-php", Files: []string{"/etc/apache2/mods-enabled/php*.load"}},
-		files:       []siteFile{apacheFile, apacheTLSFile},
-		webFiles:    []string{"/etc/apache2", "/etc/php/*/apache2"},
+		server: template.Package{Name: "apache2", Files: servers.Apache.Programs},
+		interpreter: template.Package{
+			Name: "libapache2-mod-php", Files: []string{"/etc/apache2/mods-enabled/php*.load"},
+		},
+		files:    []siteFile{apacheFile, apacheTLSFile},
+		webFiles: []string{"/etc/apache2", "/etc/php/*/apache2"},
 	},
 	Nginx: {
 		server:      template.Package{Name: "nginx", Files: servers.Nginx.Programs},
@@ -151,6 +155,7 @@ func (v *Values) appArmorRules() map[string][]string {
 		return rules
 	}
 	rules["nginx"] = append(web, "/run/php-site.sock rw,")
-	rules["php-fpm"] = slices.Concat([]string{code}, php, []string{phpFile.path + " r,", "/run/php-site.{pid,sock} rwk,"})
+	php = append(php, phpFile.path+" r,", "/run/php-site.{pid,sock} rwk,")
+	rules["php-fpm"] = append([]string{code}, php...)
 	return rules
 }

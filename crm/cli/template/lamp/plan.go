@@ -60,7 +60,9 @@ func (p planner) prepareStorage(s template.Side) {
 // createData plans the step that creates the database and the site's files.
 func (p planner) createData(s template.Side, what string) {
 	v := p.v
-	create := datastep.CreateSite{Storage: s.Storage, Layout: v.layout(), Database: v.Database, Config: databaseFile.path}
+	create := datastep.CreateSite{
+		Storage: s.Storage, Layout: v.layout(), Database: v.Database, Config: databaseFile.path,
+	}
 	if v.App == Upstream {
 		create.Upstream = datastep.Upstream{
 			Staged: Staging, Webroot: v.Webroot, Host: v.Host, Title: v.Title, Admin: v.Admin, AdminEmail: v.AdminEmail,

@@ -182,7 +182,8 @@ func (p planner) checkMovable(dirs, leaving []string) {
 			}
 		}
 		if _, exists := source.Dirs[dir]; !exists {
-			p.Refuse("%s has no directory %s; create it there with the right owner, or correct its name", source.Node, dir)
+			p.Refuse("%s has no directory %s; create it there with the right owner, or correct its name",
+				source.Node, dir)
 		}
 		for _, node := range p.Nodes.List() {
 			if obstacle := p.Cluster.Machine(node).Dirs[dir].Obstacle; obstacle != "" && !overlapsAny(dir, leaving) {

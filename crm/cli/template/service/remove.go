@@ -31,8 +31,8 @@ func (v *Values) PlanRemoval(common *template.Planner, by template.Return) (r te
 	if p.Loaded {
 		r.Work = p.giveBack(here, by)
 	} else if here.Mark == datastep.Returned && p.runsOn(peer) {
-		p.Refuse("%s has got the data of %s, but its units are running on %s; stop them there, and run this command again",
-			here.Node, v.Name, peer.Node)
+		p.Refuse("%s has got the data of %s, but its units are running on %s; "+
+			"stop them there, and run this command again", here.Node, v.Name, peer.Node)
 	}
 	if p.getsData(here) {
 		r.After = append(r.After, p.settle(here))

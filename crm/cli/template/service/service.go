@@ -193,7 +193,17 @@ func (v *Values) check() error {
 	case v.Port == 0 && v.Check != template.AutoCheck && v.Check != template.NoCheck:
 		return errors.New("check: the port is unknown; specify port=NUMBER")
 	}
+	return v.checkDirs()
+}
+
+func (v *Values) checkDirs() error {
+	byID := map[string]string{}
 	for _, dir := range v.Mounted() {
+		if other, taken := byID[v.DirID(dir)]; taken {
+			return fmt.Errorf("%s and %s would both be mounted by a resource named %s; rename one of the directories",
+				other, dir, v.DirID(dir))
+		}
+		byID[v.DirID(dir)] = dir
 		for _, own := range slices.Concat(machineTrees, machineDirs) {
 			if within(own, dir) || within(dir, own) && slices.Contains(machineTrees, own) {
 				return fmt.Errorf("%s cannot fail over, because each machine needs its own %s; "+

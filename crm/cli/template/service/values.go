@@ -78,7 +78,8 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 	withExports := form.Condition{Text: "exports", Holds: func() bool { return v.Exports != nil }}
 	return []form.Variable{{
 		Name: fromVariable, Value: form.Bind(&v.From, nodeName),
-		Meaning: "the machine whose data the service keeps; you must choose if the other machine has more than this one",
+		Meaning: "the machine whose data the service keeps; " +
+			"you must choose if the other machine has more than this one",
 		Default: "{nodes.1}", Derive: func() string { return v.Nodes.First }, Asked: form.Required,
 		Find: f.source, Found: "detected: the other machine has no more data",
 		Beside: []string{dirsVariable, exportsVariable},

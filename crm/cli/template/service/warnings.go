@@ -19,8 +19,8 @@ func (v *Values) Warnings(c template.Cluster) (warnings []string) {
 	for _, service := range v.servicesOn(source) {
 		server, _ := servers.Lookup(service.Name)
 		if usual := slices.Concat(service.State, server.Data); usual != nil && !slices.ContainsFunc(usual, failsOver) {
-			warn("%s usually keeps data in %s, which would not fail over; if it does so here, add that directory to dirs=",
-				service.Name, usual[0])
+			warn("%s usually keeps data in %s, which would not fail over; "+
+				"if it does so here, add that directory to dirs=", service.Name, usual[0])
 		}
 		listens = append(listens, service.Listens...)
 	}
