@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,6 +82,27 @@ func TestTree(t *testing.T) {
 	}
 	if table.Binds(id[5], "/src") || !table.Bound(id[5], "/src") || table.Bound(id[5], "/etc") || !table.Binds(id[10], "/c/d") {
 		t.Error("the source of a bind mount is mistaken")
+	}
+}
+
+// A stop asks these questions again after each unmount, so they must not copy the table for each nested mount.
+func TestManyNestedMountsAreCheap(t *testing.T) {
+	const nested = 2000
+	data := Mount{ID: 2, Parent: 1, Point: "/data"}
+	table := Table{{ID: 1, Point: "/"}, data}
+	for i := range nested {
+		table = append(table, Mount{ID: 3 + i, Parent: data.ID, Point: fmt.Sprint("/data/", i)})
+	}
+	allocations := testing.AllocsPerRun(1, func() {
+		if order := table.Unmounts(data); len(order) != nested+1 || order[nested].ID != data.ID {
+			t.Errorf("%d unmounts, want %d with /data as the last", len(order), nested+1)
+		}
+		if cover, covered := table.Cover(data); covered {
+			t.Errorf("/data is covered by %s", cover.Point)
+		}
+	})
+	if allocations > nested/4 {
+		t.Errorf("%.0f allocations for %d nested mounts", allocations, nested)
 	}
 }
 

@@ -48,20 +48,31 @@ func (t Table) Unmounts(m Mount) []Mount {
 	}
 	var order []Mount
 	seen := map[int]bool{}
+	byParent := t.byParent()
 	var visit func(Mount)
 	visit = func(m Mount) {
 		seen[m.ID] = true
-		children := slices.DeleteFunc(slices.Clone(t), func(c Mount) bool { return !c.on(m) })
-		slices.SortStableFunc(children, func(a, b Mount) int { return len(a.Point) - len(b.Point) }) // /a covers its sibling /a/b
-		for _, c := range children {
-			if !seen[c.ID] {
-				visit(c)
+		children := byParent[m.ID]
+		// /a covers its sibling /a/b
+		slices.SortStableFunc(children, func(a, b int) int { return len(t[a].Point) - len(t[b].Point) })
+		for _, i := range children {
+			if !seen[t[i].ID] {
+				visit(t[i])
 			}
 		}
 		order = append(order, m)
 	}
 	visit(m)
 	return order
+}
+
+// byParent maps the id of a mount to the indexes of those that name it as their parent.
+func (t Table) byParent() map[int][]int {
+	children := map[int][]int{}
+	for i, m := range t {
+		children[m.Parent] = append(children[m.Parent], i)
+	}
+	return children
 }
 
 // Cover is a mount that hides m and is not on it, so that no path leads to m until somebody else unmounts it.
@@ -72,10 +83,11 @@ func (t Table) Cover(m Mount) (Mount, bool) {
 
 // without is the table as it would be after an unmount.
 func (t Table) without(m Mount) Table {
-	gone := t.Unmounts(m)
-	return slices.DeleteFunc(slices.Clone(t), func(o Mount) bool {
-		return slices.ContainsFunc(gone, func(g Mount) bool { return g.ID == o.ID })
-	})
+	gone := map[int]bool{}
+	for _, g := range t.Unmounts(m) {
+		gone[g.ID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(t), func(o Mount) bool { return gone[o.ID] })
 }
 
 // Binds tells whether m is a bind mount of the directory that a path means now, or would mean without m.
