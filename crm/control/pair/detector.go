@@ -21,6 +21,8 @@ type Detector struct {
 	own      Stamp // of the last pulse sent
 	floor    Stamp // of the first pulse since this machine last resigned
 	outlived uint64
+	// beforeGrant is the run of the peer that was heard last while it had no restart grant.
+	beforeGrant uint64
 	// told has each standing that may be the last one that the peer has heard, with the last pulse that had it.
 	told map[Standing]Stamp
 	// timed is a pulse whose echo is awaited, echoed the last such pulse that has had one.
@@ -134,6 +136,8 @@ type Hearing struct {
 	Lasts time.Duration
 	// Excused says that they count as in touch only because the peer has a restart grant.
 	Excused bool
+	// LeftoverGrant says that the peer has restarted, but still has the grant. It would miss this machine long before this one misses it.
+	LeftoverGrant bool
 	// Unheard is the age of a pulse that the peer is known to have heard (rule P17). Unlike the contact, it includes a pause of this machine.
 	Unheard time.Duration
 	// Heard is the peer's newest pulse; zero before the first.
@@ -146,6 +150,9 @@ type Hearing struct {
 
 // Hearing returns the present one. grace is the peer's restart grant, or 0.
 func (d *Detector) Hearing(now, grace time.Duration, n Names) Hearing {
+	if grace == 0 {
+		d.beforeGrant = d.Last.Incarnation
+	}
 	span := max(d.timing.DetectWithin, lease.Stretch(grace))
 	h := Hearing{
 		Lasts:    max(d.mutual, d.plain) + span - now,
@@ -156,6 +163,7 @@ func (d *Detector) Hearing(now, grace time.Duration, n Names) Hearing {
 		Order:    d.order(n),
 		Unheard:  neverHeard,
 	}
+	h.LeftoverGrant = d.Last.Incarnation != d.beforeGrant
 	if d.echoed.Seq > 0 {
 		h.Unheard = now - d.echoed.at
 	}

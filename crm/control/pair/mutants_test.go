@@ -94,6 +94,7 @@ var mutants = []mutant{
 
 	{"the turns begin at once", "race.go", "span := o.Order.RideOut", "span := time.Duration(0)", hiccups},
 	{"each has its own ride-out", "race.go", "max(own.RideOut, its.RideOut)", "own.RideOut", riding},
+	{"a leftover grant leaves it sure", "race.go", " || o.LeftoverGrant", "", "crm/control/pair.TestLeftoverRestartGrant"},
 	{"a pause leaves it sure", "race.go", "r.overslept || ", "", riding},
 	{"any status is believed", "race.go", " && (o.Order.Opens || o.Power.SelfOn)", "", riding},
 	{"an early attempt may be late", "race.go", "left > t.own-t.opening", "left > 0", begins},

@@ -167,7 +167,8 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 		oldEcho := o.Unheard != neverHeard && o.Unheard > o.noticesWithin(timing)
 		wasAwake := r.justMet || (r.lost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
 		r.lost = true
-		r.overslept = span > 0 && oldEcho && !wasAwake
+		stoodStill := span > 0 && oldEcho && !wasAwake
+		r.overslept = stoodStill || o.LeftoverGrant
 	}
 	if !r.lost {
 		span = 0

@@ -77,3 +77,34 @@ func TestAttemptBeginsOnlyWithTimeToFinish(t *testing.T) {
 		}
 	}
 }
+
+// A peer that has restarted misses this machine after detect-within, while this one still waits for the grant.
+func TestLeftoverRestartGrant(t *testing.T) {
+	const s, grant = time.Second, 5 * time.Second
+	for name, c := range map[string]struct {
+		lastRun uint64
+		grant   time.Duration
+		unsure  bool
+	}{
+		"it dies in its restart":           {lastRun: 1, grant: grant},
+		"it has restarted":                 {lastRun: 2},
+		"the grant has outlasted the need": {lastRun: 2, grant: grant, unsure: true},
+	} {
+		timing := lease.Default()
+		d := NewDetector(timing, 1, 0)
+		d.Hear(0, Pulse{Stamp: Stamp{1, 1}})
+		d.Hearing(0, 0, Names{})
+		d.Hearing(s, grant, Names{})
+		d.Hear(2*s, Pulse{Stamp: Stamp{c.lastRun, 2}})
+		r, o := newRace(), atRest(eitherName[0])
+		o.Hearing = d.Hearing(10*s, c.grant, Names{})
+		o.Order, o.Survey.Addresses = Order{Heavier: true, Opens: true}, Unanswered
+		took := time.Duration(0)
+		for !r.step(s, true, o, timing) && took < never {
+			took += s
+		}
+		if took == never || (took >= 30*s) != c.unsure {
+			t.Errorf("%s: it fences after %v", name, took)
+		}
+	}
+}
