@@ -63,7 +63,7 @@ var edits = []edit{
 	{"I1 an action begins twice", interlock, "s.hold(hold{id, node, anyMotion})", "", withheld},
 	{"I1 a busy node shuts down", interlock, "a.Task == transition.TaskShutdown", "false", withheld},
 	{"I2 a busy resource changes elsewhere", interlock, "s.holdAll(s.mates(id), reach, anyChange)", "", withheld},
-	{"I3 dependents start", interlock, "s.holdDependents(hold{id, reach, up})", "", withheld},
+	{"I3 dependents start", interlock, "anyChange)\n\ts.holdDependents(hold{id, reach, up})", "anyChange)", withheld},
 	{"I4 prerequisites stop", interlock, "s.holdPrerequisites(hold{id, anywhere, down})", "", withheld},
 	{"I5 what is apart starts", interlock, "s.holdAll(s.Apart[id], node, up)", "", withheld},
 	{"I5 nothing is serialized", interlock, "rival, anywhere, up | down", "rival, anywhere, 0", withheld},
