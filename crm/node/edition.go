@@ -47,7 +47,7 @@ func (n *Node) keepEditions(ctx context.Context) {
 
 // correction returns the next change that the records need; nil if there is none.
 func (e *editions) correction(c *cib.CIB, now time.Time) (change *command.Node) {
-	own := command.RiskEdition{Number: int(risk.Newest), Incarnation: e.incarnation}
+	own := command.RiskEdition{Number: int(risk.Newest), Incarnation: e.incarnation, Auxiliaries: true}
 	before := e.stale
 	e.stale = map[string]time.Time{}
 	for r := range command.Records(c) {

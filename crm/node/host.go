@@ -70,7 +70,8 @@ func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 		m := cluster.Member{Name: e.Get("uname"), Witness: command.IsWitness(e)}
 		for _, s := range servers {
 			if s.Node == m.Name {
-				m.Addr, m.RaftID, m.Voter = s.Addr, s.ID, s.Voter
+				m.Addr, m.RaftID = s.Addr, s.ID
+				m.Voter, m.Auxiliary = s.Voter, s.Auxiliary
 			}
 		}
 		m.Online = h.responds(command.RecordOf(c, m.Name))

@@ -158,6 +158,11 @@ func (o Options) Count(name string) int {
 // Fencing says whether nodes that cannot be trusted are fenced, so that nothing else proves that they are silent.
 func (o Options) Fencing() bool { return o.Truth("fencing-enabled") }
 
+// ReliesOnWatchdog says whether stonith-watchdog-timeout lets a watchdog stand in for a fence device.
+func (o Options) ReliesOnWatchdog() bool {
+	return !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
+}
+
 // UnfencedTakeover says when a majority without fencing takes shared data over.
 type UnfencedTakeover int
 
@@ -176,6 +181,23 @@ func (o Options) UnfencedTakeover() UnfencedTakeover {
 		return TakeoverOnConfirmation
 	}
 	return TakeoverOnTimeout
+}
+
+// VotingNodes says which nodes may have a vote.
+type VotingNodes int
+
+// The values of voting-nodes.
+const (
+	AllNodesVote  VotingNodes = iota
+	DataNodesVote             // a node with needs-fencing=false has none
+)
+
+// VotingNodes returns the property voting-nodes.
+func (o Options) VotingNodes() VotingNodes {
+	if strings.EqualFold(o.Text("voting-nodes"), "data") {
+		return DataNodesVote
+	}
+	return AllNodesVote
 }
 
 // Maintenance says whether nothing in the cluster is managed now.

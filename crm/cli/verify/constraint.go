@@ -141,7 +141,7 @@ func (c *checker) fencing() {
 		service = service || r.Kind == model.Primitive && r.Class != "stonith"
 	}
 	o := options.Read(c.conf, time.Now())
-	byWatchdog := asksForWatchdog(o)
+	byWatchdog := o.ReliesOnWatchdog()
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog && len(c.members()) == 2:

@@ -124,7 +124,7 @@ func Moving(root *cib.Element) (found []Finding) {
 	switch o := options.Read(conf, time.Now()); {
 	case hasSharedDisks(conf):
 		return found
-	case asksForWatchdog(o):
+	case o.ReliesOnWatchdog():
 		sign = "stonith-watchdog-timeout"
 	case o.Truth("have-watchdog"):
 		sign = "have-watchdog=true"

@@ -93,7 +93,7 @@ func (c *checker) lacksPowerDevice(node string) bool {
 	o := c.view.Options()
 	nodes := c.members()
 	all := fencing.Read(c.view, node, nodes)
-	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
+	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // of no way at all, fencing has warned
 	return len(nodes) == 2 && meant && !all.CutsPower()
 }
 
@@ -114,9 +114,4 @@ func (c *checker) tieBreaker(host string) {
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
 		c.aboutFailover(false, "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
 	}
-}
-
-// asksForWatchdog says whether a node's own watchdog is meant to count as fencing.
-func asksForWatchdog(o options.Options) bool {
-	return !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
 }

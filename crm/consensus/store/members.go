@@ -20,6 +20,8 @@ type Server struct {
 	Node  string
 	Addr  string
 	Voter bool
+	// Auxiliary says that it cannot get a vote, and that a pair does not count it.
+	Auxiliary bool
 }
 
 // Servers is the latest configuration, committed or not, in its order.
@@ -74,6 +76,7 @@ func servers(c raft.Configuration) []Server {
 	out := make([]Server, len(c.Servers))
 	for i, v := range c.Servers {
 		out[i] = Server{ID: string(v.ID), Node: nodeOf(v.ID), Addr: plainAddress(v.Address), Voter: v.Suffrage == raft.Voter}
+		out[i].Auxiliary = !out[i].Voter && strings.HasSuffix(string(v.Address), auxiliaryMark)
 	}
 	return out
 }
@@ -87,7 +90,10 @@ func (s *Store) uniqueAddress(id, addr string) raft.ServerAddress {
 	return raft.ServerAddress(addr)
 }
 
-// plainAddress undoes uniqueAddress.
+// auxiliaryMark ends the address of an auxiliary. So it changes in one step with the votes, and earlier releases ignore it.
+const auxiliaryMark = "#auxiliary"
+
+// plainAddress undoes uniqueAddress, and drops the mark.
 func plainAddress(a raft.ServerAddress) string {
 	addr, _, _ := strings.Cut(string(a), "#")
 	return addr

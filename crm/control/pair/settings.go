@@ -73,7 +73,7 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	configuration := root.Child("configuration")
 	o := options.Read(configuration, now)
 	s := Read(o)
-	nodes := readNodes(root, now)
+	nodes := withoutAuxiliaries(readNodes(root, now), o)
 	s.Pinned = slices.ContainsFunc(nodes, inMaintenance) || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
 	switch {
 	case o.Maintenance():

@@ -13,6 +13,8 @@ type Member struct {
 	RaftID  string `json:"raft_id"`
 	Voter   bool   `json:"voter"`
 	Witness bool   `json:"witness,omitempty"`
+	// Auxiliary says that the option voting-nodes keeps the node from getting a vote.
+	Auxiliary bool `json:"auxiliary,omitempty"`
 	// Online is true if the DC considers the node online, regardless of the gossip protocol.
 	Online bool `json:"online"`
 	// Since is the time when the node last went online or offline.
