@@ -572,7 +572,7 @@ func (d *daemon) enterAgain(ctx context.Context) {
 	s := d.node.Store()
 	servers := s.Servers()
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
-	established := i >= 0 && (servers[i].Voter || len(s.Voters()) != 2)
+	established := i >= 0 && (servers[i].Voter || servers[i].Auxiliary || len(s.Voters()) != 2)
 	if established || d.node.Remaining() > 0 {
 		return
 	}

@@ -44,7 +44,7 @@ type Beat struct {
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the
 // beat acknowledges its term.
 type Grant struct {
-	DC          string
+	DC          string // empty if it only [Grant.Prolongs]
 	Term        uint64
 	Node        string        // whose beat this answers
 	Incarnation uint64        // of that beat

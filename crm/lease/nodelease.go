@@ -132,8 +132,11 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	if i == len(n.asked) {
 		return false
 	}
-	n.heard = now
 	answered := n.asked[i]
+	if g.Prolongs() {
+		return n.prolong(now, answered, g.Length)
+	}
+	n.heard = now
 	n.asked = n.asked[i+1:] // the answer to an older beat cannot make the lease longer
 	n.Acknowledge(g.DC, g.Term)
 	n.usualTerm = g.Term

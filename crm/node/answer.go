@@ -32,6 +32,9 @@ func (h *heart) receive(all []transport.Datagram) {
 		for _, m := range messages {
 			b, _ := m.(lease.Beat)
 			h.pulses.Overhear(cmp.Or(d.From, senderOf(m)), b.Incarnation)
+			if b.Node != "" {
+				h.prolong(b)
+			}
 			if !h.regime().Secluded && (!fromDC(m) || !h.store.OnlyVoter()) {
 				h.take(m)
 			}
@@ -75,6 +78,10 @@ func (h *heart) take(m lease.Message) {
 	case lease.Beat:
 		h.answer(m)
 	case lease.Grant:
+		if m.Prolongs() {
+			h.right.Granted(m)
+			return
+		}
 		h.contact = h.clock()
 		h.meter.granted(m.Seq, h.contact)
 		h.right.Granted(m)

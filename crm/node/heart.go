@@ -65,25 +65,26 @@ type heart struct {
 	life    context.Context // of run
 	workers sync.WaitGroup  // the alarm, the checks and the mark
 
-	mu       sync.Mutex // protects the fields below
-	beating  bool       // between the beginning and the end of run
-	snap     store.Snapshot
-	options  options.Options // of snap
-	rideOut  time.Duration   // of snap
-	dc       store.DC
-	detector *lease.Detector // nil while not DC
-	health   *lease.Health   // nil while not the leader
-	term     uint64          // of the detector
-	looked   time.Duration   // on Clock, when the detector was last asked
-	contact  time.Duration   // on Clock, when the DC was last heard
-	granted  granted
-	replies  []reply       // to the beats that are being read
-	giveUp   time.Duration // the bound to promise
-	handsOff bool          // the last answer of unmanaged
-	recheck  *time.Timer   // the detector's next deadline
-	nodes    []string      // configured, this one included
-	expected map[string]expectation
-	withheld map[string]int // by node: how many callers keep it from getting a lease
+	mu          sync.Mutex // protects the fields below
+	beating     bool       // between the beginning and the end of run
+	snap        store.Snapshot
+	options     options.Options // of snap
+	rideOut     time.Duration   // of snap
+	dc          store.DC
+	detector    *lease.Detector // nil while not DC
+	health      *lease.Health   // nil while not the leader
+	term        uint64          // of the detector
+	looked      time.Duration   // on Clock, when the detector was last asked
+	contact     time.Duration   // on Clock, when the DC was last heard
+	granted     granted
+	leasedUntil time.Duration // on Clock, the end of the DC lease when the detector was last asked
+	replies     []reply       // to the beats that are being read
+	giveUp      time.Duration // the bound to promise
+	handsOff    bool          // the last answer of unmanaged
+	recheck     *time.Timer   // the detector's next deadline
+	nodes       []string      // configured, this one included
+	expected    map[string]expectation
+	withheld    map[string]int // by node: how many callers keep it from getting a lease
 
 	peerSuspect bool                       // the controller of a branch has not been told yet that the peer is lost
 	conditions  map[string]lease.Condition // what the controller was last told
@@ -367,6 +368,7 @@ func (h *heart) beginTerm(now time.Duration) {
 	}
 	h.dcSince.Store(int64(now))
 	h.looked = now
+	h.leasedUntil = 0
 	h.term = h.dc.Term
 	h.detector = lease.NewDetector(h.timing, h.name, h.term, elected, former)
 	h.conditions = map[string]lease.Condition{}
@@ -375,7 +377,7 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
 	h.snap, h.expected = h.store.Snapshot(), map[string]expectation{}
 	h.learn()
-	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart})
+	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart, Auxiliaries: h.auxiliaries()})
 	h.beat()
 	h.peerSuspect = h.dc.Apart && h.regime().RidingOut
 	switch {
@@ -410,6 +412,7 @@ func (h *heart) detect() {
 		return
 	}
 	now := h.clock()
+	h.allowForProlonging()
 	if now-h.looked > h.timing.DetectWithin/2 {
 		h.late.Store(int64(now))
 	}

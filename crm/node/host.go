@@ -109,7 +109,8 @@ func (h *host) Stop(cause string) { h.departure.stop(cause) }
 
 // Admit implements cluster.Host.
 func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
-	if slices.Contains(h.store.Servers(), store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr}) {
+	unchanged := store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr, Auxiliary: h.store.IsAuxiliary(e.Name)}
+	if slices.Contains(h.store.Servers(), unchanged) {
 		return nil // a member without a vote asks whether it still is one
 	}
 	if err := h.refuseThird(ctx, e); err != nil {
@@ -123,6 +124,10 @@ func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
 	if err := h.configure(ctx, e); err != nil {
 		return err
 	}
+	add := h.store.AddNonvoter
+	if h.store.IsAuxiliary(e.Name) {
+		add = h.store.AddAuxiliary
+	}
 	for _, s := range h.store.Servers() {
 		if s.Node == e.Name && s.ID != e.RaftID {
 			if err := h.store.Remove(ctx, s.ID); err != nil {
@@ -130,7 +135,7 @@ func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
 			}
 		}
 	}
-	return h.store.AddNonvoter(ctx, e.RaftID, e.Addr)
+	return add(ctx, e.RaftID, e.Addr)
 }
 
 // configure adds a node to the CIB, or changes whether it is a witness. A witness never runs anything: it is always in
@@ -219,7 +224,10 @@ func (h *host) keepVoters(ctx context.Context) {
 			}
 		} else if heard := h.heard.all(); heard != nil {
 			h.keepMembers(ctx)
-			h.electorate.adjust(ctx, heard)
+			if h.electorate.adjust(ctx, heard) {
+				h.departure.handOver(ctx)
+				continue
+			}
 			h.keepPair(ctx, heard)
 		}
 	}

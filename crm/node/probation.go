@@ -58,8 +58,8 @@ func (p *probation) set(node string, a attempt) {
 
 // refuseThird returns an error if an entrant would end the pair without being able to vote.
 func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
-	servers := h.store.Servers()
-	member := slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == e.Name })
+	servers := store.Principals(h.store.Servers())
+	member := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == e.Name })
 	if member || len(servers) != pairSize || h.electorate.want <= pairSize {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
 
 // keepPair takes out the new servers that make no progress towards the third vote. Only the DC calls it.
 func (h *host) keepPair(ctx context.Context, heard map[string]hearing) {
-	servers := h.store.Servers()
+	servers := store.Principals(h.store.Servers())
 	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.electorate.want > pairSize
 	for _, s := range servers {
 		switch {

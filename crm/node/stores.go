@@ -21,6 +21,7 @@ type replica interface {
 	Servers() []store.Server
 	Voters() quorum.Voters
 	OnlyVoter() bool
+	IsAuxiliary(node string) bool
 }
 
 // heartStore renews the DC lease, and begins and ends a term as DC.
@@ -37,6 +38,7 @@ type heartStore interface {
 	StepDown(term uint64) bool
 	TolerateStalls(on bool)
 	RidesOutStall() bool
+	VotesUnbound() bool
 }
 
 // driverStore takes an entry only in the term in which it was decided.
@@ -62,6 +64,7 @@ type gatewayStore interface {
 type hostStore interface {
 	proposer
 	AddNonvoter(ctx context.Context, id, addr string) error
+	AddAuxiliary(ctx context.Context, id, addr string) error
 	Remove(ctx context.Context, id string) error
 	Replication(term uint64, node string) lease.Replication
 	HandOver(context.Context) error
@@ -73,6 +76,8 @@ type electorateStore interface {
 	ID() string
 	Promote(ctx context.Context, id string) error
 	Demote(ctx context.Context, id string) error
+	AddNonvoter(ctx context.Context, id, addr string) error
+	AddAuxiliary(ctx context.Context, id, addr string) error
 	Replication(term uint64, node string) lease.Replication
 	Stats() store.Stats
 }

@@ -107,7 +107,7 @@ func (o *overview) measured() lease.Measured {
 	m.RideOut = o.right.RideOut()
 	m.Voters = len(o.store.Voters())
 	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment
-		if !v.Voter && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
+		if !v.Voter && !v.Auxiliary && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
 			m.Voters++
 		}
 	}

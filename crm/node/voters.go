@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"systole/crm/consensus/store"
 	"systole/crm/control/pair"
 	"systole/crm/lease"
+	"systole/crm/options"
 )
 
 // This file moves votes between nodes, so that a node that leaves does not take the majority with it.
@@ -35,12 +37,12 @@ type electorate struct {
 	removing sync.Map // the nodes that must not get a vote, by name
 }
 
-// adjust makes all changes that are due. Only the DC can.
-func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) {
+// adjust makes all changes that are due. Only the DC can. It returns true if the next one takes the DC's own vote, so that it must hand over.
+func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) (setsItselfAside bool) {
 	applied := e.store.Stats().Applied
 	peers := map[string]store.Peer{e.name: {}}
 	for name, h := range heard {
-		p := store.Peer{Behind: applied - min(applied, h.applied), Untried: !e.follows(name)}
+		p := store.Peer{Behind: applied - min(applied, h.applied), Untried: name != e.name && !e.follows(name)}
 		if h.age >= e.timing.DetectWithin {
 			p.Dead = h.age
 		}
@@ -48,21 +50,48 @@ func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) {
 	}
 	for {
 		change, due := e.next(peers)
-		if !due || change.ID == e.store.ID() { // a DC hands over before it gives up its vote
-			return
+		if !due {
+			return false
 		}
-		do := e.store.Demote
-		if change.Promote {
-			do = e.store.Promote
+		if change.ID == e.store.ID() { // a DC that leaves hands over by itself
+			return slices.Contains(e.voteless(e.cib()), e.name)
 		}
-		if err := do(ctx, change.ID); err != nil {
+		if err := e.make(ctx, change); err != nil {
 			if ctx.Err() == nil {
-				e.log.Warn("a node's vote could not be changed", "server", change.ID, "promote", change.Promote, "err", err)
+				e.log.Warn("a node's vote could not be changed", "server", change.ID, "step", change.Step.String(), "err", err)
 			}
-			return
+			return false
 		}
-		e.log.Info("voters changed", "server", change.ID, "promote", change.Promote, "reason", change.Why)
+		e.log.Info("voters changed", "server", change.ID, "step", change.Step.String(), "reason", change.Why)
 	}
+}
+
+func (e *electorate) make(ctx context.Context, change store.MemberChange) error {
+	servers := e.store.Servers()
+	i := slices.IndexFunc(servers, func(s store.Server) bool { return s.ID == change.ID })
+	switch {
+	case i < 0:
+		return errors.New("it has just been removed")
+	case change.Step == store.Promote:
+		return e.store.Promote(ctx, change.ID)
+	case change.Step == store.SetAside:
+		return e.store.AddAuxiliary(ctx, change.ID, servers[i].Addr)
+	case change.Step == store.Recall:
+		return e.store.AddNonvoter(ctx, change.ID, servers[i].Addr)
+	}
+	return e.store.Demote(ctx, change.ID)
+}
+
+// voteless lists the nodes that are to be auxiliaries. None becomes one while a node runs a release that would not form a pair beside it.
+func (e *electorate) voteless(c *cib.CIB) []string {
+	if optionsOf(c).VotingNodes() == options.AllNodesVote {
+		return nil
+	}
+	names := pair.Auxiliaries(c.Root(), time.Now())
+	if len(command.Outdated(c)) > 0 {
+		return slices.DeleteFunc(names, func(name string) bool { return !e.store.IsAuxiliary(name) })
+	}
+	return names
 }
 
 // follows says whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
@@ -70,7 +99,8 @@ func (e *electorate) follows(node string) bool {
 	if !e.store.Replication(e.store.DC().Term, node).Complete {
 		return false
 	}
-	return len(e.store.Servers()) == pairSize || command.RecordOf(e.cib(), node).Online // a pair copes with a peer that does not hear
+	isPeer := len(store.Principals(e.store.Servers())) == pairSize && !e.store.IsAuxiliary(node)
+	return isPeer || command.RecordOf(e.cib(), node).Online // a pair copes with a peer that does not hear
 }
 
 // next returns the change that is due, given how the peers answer and what the CIB says about them.
@@ -90,6 +120,12 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 			_, removing := e.removing.Load(name)
 			p.Leaving = removing || leaves(r) || e.regime().Resigned == name
 		}
+		peers[name] = p
+	}
+	for _, name := range e.voteless(c) {
+		p, known := peers[name]
+		p.Voteless = true
+		p.Untried = p.Untried || !known
 		peers[name] = p
 	}
 	return store.NextChange(e.store.Servers(), peers, e.want)

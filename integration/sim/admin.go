@@ -225,7 +225,9 @@ func (c *cluster) withFirstConfiguration(root *cib.Element) *cib.Element {
 	}
 	root = change.With(root, root.Path("configuration", "crm_config"), options)
 	for _, node := range root.Path("configuration", "nodes").Children() {
-		root = change.With(root, node, node.WithChildren())
+		if !slices.Contains(c.auxiliaries, node.Get("uname")) {
+			root = change.With(root, node, node.WithChildren())
+		}
 	}
 	return root
 }

@@ -27,7 +27,7 @@ func (c *cluster) watch(ctx context.Context) {
 		c.watchPair(claimed)
 		c.endExcuses()
 		var leased *machine
-		for _, n := range c.names() {
+		for _, n := range c.members() {
 			m := c.machines[n]
 			d := m.responsive()
 			if d == nil {
@@ -139,8 +139,11 @@ func (c *cluster) atRest() bool {
 	if dc == nil || !c.served() || c.paired() && !c.together() {
 		return false
 	}
+	if c.isFarm() && !c.directs() {
+		return false
+	}
 	d := dc.up()
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		up := c.machines[n].responsive()
 		if d == nil || up == nil || up.Remaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
 			return false

@@ -26,13 +26,14 @@ type Options struct {
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
-	lan       bool       // a pair has addresses on two networks, whatever the seed
-	story     story      // happens in place of the faults, the clients and the administrator
-	mode      *mode      // nil takes one by the seed
-	deadlines *deadlines // nil draws them
-	voters    int        // how many nodes vote; 0 is all
-	swapped   bool       // the names are given out in reverse order; the seed decides for a pair without a story
-	twice     bool       // with the overlay, a second run must have the same trace
+	lan         bool       // a pair has addresses on two networks, whatever the seed
+	story       story      // happens in place of the faults, the clients and the administrator
+	mode        *mode      // nil takes one by the seed
+	deadlines   *deadlines // nil draws them
+	auxiliaries int        // of a pair; 0 draws them, unless it has a story
+	voters      int        // how many nodes vote; 0 is all
+	swapped     bool       // the names are given out in reverse order; the seed decides for a pair without a story
+	twice       bool       // with the overlay, a second run must have the same trace
 
 	breakM func(*transport.MeshOptions) // breaks a rule of the links
 	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
@@ -56,17 +57,18 @@ type Report struct {
 
 // cluster is one simulated cluster: its machines, their network and the world they act on.
 type cluster struct {
-	opts     Options
-	rng      *rand.Rand // of the run; the world, the administrator and the clients have their own
-	born     time.Time
-	net      *fabric.Network
-	world    *world
-	trace    *trace
-	timing   lease.Timing
-	breaks   func(*store.Config)
-	roll     atomic.Pointer[[]string] // see names
-	machines map[string]*machine
-	links    int
+	opts        Options
+	rng         *rand.Rand // of the run; the world, the administrator and the clients have their own
+	born        time.Time
+	net         *fabric.Network
+	world       *world
+	trace       *trace
+	timing      lease.Timing
+	breaks      func(*store.Config)
+	roll        atomic.Pointer[[]string] // see names
+	auxiliaries []string
+	machines    map[string]*machine
+	links       int
 	mode
 	deadlines
 	hiccups  sync.WaitGroup // those that are under way
@@ -100,7 +102,8 @@ func Run(o Options) Report {
 }
 
 func (c *cluster) report(nodes, faults int) Report {
-	settings := fmt.Sprintf("%v, ride-out %v, takeover-deadline %v, tied %v, requires=quorum %v", c.mode, c.rideOut, c.takenAt, c.tied, c.unfenced)
+	settings := fmt.Sprintf("%v, ride-out %v, takeover-deadline %v, tied %v, requires=quorum %v, auxiliaries %d",
+		c.mode, c.rideOut, c.takenAt, c.tied, c.unfenced, len(c.auxiliaries))
 	return Report{Nodes: nodes, Mode: settings, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), Events: c.trace.all(), history: &c.register}
 }
 
@@ -185,6 +188,8 @@ func newCluster(o Options) *cluster {
 		c.world.takeover = c.takeover
 		c.world.hasLAN = o.drawLAN()
 		c.world.note("seeds with a pair")
+		c.auxiliaries = o.drawAuxiliaries()
+		all = append(all, c.auxiliaries...)
 	}
 	c.opts.Time = cmp.Or(c.opts.Time, time.Minute)
 	for _, name := range all {
@@ -193,6 +198,9 @@ func newCluster(o Options) *cluster {
 		m.guard = &kernelGuard{w: c.world, m: m}
 		m.guard.timer = time.AfterFunc(time.Hour, m.guard.fall)
 		c.machines[name] = m
+	}
+	if c.isFarm() {
+		c.world.note("seeds with auxiliaries")
 	}
 	c.deadlines = c.drawDeadlines()
 	c.services = c.firstServices()
@@ -236,11 +244,14 @@ func (c *cluster) form(ctx context.Context) {
 	if !c.failed() && !c.until(30*time.Second, c.served) {
 		c.fail("the services do not start within 30 s: %s", c.describe())
 	}
+	if c.isFarm() && !c.failed() && !c.until(30*time.Second, func() bool { return c.setAside() && c.together() }) {
+		c.fail("the further machines keep their votes: %s", c.describe())
+	}
 }
 
 // assemble boots the machines and makes them members.
 func (c *cluster) assemble(ctx context.Context, first *cib.CIB) {
-	for i, n := range c.names() {
+	for i, n := range c.members() {
 		m := c.machines[n]
 		if i == 0 {
 			m.powerOn(first)
@@ -257,7 +268,7 @@ func (c *cluster) assemble(ctx context.Context, first *cib.CIB) {
 		}
 		id := m.up().Store().ID()
 		err := dc.up().Store().AddNonvoter(ctx, id, m.addr())
-		if err == nil && (c.opts.voters == 0 || i < c.opts.voters) {
+		if err == nil && !m.isAuxiliary() && (c.opts.voters == 0 || i < c.opts.voters) {
 			err = dc.up().Store().Promote(ctx, id)
 		}
 		if err != nil {
@@ -268,7 +279,7 @@ func (c *cluster) assemble(ctx context.Context, first *cib.CIB) {
 
 // dc returns the machine whose daemon is the DC of the shared log, or nil.
 func (c *cluster) dc() *machine {
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		if d := c.machines[n].responsive(); d != nil && d.isDC() {
 			return c.machines[n]
 		}
@@ -301,7 +312,7 @@ func (c *cluster) served() bool {
 
 func (c *cluster) describe() string {
 	var b strings.Builder
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		m := c.machines[n]
 		d := m.up()
 		if d == nil {

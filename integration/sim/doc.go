@@ -58,6 +58,9 @@
 // Pairs have their own stories (pairstories.go), also about their networks (pairnetwork.go), shutdowns and failed stops (pairstops.go), and
 // old proofs and restored disks (pairforks.go). A cluster of two or three may also change its size (members.go).
 //
+// Half of the pairs also have up to four auxiliaries (farm.go), which get most of the faults too. With any of them off, the pair must
+// survive a shutdown, a crash and a cold start. Their address must never answer twice, nor fall silent in a failover of the pair.
+//
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
 // A seed repeats exactly under the overlay that ./replay writes for Go's runtime (bubble_test.go). That runtime never preempts a

@@ -145,6 +145,9 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim = dc
 	}
 	other := c.machines[draw(c, c.names())]
+	if c.isFarm() && slices.Contains(hitsAuxiliaries, f) && c.rng.IntN(3) == 0 {
+		victim = c.anyAuxiliary(victim)
+	}
 	later := func(most time.Duration) time.Time { return time.Now().Add(time.Duration(c.rng.Int64N(int64(most)))) }
 	c.trace.add(victim.name, "fault: %s (%s)", f, other.name)
 	switch f {
@@ -168,7 +171,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim.comeBack(later(8 * time.Second))
 		victim.powerOff()
 	case blackout:
-		for _, n := range c.names() {
+		for _, n := range c.members() {
 			m := c.machines[n]
 			m.comeBack(later(4 * time.Second))
 			m.powerOff()
@@ -224,7 +227,10 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		c.net.Cut(victim.addr(), other.addr())
 	case partition:
 		var left, right []string
-		for _, n := range c.names() {
+		for _, n := range c.members() {
+			if c.machines[n].isAuxiliary() && c.rng.IntN(2) == 0 {
+				continue // it reaches both sides
+			}
 			if c.rng.IntN(2) == 0 {
 				left = append(left, n+":1")
 			} else {
@@ -448,7 +454,7 @@ func (m *machine) comeBack(at time.Time) {
 // revive switches on machines, and starts daemons, when their time to come back has come.
 func (c *cluster) revive(ctx context.Context) {
 	for ctx.Err() == nil {
-		for _, n := range c.names() {
+		for _, n := range c.members() {
 			m := c.machines[n]
 			m.mu.Lock()
 			due := m.daemon == nil && m.ending == 0 && !m.held && !m.due.IsZero() && !time.Now().Before(m.due)
@@ -484,7 +490,7 @@ func (c *cluster) heal(ctx context.Context) {
 	c.world.mu.Lock()
 	c.world.agentFaults, c.world.fence = agentFaults{}, deviceFaults{}
 	c.world.mu.Unlock()
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		m := c.machines[n]
 		if m.nextTiming() != c.timing { // in the end all nodes must have the same
 			m.setTiming(c.timing)

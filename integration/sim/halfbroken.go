@@ -68,7 +68,7 @@ func (m *machine) stalls() bool {
 // repair ends the defects of all machines.
 func (c *cluster) repair() {
 	c.plugAll()
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		c.machines[n].impair("", fabric.AllLinks)
 	}
 }

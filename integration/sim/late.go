@@ -51,7 +51,7 @@ func (c *cluster) lateOrder(ctx context.Context) bool {
 
 // want makes a resource run on one machine, or lets it run on any with "".
 func (c *cluster) want(ctx context.Context, rsc, on string) error {
-	op := command.Op{Kind: cib.OpReplace, Section: "constraints", Data: constraints(c.services)}
+	op := command.Op{Kind: cib.OpReplace, Section: "constraints", Data: c.constraints()}
 	if on != "" {
 		op = command.Op{Kind: cib.OpModify, Section: "constraints", AllowCreate: true, Data: `<constraints><rsc_location id="here" rsc="` + rsc + `" node="` + on + `" score="INFINITY"/></constraints>`}
 	}

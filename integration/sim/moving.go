@@ -16,7 +16,7 @@ import (
 func (c *cluster) deletedMove(ctx context.Context) bool {
 	rsc, source := c.moving(ctx, 400*time.Millisecond)
 	if source == nil || c.change(ctx,
-		command.Op{Kind: cib.OpReplace, Section: "constraints", Data: constraints(c.services)},
+		command.Op{Kind: cib.OpReplace, Section: "constraints", Data: c.constraints()},
 		command.Op{Kind: cib.OpDelete, XPath: "//primitive[@id='" + rsc + "']"}) != nil {
 		return false
 	}

@@ -103,7 +103,7 @@ func (w *world) answering(t thing) (all []*machine) {
 
 // mayShare says whether a thing may be in use on two machines, as long as they are not together. The caller holds the lock.
 func (w *world) mayShare(t thing) bool {
-	return w.misled || covers(w.takeover, t.kind)
+	return w.misled || covers(w.takeover, t.kind) && t.name != director.of
 }
 
 func covers(r pair.Reach, k kind) bool {

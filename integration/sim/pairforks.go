@@ -60,7 +60,7 @@ func (c *cluster) endFork(ctx context.Context, kept, saved []string) {
 			kept = append(kept, id)
 		}
 	}
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		for _, id := range kept {
 			if c.machines[n].up().CIB().FindID(id) == nil {
 				c.fail(safety+"%s lacks the acknowledged change %s", n, id)

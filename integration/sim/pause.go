@@ -151,7 +151,7 @@ func (m *machine) excuseFailedStop() {
 
 // endExcuses withdraws them as soon as the cluster has repaired what ran twice.
 func (c *cluster) endExcuses() {
-	for _, n := range c.names() {
+	for _, n := range c.members() {
 		m := c.machines[n]
 		if m.hasIdleExcuse() && c.atRest() && !m.keepsRunning() {
 			c.world.mu.Lock()

@@ -94,10 +94,13 @@ func (s service) xml() string {
 
 // constraints returns the constraints that the services need: a database is promoted only where
 // a rule gives it a score.
-func constraints(services []service) string {
+func (c *cluster) constraints() string {
 	var b strings.Builder
 	b.WriteString(`<constraints>`)
-	for _, s := range services {
+	if c.isFarm() {
+		b.WriteString(farmConstraints)
+	}
+	for _, s := range c.services {
 		if s.tied {
 			b.WriteString(tie.String())
 		}
@@ -119,6 +122,11 @@ func (c *cluster) resources() string {
 	for _, s := range c.services {
 		b.WriteString(s.xml())
 	}
+	if c.isFarm() {
+		lb := director
+		lb.unfenced = c.fencing
+		b.WriteString(lb.xml())
+	}
 	b.WriteString(`</resources>`)
 	return b.String()
 }
@@ -129,6 +137,9 @@ func (c *cluster) options() string {
 	b.WriteString(`<crm_config><cluster_property_set id="o">`)
 	for i, nv := range append([][2]string{{"stonith-enabled", fmt.Sprint(c.fencing)}, {"no-quorum-policy", "stop"}, {"start-failure-is-fatal", "false"}, {"dc-deadtime", "2s"}, {"stonith-timeout", "5s"}}, c.mode.options()...) {
 		fmt.Fprintf(&b, `<nvpair id="o-%d" name="%s" value="%s"/>`, i, nv[0], nv[1])
+	}
+	if c.isFarm() {
+		fmt.Fprintf(&b, votingNodes, "data")
 	}
 	if c.takenAt > 0 {
 		fmt.Fprintf(&b, `<nvpair id="o-takeover-deadline" name="takeover-deadline" value="%v"/>`, c.takenAt)
@@ -147,7 +158,10 @@ func (c *cluster) firstCIB() *cib.CIB {
 	for i, n := range c.names() {
 		fmt.Fprintf(&b, `<node id="%d" uname="%s"/>`, i+1, n)
 	}
-	b.WriteString(`</nodes>` + c.resources() + constraints(c.services) + `</configuration><status/></cib>`)
+	for i, n := range c.auxiliaries {
+		fmt.Fprintf(&b, auxiliaryNode, 100+i, n)
+	}
+	b.WriteString(`</nodes>` + c.resources() + c.constraints() + `</configuration><status/></cib>`)
 	first, err := cib.ParseCIB([]byte(b.String()))
 	if err != nil {
 		panic(err)

@@ -40,6 +40,10 @@ func (c *cluster) calm(ctx context.Context) {
 func (c *cluster) anyStory() story {
 	withDC := c.rng.IntN(2) == 0
 	switch kind := c.rng.IntN(4); {
+	case c.isFarm() && kind > 0:
+		return c.anyFarmStory(withDC)
+	case c.isFarm():
+		return draw(c, c.storiesWithRoles(draw(c, roles), draw(c, roles), withDC))
 	case !c.mixed() && c.rng.IntN(3) == 0:
 		return slowServices
 	case !c.mixed() && c.rng.IntN(3) == 0:

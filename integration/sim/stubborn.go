@@ -105,5 +105,8 @@ func changeTakeover(a *admin, ctx context.Context) (string, error) {
 }
 
 func changeNeedsFencing(a *admin, ctx context.Context) (string, error) {
+	if a.c.isFarm() { // it would end the pair
+		return "", nil
+	}
 	return a.nodeAttr(ctx, "needs-fencing", some(a, []string{"false", "false", "true"}))
 }

@@ -193,7 +193,7 @@ func (g *kernelGuard) Renew(remaining time.Duration) {
 	}
 	g.open = remaining > 0
 	g.fallIn(time.Duration(float64(remaining) / g.m.rate))
-	if remaining == leaseholder.Forever && g.m.c.unfenced { // requires=quorum waits for no proof
+	if remaining == leaseholder.Forever && (g.m.c.unfenced || g.m.c.fencing && g.m.isAuxiliary()) { // requires=quorum waits for no proof
 		g.m.excuse.addresses = true
 	}
 	if g.open {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,9 +17,12 @@ import (
 
 // This file has the steps of a pair that must be on the disk (crm/control/pair/DESIGN.md): going alone, giving up a log, and the pair's notes.
 
-// termLeap is by how much the term grows when a node goes alone. The peer may have been a candidate in some terms that this node does
+// termLeap is the least by which the term grows when a node goes alone. The peer may have been a candidate in some terms that this node does
 // not know, and would otherwise unseat it when it is back.
 const termLeap = 1 << 10
+
+// drawLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then tell their logs apart by the terms.
+func drawLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 
 // GoAlone makes this secluded node the only voter and has it elect itself. The others stay as non-voters. The entries are written together with the
 // new configuration, all or nothing. Never call it without proof that the other voter cannot do the same.
@@ -26,7 +30,7 @@ const termLeap = 1 << 10
 // Raft changes its configuration only on a leader, or from a leader's message. So the gate hands it such a message in this node's own name.
 func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.id), Addr: s.gate.EncodePeer(s.id, s.gate.LocalAddr())}
-	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + termLeap}
+	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + drawLeap()}
 	begin := q
 	if err := s.gate.hand(ctx, &begin); err != nil { // after this nothing is added to the log any more
 		return fmt.Errorf("cannot continue alone: %w", err)

@@ -65,10 +65,11 @@ type gate struct {
 	wakeRaft    func()                                // makes raft send its next heartbeats at once
 
 	// These fields tell how far the peers follow the log; see replication.go.
-	lastIndex func() uint64 // of this node's log
-	leads     func(id raft.ServerID, term uint64) bool
-	onlyVoter func() bool
-	withheld  atomic.Bool // see Store.Withhold
+	lastIndex  func() uint64 // of this node's log
+	leads      func(id raft.ServerID, term uint64) bool
+	onlyVoter  func() bool
+	refuseFork func(*raft.AppendEntriesRequest) error
+	withheld   atomic.Bool // see Store.Withhold
 
 	// These fields join the log to a snapshot; see installed.go.
 	snapshotEnd      atomic.Pointer[position]
@@ -164,6 +165,10 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 	}
 	switch c := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		if err := g.refuseFork(c); err != nil {
+			rpc.Respond(nil, err)
+			return false
+		}
 		g.hear(rpc, c)
 		g.joinToSnapshot(c)
 	case *raft.InstallSnapshotRequest:

@@ -331,6 +331,8 @@ func TestMembership(t *testing.T) {
 func TestNextChange(t *testing.T) {
 	voter := func(n string) Server { return Server{ID: n + "/1", Node: n, Voter: true} }
 	learner := func(n string) Server { return Server{ID: n + "/1", Node: n} }
+	auxiliary := func(n string) Server { return Server{ID: n + "/1", Node: n, Auxiliary: true} }
+	voteless := Peer{Voteless: true}
 	alive := map[string]Peer{"a": {}, "b": {}, "c": {}, "d": {}}
 	with := func(n string, p Peer) map[string]Peer {
 		m := map[string]Peer{}
@@ -360,11 +362,21 @@ func TestNextChange(t *testing.T) {
 		{"it has no successor", []Server{voter("a"), voter("b"), voter("c")}, with("b", Peer{Leaving: true}), ""},
 		{"who leaves gets no vote", []Server{voter("a"), voter("b"), learner("c")}, with("c", Peer{Leaving: true}), ""},
 		{"the DC goes last", []Server{voter("a"), voter("b"), voter("c"), voter("d")}, map[string]Peer{"a": {Leaving: true}, "b": {Leaving: true, DC: true}}, "-a/1"},
+		{"it is to have no vote", []Server{voter("a"), voter("b"), voter("c")}, with("c", voteless), "-c/1"},
+		{"and is set aside", []Server{voter("a"), voter("b"), learner("c")}, with("c", voteless), "aside c/1"},
+		{"and stays so", []Server{voter("a"), voter("b"), auxiliary("c")}, with("c", voteless), ""},
+		{"its vote is needed", []Server{voter("a"), voter("b"), voter("c")}, map[string]Peer{"a": {}, "b": {Dead: time.Second}, "c": voteless}, ""},
+		{"the others vote first", []Server{voter("a"), learner("b"), voter("c"), voter("d")}, with("c", voteless), "+b/1"},
+		{"a dead one loses it first", []Server{voter("a"), voter("b"), voter("c"), voter("d")}, map[string]Peer{"a": {}, "b": {}, "c": voteless, "d": {Voteless: true, Dead: time.Second}}, "-d/1"},
+		{"the DC loses it last", []Server{voter("a"), voter("b"), voter("c"), voter("d")}, map[string]Peer{"a": {}, "b": {}, "c": {Voteless: true, DC: true}, "d": voteless}, "-d/1"},
+		{"an auxiliary never votes at once", []Server{voter("a"), voter("b"), auxiliary("c")}, alive, "recall c/1"},
+		{"a dead one would end the pair", []Server{voter("a"), voter("b"), auxiliary("c")}, with("c", Peer{Dead: time.Second}), ""},
+		{"none is recalled beside a lone voter", []Server{voter("a"), learner("b"), auxiliary("c")}, with("b", Peer{Dead: time.Second}), ""},
 		{"nobody to take its place", []Server{voter("a"), voter("b"), voter("c")}, with("b", Peer{Dead: DeadVoter}), ""},
 	} {
 		got := ""
 		if m, ok := NextChange(c.servers, c.peers, 3); ok {
-			got = map[bool]string{true: "+", false: "-"}[m.Promote] + m.ID
+			got = map[Step]string{Promote: "+", Demote: "-", SetAside: "aside ", Recall: "recall "}[m.Step] + m.ID
 		}
 		if got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)

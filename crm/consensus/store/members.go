@@ -90,9 +90,6 @@ func (s *Store) uniqueAddress(id, addr string) raft.ServerAddress {
 	return raft.ServerAddress(addr)
 }
 
-// auxiliaryMark ends the address of an auxiliary. So it changes in one step with the votes, and earlier releases ignore it.
-const auxiliaryMark = "#auxiliary"
-
 // plainAddress undoes uniqueAddress, and drops the mark.
 func plainAddress(a raft.ServerAddress) string {
 	addr, _, _ := strings.Cut(string(a), "#")
@@ -113,6 +110,9 @@ func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
 // behind delays every commit.
 func (s *Store) Promote(ctx context.Context, id string) error {
 	for _, v := range s.Servers() {
+		if v.ID == id && v.Auxiliary {
+			return fmt.Errorf("cannot give a vote to %s, because it is an auxiliary", id)
+		}
 		if v.ID == id {
 			return s.change(ctx, "cannot give a vote to "+id, "", func() raft.IndexFuture {
 				return s.raft.AddVoter(raft.ServerID(id), s.uniqueAddress(id, v.Addr), 0, s.patience(ctx))

@@ -69,6 +69,7 @@ type Store struct {
 	gate           *gate
 	raft           *raft.Raft
 	stalls         stalls
+	forked         sync.Once // see refuseFork
 
 	notify     chan bool     // raft's leadership changes
 	passed     chan uint64   // a term in which everything that was committed before is applied
@@ -164,6 +165,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.behind = s.moreThan
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.onlyVoter = s.OnlyVoter
+	s.gate.refuseFork = s.refuseFork
 	s.gate.snapshotAnswered = s.snapshotAnswered
 	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
 	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring

@@ -1,15 +1,31 @@
 package store
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file decides which nodes have a vote.
 
 // MemberChange is one change that the DC should make.
 type MemberChange struct {
-	ID      string // raft id
-	Promote bool   // true gives the server a vote, false takes it away
-	Why     string // for the log
+	ID   string // raft id
+	Step Step
+	Why  string // for the log
 }
+
+// Step is what happens to a server. It goes from auxiliary to non-voter to voter, and back, one step at a time.
+type Step uint8
+
+// The steps.
+const (
+	Demote   Step = iota // from voter to non-voter
+	Promote              // the reverse
+	SetAside             // from non-voter to auxiliary
+	Recall               // the reverse
+)
+
+func (s Step) String() string { return [...]string{"demote", "promote", "set aside", "recall"}[s] }
 
 // Peer is what the DC knows about a server's node.
 type Peer struct {
@@ -18,6 +34,8 @@ type Peer struct {
 	Untried bool          // it has yet to show that it stores the log and hears the DC
 	Leaving bool          // it shuts down
 	DC      bool
+	// Voteless says that it is to be an auxiliary.
+	Voteless bool
 }
 
 func (p Peer) mayVote() bool { return p.Dead == 0 && !p.Leaving && !p.Untried && p.Behind <= caughtUp }
@@ -38,11 +56,15 @@ const (
 // long and another server could vote, it demotes the lost one. A voter that is leaving still answers, so its
 // successor is promoted first: the majority then survives both steps. Make the change, then call NextChange again.
 func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange, bool) {
+	if change, due := nextAuxiliaryChange(servers, peers, want); due {
+		return change, true
+	}
 	voters := 0
 	var dead, leaving, next *Server
 	for i, v := range servers {
 		p, known := peers[v.Node]
 		switch {
+		case v.Auxiliary, p.Voteless:
 		case v.Voter:
 			voters++
 			if known && p.Dead >= DeadVoter && dead == nil {
@@ -57,13 +79,59 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 	}
 	switch {
 	case next != nil && voters < want:
-		return MemberChange{ID: next.ID, Promote: true, Why: "the cluster has too few voters"}, true
+		return MemberChange{ID: next.ID, Step: Promote, Why: "the cluster has too few voters"}, true
 	case next != nil && dead != nil:
 		return MemberChange{ID: dead.ID, Why: "the node has been lost for " + DeadVoter.String() + "; " + next.Node + " replaces it as a voter"}, true
 	case leaving != nil && voters > want:
 		return MemberChange{ID: leaving.ID, Why: "the node is shutting down"}, true
 	case leaving != nil && next != nil:
-		return MemberChange{ID: next.ID, Promote: true, Why: leaving.Node + " is shutting down"}, true
+		return MemberChange{ID: next.ID, Step: Promote, Why: leaving.Node + " is shutting down"}, true
 	}
 	return MemberChange{}, false
+}
+
+// nextAuxiliaryChange moves a server towards being an auxiliary, or back. Votes move only while all other voters work, because the
+// cluster passes through sizes that survive less. The DC loses its vote last.
+func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (MemberChange, bool) {
+	const why = "the option voting-nodes asks for that"
+	var principals, working int
+	var surplus []Server
+	var recalled *Server
+	for i, v := range servers {
+		p, known := peers[v.Node]
+		switch {
+		case p.Voteless && v.Voter:
+			surplus = append(surplus, v)
+		case p.Voteless && !v.Auxiliary:
+			return MemberChange{ID: v.ID, Step: SetAside, Why: why}, true
+		case !v.Auxiliary:
+			principals++
+			if v.Voter && known && p.mayVote() {
+				working++
+			}
+		case !p.Voteless && known && p.mayVote():
+			recalled = &servers[i]
+		}
+	}
+	switch {
+	case working == 0 || working < min(principals, want):
+		return MemberChange{}, false
+	case len(surplus) > 0:
+		first := slices.MinFunc(surplus, func(a, b Server) int { return peers[a.Node].worth() - peers[b.Node].worth() })
+		return MemberChange{ID: first.ID, Step: Demote, Why: why}, true
+	case recalled != nil:
+		return MemberChange{ID: recalled.ID, Step: Recall, Why: why}, true
+	}
+	return MemberChange{}, false
+}
+
+// worth orders voters by how much the cluster would miss them.
+func (p Peer) worth() int {
+	switch {
+	case p.DC:
+		return 2
+	case p.mayVote():
+		return 1
+	}
+	return 0
 }

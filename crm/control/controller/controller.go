@@ -62,12 +62,13 @@ type Controller struct {
 	plan    Planner
 	changes Describer
 
-	state State
-	term  uint64
-	uuid  string
-	apart bool
-	cib   *cib.CIB
-	index uint64
+	state       State
+	term        uint64
+	uuid        string
+	apart       bool
+	auxiliaries []string // of a branch
+	cib         *cib.CIB
+	index       uint64
 	// nodes is what the DC has found out about each node in this term, by name.
 	nodes map[string]*member
 
@@ -251,7 +252,7 @@ func (c *Controller) elected(e Elected) {
 	}
 	*c = Controller{
 		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
-		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
+		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, auxiliaries: e.Auxiliaries, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		homes: map[string]string{}, reprobed: map[string]bool{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
 		cause: c.node + " became the DC",

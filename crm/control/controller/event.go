@@ -23,6 +23,8 @@ type Elected struct {
 	Index uint64
 	// Apart says that this node is only the DC of its own branch (crm/control/pair/DESIGN.md): it fences nobody, and its peer gets no orders.
 	Apart bool
+	// Auxiliaries are the nodes that a branch neither hears nor waits for.
+	Auxiliaries []string
 }
 
 // Deposed: this node has lost the DC lease or the leadership. The controller forgets everything that is under way.

@@ -254,6 +254,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		unseen := c.lifeOf(name) == unheard
 		wouldBeFenced := fences && !c.record(name).Seen && !c.idleWitness(name)
 		switch s, known := c.desired(name); {
+		case c.apart && slices.Contains(c.auxiliaries, name):
 		case unseen && name == c.node:
 			out = append(out, name+": this node is the DC, but has no lease (permission to run resources) yet")
 		case unseen && wouldBeFenced && now.Before(c.grace):

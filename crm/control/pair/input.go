@@ -15,7 +15,7 @@ import (
 
 // This file makes the scheduler plan no more than a scope allows, and no less.
 
-// Input is the CIB for the scheduler. The peer is online there and in maintenance, so its resources count as running, and whatever
+// Input is the CIB for the scheduler. The peer and the auxiliaries are online there and in maintenance, so their resources count as running, and whatever
 // depends on them stays. Resources outside the scope are unmanaged, and those that are given up are disabled.
 func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	if c.Section("resources") == nil {
@@ -28,7 +28,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 		s.Takes = Nothing
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
-	hidden := s.inTheWayOnPeer(c, d)
+	hidden := s.inTheWayElsewhere(c, d)
 	stranded := d.Colocated.From(hidden)
 	maps.Copy(hidden, s.inTheWayHere(c, d, givenUp))
 
@@ -52,10 +52,12 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	configuration = leaveOut(withSection(configuration, constraints), hidden)
 
 	stamp := command.OwnEntry("", s.Self, now)
-	entries := s.freezePeer(c, stamp)
-	entries = append(entries, forget(c, d.View, s.Peer, givenUp, stamp)...) // it would be in maintenance with the peer, and never stop here
-	entries = append(entries, forget(c, d.View, s.Peer, hidden, stamp)...)
-	entries = append(entries, forget(c, d.View, s.Self, hidden, stamp)...)
+	entries := forget(c, d.View, s.Self, hidden, stamp)
+	for _, node := range s.others(c) {
+		entries = append(entries, freeze(c, node, stamp)...)
+		entries = append(entries, forget(c, d.View, node, givenUp, stamp)...) // it would be in maintenance with that node, and never stop here
+		entries = append(entries, forget(c, d.View, node, hidden, stamp)...)
+	}
 	for _, e := range entries {
 		c, _ = command.Apply(c, e) // whatever is planned, Allows has the last word
 	}
@@ -66,11 +68,20 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	return input
 }
 
-// inTheWayOnPeer returns the peer's resources that depend on one of this machine. The scheduler would wait for ever for them to stop.
-func (s Scope) inTheWayOnPeer(c *cib.CIB, d dependencies) ids {
+// others are the peer and the auxiliaries. None of them takes orders from a branch.
+func (s Scope) others(c *cib.CIB) []string {
+	auxiliaries := slices.DeleteFunc(command.NodeNames(c), func(node string) bool { return node == s.Self || node == s.Peer })
+	return append([]string{s.Peer}, auxiliaries...)
+}
+
+// inTheWayElsewhere returns the resources of the others that depend on one of this machine. The scheduler would wait for ever for them to stop.
+func (s Scope) inTheWayElsewhere(c *cib.CIB, d dependencies) ids {
 	here, _ := s.primitives(d.View)
 	maps.Copy(here, s.movable(d))
-	dependents, there := d.Dependents.From(here), mayRun(c, d.View, s.Peer)
+	dependents, there := d.Dependents.From(here), ids{}
+	for _, node := range s.others(c) {
+		maps.Copy(there, mayRun(c, d.View, node))
+	}
 	return d.Where(func(r effective.Resource) bool {
 		_, cloned := d.View.Cloned(r)
 		return dependents[r.ID] && there[r.ID] && !here[r.ID] && !cloned && mayHide(r)
@@ -132,17 +143,17 @@ func mayRun(c *cib.CIB, v *effective.View, node string) ids {
 	return found
 }
 
-// freezePeer returns the entries that put the peer online and into maintenance.
-func (s Scope) freezePeer(c *cib.CIB, stamp command.Entry) []command.Entry {
-	peer := command.RecordOf(c, s.Peer)
-	if peer.Silent() {
+// freeze returns the entries that put a node online and into maintenance.
+func freeze(c *cib.CIB, node string, stamp command.Entry) []command.Entry {
+	record := command.RecordOf(c, node)
+	if record.Silent() {
 		return nil
 	}
 	frozen := stamp
 	frozen.Kind = command.KindAttrs
-	frozen.Attrs = &command.Attrs{Node: s.Peer, Changes: []command.AttrChange{
+	frozen.Attrs = &command.Attrs{Node: node, Changes: []command.AttrChange{
 		{Name: "maintenance", Value: "true"}, {Name: "shutdown", Delete: true}, {Name: "terminate", Delete: true}}}
-	online := command.NodeUpdate{Node: s.Peer, NodeID: peer.ID, Standing: command.Standing{Online: true, Expected: true}}
+	online := command.NodeUpdate{Node: node, NodeID: record.ID, Standing: command.Standing{Online: true, Expected: true}}
 	return append([]command.Entry{frozen}, online.Entries(stamp)...)
 }
 

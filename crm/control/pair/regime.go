@@ -12,6 +12,8 @@ type Regime struct {
 	KeepsRunning bool
 	// PlansNothing says that the leader of the shared log must not act as DC (rules P9 to P11).
 	PlansNothing bool
+	// Prolongs says that the peer cannot be the only voter, so that this node may prolong the leases of auxiliaries (rule A2).
+	Prolongs bool
 	// Secluded says that the node follows no other DC.
 	Secluded bool
 	// Scope limits what it may run while it is the DC of a branch; nil otherwise.
@@ -36,6 +38,7 @@ func (d Decision) Regime(report Report, scope *Scope, dirty, peerDirty bool) Reg
 		SparesOne:      s == Together,
 		KeepsRunning:   d.Duties.Ignore,
 		PlansNothing:   s.Secluded() || s == Inviting || dirty || (peerDirty && d.Facts.Seat == Voter),
+		Prolongs:       d.Duties.Arm || s.Sole(),
 		Secluded:       s.Secluded(),
 		Scope:          scope,
 		Waits:          s != Unpaired && Waits(report.Shown()),

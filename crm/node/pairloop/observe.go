@@ -72,7 +72,7 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 
 // seatOf reads this node's place from the newest configuration.
 func seatOf(s *store.Store) (_ pair.Seat, peer string) {
-	servers := s.Servers()
+	servers := store.Principals(s.Servers())
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
 	if len(servers) != 2 || i < 0 {
 		return pair.NoPair, ""

@@ -1,5 +1,5 @@
 // Package pairloop is a machine's half of a pair. It observes for crm/control/pair, which makes every decision, and carries out the duties: it sends
-// pulses, keeps a branch, fences the peer, goes alone and meets the peer again. crm/node runs it on every node; it sleeps unless the cluster has two nodes.
+// pulses, keeps a branch, fences the peer, goes alone and meets the peer again. crm/node runs it on every node; it sleeps unless this node is one of a pair.
 //
 // Its loop must never wait for the disk or the network, because a late pulse may get this machine fenced. Whatever takes time is a job.
 package pairloop

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/pair"
@@ -55,14 +56,28 @@ type address struct {
 func (p *Partner) addresses(peer string) (all []address) {
 	c := p.Known(p.cfg.Store.Snapshot()).CIB
 	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
+	onAuxiliaries := p.onAuxiliaries(c)
 	for _, r := range v.Resources() {
 		_, cloned := v.Cloned(r)
 		if r.Kind == model.Primitive && risk.Of(r.Agent()) == risk.Address && !cloned && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			here := slices.ContainsFunc(p.cfg.Executor.Active(), func(a *executor.Active) bool { return a.ID == r.ID })
-			all = append(all, address{r.ID, v.Params(r, v.Node(p.cfg.Name)), here, slices.Contains(there, r.ID)})
+			peers := slices.Contains(there, r.ID)
+			if here || peers || !slices.Contains(onAuxiliaries, r.ID) {
+				all = append(all, address{r.ID, v.Params(r, v.Node(p.cfg.Name)), here, peers})
+			}
 		}
 	}
 	return all
+}
+
+// onAuxiliaries lists what may run on them. An answer for an address among these says nothing about the peer.
+func (p *Partner) onAuxiliaries(c *cib.CIB) (ids []string) {
+	for _, s := range p.cfg.Store.Servers() {
+		if s.Auxiliary {
+			ids = append(ids, command.RecordOf(c, s.Node).MayRun()...)
+		}
+	}
+	return ids
 }
 
 // keepSurveying asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.

@@ -1,0 +1,74 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file has the servers that only copy the log ("Auxiliaries" in crm/control/pair/DESIGN.md). A pair does not count them, so one
+// must never get a vote before both machines have stored that it is an auxiliary no more.
+
+// auxiliaryMark ends the address of an auxiliary. So it is part of raft's configuration, and earlier releases ignore it.
+const auxiliaryMark = "#auxiliary"
+
+// Principals returns the servers that are no auxiliaries. A cluster with two of them is a pair.
+func Principals(servers []Server) []Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(v Server) bool { return v.Auxiliary })
+}
+
+// IsAuxiliary says whether a node is one in the latest configuration.
+func (s *Store) IsAuxiliary(node string) bool {
+	return slices.ContainsFunc(s.members().all, func(v Server) bool { return v.Node == node && v.Auxiliary })
+}
+
+// AddAuxiliary is [Store.AddNonvoter] for an auxiliary. It also turns a server without a vote into one; AddNonvoter turns it back.
+func (s *Store) AddAuxiliary(ctx context.Context, id, addr string) error {
+	if slices.Contains(s.members().voters, id) {
+		return fmt.Errorf("cannot make %s an auxiliary, because it has a vote", id)
+	}
+	return s.change(ctx, "cannot add "+id, "", func() raft.IndexFuture {
+		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr)+auxiliaryMark, 0, s.patience(ctx))
+	})
+}
+
+// VotesUnbound says whether this node is a voter of a pair, and its promise to the other one has run out. That one then has no DC lease,
+// unless it has gone alone.
+func (s *Store) VotesUnbound() bool {
+	_, left := s.gate.bound()
+	m := s.members()
+	return left == 0 && len(Principals(m.all)) == 2 && slices.Contains(m.voters, string(s.id))
+}
+
+var errForked = errors.New("this node has applied entries that the leader's log lacks")
+
+// refuseFork gives up the log of an auxiliary that has followed the losing side of a pair (rule A4). Raft would replace or skip
+// the entries in question, and leave their effect in the CIB.
+func (s *Store) refuseFork(q *raft.AppendEntriesRequest) error {
+	if !s.IsAuxiliary(s.cfg.Node) || q.Term < s.raft.CurrentTerm() || !slices.ContainsFunc(q.Entries, s.contradictsApplied) {
+		return nil
+	}
+	s.forked.Do(func() {
+		s.log.Warn("the DC has continued from an older state of the cluster; this node is discarding its copy and will join again")
+		if err := s.Discard(); err != nil {
+			s.fail(err)
+		}
+	})
+	return errForked
+}
+
+// contradictsApplied compares the time as well, because a restored leader may use a term again.
+func (s *Store) contradictsApplied(theirs *raft.Log) bool {
+	applied := s.machine.state()
+	if theirs.Index > applied.index {
+		return false
+	}
+	var own raft.Log
+	if s.disk.GetLog(theirs.Index, &own) != nil { // a snapshot has replaced it
+		return theirs.Term > applied.term
+	}
+	return own.Term != theirs.Term || !own.AppendedAt.Equal(theirs.AppendedAt)
+}

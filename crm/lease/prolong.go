@@ -1,0 +1,31 @@
+package lease
+
+import "time"
+
+// This file lets the machines of a pair prolong the leases of their auxiliaries while there is no DC (rules A2 and A3 in
+// crm/control/pair/DESIGN.md).
+
+// Prolong answers a beat in nobody's name. The caller must know that no node has a DC lease.
+func Prolong(b Beat, t Timing) Grant {
+	return Grant{Term: b.Term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: t.NodeLease, Interim: true, RidesOut: true}
+}
+
+// Prolongs says that the grant was made by [Prolong].
+func (g Grant) Prolongs() bool { return g.DC == "" }
+
+// prolong lets a lease last longer, by no more than a DC has granted. It confirms nothing, and is no sign of a DC.
+func (n *NodeLease) prolong(now time.Duration, answered asked, length time.Duration) bool {
+	end := answered.sent + min(length, n.usual)
+	if n.end == 0 || end <= n.end {
+		return false
+	}
+	n.end = end
+	return end > now
+}
+
+// Prolonged says that somebody else may have answered the beats of a node until now. Its silence counts from now.
+func (d *Detector) Prolonged(now time.Duration, node string) {
+	if n := d.nodes[node]; n != nil {
+		n.last, n.cut = now, now
+	}
+}
