@@ -16,6 +16,9 @@ const socketBuffer = 4 << 20
 // maxFrame is larger than any frame here, in bytes.
 const maxFrame = 66 << 10
 
+// outside is the port of the test itself.
+const outside = "outside"
+
 // Segment is one Ethernet segment: a learning switch in this process. Each network card is connected by
 // a datagram socket that carries whole frames. Faults happen on the cables, so the cards do not
 // notice them. Safe for concurrent use.
@@ -31,6 +34,8 @@ type Segment struct {
 	blocked map[way]bool
 	dropped map[way]uint16 // the TCP port whose packets are lost
 	pulled  map[string]bool
+
+	handshakes *Handshakes // nil until a test asks for them
 }
 
 // way is one direction between two ports.
@@ -135,6 +140,9 @@ func (s *Segment) route(from string, f []byte) (to []*port) {
 		return nil
 	}
 	s.capture.frame(f)
+	if s.handshakes != nil {
+		s.handshakes.see(from, f)
+	}
 	s.where[src] = from
 	only, known := s.where[dst]
 	if dst[0]&1 == 1 { // broadcast or multicast
@@ -153,12 +161,24 @@ func (s *Segment) route(from string, f []byte) (to []*port) {
 
 // hasPort tells whether a frame is TCP over IPv4, from or to a port. No frame has the port 0.
 func hasPort(f []byte, port uint16) bool {
-	const ip, tcp = 14, 6 // where the packet begins; the protocol's number
-	if port == 0 || len(f) < ip+20 || binary.BigEndian.Uint16(f[12:]) != 0x0800 || f[ip+9] != tcp {
-		return false
+	tcp := tcpHeader(f)
+	return port != 0 && tcp != nil && (binary.BigEndian.Uint16(tcp) == port || binary.BigEndian.Uint16(tcp[2:]) == port)
+}
+
+// ipHeader is where the packet of a frame begins.
+const ipHeader = 14
+
+// tcpHeader returns a frame from its TCP header on, or nil unless it is TCP over IPv4.
+func tcpHeader(f []byte) []byte {
+	const tcp, shortest = 6, 20 // the protocol's number; the length of either header without options
+	if len(f) < ipHeader+shortest || binary.BigEndian.Uint16(f[12:]) != 0x0800 || f[ipHeader+9] != tcp {
+		return nil
 	}
-	ports := f[min(len(f), ip+4*int(f[ip]&15)):]
-	return len(ports) >= 4 && (binary.BigEndian.Uint16(ports) == port || binary.BigEndian.Uint16(ports[2:]) == port)
+	begin := ipHeader + 4*int(f[ipHeader]&15)
+	if len(f) < begin+shortest {
+		return nil
+	}
+	return f[begin:]
 }
 
 // send sends a frame to the card. If the card's buffer is full, the frame is lost, as on a real cable.

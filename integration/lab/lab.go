@@ -182,7 +182,7 @@ func (l *Lab) prepare() error {
 	if err != nil {
 		return err
 	}
-	return l.LAN.attach("outside", tap)
+	return l.LAN.attach(outside, tap)
 }
 
 // close ends all nodes. It keeps the logs and the network capture unless the test has passed.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"syscall"
 
@@ -28,6 +29,28 @@ func (n *Node) onOneProcessor(pid int) error {
 	}
 	one, cpu := turn(ours, n.number)
 	return errors.Join(unix.SchedSetaffinity(pid, one), n.lab.throttle(pid, cpu))
+}
+
+// ShareProcessor moves a running machine to the processor of another one, until it boots again. A test uses it to leave a
+// processor to the machine whose time it measures.
+func (n *Node) ShareProcessor(with *Node) error {
+	session, err := n.Pid()
+	if err != nil {
+		return err
+	}
+	var ours unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &ours); err != nil {
+		return fmt.Errorf("cannot find out the number of processors: %w", err)
+	}
+	one, _ := turn(ours, with.number)
+	threads, err := filepath.Glob("/proc/[0-9]*/task/*")
+	for _, path := range threads {
+		thread, _ := strconv.Atoi(filepath.Base(path))
+		if its, _ := unix.Getsid(thread); its == session {
+			_ = unix.SchedSetaffinity(thread, one) // it may have ended
+		}
+	}
+	return err
 }
 
 // turn returns the processor for machine number n, which counts from 1. The set must not be empty.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"systole/integration/lab"
@@ -38,10 +37,15 @@ func (f farm) ask(base, query string, patience time.Duration) string {
 
 // askTogether returns the different answers to many requests at once.
 func (f farm) askTogether(many int, query string) []string {
+	return together(many, func() string { return f.ask(f.url, query, 30*time.Second) })
+}
+
+// together asks many times at once, and returns the different answers in order.
+func together(many int, ask func() string) []string {
 	answers := make([]string, many)
 	var all sync.WaitGroup
 	for i := range answers {
-		all.Go(func() { answers[i] = f.ask(f.url, query, 30*time.Second) })
+		all.Go(func() { answers[i] = ask() })
 	}
 	all.Wait()
 	return slices.Compact(slices.Sorted(slices.Values(answers)))
@@ -54,15 +58,21 @@ func (f farm) servedBy(nodes ...*lab.Node) {
 		_, err := f.try(f.a, "[ ! -d /srv/site/www ] || sed \"s|ACCOUNT|$(cat /srv/site/account.json)|\" >/srv/site/www/machine.php <<'END'\n"+machinePage+"\nEND")
 		f.must(err)
 	}
+	f.awaitServers(nodes, func() []string { return f.askTogether(9, "wait=0.3") })
+}
+
+// awaitServers waits until ask returns the names of exactly these machines.
+func (m *machines) awaitServers(nodes []*lab.Node, ask func() []string) {
+	m.Helper()
 	began := time.Now()
 	for tick := time.Tick(time.Second); ; <-tick {
-		got := f.askTogether(9, "wait=0.3")
+		got := ask()
 		if fmt.Sprint(got) == fmt.Sprint(nodes) {
-			f.Logf("served by %s after %.1f s", got, time.Since(began).Seconds())
+			m.Logf("served by %s after %.1f s", got, time.Since(began).Seconds())
 			return
 		}
 		if time.Since(began) > commandTime/2 {
-			f.must(fmt.Errorf("the site is served by %s, want %s", got, nodes))
+			m.must(fmt.Errorf("the site is served by %s, want %s", got, nodes))
 			return
 		}
 	}
@@ -89,59 +99,5 @@ func (f farm) refusesStrangers() {
 		said, _ := io.ReadAll(io.LimitReader(conn, 20))
 		conn.Close()
 		f.Errorf("the database greets the network: %q", said)
-	}
-}
-
-// compareThroughput limits each machine to four workers, which a page keeps for two seconds.
-func (f farm) compareThroughput() {
-	const file, activate = "/etc/apache2/conf-enabled/few.conf", "; crm cluster copy --yes /etc/apache2/conf-enabled; crm resource reload web a"
-	f.run(f.a, "printf '%s\\n' 'MaxRequestWorkers 4' 'StartServers 4' 'MinSpareServers 4' >"+file+activate)
-	f.servedBy(f.Nodes...)
-	one, three := f.pagesPerSecond("https://"+f.node("c").Addr.String(), 8), f.pagesPerSecond(f.url, 24)
-	f.Logf("one machine serves %.2f pages a second, and three serve %.2f: %.2f times as many", one, three, three/one)
-	if three < 2*one {
-		f.Error("three machines do not even serve twice as many pages as one")
-	}
-	f.run(f.a, "rm "+file+activate)
-}
-
-func (f farm) pagesPerSecond(base string, visitors int) float64 {
-	const span = 20 * time.Second
-	var pages atomic.Int64
-	var all sync.WaitGroup
-	warm := time.Now().Add(span / 4)
-	end := warm.Add(span)
-	for range visitors {
-		all.Go(func() {
-			for tick := time.Tick(100 * time.Millisecond); time.Now().Before(end); <-tick {
-				served := !strings.HasPrefix(f.ask(base, "wait=2", span), "error")
-				if served && time.Now().After(warm) && time.Now().Before(end) {
-					pages.Add(1)
-				}
-			}
-		})
-	}
-	all.Wait()
-	return float64(pages.Load()) / span.Seconds()
-}
-
-// keepAsking logs what becomes of the requests of the next ten seconds. None may fail in the second half.
-func (f farm) keepAsking(failover time.Duration) {
-	const every, span = 200 * time.Millisecond, 10 * time.Second
-	answers, took := make([]string, span/every), make([]time.Duration, span/every)
-	var all sync.WaitGroup
-	tick := time.Tick(every)
-	for i := range answers {
-		all.Go(func() {
-			began := time.Now()
-			answers[i] = f.ask(f.url, "", 2*span+failover)
-			took[i] = time.Since(began).Round(100 * time.Millisecond)
-		})
-		<-tick
-	}
-	all.Wait()
-	f.Logf("requests every %v were answered by %q, after %v", every, answers, took)
-	if late := strings.Join(answers[len(answers)/2:], " "); strings.Contains(late, "error") {
-		f.Lab.Missed(time.Now().Add(-span), "requests keep failing: %s", late)
 	}
 }

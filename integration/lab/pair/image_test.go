@@ -68,8 +68,11 @@ func (m *machines) shutDown() {
 	m.powerOff(active)
 }
 
-func (m *machines) powerOff(n *lab.Node) {
-	_, err := n.Spawn(m.Context(), "", "systemctl", "poweroff")
+func (m *machines) powerOff(n *lab.Node) { m.shutDownWith(n, "poweroff") }
+
+// shutDownWith ends a machine with a command of systemctl. A machine of the lab stays off after "reboot" too.
+func (m *machines) shutDownWith(n *lab.Node, command string) {
+	_, err := n.Spawn(m.Context(), "", "systemctl", command)
 	m.must(err)
 	m.must(n.AwaitOff(m.Context()))
 }

@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("SYSTOLE_ROOT") != "" {
 		_, _ = releases.Released(firstRelease) // it must be built outside the lab; the test that needs it reports a failure
 		_, _ = releases.Released(secondRelease)
+		_, _ = releases.Released(releases.Release120)
 	}
 	lab.Main(m)
 }

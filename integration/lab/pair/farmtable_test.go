@@ -1,0 +1,174 @@
+package pair
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+)
+
+// ratioAim is how many times the pair's outage a farm's may last.
+const ratioAim = 1.25
+
+// comparison is a fault that the pair and the farm both suffer.
+type comparison struct {
+	name, title string
+	planned     bool // the aim is that no request fails
+	play        func(*shopSite) seen
+}
+
+var comparisons = []comparison{
+	{"move", "planned move", true, (*shopSite).move},
+	{"drill", "drill", true, (*shopSite).drill},
+	{"reboot", "reboot of the active machine", true, (*shopSite).rebootActive},
+	{"power-cut", "power cut of the active machine", false, (*shopSite).cutActive},
+	{"standby", "the standby reboots while the web machine is off", true, (*shopSite).rebootStandby},
+}
+
+// TestFarmBesideItsPair lets the same site suffer the same faults as a pair, and then as a farm of three. Each fault is a subtest
+// that can run alone, as with -run TestFarmBesideItsPair/farm/move.
+func TestFarmBesideItsPair(t *testing.T) {
+	m := shopMachines(t, "apache2")
+	c := m.add("c", "apache2")
+	m.boot("rm /usr/sbin/nginx" + offline)
+	s := m.openShop("")
+	s.whole()
+	pair, farm := map[string]seen{}, map[string]seen{}
+	defer func() { m.printComparison(pair, farm) }()
+
+	s.act("pair", func(s *shopSite) {
+		for _, each := range comparisons {
+			s.act(each.name, func(s *shopSite) { pair[each.name] = each.play(s) })
+		}
+	})
+	s.act("farm", func(s *shopSite) {
+		s.join(c)
+		s.update("webs=a,b,c", c)
+		s.php = s.Nodes
+		s.whole()
+		for _, each := range comparisons {
+			s.act(each.name, func(s *shopSite) {
+				active, _ := s.roles()
+				s.must(c.ShareProcessor(active)) // the standby takes over with a processor of its own, as in the pair
+				v := each.play(s)
+				farm[each.name] = v
+				s.Lab.Judge.Outage(each.title, v.began, v.withoutWrites(), s.farmTarget(pair[each.name]))
+			})
+		}
+		s.act("web-machine", func(s *shopSite) {
+			v := s.suffer(s.cutPower(c))
+			fmt.Printf("\nat the power cut of a web machine, %s requests fail\n\n", v.failed())
+			s.Lab.Outage("power cut of a web machine", v.began, v.withoutWrites(), s.Target(2*time.Second))
+		})
+		s.act("database-path", func(s *shopSite) { s.cutPath(c, 3307) })
+		s.act("nfs-path", func(s *shopSite) { s.cutPath(c, 2049) })
+		s.act("throughput", func(s *shopSite) { s.compareThroughput(c) })
+	})
+}
+
+// farmTarget is the longest time without writes that the farm aims at, or 0 if the pair's is not known. Pauses of a second or two
+// are chance on these machines, so they are not compared.
+func (m *machines) farmTarget(pair seen) time.Duration {
+	if pair.requests == nil {
+		return 0
+	}
+	return max(time.Duration(ratioAim*float64(pair.withoutWrites())), m.Lab.Long(2*time.Second))
+}
+
+func (s *shopSite) move() seen {
+	active, standby := s.roles()
+	v := s.suffer(fault{harm: func() { s.run(active, "crm -w resource move site "+standby.Name+"; crm resource clear site") }})
+	s.heldBack(v, active)
+	return v
+}
+
+func (s *shopSite) drill() seen {
+	active, _ := s.roles()
+	var said string
+	v := s.suffer(fault{harm: func() { said = s.run(active, "crm cluster drill --yes") }})
+	if strings.Contains(said, "not tested") {
+		s.Error("the drill has left out an address")
+	}
+	s.heldBack(v, active)
+	return v
+}
+
+func (s *shopSite) rebootActive() seen {
+	active, _ := s.roles()
+	v := s.suffer(fault{harm: func() { s.shutDownWith(active, "reboot") }})
+	s.heldBack(v, active)
+	return v
+}
+
+func (s *shopSite) cutActive() seen {
+	active, _ := s.roles()
+	return s.suffer(s.cutPower(active))
+}
+
+// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. The switch must have
+// seen that, because a kernel can lack the means to hold them back, as these lack nftables for IP.
+func (s *shopSite) heldBack(v seen, old *lab.Node) {
+	held, refused := v.handshakes.HeldBack(old), len(v.requests.Refused())
+	s.Logf("%s has held back %d connections", old, held)
+	if held == 0 || refused > 0 {
+		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused", s.Name(), held, refused)
+	}
+}
+
+// cutOffAim is for how long a web machine that has lost the files or the database may get new visitors.
+const cutOffAim = 5 * time.Second
+
+// cutPath drops one port between a web machine and the active one, as a firewall would.
+func (s *shopSite) cutPath(web *lab.Node, port uint16) {
+	active, _ := s.roles()
+	s.suffer(fault{harm: func() {
+		handshakes := s.Lab.LAN.Handshakes(netip.AddrPortFrom(address, 80))
+		cut := time.Now()
+		s.Lab.LAN.DropTCP(web, active, port)
+		// The wire alone proves nothing: LVS also avoids a machine for some time because requests hang there.
+		s.run(active, fmt.Sprintf("while grep -q '%X:0050 *Route *[1-9]' /proc/net/ip_vs; do sleep 0.2; done", web.Addr.AsSlice()))
+		removed := time.Since(cut)
+		s.until(active, fmt.Sprintf("crm health >said || true; grep ^WARNING said; grep -w %d said", port))
+		s.run(active, "cat said; crm lvs status || true")
+		took := max(removed, handshakes.LastAccepted(web).Sub(cut))
+		fmt.Printf("\nwith port %d cut, %s gets no new visitors after %.1f s; the aim is %v\n\n", port, web, took.Seconds(), cutOffAim)
+		if took > s.Lab.Long(cutOffAim) {
+			s.Lab.Missed(cut, "with port %d cut, %s got new visitors for %.1f s", port, web, took.Seconds())
+		}
+	}, meanwhile: web.Mend})
+}
+
+// printComparison prints the times without writes and the failed requests, in the format of the manual.
+func (m *machines) printComparison(pair, farm map[string]seen) {
+	fmt.Printf("\nthe shop as a pair and as a farm of three, %.1f times as slow as the reference machine, detect-within %v\n\n",
+		m.Lab.Slowness(), m.DetectWithin)
+	fmt.Print("| fault | pair | failed | farm | failed | ratio | target | aims missed |\n|---|---|---|---|---|---|---|---|\n")
+	for _, each := range comparisons {
+		p, f := pair[each.name], farm[each.name]
+		var ratio, target string
+		var missed []string
+		if p.requests != nil && f.requests != nil {
+			ratio = fmt.Sprintf("%.2f", f.withoutWrites().Seconds()/p.withoutWrites().Seconds())
+			target = fmt.Sprintf("%.1f s", m.farmTarget(p).Seconds())
+			if f.withoutWrites() > m.farmTarget(p) {
+				missed = append(missed, "the target")
+			}
+		}
+		if each.planned && len(f.requests.Failed()) > 0 {
+			missed = append(missed, "no failed request")
+		}
+		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n", each.title, p.cells(), f.cells(), ratio, target, strings.Join(missed, ", "))
+	}
+	fmt.Println()
+}
+
+// cells are the time without writes and the failed requests, for a table.
+func (v seen) cells() string {
+	if v.requests == nil {
+		return " | "
+	}
+	return fmt.Sprintf("%.1f s | %s", v.withoutWrites().Seconds(), v.failed())
+}
