@@ -319,11 +319,7 @@ func (g *Guard) Run(ctx context.Context) error {
 			g.renew()
 		case <-lapse:
 		case c := <-g.calls:
-			err := c.do()
-			if err == nil {
-				g.renew()
-			}
-			c.done <- err
+			g.serve(c)
 		case <-committed:
 			changed = true
 		case <-inspection.C:
@@ -340,6 +336,25 @@ func (g *Guard) Run(ctx context.Context) error {
 			next = inspected + inspectOften
 		}
 		inspection.Reset(next - boottime())
+	}
+}
+
+// serve answers a call when the kernel has the lease. The rules for frames take milliseconds to write, which a failover does not wait for:
+// the first address gets its lease by a transaction, before it is configured.
+func (g *Guard) serve(c call) {
+	first := !g.backend.guards()
+	err := c.do()
+	switch {
+	case err != nil:
+		c.done <- err
+	case first:
+		for !g.renewByBackend() {
+		}
+		c.done <- nil
+		g.renew()
+	default:
+		g.renew()
+		c.done <- nil
 	}
 }
 
@@ -417,30 +432,31 @@ func (g *Guard) tellAdopted() {
 const lateness = 2 * time.Millisecond
 
 // renew tells the kernel what remains: by frames if possible, and else through the backend.
-// There the kernel counts from when it is told, so what telling took the last time is taken
-// off. If it took longer now, because this process was paused between reading the clock
-// and the kernel's commit, what the kernel has is too long: it is told again at once.
 func (g *Guard) renew() {
-	for !g.renewByFrames() {
-		select {
-		case <-g.due: // this renewal answers it
-		default:
-		}
-		until, read := g.newestEnd(), boottime()
-		remaining := g.remaining(until)
-		if err := g.backend.renew(remaining - g.delay); err != nil {
-			g.toldAtMost(0)
-			g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
-			return
-		}
-		g.toldAtMost(until)
-		took, expected := boottime()-read, g.delay
-		g.delay = took
-		stale := took > expected+lateness || g.newestEnd() < until-same
-		if remaining <= 0 || !stale {
-			return
-		}
+	for !g.renewByFrames() && !g.renewByBackend() {
 	}
+}
+
+// renewByBackend returns false if it must be repeated at once. The kernel counts from when it is told, so what telling took the last
+// time is taken off. If it took longer now, because this process was paused between reading the clock and the kernel's commit,
+// what the kernel has is too long.
+func (g *Guard) renewByBackend() (done bool) {
+	select {
+	case <-g.due: // this renewal answers it
+	default:
+	}
+	until, read := g.newestEnd(), boottime()
+	remaining := g.remaining(until)
+	if err := g.backend.renew(remaining - g.delay); err != nil {
+		g.toldAtMost(0)
+		g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
+		return true
+	}
+	g.toldAtMost(until)
+	took, expected := boottime()-read, g.delay
+	g.delay = took
+	stale := took > expected+lateness || g.newestEnd() < until-same
+	return remaining <= 0 || !stale
 }
 
 // retryFrames is the pause before rules for frames that did not help are written again.
