@@ -87,7 +87,7 @@ func (h *heart) take(m lease.Message) {
 		h.right.Granted(m)
 		h.noteGrant(m)
 	case lease.Hello:
-		if h.right.Hello(m) {
+		if !h.store.MissesLeap(m.Term) && h.right.Hello(m) {
 			h.contact = 0 // beats go to all nodes until the new DC has answered
 			h.beat()
 		}

@@ -104,6 +104,9 @@ func (d *departure) RestartObstacle() string {
 	if d.right.Remaining() == 0 {
 		return "no DC is responding to this node"
 	}
+	if d.store.IsAuxiliary(d.name) && d.store.DC().Leader == "" {
+		return "the machines that have a vote have no DC"
+	}
 	c := d.cib()
 	for _, s := range d.store.Servers() {
 		if s.Node != d.name && command.RecordOf(c, s.Node).Restarting() {

@@ -39,6 +39,7 @@ type heartStore interface {
 	TolerateStalls(on bool)
 	RidesOutStall() bool
 	VotesUnbound() bool
+	MissesLeap(term uint64) bool
 }
 
 // driverStore takes an entry only in the term in which it was decided.

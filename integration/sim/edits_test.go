@@ -68,6 +68,7 @@ var edits = []edit{
 	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory + "an_old_log"},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.cut = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
 	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory + "an_old_proof"},
+	{"auxiliaries wait for the peer", "consensus/store/alone.go", " && !s.IsAuxiliary(nodeOf(from))", "", farmStory + "a_lone_boot"},
 	{"a branch waits for auxiliaries", "control/controller/nodes.go", "c.apart && slices.Contains(c.auxiliaries, name)", "false", farmStory + "a_takeover"},
 	{"a branch plans for auxiliaries", "control/pair/input.go", "append([]string{s.Peer}, auxiliaries...)", "append([]string{s.Peer}, auxiliaries[:0]...)", "crm/control/pair.TestBranchLeavesAuxiliariesAlone"},
 

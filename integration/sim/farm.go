@@ -95,7 +95,7 @@ var mishaps = []mishap{shutdown, crash, coldStart}
 // anyFarmStory draws one that needs auxiliaries.
 func (c *cluster) anyFarmStory(withDC bool) story {
 	off := auxiliariesOff(c.rng.IntN(len(c.auxiliaries)+1), c.rng.IntN(2) == 0, draw(c, mishaps), withDC)
-	return draw(c, []story{off, off, directorCut(withDC), pairPartsUnderDirector, votesReturn})
+	return draw(c, []story{off, off, directorCut(withDC), pairPartsUnderDirector, loneBoot, votesReturn})
 }
 
 // auxiliariesOff is the story of a pair that must survive what it would alone, while some auxiliaries are off. One that holds the
@@ -185,6 +185,15 @@ func oldLogBesideDirector(c *cluster, ctx context.Context) {
 	if !c.until(worksWithin, moved) {
 		c.fail("the address stays on %s: %s", holder.name, c.describe())
 	}
+}
+
+// loneBoot is the story of a machine that boots while its peer stays off. The auxiliaries must follow it.
+func loneBoot(c *cluster, ctx context.Context) {
+	gone := c.minority(false)[0]
+	gone.shutDown(ctx, time.Time{})
+	c.reboot(append([]string{c.peer(gone).name}, c.auxiliaries...)...)
+	c.mustWork(ctx, "the only voter has booted")
+	c.holder()
 }
 
 // votesReturn gives the auxiliaries their votes, makes one the DC, and takes the votes away again. No service may notice.

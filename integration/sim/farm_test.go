@@ -17,6 +17,7 @@ func TestFarm(t *testing.T) {
 		"cut from the DC":        {auxiliaries: 2, mode: withFencing, story: directorCut(true)},
 		"cut without fencing":    {auxiliaries: 2, mode: &mode{}, story: directorCut(true)},
 		"an old log":             {auxiliaries: 2, mode: withFencing, story: oldLogBesideDirector},
+		"a lone boot":            {auxiliaries: 1, mode: withFencing, story: loneBoot},
 		"the votes return":       {auxiliaries: 2, mode: withFencing, story: votesReturn},
 		"an old proof":           {auxiliaries: 1, mode: withFencing, story: trueConfirmation(activeOne, soundNetwork)},
 		"a restored disk":        {auxiliaries: 1, mode: &mode{}, story: restored.tell},

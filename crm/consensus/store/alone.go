@@ -96,9 +96,14 @@ func (s *Store) beforeNewest(index uint64) (uint64, error) {
 // LastIndex is that of the log, committed or not.
 func (s *Store) LastIndex() uint64 { return s.raft.LastIndex() }
 
-// Withhold keeps this leader's log from the others, or ends that. Raft takes two entries of one index and term for equal, which those of a
+// Withhold keeps this leader's log from its peer, or ends that. Raft takes two entries of one index and term for equal, which those of a
 // restored disk need not be.
-func (s *Store) Withhold(on bool) { s.gate.withheld.Store(on) }
+func (s *Store) Withhold(on bool) { s.withheld.Store(on) }
+
+// withholds leaves out the auxiliaries, which check the log themselves.
+func (s *Store) withholds(from raft.ServerID) bool {
+	return s.withheld.Load() && !s.IsAuxiliary(nodeOf(from))
+}
 
 // Unbound returns when this secluded node's promise to a leader has run out, so that no other node has a DC lease; false if ctx ends first.
 func (s *Store) Unbound(ctx context.Context) bool {

@@ -43,6 +43,12 @@ func (s *Store) VotesUnbound() bool {
 	return left == 0 && len(Principals(m.all)) == 2 && slices.Contains(m.voters, string(s.id))
 }
 
+// MissesLeap says whether this node is an auxiliary that has yet to store the term of a machine that has gone alone. It must not
+// acknowledge that term so far: the other machine may go on in a lower one, and only raft would tell it of the higher.
+func (s *Store) MissesLeap(term uint64) bool {
+	return term >= s.raft.CurrentTerm()+termLeap && s.IsAuxiliary(s.cfg.Node)
+}
+
 var errForked = errors.New("this node has applied entries that the leader's log lacks")
 
 // refuseFork gives up the log of an auxiliary that has followed the losing side of a pair (rule A4). Raft would replace or skip

@@ -69,7 +69,7 @@ type gate struct {
 	leads      func(id raft.ServerID, term uint64) bool
 	onlyVoter  func() bool
 	refuseFork func(*raft.AppendEntriesRequest) error
-	withheld   atomic.Bool // see Store.Withhold
+	withholds  func(from raft.ServerID) bool
 
 	// These fields join the log to a snapshot; see installed.go.
 	snapshotEnd      atomic.Pointer[position]
@@ -281,7 +281,7 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 	if g.stalled() {
 		return errStalled
 	}
-	if g.withheld.Load() {
+	if g.withholds(id) {
 		return errWithheld
 	}
 	g.mu.Lock()

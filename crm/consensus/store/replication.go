@@ -113,7 +113,7 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	if g.stalled() {
 		return errStalled
 	}
-	if g.withheld.Load() {
+	if g.withholds(id) {
 		return errWithheld
 	}
 	g.follow(id, q.Term, func(f *follower) { f.owes(g.clock()) })

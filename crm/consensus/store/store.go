@@ -79,6 +79,7 @@ type Store struct {
 	ownTerm    ownTerm
 	ownTermMu  sync.Mutex
 	known      atomic.Pointer[members]
+	withheld   atomic.Bool            // see Withhold
 	branch     atomic.Pointer[branch] // nil while this node uses the log
 
 	proposals chan struct{} // has one item for each proposal under way
@@ -166,6 +167,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.onlyVoter = s.OnlyVoter
 	s.gate.refuseFork = s.refuseFork
+	s.gate.withholds = s.withholds
 	s.gate.snapshotAnswered = s.snapshotAnswered
 	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
 	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring
