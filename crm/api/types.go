@@ -165,9 +165,11 @@ type NodeStatus struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	// Online is true if the DC is receiving the node's heartbeats. Nodes other than the DC take this value from the CIB.
-	Online  bool `json:"online"`
-	Voter   bool `json:"voter"`
-	Witness bool `json:"witness,omitempty"`
+	Online bool `json:"online"`
+	Voter  bool `json:"voter"`
+	// Auxiliary says that the option voting-nodes keeps the node from getting a vote.
+	Auxiliary bool `json:"auxiliary,omitempty"`
+	Witness   bool `json:"witness,omitempty"`
 	// Gossip is the node's state according to the gossip protocol: "alive", "suspect", "dead", "left" or empty. It is for
 	// information only.
 	Gossip string `json:"gossip,omitempty"`

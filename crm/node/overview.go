@@ -82,6 +82,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 		name := e.Get("uname")
 		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: o.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
 		ns.Voter = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Voter })
+		ns.Auxiliary = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Auxiliary })
 		ns.Online = command.RecordOf(seen, name).Online
 		if h, ok := heard[name]; ok {
 			ns.LastBeat = api.FromDuration(h.age)

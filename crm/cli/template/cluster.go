@@ -23,7 +23,11 @@ type Cluster struct {
 	Machines   []inspect.Machine            // all members except witnesses
 	Addresses  map[string]netip.Addr        // at which the members reach each other
 	Attributes map[string]map[string]string // of each node
-	Voters     int
+	Voters     int                          // how many vote now; [Site.Voters] says how many will
+	// Auxiliaries are the members that voting-nodes=data has left without a vote.
+	Auxiliaries []string
+	// Outdated are the members whose release does not know that option.
+	Outdated []string
 	// Displaced are the units in whose place a site runs servers of its own, each with that site's template.
 	Displaced map[string]catalog.Template
 

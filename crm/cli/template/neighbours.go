@@ -25,7 +25,10 @@ func (p *Planner) CheckCluster() {
 
 func (p *Planner) checkFencing() {
 	switch f, c := p.Fencing, p.Cluster; {
-	case f.AfterCrash == TakeOver && c.Voters > 2:
+	case f.AfterCrash == TakeOver && p.hasSpareVotes(c) && c.Outdated != nil:
+		p.Refuse("after-crash=takeover works in a farm only if all machines run this release; upgrade Systole on %s",
+			strings.Join(c.Outdated, ", "))
+	case f.AfterCrash == TakeOver && p.Voters(c) > 2:
 		p.Refuse("after-crash=takeover works only with two voters; with a witness, specify after-crash=fence")
 	case f.AfterCrash == Wait && c.TakesOverEverything():
 		p.Refuse("after-crash=wait contradicts the cluster's two-node-takeover=everything, " +
@@ -37,7 +40,7 @@ func (p *Planner) checkFencing() {
 	case f.Way != Configured && c.Devices:
 		p.Refuse("fencing=%s, but the cluster has fence devices; "+
 			"specify fencing=configured, or delete the devices", f.Way)
-	case f.Way == ByWatchdog && c.Voters < 3:
+	case f.Way == ByWatchdog && p.Voters(c) < watchdogVoters:
 		p.Refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the " +
 			"voters is up; add one with crm cluster join --witness")
 	}

@@ -81,7 +81,7 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 	if p.Loaded {
 		p.checkUnchanged()
 	} else {
-		p.Properties = append(p.Properties, s.CrashSettings(c, s.Fencing.AfterCrash == Wait)...)
+		p.Properties = slices.Concat(p.Properties, s.CrashSettings(c, s.Fencing.AfterCrash == Wait), s.voteSteps(c))
 	}
 	return p.Plan, p.err()
 }

@@ -54,6 +54,8 @@ type Update struct {
 
 	// result is what this machine remembers afterwards.
 	result Rendering
+	// takesVotes says that further machines have yet to lose their votes, which either machine of the pair can see to.
+	takesVotes bool
 }
 
 // Update plans for this machine. changes are what the owner has given; the second machine learns them from the first.
@@ -82,6 +84,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	}
 	u.From.today, u.To.today = today, today
 	u.Active = u.To.Values.(Updater).IsActive(here)
+	u.takesVotes = u.To.takesVotes(c)
 	peer := c.Machine(u.From.PeerOf(c.Here))
 	u.compareWith(peer)
 	return u, u.obstacle(peer)
@@ -145,7 +148,9 @@ func (u Update) obstacle(peer inspect.Machine) error {
 }
 
 // Done says that this machine is up to date.
-func (u Update) Done() bool { return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) }
+func (u Update) Done() bool {
+	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) && !u.takesVotes
+}
 
 // Changes says whether the template has another text for a file than before.
 func (u Update) Changes(path string) bool {
@@ -196,6 +201,7 @@ func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	p := u.To.planner(c)
 	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Configuration}
 	u.To.Values.(Updater).PlanUpdate(p, u, &plan)
+	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
 	return plan, p.err()
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"systole/crm/cli/template/form"
@@ -33,7 +34,7 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
 			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
 	}
-	return append(warnings, s.Values.Warnings(c)...)
+	return slices.Concat(warnings, s.VoteWarnings(c), s.Values.Warnings(c))
 }
 
 // tiebreakerIn is the one that the cluster will have when the site is loaded, or "".
@@ -50,7 +51,7 @@ func (s Site) Price(c Cluster) string {
 	if policy == options.TakeoverUnchosen && s.Grows {
 		policy = options.TakeoverOnConfirmation // as CrashSettings will choose
 	}
-	hasMajority := c.Voters > 2
+	hasMajority := s.Voters(c) > 2
 	stake := s.Values.Stake()
 	price := common.Render("price.txt", struct {
 		*Pair

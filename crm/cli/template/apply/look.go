@@ -13,6 +13,7 @@ import (
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/builtin"
 	"systole/crm/cli/template/form"
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/inspect"
@@ -89,7 +90,11 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 		if n.Voter {
 			s.Voters++
 		}
+		if n.Auxiliary {
+			s.Auxiliaries = append(s.Auxiliaries, n.Name)
+		}
 	}
+	s.Outdated = command.Outdated(doc)
 	s.Cluster = builtin.Configured(s.Cluster, doc.Root(), view)
 	return nil
 }

@@ -40,6 +40,9 @@ func (s *setup) update(ctx context.Context, changes form.Answers) error {
 			return err
 		}
 	}
+	for _, warning := range u.To.VoteWarnings(s.Cluster) {
+		s.Warn("%s", warning)
+	}
 	switch newcomers := u.Newcomers(s.Cluster); {
 	case u.NextIsOlder:
 		s.IO.Printf("Next, on %s: upgrade Systole, and run %s\n", u.Next, s.template.Names().Command("--update"))

@@ -231,6 +231,7 @@ func (s *story) update(t *Template, c Cluster, changes form.Answers) error {
 			return err
 		}
 	}
+	s.warn(u.To.VoteWarnings(c))
 	s.out.say("next: %q; to be applied on: %s", u.Next, u.Newcomers(c))
 	if u.NextIsOlder {
 		s.out.say("it must be upgraded first")

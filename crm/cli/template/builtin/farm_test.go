@@ -78,6 +78,7 @@ func TestPairGrowsAndShrinks(t *testing.T) {
 
 	c.Here = "a"
 	c.Attributes["a"]["lamp-share"], c.Attributes["c"] = "prepared", map[string]string{"lamp-web": "prepared"}
+	c.Options = optionsOf("stonith-enabled=false", "voting-nodes=data")
 	c.Machines[2] = inspect.Machine{Node: "c", Error: "offline"}
 	if same, _, err := farmUpdate(c, ""); err != nil || !same.Done() {
 		t.Errorf("a dead machine changes the site: %v", err)

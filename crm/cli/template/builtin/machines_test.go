@@ -147,6 +147,9 @@ func (w *world) look(here string, q inspect.Questions) Cluster {
 	for _, h := range w.machines {
 		c.Machines = append(c.Machines, h.answer(q))
 		c.Addresses[h.Node] = h.Nets[0].Address.Addr()
+		if h.Rendered == nil {
+			c.Outdated = append(c.Outdated, h.Node)
+		}
 	}
 	return Configured(c, w.root(), effective.Read(w.root(), time.Time{}))
 }

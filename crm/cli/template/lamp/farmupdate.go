@@ -145,12 +145,15 @@ func (u Change) farmWarnings() (all []string) {
 		all = append(all, "/srv/site will be mounted on every web machine; "+
 			"a cron job that must run only once has to test for /run/systole-website/app instead")
 	}
-	if u.to.IsFarm() && u.c.Voters > 2 && u.c.TakesOverEverything() && !u.c.Options.Fencing() {
-		all = append(all, "takeover-deadline has no effect with more than two machines, so a takeover waits for "+
+	if u.to.IsFarm() && u.To.Voters(u.c) > 2 && u.c.TakesOverEverything() && !u.c.Options.Fencing() {
+		all = append(all, "takeover-deadline has no effect with more than two voters, so a takeover waits for "+
 			"minutes; to shorten that, run crm cluster fencing setup witness")
 	}
 	for _, node := range template.Without(u.From.Members(), u.To.Members()) {
-		if u.c.IsMember(node) {
+		switch {
+		case slices.Contains(u.c.Auxiliaries, node):
+			all = append(all, node+" stays in the cluster; before you retire it, run crm cluster leave there")
+		case u.c.IsMember(node):
 			all = append(all, node+" keeps its vote; before you switch it off, run crm cluster leave there")
 		}
 	}

@@ -1,0 +1,75 @@
+package builtin
+
+import (
+	"strings"
+	"testing"
+)
+
+const (
+	takesVotes = "let only the machines with data vote, so that the site does not depend on c"
+	newFarm    = "lamp-pair --apply address=192.0.2.10 app=own nodes=a,b webs=a,b,c "
+	pairWithC  = "a: lamp-pair --apply address=192.0.2.10 app=own; b: lamp-pair --apply; c joins; "
+	grow       = "a: lamp-pair --update webs=a,b,c"
+	grown      = grow + "; b: lamp-pair --update; c: lamp-pair --apply; "
+	applyOnAll = "; b: lamp-pair --apply; c: lamp-pair --apply"
+)
+
+// TestVotes judges what the lines of a story after "before" print.
+func TestVotes(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, lines, want string
+		takes               bool
+	}{
+		"a pair grows":       {before: pairWithC, lines: grow, takes: true},
+		"only once":          {before: pairWithC + grown, lines: "a: lamp-pair --update", want: "--update\nnext:"},
+		"no further machine": {before: pairWithC, lines: "a: lamp-pair --update webs=a,b", want: "commit"},
+		"the owner has chosen": {
+			before: pairWithC + "configure property voting-nodes=all", lines: grow, want: "commit",
+		},
+		"the owner fences c": {
+			before: pairWithC + "configure node c attributes needs-fencing=true", lines: grow, want: "commit",
+		},
+		"an older release": {
+			before: pairWithC + "c runs 1.2", lines: grow,
+			want: "upgrade Systole on c, and then run crm template lamp-pair --update",
+		},
+		"after the upgrade, on the active machine": {
+			before: pairWithC + "c runs 1.2; " + grown + "c runs today's", lines: "a: lamp-pair --update", takes: true,
+		},
+		"after the upgrade, on the standby": {
+			before: pairWithC + "c runs 1.2; " + grown + "c runs today's", lines: "b: lamp-pair --update", takes: true,
+		},
+		"a new farm takes over": {
+			before: "c joins", lines: "a: " + newFarm + "after-crash=takeover" + applyOnAll,
+			want: "If a machine is silent for 30s", takes: true,
+		},
+		"takeover beside an older release": {
+			before: "c joins; c runs 1.2", lines: "a: " + newFarm + "after-crash=takeover",
+			want: "only if all machines run this release; upgrade Systole on c",
+		},
+		"takeover with a witness": {
+			before: "c joins; w joins; configure node w attributes witness=true",
+			lines:  "a: " + newFarm + "after-crash=takeover", want: "works only with two voters",
+		},
+		"watchdogs": {
+			before: "c joins", lines: "a: " + newFarm + "fencing=watchdog" + applyOnAll,
+			want: "watchdog fencing needs those votes",
+		},
+		"watchdogs with a witness": {
+			before: "c joins; w joins; configure node w attributes witness=true",
+			lines:  "a: " + newFarm + "fencing=watchdog" + applyOnAll + "; w: lamp-pair --apply", takes: true,
+		},
+	} {
+		s := story{world: newWorld(t), out: newTranscript()}
+		for _, lines := range []string{tc.before, tc.lines} {
+			s.out.Reset()
+			for line := range strings.SplitSeq(strings.TrimSuffix(lines, "; "), "; ") {
+				s.play(line)
+			}
+		}
+		got := s.out.String()
+		if !strings.Contains(got, tc.want) || strings.Contains(got, takesVotes) != tc.takes {
+			t.Errorf("%s: want %q, and votes taken: %v; got:\n%s", name, tc.want, tc.takes, got)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package template
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/control/controller"
+	"systole/crm/options"
+)
+
+// This file takes the votes from a site's further machines, so that its two machines with data remain a pair.
+
+// watchdogVoters is how many voters it takes to fence by watchdog.
+const watchdogVoters = 3
+
+// Voters is how many machines vote once the site is set up.
+func (s Site) Voters(c Cluster) int {
+	essential, spare := s.electorate(c)
+	switch {
+	case s.needsSpareVotes(c):
+		return c.Voters + len(c.Auxiliaries)
+	case spare != nil && (c.Options.VotingNodes() == options.DataNodesVote || s.takesVotes(c)):
+		return len(essential)
+	}
+	return c.Voters
+}
+
+// electorate divides the members into those that vote in any case, and those that voting-nodes=data leaves out.
+func (s Site) electorate(c Cluster) (essential, spare []string) {
+	for node, attributes := range c.Attributes {
+		dispensed := slices.Contains(s.FurtherNodes(), node) && c.Dispense(node) != nil
+		if !cib.True(attributes["witness"]) && (dispensed || !controller.WantsFencing(attributes)) {
+			spare = append(spare, node)
+		} else {
+			essential = append(essential, node)
+		}
+	}
+	slices.Sort(spare)
+	return essential, spare
+}
+
+// needsSpareVotes says that watchdog fencing would lack its third voter without them.
+func (s Site) needsSpareVotes(c Cluster) bool {
+	byWatchdog := c.Options.Fencing() && c.Options.ReliesOnWatchdog()
+	if !s.Template.Loaded(c) {
+		byWatchdog = byWatchdog || s.Fencing.Way == ByWatchdog
+	}
+	essential, _ := s.electorate(c)
+	return byWatchdog && len(essential) < watchdogVoters
+}
+
+// hasSpareVotes says that machines without data vote, and that the owner has not asked for it.
+func (s Site) hasSpareVotes(c Cluster) bool {
+	_, chosen := c.Options.Lookup("voting-nodes")
+	_, spare := s.electorate(c)
+	return s.Grows && spare != nil && !chosen
+}
+
+func (s Site) takesVotes(c Cluster) bool {
+	return s.hasSpareVotes(c) && !s.needsSpareVotes(c) && c.Outdated == nil
+}
+
+func (s Site) voteSteps(c Cluster) []Step {
+	if !s.takesVotes(c) {
+		return nil
+	}
+	_, spare := s.electorate(c)
+	return []Step{{
+		What:   "let only the machines with data vote, so that the site does not depend on " + strings.Join(spare, ", "),
+		Script: "crm configure property voting-nodes=data",
+	}}
+}
+
+// VoteWarnings say why the machines without data keep their votes.
+func (s Site) VoteWarnings(c Cluster) []string {
+	const price = "the machines without data keep their votes, so the site stops when half of the voters are off; "
+	switch {
+	case !s.hasSpareVotes(c):
+	case s.needsSpareVotes(c):
+		return []string{price + "watchdog fencing needs those votes, unless the cluster has a witness"}
+	case c.Outdated != nil:
+		return []string{price + "upgrade Systole on " + strings.Join(c.Outdated, ", ") + ", and then run " +
+			s.Names().Command("--update")}
+	}
+	return nil
+}
