@@ -103,6 +103,10 @@ type Op struct {
 	Node string
 }
 
+// DrainAttribute begins the name of the node attribute by which a real server that stops asks for no new connections.
+// The resource's ID follows.
+const DrainAttribute = "lvs-drain-"
+
 // InPlaceOf is the parameter by which a resource names another that runs the same server, but never on the same node.
 const InPlaceOf = "in_place_of"
 

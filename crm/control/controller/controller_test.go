@@ -95,6 +95,26 @@ func TestStartIsOnRecordBeforeItIsOrdered(t *testing.T) {
 	}
 }
 
+func TestDrainAttributeIsNewsOnlyToARule(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	plansFor := func(name, value string) int {
+		before := s.planned
+		s.attribute("b", name, value)
+		return s.planned - before
+	}
+	if set, removed := plansFor("lvs-drain-real", "true"), plansFor("lvs-drain-real", ""); set+removed != 0 {
+		t.Errorf("%d plans when it is set, and %d when it is removed; want none", set, removed)
+	}
+	if n := plansFor("rack", "1"); n != 1 {
+		t.Errorf("%d plans for another attribute, want 1", n)
+	}
+	s.loadText("primitive r ocf:pacemaker:Dummy\nlocation away r rule -inf: defined lvs-drain-real")
+	if n := plansFor("lvs-drain-real", "true"); n != 1 {
+		t.Errorf("%d plans although a rule reads it, want 1", n)
+	}
+}
+
 func TestUnexpectedResultMakesANewPlan(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.next(chain("start r b", "monitor r b"))

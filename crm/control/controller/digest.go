@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/command"
@@ -95,7 +96,8 @@ func (c *Controller) news(old, new *cib.CIB) (cause string) {
 		if what.text != "" { // before the fail count that goes with it
 			note(what, outside && steady)
 		}
-		if name, changed := attributeChanged(was, is, c.inFlight(node, transition.TaskClearFailCount) != nil); changed {
+		clearing := c.inFlight(node, transition.TaskClearFailCount) != nil
+		if name, changed := attributeChanged(was, is, new.Configuration(), clearing); changed {
 			o, outside := attributeNews(is, name)
 			note(o, outside && steady)
 		}
@@ -123,25 +125,40 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 }
 
 // attributeChanged names the first transient attribute that differs. Fail counts that
-// disappear while the transition clears them do not count.
-func attributeChanged(was, is command.NodeRecord, clearing bool) (name string, changed bool) {
+// disappear while the transition clears them do not count, and neither does what only directors read.
+func attributeChanged(was, is command.NodeRecord, config *cib.Element, clearing bool) (name string, changed bool) {
 	if was.SameAttributes(is) {
 		return "", false
 	}
 	before := maps.Collect(was.Attributes())
 	for name, value := range is.Attributes() {
-		if old, ok := before[name]; !ok || old != value {
+		if old, ok := before[name]; (!ok || old != value) && !onlyForDirectors(name, config) {
 			return name, true
 		}
 		delete(before, name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if clearing && model.IsFailureAttr(name) {
+		if clearing && model.IsFailureAttr(name) || onlyForDirectors(name, config) {
 			continue
 		}
 		return name, true
 	}
 	return "", false
+}
+
+// onlyForDirectors says that a real server sets an attribute while it stops, and that no plan depends on it.
+func onlyForDirectors(attribute string, config *cib.Element) bool {
+	return strings.HasPrefix(attribute, resources.DrainAttribute) && !mentions(config, attribute)
+}
+
+// mentions says whether any XML attribute in a tree has the value.
+func mentions(e *cib.Element, value string) bool {
+	for _, a := range e.Attrs() {
+		if a.Value == value {
+			return true
+		}
+	}
+	return slices.ContainsFunc(e.Children(), func(child *cib.Element) bool { return mentions(child, value) })
 }
 
 // history reads what is new in a node's operation history and describes the first
