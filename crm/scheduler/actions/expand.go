@@ -16,10 +16,23 @@ func (p *planner) applyOrders() {
 			p.carry([]id{o.first.step}, o.second, o.effects)
 		case o.second.res == status.NoRes:
 			p.counted(o.first, o.second.step, o.effects)
+		case p.comesTooLate(o):
 		default:
 			p.link(o.first, o.second, o.effects, o.mirror)
 		}
 	}
+}
+
+// comesTooLate says that an order only asks a supplementary resource to make way before a primitive stops, and that
+// fencing stops that primitive. Whatever follows the fencing would wait for nothing.
+func (p *planner) comesTooLate(o order) bool {
+	first, second := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
+	betweenStops := o.first.verb == stop && o.second.verb == stop
+	if !betweenStops || o.effects&mild == 0 || !first.Supplements() || second.Kind != model.Primitive {
+		return false
+	}
+	survives := func(n status.NodeID) bool { return !p.willBeFenced(n) }
+	return len(second.Active) > 0 && !slices.ContainsFunc(second.Active, survives)
 }
 
 // counted lets a milestone count what can act: a resource, or each instance of a clone.
