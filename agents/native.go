@@ -44,6 +44,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	addresses.LinkPatience = cfg.LinkPatience
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
+	reals := realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
 	takingTurns := func(a substitute.Watcher) resources.Agent {
 		return substitute.Agent{Watcher: a, Dir: cfg.claims()}
 	}
@@ -59,6 +60,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
 		"drbd":       drbd.New(mirrors),
 		"exportfs":   nfs.NewExporter(),
+		"entrance":   cfg.entrances(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),
 		"mysql":      cfg.database(),
@@ -66,7 +68,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
 		"notify":     script.NewNotifier(scripts),
 		"php-fpm":    takingTurns(phpfpm.Agent{Lease: cfg.Lease, Dir: tmp}),
-		"realserver": realserver.New(realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Log: cfg.Log}),
+		"realserver": realserver.New(reals),
 		"relay":      relay.Agent{Dir: tmp},
 		"script":     script.New(scripts),
 		"track":      script.NewTracker(scripts),

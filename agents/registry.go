@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"systole/agents/controld"
+	"systole/agents/entrance"
 	"systole/agents/fence"
 	"systole/agents/lsb"
 	"systole/agents/mysql"
@@ -58,6 +59,10 @@ type Config struct {
 	Attribute func(ctx context.Context, name, value string, delay time.Duration) error
 	// Tool runs one of the cluster's tools inside this process. Nil means that its program is started, for the same reason.
 	Tool func(ctx context.Context, name string, args, env []string) process.Exit
+	// Visitors takes an entrance's order to the nodes that it concerns; see [Registry.Obey]. It may be nil.
+	Visitors func(context.Context, entrance.Order) error
+	// Runs says whether a primitive is active on any working node. It may be nil.
+	Runs func(primitive string) bool
 	// Lockspaces does the work of controld; nil means that it cannot start.
 	Lockspaces controld.Service
 	// Databases lets replicated databases seed and compare their instances. It may be nil.

@@ -46,6 +46,7 @@ type keeper struct {
 	synced      func() (int, error) // connections that came from the active director
 	connections func() ([]table.Connection, error)
 	quietUntil  time.Time // no new connections before
+	heldUntil   time.Time // nor before this, unless an entrance admits them
 	runner      *runner.Runner
 	log         *slog.Logger
 	began       time.Time
@@ -125,7 +126,9 @@ func (k *keeper) run(ctx context.Context) error {
 			return context.Cause(ctx)
 		case r := <-k.requests:
 			k.obey(ctx, r)
-		case k.nodes = <-k.tables:
+		case nodes := <-k.tables:
+			k.checkReturning(nodes)
+			k.nodes = nodes
 			k.round(time.Now())
 		case says := <-k.says:
 			if says != k.feedSays {
@@ -178,6 +181,7 @@ func (k *keeper) reply(err error) control.Answer {
 	s := k.status
 	s.Resource, s.PID, s.Since = k.resource, os.Getpid(), k.began
 	s.Role, s.Promotable, s.Warm, s.Feed = k.record.Role, k.record.Promotable, k.warmth.warm || k.setup.Sync == nil, k.feedSays
+	s.Holding = k.holding(time.Now())
 	s.Events = k.events.last()
 	return control.Answer{Status: &s}
 }
@@ -221,6 +225,10 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 		return k.setOwn(r.Server, r.Service, director.Weight{Set: true, N: r.Weight})
 	case control.Quiesce:
 		return k.quiesce(r.Address)
+	case control.Hold:
+		return k.hold(r.Address)
+	case control.Admit:
+		return k.admit(r.Address)
 	case control.Stop:
 		return k.stop()
 	}
@@ -294,6 +302,21 @@ func (k *keeper) subscribe(cfg config.Config, kernel []table.Entry) error {
 	cancelBut(k.checks, next)
 	k.checks = next
 	return nil
+}
+
+// checkReturning repeats at once the failed checks of the nodes that are no longer drained. They have only just
+// started their servers.
+func (k *keeper) checkReturning(nodes map[string]director.Weight) {
+	for _, v := range k.cfg.Virtuals {
+		for _, r := range v.Reals {
+			if !k.nodes[r.Node].Drain || nodes[r.Node].Drain {
+				continue
+			}
+			for _, c := range director.Checks(r) {
+				k.checks[c.Key()].RepeatIfDown()
+			}
+		}
+	}
 }
 
 // cancelBut ends the subscriptions that are not among those kept.

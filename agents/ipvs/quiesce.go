@@ -15,7 +15,30 @@ const (
 	// handshakes bounds the wait for those under way. One takes a round trip to the
 	// client; a flood of them that nobody means to end must not hold up a hand-over.
 	handshakes = 250 * time.Millisecond
+	// longestHold lets the visitors in again if no entrance does. Most have given up by then.
+	longestHold = 30 * time.Second
 )
+
+// hold refuses new connections until admit is called. A standby notes it, in case it is promoted meanwhile.
+func (k *keeper) hold(address netip.Addr) error {
+	if !k.directs(address) {
+		return nil
+	}
+	k.heldUntil = time.Now().Add(longestHold)
+	k.events.add("new connections are held back for a planned move")
+	return k.quiesce(address)
+}
+
+func (k *keeper) admit(address netip.Addr) error {
+	if !k.directs(address) || !k.holding(time.Now()) {
+		return nil
+	}
+	k.heldUntil = time.Time{}
+	k.events.add("new connections are admitted again")
+	return k.keepSettings()
+}
+
+func (k *keeper) holding(now time.Time) bool { return now.Before(k.heldUntil) }
 
 // quiesce refuses new connections and waits for the handshakes with an address. Packets of connections
 // that stand go on.
@@ -59,7 +82,8 @@ func handshaking(all []table.Connection, address netip.Addr) bool {
 // quietSettings have the kernel drop every packet that would make a connection, and
 // no other (Documentation/networking/ipvs-sysctl.rst, drop_packet 3 at am_droprate 1).
 func (k *keeper) quietSettings(now time.Time) []setting {
-	if k.record.Role != control.Active || !now.Before(k.quietUntil) || !k.sysctls.has("net/ipv4/vs/drop_packet") {
+	refuses := now.Before(k.quietUntil) || k.holding(now)
+	if k.record.Role != control.Active || !refuses || !k.sysctls.has("net/ipv4/vs/drop_packet") {
 		return nil // a user namespace has no such setting
 	}
 	return []setting{{"net/ipv4/vs/am_droprate", "1"}, {"net/ipv4/vs/drop_packet", "3"}}

@@ -84,3 +84,31 @@ func TestQuiesceWithoutTheSetting(t *testing.T) {
 		}
 	})
 }
+
+func TestHoldLastsUntilVisitorsAreAdmitted(t *testing.T) {
+	address := netip.MustParseAddr("192.0.2.10")
+	keep(t, func(d *desk) {
+		d.put("net/ipv4/vs/am_droprate", "10")
+		d.put("net/ipv4/vs/drop_packet", "0")
+		d.connections = func() ([]table.Connection, error) { return nil, nil }
+		wantAfter := func(what string, span time.Duration, want string) {
+			t.Helper()
+			time.Sleep(span)
+			synctest.Wait()
+			if got := d.setting("net/ipv4/vs/drop_packet"); got != want {
+				t.Errorf("drop_packet is %s %v after %s, want %s", got, span, what, want)
+			}
+		}
+		d.become(control.Standby, shopSync)
+		d.must(control.Request{Do: control.Hold, Address: address})
+		d.become(control.Active, shopSync)
+		wantAfter("a promotion during a hold", longestHold/2, "3")
+		d.must(control.Request{Do: control.Admit, Address: address})
+		wantAfter("admit", 0, "0")
+		d.must(control.Request{Do: control.Hold, Address: netip.MustParseAddr("192.0.2.77")})
+		wantAfter("a hold of another address", 0, "0")
+		d.must(control.Request{Do: control.Hold, Address: address})
+		wantAfter("a hold", 0, "3")
+		wantAfter("a hold that nobody ends", longestHold+lookMax, "0")
+	})
+}

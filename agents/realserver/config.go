@@ -28,6 +28,7 @@ type config struct {
 	gateway netip.Addr
 	ports   []uint16
 	drain   time.Duration
+	backend string
 }
 
 // read checks the parameters. Of the machine, it looks up only the main name of the device.
@@ -37,6 +38,7 @@ func read(params map[string]string) (config, error) {
 		return config{}, err
 	}
 	c := config{mode: mode(v.String("mode")), nic: links.MainName(v.String("nic")), drain: v.Duration("drain_timeout")}
+	c.backend = v.String("backend")
 	var errs []error
 	problem := func(name, format string, args ...any) {
 		errs = append(errs, Metadata.Wrong(name, format, args...))

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"systole/agents/internal/drain"
 	"systole/agents/netquery"
+	"systole/resources"
 )
 
 // settle is how long nothing must be left before the address goes: until then the
@@ -19,6 +21,28 @@ const (
 	// reserve is what a stop needs after draining.
 	reserve = 2 * time.Second
 )
+
+// cannotFinish says that the requests of a server with a backend wait in vain, and a drain would delay the recovery.
+func (a *Agent) cannotFinish(ctx context.Context, c config) bool {
+	if c.backend == "" {
+		return false
+	}
+	backendDown := a.cfg.Runs != nil && !a.cfg.Runs(c.backend)
+	return backendDown || resources.OccasionOf(ctx) == resources.Recovery
+}
+
+// awaitRequests gives the director time to hear of the drain. It then ends each connection between two requests.
+func (a *Agent) awaitRequests(ctx context.Context, c config, hearing time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(hearing):
+	}
+	end, _ := ctx.Deadline() // the drain has set one
+	for _, vip := range c.local() {
+		d := drain.Drain{Addr: vip, Log: a.cfg.Log, Urgent: func() bool { return false }}
+		d.Await(ctx, drain.Until(end))
+	}
+}
 
 // await waits until count has been 0 for the time quiet, or until ctx ends; what
 // cannot be counted is taken for busy. left is the last count, -1 when unknown.

@@ -22,6 +22,10 @@ var Metadata = resources.Metadata{
 			Long: "Separate the port numbers with spaces or commas. The stop operation waits until the TCP connections on these ports have closed. If you list no ports, it waits for all connections to the virtual addresses, or with mode=nat for none. The ports also limit what the gateway parameter applies to: only TCP and UDP replies from these ports are routed through the gateway. If you list no ports, the gateway is used for all traffic to other networks."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long the stop operation waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the stop timeout longer than drain_timeout."},
+		{Name: "backend", Type: resources.ParamString, Short: "Resource that all requests need",
+			Long: "For a web server whose files or database are on another node, name the primitive that provides them. " +
+				"The stop operation then drains only while that primitive is active and nothing has failed on this node, " +
+				"so it never delays a failover. It also resets idle connections, instead of waiting for them to close."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"}, {Name: "stop", Timeout: "60s"}, {Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},

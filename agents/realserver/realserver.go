@@ -40,7 +40,9 @@ type Config struct {
 	// Lease; nil means always. Without it a stop does not drain: there is no
 	// director to tell, and no time.
 	Lease resources.Lease
-	Log   *slog.Logger // nil discards
+	// Runs says whether a primitive is active on any working node; nil means that it is.
+	Runs func(primitive string) bool
+	Log  *slog.Logger // nil discards
 }
 
 // Agent is safe for concurrent use.
@@ -59,7 +61,7 @@ func New(cfg Config) *Agent {
 
 // DrainAttribute begins the name of the node attribute by which a real server
 // that stops asks for no new connections; the resource's id follows.
-const DrainAttribute = "lvs-drain-"
+const DrainAttribute = resources.DrainAttribute
 
 // MetaData is the OCF document.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
@@ -308,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(end)-reserve)
 	}
-	if limit <= 0 || a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 {
+	if limit <= 0 || a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 || a.cannotFinish(ctx, c) {
 		return "not drained"
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -327,6 +329,10 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		}
 	}
 	began := time.Now()
+	if c.backend != "" {
+		a.awaitRequests(ctx, c, quiet)
+		quiet = 0
+	}
 	left, err := await(ctx, quiet, c.connections)
 	took := time.Since(began).Round(time.Millisecond)
 	if left == 0 {

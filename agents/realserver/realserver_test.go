@@ -3,6 +3,7 @@ package realserver
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -485,6 +487,54 @@ func TestStopDoesNotDrainForEver(t *testing.T) {
 	defer cancel()
 	if note := New(Config{Dir: t.TempDir()}).drain(ctx, config{drain: time.Hour}, resources.Op{}, "rs"); note != "not drained" {
 		t.Errorf("with no time: %s", note)
+	}
+}
+
+func TestStopWithABackend(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	const rs = "vip=" + vip4 + ",drain_timeout=60s,backend=data"
+	l, err := net.Listen("tcp", ":80")
+	r.must(err)
+	defer l.Close()
+	dial := func() (client net.Conn) {
+		r.w.Do(t, func() { client, err = net.Dial("tcp", vip4+":80") })
+		r.must(err)
+		r.must(client.SetDeadline(time.Now().Add(20 * time.Second)))
+		return client
+	}
+	stop := func() chan resources.Result {
+		done, op := make(chan resources.Result, 1), resources.Op{Resource: "rs", Action: resources.ActionStop, Params: parameters(rs)}
+		go func() { done <- r.a.Execute(t.Context(), op) }()
+		return done
+	}
+	r.run("rs", resources.ActionStart, resources.OK, rs)
+	r.takes(vip4)
+	asking, idle := dial(), dial()
+	_, err = asking.Write([]byte("request"))
+	r.must(err)
+	server, err := l.Accept()
+	r.must(err)
+	stopped := stop()
+	if _, err := io.ReadAll(idle); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the idle connection was not reset: %v", err)
+	}
+	_, err = server.Read(make([]byte, 16))
+	r.must(err)
+	_, err = server.Write([]byte("answer"))
+	r.must(errors.Join(err, server.Close()))
+	if answer, err := io.ReadAll(asking); string(answer) != "answer" || err != nil {
+		t.Errorf("the request under way got %q, %v", answer, err)
+	}
+	asking.Close()
+	<-stopped
+
+	r.a.cfg.Runs = func(primitive string) bool { return primitive != "data" }
+	r.run("rs", resources.ActionStart, resources.OK, rs)
+	if res := <-stop(); res.Output != "not drained" {
+		t.Errorf("without its backend: %+v", res)
 	}
 }
 

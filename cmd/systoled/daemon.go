@@ -21,6 +21,7 @@ import (
 
 	"systole/agents"
 	"systole/agents/controld"
+	"systole/agents/entrance"
 	"systole/agents/guard"
 	"systole/agents/mysql"
 	"systole/agents/ocf"
@@ -49,6 +50,7 @@ import (
 	"systole/crm/service/inspect"
 	"systole/crm/service/lvs/directors"
 	"systole/crm/service/lvs/doctor"
+	"systole/crm/service/lvs/visitors"
 	"systole/crm/service/metrics"
 	"systole/crm/service/mountguard"
 	"systole/crm/service/report"
@@ -324,7 +326,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
 			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
 			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers), standby.QuestionsPrefix: members(d.standby.QuestionsHandler()),
-			database.PeerPath: members(databases.PeerHandler()),
+			database.PeerPath: members(databases.PeerHandler()), visitors.PeerPath: members(d.visitors(late).PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -339,11 +341,18 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
+		Visitors: d.visitors(late).Send, Runs: late.runs,
 		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
 	})
+}
+
+// visitors passes on the orders of entrances. It may be made before the agents are.
+func (d *daemon) visitors(late *lateNode) visitors.Server {
+	obey := func(ctx context.Context, o entrance.Order) error { return d.agents.Obey(ctx, o) }
+	return visitors.Server{Node: d.id.Node, Status: late.status, Obey: obey, Peers: d.peerClient()}
 }
 
 func (d *daemon) reloadResource(ctx context.Context, resource string) error {

@@ -26,6 +26,8 @@ import (
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/node/leaseholder"
+	"systole/crm/service/lvs"
+	"systole/crm/status"
 )
 
 // lateNode is the node before there is one: agents and the guard are made first.
@@ -50,6 +52,16 @@ func (l *lateNode) manages(instance string) bool {
 	n := l.node.Load()
 	return n != nil && n.Manages(instance)
 }
+
+// status is empty while there is no node.
+func (l *lateNode) status() *status.Status {
+	if n := l.node.Load(); n != nil {
+		return status.Unpack(n.CIB().Root(), time.Now())
+	}
+	return &status.Status{}
+}
+
+func (l *lateNode) runs(primitive string) bool { return lvs.Runs(l.status(), primitive) }
 
 func (l *lateNode) rideOut() time.Duration {
 	if n := l.node.Load(); n != nil {

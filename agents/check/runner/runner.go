@@ -166,6 +166,21 @@ func (s *Subscription) Status() check.Status {
 	return check.Status{}
 }
 
+// RepeatIfDown brings the next probe forward if the verdict is down, unless one is under way.
+func (s *Subscription) RepeatIfDown() {
+	r := s.runner
+	r.post(func() {
+		j := r.jobs[s.key]
+		if j == nil || j.state.Status().Verdict != check.Down {
+			return
+		}
+		if idle := j.cancel == nil && slices.Contains(r.queue, j); idle {
+			j.at = time.Now()
+			heap.Fix(&r.queue, j.index)
+		}
+	})
+}
+
 // Cancel ends it. A notification under way may still arrive.
 func (s *Subscription) Cancel() {
 	if s.cancelled.Swap(true) {

@@ -404,3 +404,21 @@ func TestSubscribeRefuses(t *testing.T) {
 		t.Error("a check without a port was taken")
 	}
 }
+
+func TestOnlyAFailedCheckIsRepeatedEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, f, stop := begin(t, ill)
+		defer stop()
+		c := testCheck(t, 1, "tcp interval=1h rise=1")
+		s := mustSubscribe(t, r, c, check.Unknown, nil)
+		synctest.Wait()
+		f.become(well)
+		for range 2 {
+			s.RepeatIfDown()
+			synctest.Wait()
+			if verdict, probes := s.Status().Verdict, f.count(c); verdict != check.Up || probes != 2 {
+				t.Errorf("%v after %d probes, want up after 2", verdict, probes)
+			}
+		}
+	})
+}

@@ -48,6 +48,22 @@ type kernel interface {
 // the address is gone. That closes any connections that are left over in the background.
 func (d Drain) Finish(ctx context.Context, t Turn) (release func()) { return d.finish(ctx, linux{}, t) }
 
+// Await is for an address that stays, while a director keeps new connections away. It resets idle connections, and
+// gives the requests under way some time. Those that outlast it go on.
+func (d Drain) Await(ctx context.Context, t Turn) { d.await(ctx, linux{}, t) }
+
+func (d Drain) await(ctx context.Context, k kernel, t Turn) {
+	r, used := d.begin(k)
+	if !used {
+		return
+	}
+	defer r.report()
+	inUse, idle := r.wait(ctx, t)
+	doubtful := inUse[r.unfinished:]
+	_, idle = byDebt(idle)
+	r.reset(ctx, slices.Concat(doubtful, idle), time.Now().Add(idleWithin))
+}
+
 // Abort resets the connections whose clients wait for an answer.
 func (d Drain) Abort(ctx context.Context) {
 	end := time.Now().Add(abortWithin)

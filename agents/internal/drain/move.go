@@ -24,6 +24,9 @@ type Turn struct {
 	oldEnd, moveBegan time.Time
 }
 
+// Until is the turn of an address that shares its time with no other.
+func Until(end time.Time) Turn { return Turn{End: end, oldEnd: end} }
+
 // endFor returns until when a connection is waited for, if it is in use now.
 func (t Turn) endFor(c connection, now time.Time) time.Time {
 	if c.sinceReceived < now.Sub(t.moveBegan) {

@@ -68,6 +68,8 @@ const (
 	Undrain   Verb = "undrain"   // back to the configured weight, too
 	SetWeight Verb = "weight"    // Server, Service, Weight
 	Quiesce   Verb = "quiesce"   // Address is about to leave: no new connections
+	Hold      Verb = "hold"      // what is behind Address moves: no new connections until Admit
+	Admit     Verb = "admit"     // Address
 	Stop      Verb = "stop"      // undoes everything and ends
 )
 
@@ -129,6 +131,8 @@ type Status struct {
 	Ready bool `json:"ready"`
 	// Warm is true if this standby director has a copy of the active director's connections, as far as can be determined.
 	Warm bool `json:"warm"`
+	// Holding is true while new connections are held back for a planned move.
+	Holding bool `json:"holding,omitempty"`
 	// Problem is the reason why the kernel's state does not match the configuration.
 	Problem string `json:"problem,omitempty"`
 	// Looked is the time when the kernel's state was last checked.

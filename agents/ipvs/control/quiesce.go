@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 )
@@ -14,10 +15,24 @@ const quiesceWithin = time.Second
 // is about to leave. A connection whose handshake it cuts short is in nobody's
 // table, and the next director would answer it by a reset. What cannot be reached
 // directs nothing that matters here; the address leaves in any case.
-func Quiesced(ctx context.Context, dir string, address netip.Addr) {
+//
+// held says that there is nothing to wait for: an entrance has let the requests finish, and no standby takes over the rest.
+func Quiesced(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
 		ctx, cancel := context.WithTimeout(ctx, quiesceWithin)
-		_, _ = Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // no answer, no director
+		st, _ := Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // no answer, no director
+		held = held || st.Holding && len(st.Daemons) == 0
 		cancel()
 	}
+	return held
+}
+
+// AskAll sends a request to every director of this machine.
+func AskAll(ctx context.Context, dir string, r Request) error {
+	var errs []error
+	for _, resource := range Resources(dir) {
+		_, err := Ask(ctx, Socket(dir, resource), r)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }

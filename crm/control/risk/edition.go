@@ -15,7 +15,7 @@ type Edition int
 // The editions.
 const (
 	first  Edition = 0 // up to release 1.1.0, which records none
-	Newest Edition = 1 // raise it with the first change to the kinds after a release
+	Newest Edition = 2 // raise it with the first change to the kinds after a release
 )
 
 // Common returns the newest edition that every node knows which has ever joined.

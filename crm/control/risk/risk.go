@@ -45,6 +45,7 @@ var serverKinds = map[servers.Risk]Kind{servers.Harmless: None, servers.WrongAns
 // bearable are Systole's own agents of the kind [None]; another provider may use the name for something else.
 var bearable = []string{
 	"ipvs",             // reached through an address
+	"entrance",         // only tells directors when to wait
 	"realserver",       // keeps quiet about its address
 	"script", "notify", // their programs are told that they must bear it
 	"relay", // only passes connections on

@@ -53,6 +53,7 @@ func (w Weight) String() string {
 // person says so, when it is in standby or maintenance or shuts down, when one of
 // its real servers is stopping, and when none of them runs: a real server that
 // is not started has no virtual address, however healthy its web server is.
+// An entrance stands for a real server, because its node has the address itself.
 func Weights(root *cib.Element, now time.Time) []Weight {
 	s := status.Unpack(root, now)
 	var ws []Weight
@@ -96,6 +97,9 @@ func drained(s *status.Status, n *status.Node) string {
 	known, active := "", false
 	for i := range s.Resources {
 		r := &s.Resources[i]
+		if isOfType(r, "entrance") && slices.Contains(r.Active, n.Index) {
+			active = true
+		}
 		if !isRealServer(r) || r.Orphan {
 			continue
 		}
@@ -117,11 +121,6 @@ func drained(s *status.Status, n *status.Node) string {
 func isTrue(text string) bool {
 	b, err := resources.ParseBool(text)
 	return err == nil && b
-}
-
-func isRealServer(r *status.Resource) bool {
-	id := r.Config
-	return id != nil && id.Provider == "systole" && id.Type == "realserver"
 }
 
 // recorded tells whether the node's history names the resource: it was looked for there.

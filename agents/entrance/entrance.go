@@ -1,0 +1,118 @@
+// Package entrance is the agent ocf:systole:entrance: while it is stopped for a planned move, the visitors of a load-balanced
+// address wait, and no request is under way on any real server. See DESIGN.md.
+//
+// The agent only gives orders, which the daemons carry out. It never fails because another node does not answer.
+package entrance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/nofollow"
+	"systole/resources"
+)
+
+// Step is what an [Order] asks of a node.
+type Step string
+
+// The steps.
+const (
+	Hold   Step = "hold"   // a director holds back new connections
+	Finish Step = "finish" // a real server resets idle connections, and answers when its requests have finished
+	Leave  Step = "leave"  // the entrance's own node does the same, and then resets the rest, because its server will stop
+	Admit  Step = "admit"  // a director accepts new connections again
+)
+
+// Order is a message between daemons.
+type Order struct {
+	Step    Step       `json:"step"`
+	Address netip.Addr `json:"address"`
+	// Within is how long the node may take.
+	Within time.Duration `json:"within"`
+}
+
+// directorWithin bounds the wait for a director, which itself waits for the handshakes under way.
+const directorWithin = time.Second
+
+// Agent has no state of its own, and is safe for concurrent use.
+type Agent struct {
+	Dir string // must be emptied by a boot
+	// Send returns when the nodes that an order concerns have carried it out.
+	Send func(context.Context, Order) error
+	Log  *slog.Logger
+}
+
+// state is the content of the file that exists while the resource is started.
+type state string
+
+const (
+	stopped state = ""
+	opening state = "opening" // a director may still hold visitors back
+	open    state = "open"
+)
+
+// MetaData is the OCF document.
+func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
+
+// Execute runs one operation.
+func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	file := filepath.Join(a.Dir, "entrance-"+url.PathEscape(cmp.Or(op.Instance, op.Resource)))
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return ocferr.Result(ctx, err)
+	}
+	now := state(text)
+	c, wrong := read(op.Params)
+	switch {
+	case op.Action == resources.ActionStop:
+		if now != stopped && wrong == nil {
+			a.shut(ctx, c)
+		}
+		return ocferr.Result(ctx, os.RemoveAll(file))
+	case op.Action == resources.ActionMonitor && now == stopped:
+		return resources.Result{Code: resources.NotRunning}
+	case wrong != nil:
+		return ocferr.Configured(wrong)
+	case op.Action == resources.ActionStart, op.Action == resources.ActionMonitor && now == opening:
+		return ocferr.Result(ctx, a.admit(ctx, c, file))
+	case op.Action == resources.ActionMonitor, op.Action == resources.ActionValidateAll:
+		return resources.Result{}
+	}
+	return ocferr.Result(ctx, ocferr.Unsupported(Metadata.Name, op.Action))
+}
+
+// admit leaves it to the next monitor if a director does not answer.
+func (a Agent) admit(ctx context.Context, c config, file string) error {
+	reached := open
+	if err := a.Send(ctx, Order{Admit, c.address, directorWithin}); err != nil {
+		a.Log.Warn("cannot tell a director to admit visitors; the next monitor will try again",
+			"vip", c.address, "err", err)
+		reached = opening
+	}
+	if err := nofollow.MkdirAll(a.Dir, 0o755); err != nil {
+		return err
+	}
+	return nofollow.WriteFile(file, []byte(reached), 0o644)
+}
+
+// shut does nothing after a failure, because other machines may still be able to serve.
+func (a Agent) shut(ctx context.Context, c config) {
+	limit := c.drainLimit(ctx)
+	if limit <= 0 || resources.OccasionOf(ctx) != resources.Planned {
+		return
+	}
+	held := a.Send(ctx, Order{Hold, c.address, directorWithin})
+	finished := a.Send(ctx, Order{Finish, c.address, limit})
+	if err := errors.Join(held, finished); err != nil {
+		a.Log.Warn("some requests may fail during the move", "vip", c.address, "err", err)
+	}
+}

@@ -1,0 +1,45 @@
+package agents
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/entrance"
+	"systole/agents/internal/drain"
+	"systole/agents/ipvs/control"
+	"systole/resources"
+)
+
+// This file carries out the orders of an entrance on this node.
+
+// Obey returns when the order has been carried out, or when its time is up.
+func (r *Registry) Obey(ctx context.Context, o entrance.Order) error { return r.cfg.obey(ctx, o) }
+
+func (cfg Config) obey(ctx context.Context, o entrance.Order) error {
+	d := drain.Drain{Addr: o.Address, Log: cfg.Log, Urgent: func() bool { return false }}
+	switch o.Step {
+	case entrance.Hold:
+		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Hold, Address: o.Address})
+	case entrance.Admit:
+		return control.AskAll(ctx, cfg.tmp(), control.Request{Do: control.Admit, Address: o.Address})
+	case entrance.Finish:
+		d.Await(ctx, drain.Until(time.Now().Add(o.Within)))
+	case entrance.Leave:
+		d.Urgent = func() bool { return resources.OccasionOf(ctx) == resources.Urgent }
+		release := d.Finish(ctx, drain.Until(time.Now().Add(o.Within)))
+		release()
+	default:
+		return fmt.Errorf("unknown step %q", o.Step)
+	}
+	return nil
+}
+
+// entrances makes the agent. Without a daemon, its orders reach only this machine.
+func (cfg Config) entrances() entrance.Agent {
+	a := entrance.Agent{Dir: cfg.tmp(), Send: cfg.Visitors, Log: cfg.Log}
+	if a.Send == nil {
+		a.Send = cfg.obey
+	}
+	return a
+}

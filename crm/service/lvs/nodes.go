@@ -1,0 +1,45 @@
+package lvs
+
+import (
+	"slices"
+
+	"systole/crm/status"
+)
+
+// This file says on which working nodes the parts of a site are active.
+
+// Directing returns the nodes with a director, also a standby.
+func Directing(s *status.Status) []string {
+	return nodesWith(s, func(r *status.Resource) bool { return isOfType(r, "ipvs") })
+}
+
+// Serving returns the nodes with a real server.
+func Serving(s *status.Status) []string { return nodesWith(s, isRealServer) }
+
+// Runs says whether any node has the primitive.
+func Runs(s *status.Status, id string) bool {
+	return nodesWith(s, func(r *status.Resource) bool { return r.BaseID == id }) != nil
+}
+
+func nodesWith(s *status.Status, matches func(*status.Resource) bool) (names []string) {
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		if !matches(r) {
+			continue
+		}
+		for _, at := range r.Active {
+			if n := &s.Nodes[at]; n.Online && !n.Unclean {
+				names = append(names, n.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func isRealServer(r *status.Resource) bool { return isOfType(r, "realserver") }
+
+func isOfType(r *status.Resource, agent string) bool {
+	id := r.Config
+	return id != nil && id.Provider == "systole" && id.Type == agent
+}

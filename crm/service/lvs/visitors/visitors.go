@@ -1,0 +1,83 @@
+// Package visitors takes the orders of ocf:systole:entrance to the nodes that they concern. agents/entrance/DESIGN.md has the
+// protocol.
+//
+// It asks only nodes that are online, and never waits for one much longer than the order allows.
+package visitors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"systole/agents/entrance"
+	"systole/crm/api"
+	"systole/crm/service/cluster"
+	"systole/crm/service/lvs"
+	"systole/crm/status"
+)
+
+// PeerPath is where other nodes send their orders.
+const PeerPath = cluster.PeerPrefix + "lvs/visitors"
+
+const (
+	// travel is what an order gets beyond its own time, for the way and for the last resets.
+	travel = 700 * time.Millisecond
+	// maxMessage bounds an order and its answer, in bytes.
+	maxMessage = 1 << 10
+)
+
+// Server sends orders, and takes those of other nodes. Mount its handler. It is safe for concurrent use.
+type Server struct {
+	Node string
+	// Status returns the cluster's state as this node knows it.
+	Status func() *status.Status
+	// Obey carries out an order on this node.
+	Obey func(context.Context, entrance.Order) error
+	// Peers is an HTTP client whose URL host is a node name.
+	Peers *http.Client
+}
+
+// PeerHandler answers other nodes at [PeerPath].
+func (s Server) PeerHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST "+PeerPath, api.Endpoint(maxMessage, func(ctx context.Context, o entrance.Order) (struct{}, error) {
+		return struct{}{}, s.Obey(ctx, o)
+	}))
+	return mux
+}
+
+// Send gives an order to all nodes that it concerns at once, and waits for them.
+func (s Server) Send(ctx context.Context, o entrance.Order) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Within+travel)
+	defer cancel()
+	return errors.Join(api.FromAll(s.concerned(o.Step), func(node string) error {
+		if err := s.sendTo(ctx, node, o); err != nil {
+			return fmt.Errorf("%s on %s: %w", o.Step, node, err)
+		}
+		return nil
+	})...)
+}
+
+func (s Server) concerned(step entrance.Step) []string {
+	if step != entrance.Finish {
+		return lvs.Directing(s.Status())
+	}
+	nodes := lvs.Serving(s.Status())
+	if !slices.Contains(nodes, s.Node) {
+		nodes = append(nodes, s.Node)
+	}
+	return nodes
+}
+
+func (s Server) sendTo(ctx context.Context, node string, o entrance.Order) error {
+	if node != s.Node {
+		return api.AskNode(ctx, s.Peers, node, PeerPath, maxMessage, o, &struct{}{})
+	}
+	if o.Step == entrance.Finish {
+		o.Step = entrance.Leave
+	}
+	return s.Obey(ctx, o)
+}
