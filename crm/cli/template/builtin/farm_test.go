@@ -105,6 +105,7 @@ func TestFarmIsRefused(t *testing.T) {
 		{"webs=a,c", "apt install nfs-common", func(c *Cluster) { delete(c.Machines[2].Files, "/sbin/mount.nfs") }},
 		{"webs=a,c", "usermod -u 33 www-data on c", func(c *Cluster) { c.Machines[2].Users["www-data"] = "48" }},
 		{"webs=a,c", "upgrade it first", func(c *Cluster) { c.Machines[2].Groups = nil }},
+		{"webs=a,b", "b runs a release", func(c *Cluster) { c.Outdated = []string{"b"} }},
 		{"webs=a,b", "files-nfs", func(c *Cluster) { c.NFSServer = "files-nfs" }},
 		{"webs=a,b", "resource name lvs", func(c *Cluster) { c.Resources = append(c.Resources, "lvs") }},
 		{"webs=a,b", "on the active machine first", func(c *Cluster) { c.Machines[0].Files[lamp.SubstituteSign] = inspect.File{} }},
@@ -127,7 +128,7 @@ func TestDirectorsStopBeforeTheyAreDeleted(t *testing.T) {
 	}
 	c.Machines[0].Answers, c.Machines[1].Answers = grown.To.Answers.Text, grown.To.Answers.Text
 	c.Resources = grown.To.Named("primitive", "clone")
-	for changes, want := range map[string]string{"directors=none": "stop directors\n", "directors=none webs=none": "stop directors reals share-routes\n"} {
+	for changes, want := range map[string]string{"directors=none": "stop directors site-real\n", "directors=none webs=none": "stop directors reals share-routes\n"} {
 		_, scripts, _ := farmUpdate(c, changes)
 		wantInOrder(t, scripts, want)
 	}

@@ -143,14 +143,6 @@ func (v *Values) PHPClients() NodeSet { return union(v.WebNodes(), v.PairNodes()
 // RouteNodes need a route to [Values.Share].
 func (v *Values) RouteNodes() NodeSet { return union(v.Mounters(), v.Directors) }
 
-// RealNodes accept packets for the virtual IP. With directors apart, either machine of the pair may be the fallback.
-func (v *Values) RealNodes() NodeSet {
-	if v.Directors == nil {
-		return v.WebNodes()
-	}
-	return union(v.WebNodes(), v.PairNodes())
-}
-
 // UsualNIC is that of the first machine. The others get a rule if theirs differs.
 func (v *Values) UsualNIC() string { return v.Places(NodeSet{v.Nodes.First})[0].NIC }
 

@@ -53,6 +53,11 @@ func (u Change) checkGrowth(p planner) {
 		p.Refuse("convert the site before it grows: run %s on both machines first",
 			u.to.Names().Command("--update app=upstream"))
 	}
+	for _, node := range u.to.PairNodes() {
+		if slices.Contains(u.c.Outdated, node) {
+			p.Refuse("%s runs a release of Systole that lacks some of a farm's agents; upgrade it first", node)
+		}
+	}
 	shareIP := catalog.Lamp.ID(catalog.ShareIP)
 	if !u.c.Has(shareIP) {
 		kinds := []string{"primitive", "group", "clone"}
@@ -118,7 +123,7 @@ func (u Change) retired() (ids []string) {
 	case areApart:
 		ids = []string{catalog.Lamp.ID(catalog.Director)}
 	case u.to.IsFarm():
-		ids = []string{"directors"}
+		ids = []string{"directors", "site-real"}
 	default:
 		ids = []string{"directors", "reals", "share-routes"}
 	}
