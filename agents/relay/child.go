@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,32 +10,29 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"systole/agents/internal/resident"
 )
 
 // This file is the relay's process. The agent starts this program again, and agents.RunChild then calls Child.
 
 // ChildName is the value of the environment variable SYSTOLE_CHILD for the relay, and the name of its process.
-const ChildName = "systole-relay"
+const ChildName = "systole-" + string(kind)
 
-const (
-	envConfig = "SYSTOLE_RELAY"
-	// The process writes ready, or an error, to this pipe, and closes it.
-	reportFD = 3
-	ready    = "ready"
-	nobody   = 65534
-)
+const nobody = 65534
 
 // Child relays until a signal ends the process. It returns the exit status if it cannot begin.
 func Child() int {
-	_ = os.WriteFile("/proc/self/comm", []byte(ChildName), 0) // without its name, the first monitor fails
-	report := os.NewFile(reportFD, "report")
-	c, listeners, err := open(os.Getenv(envConfig))
-	if err != nil {
-		fmt.Fprint(report, err)
+	var c config
+	var listeners []net.Listener
+	began := resident.Begin(kind, func(settings config) (err error) {
+		c = settings
+		listeners, err = c.open()
+		return err
+	})
+	if !began {
 		return 1
 	}
-	fmt.Fprint(report, ready)
-	report.Close()
 	var all sync.WaitGroup
 	for i, l := range listeners {
 		all.Go(func() { c.serve(l, c.To[i]) })
@@ -45,19 +41,16 @@ func Child() int {
 	return 1
 }
 
-func open(settings string) (c config, listeners []net.Listener, err error) {
-	if err := json.Unmarshal([]byte(settings), &c); err != nil {
-		return c, nil, err
-	}
+func (c config) open() (listeners []net.Listener, err error) {
 	syscall.Umask(0)
 	for _, e := range c.Listen {
 		l, err := e.listen()
 		if err != nil {
-			return c, nil, err
+			return nil, err
 		}
 		listeners = append(listeners, l)
 	}
-	return c, listeners, dropRoot()
+	return listeners, dropRoot()
 }
 
 // dropRoot matters because a database admits whoever connects to its Unix socket as root.

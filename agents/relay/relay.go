@@ -4,23 +4,16 @@
 package relay
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net/url"
-	"os"
 	"path/filepath"
-	"strconv"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
-	"systole/agents/nofollow"
-	"systole/agents/process"
+	"systole/agents/internal/resident"
 	"systole/resources"
 )
+
+const kind resident.Kind = "relay"
 
 // Agent starts, monitors and stops relays. Call [Agent.Execute] for each operation, and [Agent.Watch] between monitors. It has no state
 // and is safe for concurrent use.
@@ -31,45 +24,19 @@ type Agent struct {
 // MetaData is the OCF document.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// instance is the pid file of one relay, which also identifies its process.
-type instance string
-
-func (a Agent) instance(op resources.Op) instance {
-	return instance(filepath.Join(a.Dir, "relay-"+url.PathEscape(cmp.Or(op.Instance, op.Resource))+".pid"))
-}
-
-func (i instance) variable() string { return "SYSTOLE_RELAY_PIDFILE=" + string(i) }
-
-func (i instance) is(pid int) bool {
-	return proc.Name(pid) == ChildName && proc.Began(pid, i.variable())
-}
-
-// pid is 0 if the relay does not run.
-func (i instance) pid() int {
-	if pid := proc.ReadPIDFile(string(i)); i.is(pid) {
-		return pid
-	}
-	if found := proc.Select(i.isBeside); len(found) > 0 {
-		return found[0].PID
-	}
-	return 0
-}
-
-func (i instance) isBeside(pid int) bool { return i.is(pid) && proc.Beside(pid) }
-
 // Execute runs one operation.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
 		return ocferr.Configured(err)
 	}
-	switch i := a.instance(op); op.Action {
+	switch p := kind.Of(a.Dir, op); op.Action {
 	case resources.ActionStart:
-		err = i.start(ctx, c)
+		err = resident.Start(ctx, p, c)
 	case resources.ActionStop:
-		err = i.stop(ctx, c)
+		err = c.stop(ctx, p)
 	case resources.ActionMonitor:
-		err = i.monitor(c)
+		err = c.monitor(p)
 	case resources.ActionValidateAll:
 	default:
 		err = ocferr.Unsupported(Metadata.Name, op.Action)
@@ -77,8 +44,8 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-func (i instance) monitor(c config) error {
-	if i.pid() == 0 {
+func (c config) monitor(p resident.Process) error {
+	if p.PID() == 0 {
 		return ocferr.Errorf(resources.NotRunning, "the relay's process is not running")
 	}
 	for _, e := range c.Listen {
@@ -89,34 +56,8 @@ func (i instance) monitor(c config) error {
 	return nil
 }
 
-func (i instance) start(ctx context.Context, c config) error {
-	if i.pid() != 0 {
-		return nil
-	}
-	settings, err := json.Marshal(c)
-	if err := errors.Join(err, nofollow.MkdirAll(filepath.Dir(string(i)), 0o755)); err != nil {
-		return err
-	}
-	report, childsEnd, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer report.Close()
-	env := []string{"SYSTOLE_CHILD=" + ChildName, i.variable(), envConfig + "=" + string(settings)}
-	pid, err := process.Spawn(ctx, process.Command{Path: "/proc/self/exe", Env: env, Files: []*os.File{childsEnd}, Service: true})
-	childsEnd.Close()
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { report.Close() })()
-	if said, _ := io.ReadAll(report); string(said) != ready {
-		return fmt.Errorf("the relay did not start: %s", cmp.Or(string(said), "it gave no reason"))
-	}
-	return nofollow.WriteFile(string(i), []byte(strconv.Itoa(pid)+"\n"), 0o644)
-}
-
-func (i instance) stop(ctx context.Context, c config) error {
-	if err := process.EndAll(ctx, "the relay", i.isBeside); err != nil {
+func (c config) stop(ctx context.Context, p resident.Process) error {
+	if err := p.Stop(ctx); err != nil {
 		return err
 	}
 	for _, e := range c.Listen {
@@ -125,16 +66,8 @@ func (i instance) stop(ctx context.Context, c config) error {
 			removeMadeDirs(filepath.Dir(string(e)))
 		}
 	}
-	os.Remove(string(i)) // a stale one does no harm
-	return process.ScopeOf(ctx).End(ctx)
+	return nil
 }
 
 // Watch notices the end of the process.
-func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
-	h, err := proc.Open(a.instance(op).pid())
-	if err != nil {
-		return ctx.Err() == nil
-	}
-	defer h.Close()
-	return h.Wait(ctx)
-}
+func (a Agent) Watch(ctx context.Context, op resources.Op) bool { return kind.Of(a.Dir, op).Wait(ctx) }

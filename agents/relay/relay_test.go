@@ -54,7 +54,7 @@ func TestClientWaitsForItsServer(t *testing.T) {
 	}
 	expect(op, resources.ActionStart, resources.OK)
 	defer expect(op, resources.ActionStop, resources.OK)
-	if status := must(os.ReadFile("/proc/" + strconv.Itoa(a.instance(op).pid()) + "/status")); strings.Contains(string(status), "Uid:\t0") {
+	if status := must(os.ReadFile("/proc/" + strconv.Itoa(kind.Of(a.Dir, op).PID()) + "/status")); strings.Contains(string(status), "Uid:\t0") {
 		t.Error("the relay runs as root")
 	}
 	rival := resources.Op{Resource: "rival", Params: op.Params}
