@@ -12,9 +12,15 @@ type Result struct {
 	// Reason is one phrase for people, with the server's own words where it had some.
 	Reason string
 	Took   time.Duration
-	// Slow says that the probe has timed out, although the server's machine is alive.
+	// Slow says that the probe has timed out although the server's machine is alive, or that the server is overloaded.
 	Slow bool
+	// Silent says that the probe has timed out without any sign of life.
+	Silent bool
 }
+
+// deadAfter is for how long a silent server counts as slow. An overloaded machine may miss a few short probes
+// altogether, and its clients would then lose their connections.
+const deadAfter = 5 * time.Second
 
 // Weight is what a check asks for the server's weight. The zero value leaves
 // it as configured.
@@ -53,7 +59,7 @@ type Status struct {
 	Weight  Weight
 	Checked time.Time // of the newest result
 	Took    time.Duration
-	Slow    bool // the newest failure was [Result.Slow]
+	Slow    bool // the newest failure was [Result.Slow], or came soon after a sign of life
 
 	slowStart time.Duration // 0: at full weight
 }
@@ -79,7 +85,8 @@ type State struct {
 	seed    uint64
 	origin  time.Time // slot n is at origin + n × interval
 	due     time.Time
-	retries int // left of the current failure
+	heard   time.Time // the last sign of life
+	retries int       // left of the current failure
 	status  Status
 }
 
@@ -104,6 +111,9 @@ func (s *State) Status() Status { return s.status }
 func (s *State) Observe(r Result, now time.Time) (changed bool) {
 	before := s.status
 	s.status.Reason, s.status.Checked, s.status.Took = r.Reason, now, r.Took
+	if r.OK || r.Slow {
+		s.heard = now
+	}
 	switch {
 	case r.OK:
 		s.succeed(r.Weight, now)
@@ -112,7 +122,7 @@ func (s *State) Observe(r Result, now time.Time) (changed bool) {
 		s.due = now.Add(s.spec.DelayRetry)
 		return false
 	default:
-		s.status.Slow = r.Slow
+		s.status.Slow = r.Slow || r.Silent && now.Sub(s.heard) < deadAfter
 		s.fail(now)
 	}
 	s.retries = s.spec.Retry

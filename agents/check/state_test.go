@@ -210,3 +210,27 @@ func TestStateProp(t *testing.T) {
 		}
 	})
 }
+
+func TestShortSilenceIsNotDeath(t *testing.T) {
+	spec, _ := check.Parse("tcp interval=300ms timeout=400ms")
+	began := time.Unix(1e9, 0)
+	s := check.NewState(check.Check{Spec: spec}, check.Unknown, began)
+	s.Observe(check.Result{OK: true}, began)
+	s.Observe(check.Result{Silent: true}, began.Add(time.Second))
+	for _, step := range []struct {
+		result check.Result
+		at     time.Duration
+		slow   bool
+	}{
+		{check.Result{Silent: true}, 2 * time.Second, true},
+		{check.Result{Silent: true}, 5 * time.Second, false},
+		{check.Result{Slow: true}, 6 * time.Second, true},
+		{check.Result{Silent: true}, 7 * time.Second, true},
+		{check.Result{}, 8 * time.Second, false}, // a refusal
+	} {
+		s.Observe(step.result, began.Add(step.at))
+		if got := s.Status(); got.Verdict != check.Down || got.Slow != step.slow {
+			t.Errorf("after %v: %+v", step.at, got)
+		}
+	}
+}

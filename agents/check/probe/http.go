@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -92,6 +93,8 @@ func (q *question) request(ctx context.Context) (*http.Request, error) {
 // judge compares an answer with what the check asks for.
 func (q *question) judge(status int, body []byte) error {
 	switch {
+	case !q.Status.Has(status) && slices.Contains(overloadStatuses, status):
+		return overloadError{fmt.Errorf("HTTP status %d: expected %s", status, q.Status)}
 	case !q.Status.Has(status):
 		return fmt.Errorf("HTTP status %d: expected %s", status, q.Status)
 	case q.Regex != nil && !q.Regex.Match(body):

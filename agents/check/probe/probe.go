@@ -48,7 +48,9 @@ func New(c check.Check) (Prober, error) {
 		ctx, lives := withLife(ctx)
 		a, err := ask(ctx)
 		if err != nil {
-			return check.Result{Reason: q.phrase(ctx, err), Slow: timedOut(ctx, err) && lives.Load()}
+			_, overloaded := errors.AsType[overloadError](err)
+			late, alive := timedOut(ctx, err), lives.Load()
+			return check.Result{Reason: q.phrase(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
 		}
 		return check.Result{OK: true, Weight: a.weight, Reason: a.text}
 	}, nil

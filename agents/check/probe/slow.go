@@ -4,12 +4,21 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"os"
 	"sync/atomic"
 	"time"
 )
 
 // This file tells a slow server from a dead one: its machine shows a sign of life, although the answer does not come in time.
+
+// overloadError is an answer by which a server says that it has no room for another request.
+type overloadError struct{ error }
+
+// overloadStatuses are those answers in HTTP. nginx gives 502 when the backlog of php-fpm is full.
+var overloadStatuses = []int{
+	http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+}
 
 // lifeKey is the key of a question's *atomic.Bool, which says that there was such a sign.
 type lifeKey struct{}

@@ -3,6 +3,8 @@ package probe
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"testing"
 	"time"
@@ -38,9 +40,24 @@ func TestSlowIsNotDead(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
-		if got := ask(ctx); got.OK || got.Slow != c.slow {
+		if got := ask(ctx); got.OK || got.Slow != c.slow || got.Silent != (c.name == "dead machine") {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 		cancel()
+	}
+}
+
+func TestOverloadedIsNotDead(t *testing.T) {
+	spec, _ := check.Parse("http")
+	for status, slow := range map[int]bool{503: true, 502: true, 500: false, 404: false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		ask, err := New(check.Check{Target: netip.MustParseAddrPort(server.Listener.Addr().String()), Spec: spec})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := ask(t.Context()); got.OK || got.Slow != slow {
+			t.Errorf("status %d: %+v", status, got)
+		}
+		server.Close()
 	}
 }
