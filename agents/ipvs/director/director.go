@@ -420,8 +420,15 @@ func (s *service) leave(wanted []table.Server) []table.Server {
 		stay = append(stay, e.Server)
 		s.report.Servers = append(s.report.Servers, Server{
 			Server: e.Addr.String(), Forward: e.Forward.String(), State: StateLeaving, InTable: true,
-			Reason: "the server is no longer in the configuration; draining its connections", Since: since, Active: e.Active, Inactive: e.Inactive,
+			Reason: s.whyLeaving(e.Addr), Since: since, Active: e.Active, Inactive: e.Inactive,
 		})
 	}
 	return stay
+}
+
+func (s *service) whyLeaving(addr netip.AddrPort) string {
+	if s.cfg.Sorry != nil && s.cfg.Sorry.Addr == addr {
+		return "the sorry server is not needed now; draining its connections"
+	}
+	return "the server is no longer in the configuration; draining its connections"
 }

@@ -234,6 +234,17 @@ func TestAllDrained(t *testing.T) {
 	s.want("1=0 2=0 9=1")
 }
 
+func TestIdleSorryServerIsNamed(t *testing.T) {
+	s := newSite(t, "virtual tcp 192.0.2.10:80; check tcp; real 10.0.0.1; sorry 10.0.0.9")
+	s.say(check.Down, ".1")
+	s.want("9=1")
+	s.conns(".9", 1)
+	s.say(check.Up, ".1")
+	if r := s.want("1=1 9=0").Report[0].Servers[1]; !strings.HasPrefix(r.Reason, "the sorry server is not needed") {
+		t.Errorf("the sorry server: %+v", r)
+	}
+}
+
 func TestLeaving(t *testing.T) {
 	s := newSite(t, "virtual tcp 192.0.2.10:80 drain-timeout=10s; real 10.0.0.1; real 10.0.0.2; real 10.0.0.3")
 	s.say(check.Up, ".1", ".2", ".3")
