@@ -3,6 +3,7 @@ package nfs
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ import (
 type server struct {
 	infodir string // "" keeps what is known here
 	ips     []string
+	listen  []netip.Addr // nil: all addresses
 	scope   string
 	grace   time.Duration
 	lease   time.Duration
@@ -41,7 +43,7 @@ func readServer(params map[string]string) (server, error) {
 		infodir: v.String("nfs_shared_infodir"), grace: v.Duration("nfsv4_gracetime"), lease: v.Duration("nfsv4_leasetime"),
 		threads: v.Int("threads"), v3: !v.Bool("nfsv4_only"), notify: !v.Bool("nfs_no_notify"),
 		wait: v.Bool("nfs_notify_foreground"), retry: v.String("nfs_smnotify_retry_time"), pipes: filepath.Clean(v.String("rpcpipefs_dir")),
-		ips: strings.FieldsFunc(v.String("nfs_ip"), func(r rune) bool { return r == ',' || r == ' ' }),
+		ips: list(v.String("nfs_ip")),
 	}
 	var errs []error
 	problem := func(name, format string, args ...any) {
@@ -60,6 +62,16 @@ func readServer(params map[string]string) (server, error) {
 			problem("nfs_ip", "%q is not an IP address", ip)
 		}
 	}
+	for _, word := range list(v.String("listen")) {
+		address, err := netip.ParseAddr(word)
+		if err != nil || address.IsUnspecified() || address.Zone() != "" {
+			problem("listen", "%q is not the IP address of a host", word)
+		}
+		s.listen = append(s.listen, address.Unmap())
+	}
+	if s.listen != nil && s.v3 {
+		problem("listen", "the daemons of NFS 3 listen on all addresses; set nfsv4_only=true, or remove listen")
+	}
 	s.scope = v.String("nfs_server_scope")
 	if s.scope == "" && len(s.ips) > 0 {
 		s.scope = s.ips[0]
@@ -77,6 +89,10 @@ func readServer(params map[string]string) (server, error) {
 		problem("threads", "%d is not between 1 and %d", s.threads, maxThreads)
 	}
 	return s, errors.Join(errs...)
+}
+
+func list(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 const (

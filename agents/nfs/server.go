@@ -184,6 +184,9 @@ func (a *Server) up(ctx context.Context, s server) error {
 			return err
 		}
 	}
+	if err := a.paths.listen(s.listen); err != nil {
+		return err
+	}
 	if s.v3 && s.notify {
 		return a.notifyV3(ctx, s)
 	}
@@ -198,6 +201,9 @@ func (s server) arguments() (mountd, nfsd []string) {
 	} else {
 		mountd = append(mountd, "-N", "2", "-N", "3")
 		nfsd = append(nfsd, "-N", "3")
+	}
+	if s.listen != nil {
+		nfsd = append(nfsd, "-H", loopback.String())
 	}
 	return mountd, append(nfsd, strconv.Itoa(s.threads))
 }

@@ -1,0 +1,58 @@
+package nfs
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file gives the running server sockets at addresses that the node may not have yet.
+
+const port = 2049
+
+// loopback is where rpc.nfsd itself makes the server listen, if not everywhere.
+var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
+func (p paths) listen(addresses []netip.Addr) error {
+	for i, address := range addresses {
+		if address == loopback || slices.Contains(addresses[:i], address) {
+			continue
+		}
+		if err := p.addSocket(address); err != nil {
+			return fmt.Errorf("the NFS server cannot listen on %s: %w", address, err)
+		}
+	}
+	return nil
+}
+
+// addSocket writes a descriptor's number to portlist. The kernel keeps the socket (fs/nfsd/nfsctl.c, write_ports).
+func (p paths) addSocket(address netip.Addr) error {
+	family, local := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: port, Addr: address.As16()})
+	if address.Is4() {
+		family, local = unix.AF_INET, &unix.SockaddrInet4{Port: port, Addr: address.As4()}
+	}
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	err = errors.Join(
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
+		unix.SetsockoptInt(fd, unix.SOL_IP, unix.IP_FREEBIND, 1))
+	if err != nil {
+		return err
+	}
+	if err := unix.Bind(fd, local); err != nil {
+		return err
+	}
+	if err := unix.Listen(fd, unix.SOMAXCONN); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(p.nfsd, "portlist"), []byte(strconv.Itoa(fd)+"\n"), 0)
+}
