@@ -44,6 +44,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"Route":      {"destination": "198.51.100.0/24", "device": "none0"},
 		"entrance":   {"vip": "192.0.2.77"},
 		"exportfs":   {"directory": filepath.Join(dir, "export"), "clientspec": "192.0.2.1", "fsid": "7"},
+		"gate":       {"ports": "80", "mount": dir},
 		"ipvs":       {"services": "virtual=192.0.2.77:80\n\treal=192.0.2.78:80 gate\n"},
 		"mysql":      {"pid": filepath.Join(dir, "mysql.pid"), "datadir": dir},
 		"nginx":      {"configfile": file("nginx.conf", "pid "+dir+"/nginx.pid;\n")},

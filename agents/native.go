@@ -14,6 +14,7 @@ import (
 	"systole/agents/drbd"
 	"systole/agents/dummy"
 	"systole/agents/filesystem"
+	"systole/agents/gate"
 	"systole/agents/guard"
 	"systole/agents/httpd"
 	"systole/agents/ipvs"
@@ -45,8 +46,9 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	reals := realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Runs: cfg.Runs, Log: cfg.Log}
+	gates := gate.Agent{Dir: tmp}
 	takingTurns := func(a substitute.Watcher) resources.Agent {
-		return substitute.Agent{Watcher: a, Dir: cfg.claims()}
+		return substitute.Agent{Watcher: a, Dir: cfg.claims(), Gates: gates}
 	}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
@@ -61,6 +63,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"drbd":       drbd.New(mirrors),
 		"exportfs":   nfs.NewExporter(),
 		"entrance":   cfg.entrances(),
+		"gate":       gates,
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),
 		"mysql":      cfg.database(),
@@ -163,6 +166,8 @@ func RunChild() (ran bool, code int) {
 		return true, guard.Child()
 	case filesystem.ChildName:
 		return true, filesystem.Child()
+	case gate.ChildName:
+		return true, gate.Child()
 	case httpd.ChildName:
 		return true, httpd.Child()
 	case ipvs.ChildName:

@@ -208,6 +208,7 @@ type Impact string
 const (
 	ImpactAdvisory Impact = "advisory" // somebody should act, but a failover would make nothing worse
 	ImpactOutage   Impact = "outage"   // the instance serves nobody, and a restart would not help
+	ImpactCutOff   Impact = "cut-off"  // its node cannot reach a server that it needs; other nodes may serve
 )
 
 // Busy is the state of a server that is left running although it does not answer its check; "" for any other.

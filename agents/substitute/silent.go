@@ -1,12 +1,10 @@
 package substitute
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -43,20 +41,12 @@ func (a Agent) shares() (all []share) {
 	files, _ := filepath.Glob(filepath.Join(a.Dir, "*.json"))
 	for _, file := range files {
 		c, _ := readClaim(file)
-		if m, mounted := table.At(c.Directory); c.Directory != "" && mounted && strings.HasPrefix(m.Type, "nfs") {
-			all = append(all, share{c.Directory, net.JoinHostPort(option(m, "addr"), cmp.Or(option(m, "port"), "2049"))})
+		m, _ := table.At(c.Directory)
+		if server, isNFS := m.NFSServer(); c.Directory != "" && isNFS {
+			all = append(all, share{c.Directory, server.String()})
 		}
 	}
 	return all
-}
-
-func option(m mounts.Mount, name string) string {
-	for _, o := range m.Super {
-		if value, found := strings.CutPrefix(o, name+"="); found && value != "0" {
-			return value
-		}
-	}
-	return ""
 }
 
 // silentShare returns a share whose server accepts no connection.
@@ -92,7 +82,7 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	done := make(chan resources.Result, 1)
 	begin := sync.OnceFunc(func() { go func() { done <- a.Watcher.Execute(ctx, op) }() })
 	changes := op.Action == resources.ActionStart || op.Action == resources.ActionReload
-	for heard := time.Now(); ; {
+	for heard := time.Now(); !a.isExcused(op); {
 		switch s, silent := a.silentShare(context.WithoutCancel(ctx)); {
 		case !silent:
 			heard = time.Now()
@@ -103,10 +93,18 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 		}
 		select {
 		case res := <-done:
-			return res
+			if !a.isExcused(op) {
+				return res
+			}
 		case <-time.After(askEvery):
 		}
 	}
+	return resources.Result{}
+}
+
+// isExcused says that a monitor would only find the effects of a fault that another resource reports.
+func (a Agent) isExcused(op resources.Op) bool {
+	return op.Action == resources.ActionMonitor && !op.IsProbe() && a.Gates != nil && a.Gates.AnyClosed()
 }
 
 // silenceMark is as old as the server's silence.
@@ -127,7 +125,7 @@ func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result 
 	case op.IsProbe(), op.Action == resources.ActionMonitor && silence < monitorPatience:
 		return resources.Result{}
 	case op.Action == resources.ActionMonitor:
-		return resources.Result{Code: resources.Degraded, Reason: why, Busy: resources.BusyStalled}
+		return resources.Result{Code: resources.Degraded, Reason: why, Impact: resources.ImpactCutOff}
 	}
 	return resources.Result{Code: resources.ErrGeneric, Reason: why}
 }

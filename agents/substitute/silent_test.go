@@ -26,7 +26,7 @@ func onShare(t *testing.T) (Agent, net.Listener) {
 		readMounts = mounts.Read
 		nfs.Close()
 	})
-	a := Agent{&server{}, t.TempDir()}
+	a := Agent{Watcher: &server{}, Dir: t.TempDir()}
 	start := order("start copy")
 	start.Params["directory"] = mount.Point
 	if got := a.Execute(t.Context(), start); got.Code != resources.OK {
@@ -99,7 +99,7 @@ func TestStopSurvivesItsOwnKill(t *testing.T) {
 	for stuck, want := range map[bool]resources.Code{false: resources.OK, true: resources.ErrGeneric} {
 		files, nfs := onShare(t)
 		s := &asking{server: server{stuck: stuck}}
-		a := Agent{s, files.Dir}
+		a := Agent{Watcher: s, Dir: files.Dir}
 		ctx := resources.WithMark(t.Context(), t.TempDir())
 		op := resources.Op{Resource: "farm-web", Action: resources.ActionStart, Params: map[string]string{resources.InPlaceOf: "nginx"}}
 		if got := a.Execute(ctx, op); got.Code != resources.OK {
@@ -112,6 +112,23 @@ func TestStopSurvivesItsOwnKill(t *testing.T) {
 		}
 		if !s.killed {
 			t.Errorf("stuck %v: nothing was killed although the share was silent", stuck)
+		}
+	}
+}
+
+type gates bool
+
+func (closed gates) AnyClosed() bool { return bool(closed) }
+
+func TestCutOffSubstituteIsNotJudged(t *testing.T) {
+	a, _ := onShare(t)
+	a.Watcher.(*server).running = false
+	monitor := order("monitor copy")
+	monitor.Interval = time.Second
+	for isCutOff, want := range map[bool]resources.Code{true: resources.OK, false: resources.NotRunning} {
+		a.Gates = gates(isCutOff)
+		if got := a.Execute(t.Context(), monitor); got.Code != want {
+			t.Errorf("cut off %v: %+v", isCutOff, got)
 		}
 	}
 }

@@ -40,6 +40,8 @@ type Agent struct {
 	Watcher
 	// Dir has the claims, and must be emptied by a boot.
 	Dir string
+	// Gates may be nil. While one is closed, the node is cut off from a server, and substitutes are not monitored.
+	Gates interface{ AnyClosed() bool }
 }
 
 // DefaultDir is the [Agent.Dir] of a daemon that has not been given another directory for its agents' state.

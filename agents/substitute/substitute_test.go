@@ -39,7 +39,7 @@ func order(text string) resources.Op {
 
 func TestTakingTurns(t *testing.T) {
 	s := &server{}
-	a := Agent{s, t.TempDir()}
+	a := Agent{Watcher: s, Dir: t.TempDir()}
 	for i, step := range []struct {
 		order   string
 		want    resources.Code
@@ -68,7 +68,7 @@ func TestTakingTurns(t *testing.T) {
 }
 
 func TestFailedStopKeepsTheClaim(t *testing.T) {
-	a := Agent{&server{stuck: true}, t.TempDir()}
+	a := Agent{Watcher: &server{stuck: true}, Dir: t.TempDir()}
 	a.Execute(t.Context(), order("start copy"))
 	a.Execute(t.Context(), order("stop copy"))
 	if got := a.Execute(t.Context(), order("monitor copy")); got.Code != resources.OK {
@@ -77,7 +77,7 @@ func TestFailedStopKeepsTheClaim(t *testing.T) {
 }
 
 func TestClaimHidesNoOtherDevice(t *testing.T) {
-	a := Agent{&server{}, t.TempDir()}
+	a := Agent{Watcher: &server{}, Dir: t.TempDir()}
 	a.Execute(t.Context(), order("start copy"))
 	probe := order("monitor web")
 	probe.Params["device"] = "/dev/drbd0"

@@ -11,7 +11,7 @@ import (
 
 func TestEditionIsRenewedOrDeleted(t *testing.T) {
 	doc, err := cib.ParseCIB([]byte(`<cib admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/><resources/><constraints/></configuration>
-<status><node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" incarnation="5" risk-edition="1 5" knows-auxiliaries="5"/>
+<status><node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" incarnation="5" risk-edition="2 5" knows-auxiliaries="5"/>
 <node_state id="2" uname="b" in_ccm="true" crmd="online" join="member" incarnation="8" risk-edition="1 7"/></status></cib>`))
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestEditionIsRenewedOrDeleted(t *testing.T) {
 		after time.Duration
 		want  *command.Node
 	}{
-		{b, 0, command.SetRiskEdition("b", command.RiskEdition{Number: 1, Incarnation: 8, Auxiliaries: true})},
+		{b, 0, command.SetRiskEdition("b", command.RiskEdition{Number: 2, Incarnation: 8, Auxiliaries: true})},
 		{a, 0, nil},
 		{a, renewsWithin, command.SetRiskEdition("b", command.RiskEdition{})},
 	} {

@@ -49,6 +49,7 @@ var bearable = []string{
 	"realserver",       // keeps quiet about its address
 	"script", "notify", // their programs are told that they must bear it
 	"relay", // only passes connections on
+	"gate",  // only turns its own node's clients away
 	"track", // only looks
 	"vrrp",  // advertises only while the addresses answer
 }

@@ -64,6 +64,7 @@ func Find(f Facts) []problem.Problem {
 	c.busy()
 	c.unserved()
 	c.degraded()
+	c.unreachable()
 	c.advisories()
 	c.holds()
 	c.separateData()

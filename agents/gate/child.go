@@ -1,0 +1,99 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"systole/agents/internal/mounts"
+	"systole/agents/internal/resident"
+)
+
+// This file is the gate's process. The agent starts this program again, and agents.RunChild then calls Child.
+
+// ChildName is the value of the environment variable SYSTOLE_CHILD for the gate, and the name of its process.
+const ChildName = "systole-" + string(kind)
+
+// Child keeps the gate until a signal ends the process. It returns the exit status.
+func Child() int {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	var c config
+	if !resident.Begin(kind, func(settings config) error { c = settings; return c.open() }) {
+		return 1
+	}
+	var paths paths
+	for next := time.Tick(testEvery); ctx.Err() == nil; {
+		paths = paths.after(testAll(ctx, c.needs()))
+		if why := paths.complaint(); why != "" {
+			_ = c.close(why) // the next round tries again
+		} else {
+			_ = c.open()
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+		}
+	}
+	if c.open() != nil {
+		return 1
+	}
+	return 0
+}
+
+// readMounts is replaced by tests, which cannot mount NFS.
+var readMounts = mounts.Read
+
+// needs are the servers to test.
+func (c config) needs() []netip.AddrPort {
+	if c.Mount == "" {
+		return c.Servers
+	}
+	table, _ := readMounts() // without it, the other servers decide
+	m, _ := table.At(c.Mount)
+	if server, isNFS := m.NFSServer(); isNFS {
+		return append([]netip.AddrPort{server}, c.Servers...)
+	}
+	return c.Servers
+}
+
+// close is repeated in each round, because a server that restarts has new sockets. The notice comes first, so that no
+// filter is ever without one.
+func (c config) close(why string) error {
+	if readNotice(c.Notice) == "" {
+		if err := c.note(why); err != nil {
+			return err
+		}
+	}
+	if err := eachListener(c.Ports, ignoreNewClients); err != nil {
+		return c.note(fmt.Sprintf("%s, but it still gets new clients: %v", why, err))
+	}
+	return c.note(why + ", so it takes no new clients")
+}
+
+func (c config) note(text string) error {
+	if readNotice(c.Notice) == text {
+		return nil
+	}
+	return renameio.WriteFile(c.Notice, []byte(text), 0o644, renameio.WithTempDir(filepath.Dir(c.Notice)))
+}
+
+// open does nothing unless the gate is closed.
+func (c config) open() error {
+	if _, err := os.Stat(c.Notice); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := eachListener(c.Ports, admitNewClients); err != nil && !errors.Is(err, errNoAccess) {
+		return err
+	}
+	return os.Remove(c.Notice)
+}

@@ -1,0 +1,95 @@
+// Package gate is the agent ocf:systole:gate: while its node cannot reach a server that it needs, the node ignores new
+// connections to some ports. See DESIGN.md.
+//
+// The gate is a process of its own (see [Child]), which asks nothing of the cluster. It never ends a connection, and a
+// closed gate is never a failure.
+package gate
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/resident"
+	"systole/resources"
+)
+
+const (
+	kind         resident.Kind = "gate"
+	noticeSuffix               = ".closed"
+)
+
+// Agent starts, monitors and stops gates. It has no state and is safe for concurrent use.
+type Agent struct {
+	Dir string // for files that end with the boot
+}
+
+// MetaData is the OCF document.
+func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
+
+// Execute runs one operation.
+func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	c, err := read(op.Params)
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	p := kind.Of(a.Dir, op)
+	c.Notice = p.File(noticeSuffix)
+	switch op.Action {
+	case resources.ActionStart:
+		err = resident.Start(ctx, p, c)
+	case resources.ActionStop:
+		if err = p.Stop(ctx); err == nil {
+			err = c.open()
+		}
+	case resources.ActionMonitor:
+		return c.monitor(ctx, p, op)
+	case resources.ActionValidateAll:
+	default:
+		err = ocferr.Unsupported(Metadata.Name, op.Action)
+	}
+	return ocferr.Result(ctx, err)
+}
+
+func (c config) monitor(ctx context.Context, p resident.Process, op resources.Op) resources.Result {
+	runs, why := p.PID() != 0, readNotice(c.Notice)
+	switch {
+	case runs && why != "" && !op.IsProbe():
+		return resources.Result{Code: resources.Degraded, Reason: why, Impact: resources.ImpactCutOff}
+	case runs:
+		return resources.Result{}
+	case why != "": // "not running" could spare it the stop that opens the ports
+		return resources.Result{Code: resources.ErrGeneric, Reason: "the gate's process has ended while it was closed"}
+	}
+	return ocferr.Result(ctx, ocferr.Errorf(resources.NotRunning, "the gate's process is not running"))
+}
+
+// readNotice returns "" while the gate is open.
+func readNotice(file string) string {
+	text, _ := os.ReadFile(file)
+	return string(text)
+}
+
+// AnyClosed says whether a gate of this node is closed.
+func (a Agent) AnyClosed() bool {
+	notices, _ := filepath.Glob(filepath.Join(a.Dir, string(kind)+"-*"+noticeSuffix))
+	return notices != nil
+}
+
+// Watch notices the end of the process, and that the gate has closed or opened.
+func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
+	p := kind.Of(a.Dir, op)
+	unchanged, changed := context.WithCancel(ctx)
+	defer changed()
+	before := readNotice(p.File(noticeSuffix))
+	go func() {
+		defer changed()
+		for unchanged.Err() == nil && readNotice(p.File(noticeSuffix)) == before {
+			time.Sleep(testEvery)
+		}
+	}()
+	p.Wait(unchanged)
+	return ctx.Err() == nil
+}

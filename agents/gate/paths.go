@@ -1,0 +1,91 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file finds out which servers cannot be reached.
+
+// The gate closes at most 2.6 s after the packets began to get lost, which leaves a director 2 s to notice.
+const (
+	testEvery    = 500 * time.Millisecond
+	answerWithin = 700 * time.Millisecond
+	// fall is the number of failures in a row that close the gate.
+	fall = 3
+)
+
+// path is the way to one server.
+type path struct {
+	server   netip.AddrPort
+	failures int // in a row
+}
+
+type paths []path
+
+// after adds the failures of earlier rounds to those of a new one.
+func (ps paths) after(round paths) paths {
+	for i, now := range round {
+		for _, before := range ps {
+			if before.server == now.server && now.failures > 0 {
+				round[i].failures = before.failures + 1
+			}
+		}
+	}
+	return round
+}
+
+// complaint is "" if all servers count as reachable.
+func (ps paths) complaint() string {
+	var lost []string
+	for _, p := range ps {
+		if p.failures >= fall {
+			lost = append(lost, p.server.String())
+		}
+	}
+	if lost == nil {
+		return ""
+	}
+	return "it cannot connect to " + strings.Join(lost, ", ")
+}
+
+func testAll(ctx context.Context, servers []netip.AddrPort) paths {
+	round := make(paths, len(servers))
+	var all sync.WaitGroup
+	for i, server := range servers {
+		round[i].server = server
+		all.Go(func() {
+			if !answers(ctx, server) {
+				round[i].failures = 1
+			}
+		})
+	}
+	all.Wait()
+	return round
+}
+
+// answers resets the connection in place of the handshake's last packet, so the server's program never sees it. A
+// database would log each one.
+func answers(ctx context.Context, server netip.AddrPort) bool {
+	dialer := net.Dialer{Timeout: answerWithin, KeepAlive: -1, Control: func(_, _ string, s syscall.RawConn) (err error) {
+		refused := s.Control(func(fd uintptr) {
+			err = errors.Join(
+				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0),
+				unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
+		})
+		return errors.Join(refused, err)
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", server.String())
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
