@@ -33,6 +33,8 @@ type Answer struct {
 	// Status is that of "GET /"; 0 without HTTP.
 	Status      int
 	Certificate *Certificate
+	// IsKnock says that only the connection was tested; see [Knock].
+	IsKnock bool `json:",omitempty"`
 }
 
 // Certificate is what matters about a server's.

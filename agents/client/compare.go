@@ -30,6 +30,8 @@ func (a Answer) Regression(before Answer, node string) string {
 		return ""
 	case a.Refusal != "":
 		return "cannot be reached (" + a.Refusal + ")"
+	case a.IsKnock:
+		return ""
 	case before.Certificate != nil && a.Certificate == nil:
 		return "no longer offers TLS"
 	case before.Status != 0 && a.Status == 0:

@@ -97,14 +97,17 @@ const (
 	WordPress Resource = "wordpress"
 )
 
-// The resources that a farm adds: one of each group or clone.
+// The resources that a farm adds, as far as the daemon knows them.
 const (
-	ShareIP    Resource = "share-ip"
-	ShareRoute Resource = "share-route"
-	FarmFiles  Resource = "farm-files"
-	FarmPHP    Resource = "farm-php"
-	FarmWeb    Resource = "farm-web"
-	RealServer Resource = "real"
+	ShareIP      Resource = "share-ip"
+	ShareRoute   Resource = "share-route"
+	FarmFiles    Resource = "farm-files"
+	FarmDatabase Resource = "farm-db"
+	ShareNFS     Resource = "share-nfs"
+	FarmGate     Resource = "farm-gate"
+	FarmPHP      Resource = "farm-php"
+	FarmWeb      Resource = "farm-web"
+	RealServer   Resource = "real"
 )
 
 // Constraint is the ID of a template's constraint without the site's prefix. [Site.ConstraintID] completes it.

@@ -21,7 +21,7 @@ var members = map[Template][]Resource{
 }
 
 // farmMembers has the same for the parts that a farm adds.
-var farmMembers = []Resource{ShareIP, ShareRoute, FarmFiles, FarmPHP, FarmWeb, RealServer, Director}
+var farmMembers = []Resource{ShareIP, ShareRoute, FarmFiles, FarmGate, FarmPHP, FarmWeb, RealServer, Director}
 
 func membersOf(s *status.Status, site Site) []Resource {
 	if isFarm(s, site) {

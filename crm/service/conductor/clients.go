@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/service/standby"
 	"systole/crm/status"
@@ -44,9 +45,10 @@ func nodeOf(services drill.Services, primitive string) string {
 // survey notes how the addresses answer before they move.
 func (r *run) survey(ctx context.Context, round drill.Round) {
 	r.addresses = nil
+	_, isFarm := catalog.FarmOf(r.status())
 	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
 		from := nodeOf(round.Away, f.Resource)
-		if from == "" {
+		if from == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) { // checkFarm asks that
 			continue
 		}
 		b, err := r.Clients.Survey(ctx, f, from)
@@ -79,7 +81,11 @@ func (r *run) checkServed(ctx context.Context, services, left drill.Services) (d
 			parts = append(parts, fmt.Sprintf("%s reaches %s %s", from, a.Address, answer))
 		}
 	}
-	return strings.Join(parts, "; "), nil
+	ofFarm, err := r.checkFarm(ctx, services)
+	if err != nil {
+		return "", err
+	}
+	return strings.Join(append(parts, ofFarm...), "; "), nil
 }
 
 func (r *run) awaitAnswers(ctx context.Context, open standby.Baseline, from string) error {

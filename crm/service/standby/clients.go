@@ -31,6 +31,8 @@ type Baseline struct {
 type visit struct {
 	Resource  string
 	Questions []client.Question
+	// MayKnock says that the asker understands [client.Answer.IsKnock], as releases up to 1.2.0 do not.
+	MayKnock bool
 }
 
 func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
@@ -40,7 +42,7 @@ func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
 		return nil, err
 	}
 	if f.Node != c.cfg.Node && client.IsLocal(f.Address) {
-		return nil, errors.New(c.cfg.Node + " has that address too")
+		return c.knock(ctx, f.Address, v)
 	}
 	answers := make([]client.Answer, len(v.Questions))
 	var all sync.WaitGroup
@@ -48,6 +50,24 @@ func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
 		all.Go(func() { answers[i] = client.Ask(ctx, f.Address, q) })
 	}
 	all.Wait()
+	return answers, ctx.Err()
+}
+
+// knock is the visit of a real server.
+func (c *Checker) knock(ctx context.Context, address netip.Addr, v visit) ([]client.Answer, error) {
+	hasItToo := c.cfg.Node + " has that address too"
+	if !v.MayKnock {
+		return nil, errors.New(hasItToo)
+	}
+	answers, errs := make([]client.Answer, len(v.Questions)), make([]error, len(v.Questions))
+	var all sync.WaitGroup
+	for i, q := range v.Questions {
+		all.Go(func() { answers[i], errs[i] = client.Knock(ctx, address, q.Port) })
+	}
+	all.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, fmt.Errorf("%s, and %w", hasItToo, err)
+	}
 	return answers, ctx.Err()
 }
 
@@ -60,7 +80,7 @@ func (c *Checker) Survey(ctx context.Context, f readiness.Front, from string) (B
 func (c *Checker) survey(ctx context.Context, f readiness.Front, from string, known []client.Answer, speaksHTTP func(port) bool) (Baseline, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitWithin)
 	defer cancel()
-	b, v := Baseline{Resource: f.Resource, Node: f.Node, Address: f.Address}, visit{Resource: f.Resource}
+	b, v := Baseline{Resource: f.Resource, Node: f.Node, Address: f.Address}, visit{Resource: f.Resource, MayKnock: true}
 	ports, err := ask(ctx, c, f.Node, portsPath, c.ports, f.Resource)
 	for _, p := range ports {
 		if bare := (client.Answer{Port: p.Number}); slices.Contains(known, bare) {
@@ -87,7 +107,7 @@ type Regression struct {
 func (c *Checker) Revisit(ctx context.Context, b Baseline, from string) (Regression, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitWithin)
 	defer cancel()
-	v := visit{Resource: b.Resource}
+	v := visit{Resource: b.Resource, MayKnock: true}
 	for _, a := range b.Answers {
 		v.Questions = append(v.Questions, a.Again())
 	}

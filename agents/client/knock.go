@@ -1,0 +1,170 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/netquery"
+)
+
+// This file asks a virtual IP through its director from a real server, which has that address on lo. The kernel sends
+// the first packet, but discards the answer, whose sender seems to be itself. So the answer is read from the NIC.
+
+// Knock says whether a new connection gets through to a server. The error says why this machine cannot find that out.
+func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error) {
+	own, err := neighbourOf(address)
+	if err != nil {
+		return Answer{}, err
+	}
+	nic, err := listenOn(own.Device)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer nic.Close()
+	k := knock{server: netip.AddrPortFrom(address, port)}
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer unix.Close(socket)
+	if k.client, err = connect(socket, own, k.server); err != nil {
+		return Answer{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = nic.SetReadDeadline(time.Now()) })()
+	return k.await(nic), nil
+}
+
+// neighbourOf returns this machine's own address in the network of a virtual IP.
+func neighbourOf(address netip.Addr) (netquery.Address, error) {
+	if !address.Is4() {
+		return netquery.Address{}, errors.New("it is an IPv6 address")
+	}
+	around, err := netquery.Around(address)
+	if err != nil {
+		return netquery.Address{}, err
+	}
+	var found []netquery.Address
+	for _, a := range around {
+		switch {
+		case a.Device == loopbackDevice:
+		case a.IP == address:
+			return a, errors.New("it is on a NIC there")
+		case a.Prefix().Contains(address):
+			found = append(found, a)
+		}
+	}
+	if found == nil {
+		return netquery.Address{}, errors.New("no NIC is in its network")
+	}
+	return found[0], nil
+}
+
+// loopbackDevice is the index of lo in every network namespace.
+const loopbackDevice = 1
+
+// listenOn receives the IPv4 packets that arrive at a device.
+func listenOn(device int) (*os.File, error) {
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open a packet socket: %w", err)
+	}
+	nic := os.NewFile(uintptr(fd), "packet socket")
+	ipv4 := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_IP))
+	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: ipv4, Ifindex: device}); err != nil {
+		nic.Close()
+		return nil, err
+	}
+	return nic, nil
+}
+
+// connect begins the handshake. Binding to the NIC keeps the packet from being delivered locally.
+func connect(socket int, own netquery.Address, server netip.AddrPort) (client netip.AddrPort, err error) {
+	device, err := net.InterfaceByIndex(own.Device)
+	if err != nil {
+		return client, err
+	}
+	err = errors.Join(unix.BindToDevice(socket, device.Name), unix.Bind(socket, &unix.SockaddrInet4{Addr: own.IP.As4()}))
+	if err != nil {
+		return client, err
+	}
+	err = unix.Connect(socket, &unix.SockaddrInet4{Addr: server.Addr().As4(), Port: int(server.Port())})
+	if err != nil && !errors.Is(err, unix.EINPROGRESS) {
+		return client, err
+	}
+	local, err := unix.Getsockname(socket)
+	if err != nil {
+		return client, err
+	}
+	return netip.AddrPortFrom(own.IP, uint16(local.(*unix.SockaddrInet4).Port)), nil
+}
+
+// knock has the two ends of the connection.
+type knock struct{ client, server netip.AddrPort }
+
+// await takes the knock itself for an answer too: the director may have chosen this machine, which then drops it.
+func (k knock) await(nic *os.File) Answer {
+	a := Answer{Port: k.server.Port(), IsKnock: true}
+	packet := make([]byte, 128)
+	for {
+		n, err := nic.Read(packet)
+		if err != nil {
+			a.Refusal = "no answer"
+			return a
+		}
+		s := parseSegment(packet[:n])
+		switch fromServer := s.from == k.server && s.to == k.client; {
+		case fromServer && s.flags&flagReset != 0:
+			a.Refusal = unix.ECONNREFUSED.Error()
+			return a
+		case fromServer:
+			return a
+		case s.from == k.client && s.to == k.server:
+			if !listens(k.server) {
+				a.Refusal = unix.ECONNREFUSED.Error()
+			}
+			return a
+		}
+	}
+}
+
+func listens(server netip.AddrPort) bool {
+	conn, err := net.DialTimeout("tcp", server.String(), connectWithin)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+const flagReset = 0x04
+
+// segment is the zero value for a packet that is not TCP.
+type segment struct {
+	from, to netip.AddrPort
+	flags    byte
+}
+
+// parseSegment reads the headers of RFC 791 and RFC 9293.
+func parseSegment(packet []byte) segment {
+	const shortestHeader, upToFlags = 20, 14
+	if len(packet) < shortestHeader || packet[9] != unix.IPPROTO_TCP {
+		return segment{}
+	}
+	tcp := packet[min(len(packet), 4*int(packet[0]&0x0f)):]
+	if len(tcp) < upToFlags {
+		return segment{}
+	}
+	end := func(address, port []byte) netip.AddrPort {
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte(address)), binary.BigEndian.Uint16(port))
+	}
+	return segment{end(packet[12:], tcp), end(packet[16:], tcp[2:]), tcp[13]}
+}

@@ -1,0 +1,103 @@
+package conductor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/client"
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
+	"systole/crm/api"
+	"systole/crm/control/catalog"
+	"systole/crm/control/drill"
+	"systole/crm/service/standby"
+	"systole/crm/status"
+	"systole/crm/view/readiness"
+)
+
+// This file checks that a farm is whole after a move. Its virtual IP alone would answer even if only the active
+// machine served.
+
+// checkFarm returns what it has found in order.
+func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []string, _ error) {
+	farm, isFarm := catalog.FarmOf(r.status())
+	shareMoved := nodeOf(moved, catalog.Lamp.ID(catalog.ShareIP)) != ""
+	if !isFarm || !shareMoved && nodeOf(moved, catalog.Lamp.ID(catalog.VIP)) == "" {
+		return nil, nil
+	}
+	if shareMoved && farm.Mounters != nil {
+		share := r.share(farm)
+		for _, from := range farm.Mounters {
+			if err := r.awaitAnswers(ctx, share, from); err != nil {
+				return nil, fmt.Errorf("with the files and the database on %s, asked from %s: %w", farm.Active, from, err)
+			}
+		}
+		found = append(found, "the share answers "+strings.Join(farm.Mounters, ", "))
+	}
+	webs, err := r.awaitRealServers(ctx)
+	if webs != nil {
+		found = append(found, "the director sends visitors to "+strings.Join(webs, ", "))
+	}
+	return found, err
+}
+
+// share has what must answer, whatever did before the move.
+func (r *run) share(farm catalog.Farm) standby.Baseline {
+	b := standby.Baseline{Resource: catalog.Lamp.ID(catalog.ShareIP), Node: farm.Active}
+	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
+		if f.Resource == b.Resource {
+			b.Address = f.Address
+		}
+	}
+	for _, port := range farm.SharePorts {
+		b.Answers = append(b.Answers, client.Answer{Port: port})
+	}
+	return b
+}
+
+// awaitRealServers returns the web machines that get visitors, once the director has found all of them up.
+func (r *run) awaitRealServers(ctx context.Context) (served []string, _ error) {
+	began := time.Now()
+	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
+		farm, _ := catalog.FarmOf(s)
+		all, err := r.Backend.Directors(ctx)
+		if err == nil {
+			served, err = realServers(all, farm.Webs)
+		}
+		if time.Since(began) > answersWithin {
+			return true, err
+		}
+		return err == nil, nil
+	})
+	return served, err
+}
+
+func realServers(all []api.NodeDirectors, webs []string) (served []string, _ error) {
+	id := catalog.Lamp.ID(catalog.Director)
+	for _, n := range all {
+		for _, d := range n.Directors {
+			if status.BaseName(d.Resource) == id && d.Role == control.Active {
+				return upIn(d, n.Node, webs)
+			}
+		}
+	}
+	return nil, fmt.Errorf("no node has answered for the active director %s", id)
+}
+
+func upIn(d control.Status, node string, webs []string) (served []string, _ error) {
+	for _, v := range d.Services {
+		for _, s := range v.Servers {
+			if !slices.Contains(webs, s.Node) || s.Drained != "" {
+				continue
+			}
+			if s.State != director.StateUp {
+				return nil, fmt.Errorf("the director on %s sends no visitors to %s: %s", node, s.Node, s.Reason)
+			}
+			served = append(served, s.Node)
+		}
+	}
+	return slices.Compact(slices.SortedFunc(slices.Values(served), status.CompareNames)), nil
+}
