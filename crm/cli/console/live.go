@@ -13,6 +13,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/risk"
 	"systole/crm/problem"
+	"systole/crm/service/lvs"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
@@ -74,6 +75,7 @@ func paint(seen sight, now time.Time) Picture {
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: risk.Look(c.Configuration(), now).Sentence()}
 	p := draw(v.Board(), health.Calm(v.Status), seen.of, seen.problems)
 	p.Failover = seen.failover
+	p.Farm = lvs.FarmText(v.Status)
 	for i := range p.Rows {
 		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
 	}

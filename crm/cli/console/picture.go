@@ -55,6 +55,7 @@ type Picture struct {
 	// Pair says how the two machines of a pair stand.
 	Pair     string `json:"pair,omitempty"`
 	Failover string `json:"failover,omitempty"` // the forecast in one line
+	Farm     string `json:"farm,omitempty"`     // who does what in a web farm
 }
 
 // Problem is one of the daemon's problems, with what the page adds to it.

@@ -95,6 +95,8 @@ func (t *table) row(r *display.ResourceState, in string) Row {
 		out.State, out.Level = "no longer configured", Off
 	case idle && out.Stopped:
 		out.State, out.Level = "stopped on purpose", Off
+	case idle && !slices.ContainsFunc(parts, func(x *display.ResourceState) bool { return !x.Spare }):
+		out.State = "not needed now"
 	case idle:
 		out.State, out.Level = "stopped", Off
 	}

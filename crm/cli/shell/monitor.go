@@ -59,6 +59,7 @@ func (c *Call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 		return nil, errors.New(source.Message(err))
 	}
 	f := &monitor.Facts{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	f.Farm = lvs.FarmText(v.Status)
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.Coded(err)))
 	}

@@ -89,6 +89,8 @@ type ResourceState struct {
 	// Instances are the instances of a primitive, one for each node on which it is active. A primitive that is not running
 	// anywhere has one instance with no node.
 	Instances []InstanceState `json:"instances"`
+	// Spare is true for a primitive of a farm that no machine needs now.
+	Spare bool `json:"-"`
 }
 
 // InstanceState is the state of one instance of a primitive.
@@ -236,6 +238,7 @@ func (v *View) boardResources() []ResourceState {
 	var all []ResourceState
 	at := map[string]int{}
 	ev := v.Status.Evaluator()
+	farm := v.farm()
 	var walk func(id status.ResID, in string)
 	walk = func(id status.ResID, in string) {
 		r := &v.Status.Resources[id]
@@ -248,6 +251,7 @@ func (v *View) boardResources() []ResourceState {
 		if r.Kind == model.Primitive {
 			all[i].Agent = agent(r)
 			all[i].Label = Label(ev, r)
+			all[i].Spare = farm.IsSpare(r)
 			all[i].Instances = append(all[i].Instances, v.boardInstances(r)...)
 		}
 		members := r.Children

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/resources"
@@ -207,6 +208,7 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 		c := &v.Status.Resources[id]
 		switch node := v.usualPlace(c); {
 		case v.elsewhere(c) || !v.wantsResource(c):
+		case v.Farm != "" && !v.partly(c) && !v.unusual(c) && v.stoppedLists(r) == nil:
 		case r.Unique || v.Options.Detail:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
 		case !v.partly(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""):
@@ -233,6 +235,9 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 	}
 	if v.Options.Inactive && !r.Unique && !v.Options.Detail && r.Clone.Max > len(promoted)+len(started) {
 		line.Sub = append(line.Sub, v.stoppedLists(r)...)
+	}
+	if v.Farm != "" && line.Sub == nil && v.farm().IsSpare(v.representative(r)) {
+		line.Sub = []Line{{Text: "Not needed now"}}
 	}
 	return []Line{line}
 }
@@ -332,9 +337,13 @@ func (v *View) stoppedLists(r *status.Resource) []Line {
 		}
 	}
 	lists := map[string][]*status.Node{}
+	farm := v.farm()
 	for _, id := range v.Status.NodesByName {
 		n := &v.Status.Nodes[id]
 		if used[id] || !v.wantsNode(n) || !v.couldRun(r, n) {
+			continue
+		}
+		if v.Farm != "" && farm.Spares(n, v.representative(r)) {
 			continue
 		}
 		state := "Stopped"
@@ -350,6 +359,12 @@ func (v *View) stoppedLists(r *status.Resource) []Line {
 		lines = append(lines, Line{Text: state + ": " + v.sorted(lists[state])})
 	}
 	return lines
+}
+
+// farm is the zero value, which spares nothing, unless the cluster has one.
+func (v *View) farm() catalog.Farm {
+	farm, _ := catalog.FarmOf(v.Status)
+	return farm
 }
 
 // representative is a primitive of the clone whose history name stands for all instances.

@@ -35,6 +35,9 @@ func (v *View) summary() Section {
 	if v.Pair != "" {
 		add(ShowDC, "Pair: "+v.Pair)
 	}
+	if v.Farm != "" {
+		add(ShowCounts, v.Farm)
+	}
 	if v.Services != "" {
 		add(ShowCounts, "Services: "+v.Services)
 	}

@@ -102,6 +102,8 @@ type View struct {
 	Pair string
 	// Services says where the virtual IPs and the units run, for people.
 	Services string
+	// Farm says who does what in a web farm, for people. With it, a clone is not shown as stopped where it has no use.
+	Farm string
 	// Drill is the outcome of the last drill, "" if there has been none.
 	Drill string
 	// Version is what the DC reports where the CIB says nothing.

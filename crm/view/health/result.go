@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/status"
 	"systole/crm/view/display"
@@ -34,11 +35,12 @@ func (c *cluster) reassure() {
 func (c *cluster) allRun() string {
 	var active, cloned []string
 	what := "all services"
+	farm, isFarm := catalog.FarmOf(c.s)
 	for _, v := range c.services {
 		r := v.instances[0]
 		nodes := slices.DeleteFunc(c.places(v), func(node string) bool { return !c.servesOn(v, node) })
 		switch {
-		case r.FenceDevice:
+		case r.FenceDevice, farm.IsSpare(r):
 		case len(nodes) == 0 && disabled(r):
 			what = "all enabled services"
 		case len(nodes) == 0, r.Maintenance: // nobody watches it in maintenance
@@ -51,6 +53,9 @@ func (c *cluster) allRun() string {
 	}
 	if active == nil && cloned == nil {
 		return ""
+	}
+	if isFarm && farm.Active != "" { // "on b" would deny the work of the other machines
+		return "; " + what + " run, with the database on " + farm.Active
 	}
 	return "; " + what + " run" + whereabouts(distinct(active), distinct(cloned))
 }

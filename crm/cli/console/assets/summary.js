@@ -12,7 +12,8 @@ export function summary(p) {
   return el("section", { class: "state is-" + p.level, "aria-label": "State of the cluster" },
     el("div", { class: "worst" },
       el("div", { class: "headline" }, el("h1", { role: "status" }, sign(p.level), " ", p.headline), worst ? since(worst) : el("span", { class: "soft" }, census(p))),
-      worst ? details(worst, p) : p.failover && el("p", {}, `Failover: ${p.failover}.`)),
+      worst ? details(worst, p) : p.failover && el("p", {}, `Failover: ${p.failover}.`),
+      p.farm && el("p", { class: "farm" }, p.farm + ".")),
     el("div", { class: "others" }, some(others.map((x) => folded(x, p)), "more problem")),
     work(p.work), notes(p));
 }

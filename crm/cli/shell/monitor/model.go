@@ -25,6 +25,7 @@ type Facts struct {
 	// Calm is the headline while there are no problems.
 	Calm     string
 	Failover string // the forecast in one line
+	Farm     string // who does what in a web farm
 	Board    display.Board
 	Status   api.Status
 	// Problems are all that is wrong, the worst first. The screen finds none itself.

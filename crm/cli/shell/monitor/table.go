@@ -124,6 +124,8 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 		word := "stopped"
 		if r.Disabled {
 			word = "stopped on purpose"
+		} else if r.Spare {
+			word = "not needed now"
 		}
 		if remark.Text != "" {
 			word += ": "

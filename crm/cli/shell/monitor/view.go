@@ -103,6 +103,9 @@ func (m Model) top(width int) []Line {
 	if m.away.IsZero() && len(m.facts.Problems) == 0 {
 		out = append(out, styled(Good, clipped("OK: "+m.facts.Calm, width, 1))...)
 	}
+	if m.away.IsZero() && m.facts.Farm != "" {
+		out = append(out, styled(Plain, clipped(m.facts.Farm, width, 1))...)
+	}
 	if b.Danger != "" {
 		out = append(out, styled(Warning, clipped("Data is not protected: "+b.Danger, width, noticeLines))...)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/problem"
+	"systole/crm/service/lvs"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
 )
@@ -24,6 +25,7 @@ func (d *Daemon) introduce(v *display.View, st api.Status) {
 	if v.Pair != "" {
 		v.Pair = st.Pair.State
 	}
+	v.Farm = lvs.FarmText(v.Status)
 	all, err := d.Problems()
 	if err != nil {
 		return

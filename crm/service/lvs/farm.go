@@ -1,0 +1,57 @@
+package lvs
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file says in one line who does what in a farm, as far as the CIB tells. Only a director knows its own checks.
+
+// FarmText is "Visitors: a b c; files and database: b", or "" if the cluster has no farm.
+func FarmText(s *status.Status) string {
+	farm, isFarm := catalog.FarmOf(s)
+	if !isFarm {
+		return ""
+	}
+	webs := slices.DeleteFunc(slices.Clone(farm.Webs), func(name string) bool {
+		n, _ := s.Node(name)
+		w := weigh(s, n)
+		return w.Drain || w.Set && w.Number == 0 || isCutOff(n)
+	})
+	phps := slices.DeleteFunc(slices.Clone(farm.PHPs), func(name string) bool {
+		n, _ := s.Node(name)
+		return isCutOff(n)
+	})
+	orActive := func(nodes []string) string { return cmp.Or(strings.Join(nodes, " "), farm.Active, "none") }
+	text := "Visitors: " + orActive(webs)
+	if farm.Active == "" || !hasAddress(s) {
+		text = "Visitors: none"
+	}
+	if farm.PHPs != nil && !slices.Equal(farm.PHPs, farm.Webs) {
+		text += "; PHP: " + orActive(phps)
+	}
+	if farm.OwnsFiles {
+		return text + "; files and database: " + orActive(nil)
+	}
+	return text + "; database: " + orActive(nil)
+}
+
+func hasAddress(s *status.Status) bool {
+	vip, found := s.Resource(catalog.Lamp.ID(catalog.VIP))
+	return !found || vip.IsActive()
+}
+
+func isCutOff(n *status.Node) bool {
+	for op := range command.ReadRecord(n.State).History(catalog.Lamp.ID(catalog.FarmGate)).Monitors() {
+		if op.Degraded() && op.Impact() == resources.ImpactCutOff {
+			return true
+		}
+	}
+	return false
+}
