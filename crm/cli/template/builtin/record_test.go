@@ -99,8 +99,10 @@ func TestStandbyThatFollowsAnOlderRelease(t *testing.T) {
 	s.has("the standby's answer", s.succeeds("b: lamp-pair --update"), `next: "a"`, "upgraded first")
 	s.fileHas("b", apacheFile, loggingRule)
 
-	s.succeeds("a runs today's", "a: lamp-pair --update")
+	// The configuration has changed since that release, and b remembers it only once the cluster has it.
+	s.has("the active machine's answer", s.succeeds("a runs today's", "a: lamp-pair --update"), `next: "b"`)
 	s.fileHas("a", apacheFile, loggingRule)
+	s.succeeds("b: lamp-pair --update")
 	s.isUpToDate("lamp-pair --update")
 }
 

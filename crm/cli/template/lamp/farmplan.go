@@ -44,7 +44,7 @@ func (v *Values) addFarm(d *template.Design) {
 	d.Routed = d.Addresses
 	d.Dispensable = []string{"farm-db"}
 	for _, r := range []catalog.Resource{
-		catalog.FarmFiles, catalog.FarmPHP, catalog.FarmWeb, catalog.RealServer, catalog.ShareRoute,
+		catalog.FarmFiles, catalog.FarmGate, catalog.FarmPHP, catalog.FarmWeb, catalog.RealServer, catalog.ShareRoute,
 	} {
 		d.Dispensable = append(d.Dispensable, v.Names().ID(r))
 	}
