@@ -205,7 +205,7 @@ func TestOnlyFailuresInARowClose(t *testing.T) {
 func TestServerOfTheMountIsNeeded(t *testing.T) {
 	defer func() { readMounts = mounts.Read }()
 	readMounts = func() (mounts.Table, error) {
-		share := mounts.Mount{ID: 2, Parent: 1, Point: "/srv/site", Type: "nfs4", Super: []string{"port=0", "addr=fd00::1"}}
+		share := mounts.Mount{ID: 2, Parent: 1, Point: "/srv/site", Type: "nfs4", Super: []string{"addr=fd00::1"}}
 		return mounts.Table{{ID: 1, Point: "/", Type: "ext4"}, share}, nil
 	}
 	for dir, want := range map[string][]netip.AddrPort{

@@ -75,14 +75,15 @@ func testAll(ctx context.Context, servers []netip.AddrPort) paths {
 // answers resets the connection in place of the handshake's last packet, so the server's program never sees it. A
 // database would log each one.
 func answers(ctx context.Context, server netip.AddrPort) bool {
-	dialer := net.Dialer{Timeout: answerWithin, KeepAlive: -1, Control: func(_, _ string, s syscall.RawConn) (err error) {
+	dialer := net.Dialer{Timeout: answerWithin, KeepAlive: -1}
+	dialer.Control = func(_, _ string, s syscall.RawConn) (err error) {
 		refused := s.Control(func(fd uintptr) {
 			err = errors.Join(
 				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0),
 				unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
 		})
 		return errors.Join(refused, err)
-	}}
+	}
 	conn, err := dialer.DialContext(ctx, "tcp", server.String())
 	if err == nil {
 		conn.Close()

@@ -17,8 +17,9 @@ var ServerMetadata = resources.Metadata{
 		{Name: "nfs_ip", Type: resources.ParamString, Short: "Addresses that clients connect to",
 			Long: "Comma-separated addresses that move with the server. When the server notifies NFS 3 clients of a restart, it identifies itself by each of these addresses."},
 		{Name: "listen", Type: resources.ParamString, Short: "Addresses to listen on",
-			Long: "IP addresses, separated by spaces or commas. The node need not have them yet. The server then accepts " +
-				"TCP connections only there and at 127.0.0.1. By default, it listens on all addresses. Needs nfsv4_only."},
+			Long: "IP addresses, separated by spaces or commas. The node need not have them yet. " +
+				"The server then accepts TCP connections only there and at 127.0.0.1. " +
+				"By default, it listens on all addresses. Needs nfsv4_only."},
 		{Name: "nfs_server_scope", Type: resources.ParamString, Short: "NFS 4 server scope",
 			Long: "The name that identifies the server to its clients, whichever node the server runs on. If the name changes in a failover, clients do not reclaim their state (RFC 8881, 8.4.2.1). The default is the first address in nfs_ip, or the node's name if nfs_ip is not set."},
 		{Name: "nfsv4_gracetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 grace period",

@@ -50,7 +50,8 @@ func TestSlowIsNotDead(t *testing.T) {
 func TestOverloadedIsNotDead(t *testing.T) {
 	spec, _ := check.Parse("http")
 	for status, slow := range map[int]bool{503: true, 502: true, 500: false, 404: false} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		answer := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+		server := httptest.NewServer(http.HandlerFunc(answer))
 		ask, err := New(check.Check{Target: netip.MustParseAddrPort(server.Listener.Addr().String()), Spec: spec})
 		if err != nil {
 			t.Fatal(err)

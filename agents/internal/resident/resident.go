@@ -103,7 +103,9 @@ func Start[Settings any](ctx context.Context, p Process, settings Settings) erro
 		return err
 	}
 	defer report.Close()
-	env := []string{"SYSTOLE_CHILD=" + p.kind.processName(), p.identity(), p.kind.settingsVariable() + "=" + string(text)}
+	env := []string{
+		"SYSTOLE_CHILD=" + p.kind.processName(), p.identity(), p.kind.settingsVariable() + "=" + string(text),
+	}
 	command := process.Command{Path: "/proc/self/exe", Env: env, Files: []*os.File{childsEnd}, Service: true}
 	pid, err := process.Spawn(ctx, command)
 	childsEnd.Close()
