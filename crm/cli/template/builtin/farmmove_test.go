@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"systole/crm/cib"
+	"systole/crm/cli/template/released"
+	"systole/crm/control/catalog"
 	"systole/crm/service/lvs"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -21,7 +23,13 @@ func runningFarm(t *testing.T, changes string) *cib.Element {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, _ := strings.Cut(u.To.Script(), "configure\n")
+	rounds := simulate.Settle(coldFarm(t, u.To.Script(), changes), cases.Now, 5)
+	return rounds[len(rounds)-1].CIB
+}
+
+// coldFarm has started nothing yet.
+func coldFarm(t *testing.T, script, changes string) *cib.Element {
+	_, text, _ := strings.Cut(script, "configure\n")
 	text, _, _ = strings.Cut(text, "\nproperty ")
 	webs, _, _ := strings.Cut(strings.TrimPrefix(changes, "webs="), " ")
 	text += "\nproperty stonith-enabled=true\nprimitive power stonith:fence_dummy\n"
@@ -37,8 +45,7 @@ func runningFarm(t *testing.T, changes string) *cib.Element {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rounds := simulate.Settle(root, cases.Now, 5)
-	return rounds[len(rounds)-1].CIB
+	return root
 }
 
 const pairRoles = "lamp-pair=prepared lamp-share=prepared"
@@ -135,6 +142,33 @@ func TestPlannedMoveOfAFarm(t *testing.T) {
 				fallthrough
 			default:
 				p.inOrder("entrance stop a", "vip stop a", "lvs stop a", "lvs start b", "vip start b")
+			}
+		})
+	}
+}
+
+func TestUpdateOfAReleasedFarmRestartsNoServer(t *testing.T) {
+	for _, changes := range []string{"webs=a,b,c", "webs=a,b,c directors=b,c"} {
+		t.Run(changes, func(t *testing.T) {
+			u, _, err := farmUpdate(grownPair(t), changes)
+			if err != nil {
+				t.Fatal(err)
+			}
+			old, known := released.Last.Render(catalog.LampTemplate, u.To.Answers.Text)
+			if !known {
+				t.Fatal("the last release does not know the answers")
+			}
+			rounds := simulate.Settle(coldFarm(t, old.Configuration, changes), cases.Now, 5)
+			updated := rounds[len(rounds)-1].CIB.ReplaceChild(0, coldFarm(t, u.To.Script(), changes).Child("configuration"))
+			rounds = simulate.Settle(updated, cases.Now, 5)
+			if !rounds[len(rounds)-1].Idle() {
+				t.Fatal("the cluster does not come to rest")
+			}
+			p := planFor(t, updated)
+			p.without("db stop a", "web stop a", "farm-web stop b", "farm-web stop c")
+			p.inOrder("real stop c", "real start c")
+			if !strings.Contains(changes, "directors") {
+				p.inOrder("real stop a", "vip stop a", "vip start a", "real start c")
 			}
 		})
 	}
