@@ -21,7 +21,8 @@ var Metadata = resources.Metadata{
 		"The entrance's own node gets visitors without a realserver resource, so it must have the virtual IP.",
 	Parameters: []resources.Parameter{
 		{Name: "vip", Type: resources.ParamString, Required: true, Short: "Virtual IP",
-			Long: "The IPv4 or IPv6 address of the virtual services. The directors hold back their other addresses too."},
+			Long: "The IPv4 or IPv6 address of the virtual services. " +
+				"The directors hold back their other addresses too."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "5s", Short: "Time for requests to finish",
 			Long: "New visitors wait for this time too. It is limited to a quarter of the stop's timeout. " +
 				"With 0, nothing is held back."},

@@ -1,5 +1,5 @@
-// Package entrance is the agent ocf:systole:entrance: while it is stopped for a planned move, the visitors of a load-balanced
-// address wait, and no request is under way on any real server. See DESIGN.md.
+// Package entrance is the agent ocf:systole:entrance: while it is stopped for a planned move, the visitors of a
+// load-balanced address wait, and no request is under way on any real server. See DESIGN.md.
 //
 // The agent only gives orders, which the daemons carry out. It never fails because another node does not answer.
 package entrance
@@ -28,7 +28,7 @@ type Step string
 const (
 	Hold   Step = "hold"   // a director holds back new connections
 	Finish Step = "finish" // a real server resets idle connections, and answers when its requests have finished
-	Leave  Step = "leave"  // the entrance's own node does the same, and then resets the rest, because its server will stop
+	Leave  Step = "leave"  // its own node does the same, and resets the rest, because its server will stop
 	Admit  Step = "admit"  // a director accepts new connections again
 )
 

@@ -34,7 +34,8 @@ func (r *rig) run(occasion resources.Occasion, action resources.Action, code res
 	ctx, cancel := context.WithTimeout(r.t.Context(), 8*time.Second)
 	defer cancel()
 	ctx = resources.WithOccasion(ctx, func() resources.Occasion { return occasion })
-	res := r.agent.Execute(ctx, resources.Op{Resource: "e", Action: action, Params: map[string]string{"vip": "192.0.2.10"}})
+	params := map[string]string{"vip": "192.0.2.10"}
+	res := r.agent.Execute(ctx, resources.Op{Resource: "e", Action: action, Params: params})
 	sent := slices.EqualFunc(r.orders, want, func(o Order, s Step) bool { return o.Step == s })
 	if res.Code != code || !sent {
 		r.t.Fatalf("%s: %+v after %v; want %v after %v", action, res, r.orders, code, want)

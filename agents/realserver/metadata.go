@@ -23,8 +23,10 @@ var Metadata = resources.Metadata{
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long the stop operation waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the stop timeout longer than drain_timeout."},
 		{Name: "backend", Type: resources.ParamString, Short: "Resource that all requests need",
-			Long: "For a web server whose files or database are on another node, name the primitive that provides them. " +
-				"The stop operation then drains only while that primitive is active and nothing has failed on this node, " +
+			Long: "For a web server whose files or database are on another node, " +
+				"name the primitive that provides them. " +
+				"The stop operation then drains only while that primitive is active " +
+				"and nothing has failed on this node, " +
 				"so it never delays a failover. It also resets idle connections, instead of waiting for them to close."},
 	},
 	Actions: []resources.ActionSpec{

@@ -506,7 +506,8 @@ func TestStopWithABackend(t *testing.T) {
 		return client
 	}
 	stop := func() chan resources.Result {
-		done, op := make(chan resources.Result, 1), resources.Op{Resource: "rs", Action: resources.ActionStop, Params: parameters(rs)}
+		done := make(chan resources.Result, 1)
+		op := resources.Op{Resource: "rs", Action: resources.ActionStop, Params: parameters(rs)}
 		go func() { done <- r.a.Execute(t.Context(), op) }()
 		return done
 	}

@@ -326,7 +326,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			standby.PeerPath: members(d.standby.PeerHandler()), standby.ControlPath: members(d.standby.ControlHandler()),
 			standby.NeedsPath: members(d.standby.NeedsHandler()), conductor.PeerPath: members(d.drills.PeerHandler()),
 			fencesetup.PeerPrefix: members(setupPeers), standby.MovePeerPath: members(movePeers), standby.QuestionsPrefix: members(d.standby.QuestionsHandler()),
-			database.PeerPath: members(databases.PeerHandler()), visitors.PeerPath: members(d.visitors(late).PeerHandler()),
+			database.PeerPath: members(databases.PeerHandler()),
+			visitors.PeerPath: members(d.visitors(late).PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})

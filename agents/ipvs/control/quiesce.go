@@ -16,7 +16,8 @@ const quiesceWithin = time.Second
 // table, and the next director would answer it by a reset. What cannot be reached
 // directs nothing that matters here; the address leaves in any case.
 //
-// held says that there is nothing to wait for: an entrance has let the requests finish, and no standby takes over the rest.
+// held says that there is nothing to wait for: an entrance has let the requests finish, and no standby takes
+// over the rest.
 func Quiesced(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
 		ctx, cancel := context.WithTimeout(ctx, quiesceWithin)

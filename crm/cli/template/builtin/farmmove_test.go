@@ -159,7 +159,8 @@ func TestUpdateOfAReleasedFarmRestartsNoServer(t *testing.T) {
 				t.Fatal("the last release does not know the answers")
 			}
 			rounds := simulate.Settle(coldFarm(t, old.Configuration, changes), cases.Now, 5)
-			updated := rounds[len(rounds)-1].CIB.ReplaceChild(0, coldFarm(t, u.To.Script(), changes).Child("configuration"))
+			configuration := coldFarm(t, u.To.Script(), changes).Child("configuration")
+			updated := rounds[len(rounds)-1].CIB.ReplaceChild(0, configuration)
 			rounds = simulate.Settle(updated, cases.Now, 5)
 			if !rounds[len(rounds)-1].Idle() {
 				t.Fatal("the cluster does not come to rest")

@@ -1,5 +1,5 @@
-// Package visitors takes the orders of ocf:systole:entrance to the nodes that they concern. agents/entrance/DESIGN.md has the
-// protocol.
+// Package visitors takes the orders of ocf:systole:entrance to the nodes that they concern.
+// agents/entrance/DESIGN.md has the protocol.
 //
 // It asks only nodes that are online, and never waits for one much longer than the order allows.
 package visitors
