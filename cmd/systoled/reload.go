@@ -113,7 +113,10 @@ func (d *daemon) tellReload(file, lead, why string) {
 // leave ends this node's part in the cluster; another signal ends it at once.
 func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCauseFunc) {
 	left := make(chan error, 1)
-	go func() { left <- d.node.Leave(ctx) }()
+	go func() {
+		d.warnOfOutage()
+		left <- d.node.Leave(ctx)
+	}()
 	for {
 		select {
 		case err := <-left:
@@ -130,6 +133,14 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// warnOfOutage tells the log and "systemctl status". A signal cannot be asked whether it means that.
+func (d *daemon) warnOfOutage() {
+	if outage := d.node.Outage().String(); outage != "" {
+		d.log.Warn("this shutdown stops services", "reason", outage)
+		_, _ = sd.SdNotify(false, "STATUS=This shutdown stops services: "+outage)
 	}
 }
 

@@ -108,7 +108,7 @@ func (l *lookout) takeOver(mine func(problem.Problem) bool) {
 func (l *lookout) noteQuorum(ctx context.Context) {
 	var silent []string
 	quorate := l.view.sight.hasQuorum()
-	if !quorate {
+	if !quorate || l.view.unled() != nil {
 		silent = l.whoIsSilent(ctx)
 	}
 	l.mu.Lock()

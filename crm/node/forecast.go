@@ -9,7 +9,9 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/fencing"
 	"systole/crm/control/forecast"
+	"systole/crm/control/pair"
 	"systole/crm/quorum"
+	"systole/crm/status"
 )
 
 // This file keeps the failover forecast, so that it is made again only after a change.
@@ -31,12 +33,14 @@ type forecastBasis struct {
 	configuration, status *cib.Element
 	quorum, armed         bool
 	pair                  string
+	auxiliaries           int
 }
 
 // get may return an outdated forecast of at most the given age. It never does if that would keep a problem open.
 func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Forecast, outdated bool) {
 	s := f.Status
 	basis := forecastBasis{configuration: s.Source.Child("configuration"), status: s.Source.Child("status"), quorum: s.Quorum}
+	basis.auxiliaries = len(f.Auxiliaries)
 	if f.Pair != nil {
 		basis.armed = f.Pair.BothArmed()
 		basis.pair = f.Pair.Shown()
@@ -57,6 +61,26 @@ func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Foreca
 	k.basis = basis
 	k.voters = f.Voters
 	return k.last, false
+}
+
+func (l *lookout) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
+	return forecast.Facts{
+		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.auxiliaries(), Pair: r,
+	}
+}
+
+// Outage says what would stop if this node were shut down now. A panic of the scheduler must not prevent the shutdown.
+func (n *Node) Outage() (o forecast.Outage) {
+	defer func() {
+		if mistake := recover(); mistake != nil {
+			n.log.Error("cannot tell what the shutdown will stop; please report this bug", "err", mistake)
+		}
+	}()
+	f := n.api.lookout.forecastFacts(status.Unpack(n.Shown().Root(), time.Now()), nil)
+	if r := n.regime(); r.Paired {
+		f.Pair = &r.Report
+	}
+	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
 // judgeOnce spares the second judgement of a command that has just asked for the problems.

@@ -48,7 +48,7 @@ type lookout struct {
 
 	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
 	book    problem.Book
-	silent  []string // the voters that did not answer when they were last asked; nil with quorum
+	silent  []string // the voters that did not answer when they were last asked; nil with a DC
 	quorate bool     // at some time in this run of the daemon
 }
 
@@ -94,7 +94,10 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 		f.Scope = r.Scope
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
-	j.forecast, j.outdated = l.forecaster.get(forecast.Facts{Status: f.Status, Timing: l.timing, Voters: l.store.Voters(), Pair: f.Pair}, forecastAge)
+	f.Auxiliaries, f.Unled = v.auxiliaries(), v.unled()
+	if f.Unled == nil { // otherwise the CIB is outdated
+		j.forecast, j.outdated = l.forecaster.get(l.forecastFacts(f.Status, f.Pair), forecastAge)
+	}
 	f.Forecast = j.forecast
 	j.found = health.Find(f)
 	if w := v.unmanaged.warnings(); w != nil {

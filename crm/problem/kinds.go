@@ -35,6 +35,7 @@ const (
 	Advisory     Kind = "advisory"
 	Backup       Kind = "backup"
 	Outdated     Kind = "outdated"
+	Votes        Kind = "votes"
 	Moved        Kind = "moved"
 	Maintenance  Kind = "maintenance"
 )
@@ -105,6 +106,9 @@ var table = []Traits{
 		"The site's [scheduled backup](../operating/site.md#back-up-every-day) has failed or is overdue."},
 	{Outdated, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
 		"A template's web site needs an [update](../operating/site.md#update-a-site-from-an-earlier-release)."},
+	{Votes, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,
+		"Machines without data still [have votes](../operating/farm.md#votes), " +
+			"in a farm or in spite of `voting-nodes=data`."},
 	{Moved, Warning, "moved", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A `move` or `ban` without a time limit is in effect."},
 	{Maintenance, Warning, "", OfResources, BarsDrill, AllowsMove, NoRisk,

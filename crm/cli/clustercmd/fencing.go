@@ -74,7 +74,12 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 	if r.Person, err = newFencingDialogue(ctx, c); err != nil {
 		return err
 	}
-	if r.Nodes, r.Voters, err = nodesToFence(ctx, c); err != nil {
+	st, err := c.DaemonStatus(ctx)
+	if err != nil {
+		return err
+	}
+	r.Voters, r.Auxiliaries = len(st.Voters()), st.Auxiliaries()
+	if r.Nodes, err = nodesToFence(st); err != nil {
 		return err
 	}
 	if kind.Name != "witness" { // every node must then feed a watchdog
@@ -95,24 +100,18 @@ func SetUpFencing(ctx context.Context, c *shell.Call, kindName string, settings 
 }
 
 // nodesToFence refuses a cluster with an offline node, which could not be tested and might be fenced at once.
-func nodesToFence(ctx context.Context, c *shell.Call) (nodes []string, voters int, _ error) {
-	st, err := c.DaemonStatus(ctx)
-	if err != nil {
-		return nil, 0, err
-	}
+func nodesToFence(st api.Status) (nodes []string, _ error) {
 	for _, n := range st.Nodes {
 		if !n.Online {
-			return nil, 0, exit.Errorf(exit.Unavailable, "nothing was changed: %s is offline; start it, or remove it with crm cluster remove", n.Name)
-		}
-		if n.Voter {
-			voters++
+			return nil, exit.Errorf(exit.Unavailable,
+				"nothing was changed: %s is offline; start it, or remove it with crm cluster remove", n.Name)
 		}
 		if !n.Witness {
 			nodes = append(nodes, n.Name)
 		}
 	}
 	slices.Sort(nodes)
-	return nodes, voters, nil
+	return nodes, nil
 }
 
 func wantingFencing(ctx context.Context, c *shell.Call, nodes []string) ([]string, error) {

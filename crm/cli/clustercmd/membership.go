@@ -17,6 +17,7 @@ import (
 	"systole/crm/cli"
 	"systole/crm/cli/shell"
 	"systole/crm/cli/source"
+	"systole/crm/control/forecast"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 )
@@ -214,6 +215,9 @@ func readToken(ctx context.Context, c *shell.Call) (string, error) {
 func clusterLeave(ctx context.Context, c *shell.Call) error {
 	a, err := openAdmin(c)
 	if err != nil {
+		return err
+	}
+	if err := c.AskAboutOutage(ctx, forecast.Leave); err != nil {
 		return err
 	}
 	if !c.Force() && c.Declines("This node will stop all its resources and leave the cluster. Continue (y/n)? ") {

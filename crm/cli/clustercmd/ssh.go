@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cli/shell"
+	"systole/crm/control/forecast"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
@@ -64,6 +65,11 @@ func controlSystoled(verb, done string) func(context.Context, *shell.Call) error
 		if verb == "stop" || verb == "restart" { // if only some stop, the others may be left without quorum
 			if err := failures(m.run(ctx, "true")); err != nil {
 				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each node", err, done, script)
+			}
+			if !all { // otherwise the outage is meant
+				if err := c.AskAboutOutage(ctx, forecast.ShutDown, c.Args...); err != nil {
+					return err
+				}
 			}
 		}
 		results := m.run(ctx, script)

@@ -34,7 +34,7 @@ func clusterStatus(ctx context.Context, c *shell.Call) (a clusterAnswer, err err
 	}
 	if adm, err := (cluster.Admin{API: client}).Status(ctx); err == nil {
 		a.Admin = &adm
-		if !a.Quorum {
+		if !a.Quorum || a.DC == "" {
 			asHeard(a.Nodes, adm.Members)
 		}
 	}
@@ -105,6 +105,8 @@ func printClusterStatus(c *shell.Call, st api.Status) {
 		switch {
 		case n.Witness:
 			role = ", witness"
+		case n.Auxiliary:
+			role = ", auxiliary (no vote)"
 		case !n.Voter:
 			role = ", does not vote"
 		}

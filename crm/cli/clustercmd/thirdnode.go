@@ -9,6 +9,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/verify"
 	record "systole/crm/command"
+	"systole/crm/control/pair"
 	"systole/crm/control/risk"
 	"systole/crm/options"
 )
@@ -28,11 +29,15 @@ func warnOfThirdNode(ctx context.Context, c *shell.Call) {
 	if err != nil {
 		return // the token is valid all the same
 	}
+	when := "once a third node has joined"
+	if len(pair.Auxiliaries(doc.Root(), c.Now())) > 0 {
+		when = "for as long as the new node has a vote"
+	}
 	for _, f := range withThirdNode(doc) {
-		c.Warn("once a third node has joined, %s", f.Msg)
+		c.Warn("%s, %s", when, f.Msg)
 	}
 	if change := dataWithThirdVote(doc, c.Now()); change != "" {
-		c.Warn("once a third node has joined, %s", change)
+		c.Warn("%s, %s", when, change)
 	}
 }
 
@@ -41,7 +46,7 @@ func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 	unfenced, set := risk.Look(doc.Configuration(), now), options.Read(doc.Configuration(), now)
 	chosen := set.UnfencedTakeover() != options.TakeoverUnchosen
 	switch {
-	case len(record.NodeNames(doc)) != 2, unfenced.Data == nil, chosen, set.Fencing():
+	case pair.MachinesIn(doc.Root(), now) == nil, unfenced.Data == nil, chosen, set.Fencing():
 		return ""
 	case unfenced.Everything:
 		return "takeover-deadline has no effect, and data fails over only after its stop timeouts; to shorten that, run crm cluster fencing setup witness"
@@ -50,7 +55,7 @@ func dataWithThirdVote(doc *cib.CIB, now time.Time) string {
 }
 
 func withThirdNode(doc *cib.CIB) []verify.Finding {
-	if len(record.NodeNames(doc)) != 2 {
+	if pair.MachinesIn(doc.Root(), time.Now()) == nil {
 		return nil
 	}
 	join, _ := record.AddNode(doc, "the-third-node", true)

@@ -37,7 +37,8 @@ func analyzeFailures(ctx context.Context, c *Call) (report analyze.Report, err e
 		c.Warn("%s", apart)
 	}
 	v := effective.Read(root, now)
-	o := analyze.Options{Targets: soleTargets(v), Devices: fencing.Ways, Voters: c.voters(ctx)}
+	o := analyze.Options{Targets: soleTargets(v), Devices: fencing.Ways}
+	o.Voters, o.Auxiliaries = c.votes(ctx)
 	o.Means, _ = fencing.PairMeans(status.Unpack(root, now), v)
 	o.Depth, _ = c.Flags.GetInt("depth")
 	o.KeepQuorum, _ = c.Flags.GetBool("keep-quorum")

@@ -12,6 +12,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
+	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/status"
@@ -136,7 +137,7 @@ func (c *Call) aboutNow() bool {
 
 // apart is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
 func (c *Call) apart(ctx context.Context, root *cib.Element) string {
-	if !c.aboutNow() || len(nodeNames(root)) > 2 {
+	if !c.aboutNow() || len(nodeNames(root)) > 2 && pair.MachinesIn(root, c.Now()) == nil {
 		return ""
 	}
 	if st, err := c.DaemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {

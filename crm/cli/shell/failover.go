@@ -34,19 +34,14 @@ func failoverTable(services []forecast.Service) string {
 	return b.String()
 }
 
-// voters returns those of a running cluster with more than two nodes; nil otherwise.
-func (c *Call) voters(ctx context.Context) (voters quorum.Voters) {
+// votes returns the voters and the auxiliaries of a running cluster with more than two nodes; nil otherwise.
+func (c *Call) votes(ctx context.Context) (voters quorum.Voters, auxiliaries []string) {
 	if !c.aboutNow() {
-		return nil
+		return nil, nil
 	}
 	st, err := c.DaemonStatus(ctx)
 	if err != nil || len(st.Nodes) <= 2 {
-		return nil
+		return nil, nil
 	}
-	for _, n := range st.Nodes {
-		if n.Voter {
-			voters = append(voters, n.Name)
-		}
-	}
-	return voters
+	return st.Voters(), st.Auxiliaries()
 }

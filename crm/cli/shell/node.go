@@ -393,7 +393,7 @@ func (c *Call) refuseFencing(ctx context.Context, node string) error {
 		}
 	}
 	online := func(name string) bool { return up[name] }
-	if st.Pair != nil || !voters.Met(online) || voters.MetWithout(node, online) {
+	if st.HasPair() || !voters.Met(online) || voters.MetWithout(node, online) {
 		return nil
 	}
 	remedy := "add a third voting node first"

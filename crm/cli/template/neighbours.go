@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/control/controller"
+	"systole/crm/control/pair"
 	"systole/crm/control/risk"
 	"systole/crm/options"
 )
@@ -40,7 +41,7 @@ func (p *Planner) checkFencing() {
 	case f.Way != Configured && c.Devices:
 		p.Refuse("fencing=%s, but the cluster has fence devices; "+
 			"specify fencing=configured, or delete the devices", f.Way)
-	case f.Way == ByWatchdog && p.Voters(c) < watchdogVoters:
+	case f.Way == ByWatchdog && p.Voters(c) < pair.WatchdogVoters:
 		p.Refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the " +
 			"voters is up; add one with crm cluster join --witness")
 	}

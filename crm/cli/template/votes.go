@@ -6,13 +6,11 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/control/controller"
+	"systole/crm/control/pair"
 	"systole/crm/options"
 )
 
 // This file takes the votes from a site's further machines, so that its two machines with data remain a pair.
-
-// watchdogVoters is how many voters it takes to fence by watchdog.
-const watchdogVoters = 3
 
 // Voters is how many machines vote once the site is set up.
 func (s Site) Voters(c Cluster) int {
@@ -47,7 +45,7 @@ func (s Site) needsSpareVotes(c Cluster) bool {
 		byWatchdog = byWatchdog || s.Fencing.Way == ByWatchdog
 	}
 	essential, _ := s.electorate(c)
-	return byWatchdog && len(essential) < watchdogVoters
+	return byWatchdog && len(essential) < pair.WatchdogVoters
 }
 
 // hasSpareVotes says that machines without data vote, and that the owner has not asked for it.

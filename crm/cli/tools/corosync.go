@@ -61,6 +61,8 @@ func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
 func refuseVotes(st api.Status) error {
 	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover. To remove a node's vote, run "crm cluster remove"`
 	switch p := st.Pair; {
+	case p == nil && st.HasPair():
+		remedy = `this node has no vote; "crm health" on a node that has one shows how to continue`
 	case p == nil:
 	case p.State == pair.ShownAlone:
 		remedy = "no change is needed, because this node is already running without its peer"
@@ -180,7 +182,7 @@ func quorumStatus(stdio *cli.IO, st api.Status) {
 	if st.Quorum {
 		flags = "Quorate"
 	}
-	if st.Pair != nil { // as with two_node, also while only one votes
+	if st.HasPair() { // as with two_node, also while only one votes
 		flags, all, needed = strings.Join(strings.Fields("2Node "+flags+" WaitForAll"), " "), 2, 1
 	}
 	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, needed, flags)

@@ -12,6 +12,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli/source"
 	"systole/crm/exit"
+	"systole/crm/quorum"
 	"systole/crm/redact"
 )
 
@@ -71,14 +72,27 @@ func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
 
 // confirm passes on an administrator's word that a node is off.
 func (a *stonithCall) confirm(p *program, client *api.Client, target string) error {
-	if err := client.ConfirmFence(p.Ctx, target); err != nil || a.quiet {
+	switch err := client.ConfirmFence(p.Ctx, target); {
+	case api.ExitCode(err) == api.CodeNoDC:
+		return whereToConfirm(p, client, target, source.Coded(err))
+	case err != nil || a.quiet:
 		return source.Coded(err)
 	}
 	if f, ok := p.Err.(*os.File); ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
 		fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", target)
 	}
-	if st, err := client.Status(p.Ctx); err == nil && st.Pair != nil {
+	if st, err := client.Status(p.Ctx); err == nil && st.Pair != nil && st.Pair.Peer == target {
 		fmt.Fprintf(p.Err, "Connect %s to the network before you switch it on. If it cannot hear %s when it boots, it may start the services a second time.\n", target, st.Node)
 	}
 	return nil
+}
+
+// whereToConfirm completes the refusal on an auxiliary, which cannot pass a confirmation on while its pair is apart.
+func whereToConfirm(p *program, client *api.Client, target string, refusal error) error {
+	st, err := client.Status(p.Ctx)
+	others := quorum.Voters(st.Voters()).Without(target)
+	if err != nil || st.Pair != nil || !st.HasPair() || len(others) != 1 {
+		return refusal
+	}
+	return fmt.Errorf("%w; this node has no vote, so run the command on %s", refusal, others[0])
 }

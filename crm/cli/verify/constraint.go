@@ -144,7 +144,7 @@ func (c *checker) fencing() {
 	byWatchdog := o.ReliesOnWatchdog()
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
-	case byWatchdog && len(c.members()) == 2:
+	case byWatchdog && c.pairNodes() != nil:
 		c.aboutFailover(true, "no resource will be started: there is no fence device, and two nodes cannot rely on stonith-watchdog-timeout; "+
 			"add a device or a witness (crm cluster fencing setup)")
 	case byWatchdog:

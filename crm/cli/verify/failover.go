@@ -59,7 +59,7 @@ func isService(r effective.Resource) bool { return r.Kind == model.Primitive && 
 
 func (c *checker) takesOnlyAddresses() bool {
 	s := pair.Read(c.view.Options())
-	return len(c.members()) == 2 && s.Takeover == pair.Addresses && !s.Fencing
+	return c.pairNodes() != nil && s.Takeover == pair.Addresses && !s.Fencing
 }
 
 // leftBehind names what two-node-takeover=addresses does not move.

@@ -24,8 +24,8 @@ func (c *checker) pair() {
 		c.tieBreaker(host)
 	}
 	c.sharedData()
-	nodes := c.members()
-	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), isService) {
+	nodes := c.pairNodes()
+	if nodes == nil || !slices.ContainsFunc(c.view.Resources(), isService) {
 		return
 	}
 	c.takeoverDeadline(o)
@@ -88,13 +88,16 @@ func (c *checker) members() []string {
 	return command.NodeNames(doc)
 }
 
+// pairNodes is nil unless two of the members are a pair.
+func (c *checker) pairNodes() []string { return pair.MachinesIn(c.root, time.Now()) }
+
 // lacksPowerDevice says whether a node of a pair is meant to be fenced in a way that is no proof.
 func (c *checker) lacksPowerDevice(node string) bool {
 	o := c.view.Options()
-	nodes := c.members()
+	nodes := c.pairNodes()
 	all := fencing.Read(c.view, node, nodes)
 	meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && o.ReliesOnWatchdog() // of no way at all, fencing has warned
-	return len(nodes) == 2 && meant && !all.CutsPower()
+	return slices.Contains(nodes, node) && meant && !all.CutsPower()
 }
 
 // tieBreaker refuses a host that can never answer, because the pair would then never fence, and warns of one whose answer says nothing.

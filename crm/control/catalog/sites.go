@@ -123,9 +123,12 @@ func (v Service) LacksStandby() bool {
 	return v.Site.Template == ServiceTemplate && len(v.Prepared()) == 1
 }
 
+// IsFarm says whether the service is a web site that several machines serve.
+func (v Service) IsFarm() bool { return isFarm(v.s, v.Site) }
+
 // CannotShare returns the machines that could take a farm's site over, but are not prepared to share it with the others.
 func (v Service) CannotShare() (nodes []string) {
-	if !isFarm(v.s, v.Site) {
+	if !v.IsFarm() {
 		return nil
 	}
 	for i := range v.s.Nodes {

@@ -15,8 +15,9 @@ func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfencea
 		return pair.NoDevice, nil
 	}
 	var nodes []string
+	auxiliaries := pair.Auxiliaries(st.Source, st.Now)
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Kind == status.Member {
+		if n := &st.Nodes[i]; n.Kind == status.Member && !slices.Contains(auxiliaries, n.Name) {
 			nodes = append(nodes, n.Name)
 		}
 	}

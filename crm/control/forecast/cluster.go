@@ -2,6 +2,7 @@ package forecast
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -24,14 +25,19 @@ type Facts struct {
 	Devices Devices
 	// Timing is that of the DC; zero for the default.
 	Timing lease.Timing
-	// Voters is nil for a file. Then all nodes vote, two nodes are a pair, and the configuration counts instead of what the nodes have promised.
+	// Voters is nil for a file. Then the configuration says who votes and what the nodes promise, and two
+	// voters are a pair.
 	Voters quorum.Voters
-	// Pair is set if the running cluster is a pair.
+	// Auxiliaries are those of the running cluster.
+	Auxiliaries []string
+	// Pair is set on a machine of a running pair.
 	Pair *pair.Report
 
 	// onPaper asks for the waits although no daemon has said how long its stops take.
 	onPaper bool
 }
+
+func (f Facts) apart() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
 
 // Devices returns the ways in which some nodes could fence a target, and how long the devices are configured to wait.
 type Devices func(v *effective.View, target string, survivors []string, paired bool) (ways []Way, delay time.Duration)
@@ -46,6 +52,8 @@ type Cluster struct {
 	online  []string
 	partner map[string]string // empty unless the cluster is a pair
 	until   time.Time
+
+	members, auxiliaries []string
 }
 
 // Read fails if the document is no CIB.
@@ -57,25 +65,28 @@ func Read(f Facts) (*Cluster, error) {
 	}
 	f.Timing = cmp.Or(f.Timing, lease.Default())
 	c := &Cluster{facts: f, s: s, view: effective.Read(s.Source, s.Now), doc: doc, voters: f.Voters}
-	var members []string
 	for _, id := range s.NodesByName {
 		n := &s.Nodes[id]
 		if n.Kind != status.Member {
 			continue
 		}
-		members = append(members, n.Name)
+		c.members = append(c.members, n.Name)
 		if n.Online && !n.Unclean {
 			c.online = append(c.online, n.Name)
 		}
 	}
-	switch {
+	c.auxiliaries = f.Auxiliaries
+	if f.Voters == nil {
+		c.auxiliaries = pair.Auxiliaries(s.Source, s.Now)
+	}
+	switch two := pair.Machines(c.members, c.auxiliaries); {
 	case f.Pair != nil:
 		c.partner = map[string]string{f.Pair.Node: f.Pair.Peer, f.Pair.Peer: f.Pair.Node}
-	case f.Voters == nil && len(members) == 2:
-		c.partner = map[string]string{members[0]: members[1], members[1]: members[0]}
+	case two != nil && (f.Voters == nil || c.auxiliaries != nil):
+		c.partner = map[string]string{two[0]: two[1], two[1]: two[0]}
 	}
 	if f.Voters == nil {
-		c.voters = members
+		c.voters = slices.DeleteFunc(slices.Clone(c.members), c.isAuxiliary)
 		c.assumePromises()
 	}
 	return c, nil
@@ -83,19 +94,41 @@ func Read(f Facts) (*Cluster, error) {
 
 func (c *Cluster) paired() bool { return len(c.partner) > 0 }
 
+func (c *Cluster) isAuxiliary(node string) bool { return slices.Contains(c.auxiliaries, node) }
+
+// inPair is false for an auxiliary, whose loss the pair handles as a majority would.
+func (c *Cluster) inPair(node string) bool { return c.partner[node] != "" }
+
+// Pair returns the two machines, in order; nil unless the cluster has a pair.
+func (c *Cluster) Pair() []string {
+	return slices.SortedFunc(maps.Keys(c.partner), status.CompareNames)
+}
+
+// bothArmed goes by the votes on an auxiliary, which does not hear the pair's pulses.
+func (c *Cluster) bothArmed() bool {
+	if c.facts.Pair != nil {
+		return c.facts.Pair.BothArmed()
+	}
+	return len(c.voters) == len(c.partner)
+}
+
 // assumedWatchdog stands for the timeout of a watchdog that only the option have-watchdog tells of.
 const assumedWatchdog = 5 * time.Second
 
 // assumePromises records what the nodes would promise with this configuration.
 func (c *Cluster) assumePromises() {
-	layout := division.Majority
-	var budget pair.Budget
 	if c.paired() {
-		layout = division.Pair
-		budget = pair.ReadBudget(c.facts.Timing, c.view.Options())
+		online := slices.DeleteFunc(c.Pair(), func(node string) bool { return !slices.Contains(c.online, node) })
+		c.assumePromisesOf(online, division.Pair, pair.ReadBudget(c.facts.Timing, c.view.Options()))
 	}
+	if others := c.survivors(c.Pair()...); len(others) > 0 {
+		c.assumePromisesOf(others, division.Majority, pair.Budget{})
+	}
+}
+
+func (c *Cluster) assumePromisesOf(nodes []string, layout division.Layout, budget pair.Budget) {
 	rideOut := budget.Shorten(division.Reprieve(c.view, layout)).Record()
-	for _, node := range c.online {
+	for _, node := range nodes {
 		r := command.RecordOf(c.doc, node)
 		u := command.NodeUpdate{Node: node, NodeID: r.ID, Standing: command.Standing{Online: true, Expected: true}, Promise: r.Promise}
 		u.Promise.Policy = c.configuredPolicy()
@@ -136,7 +169,7 @@ func (c *Cluster) survivors(lost ...string) []string {
 func (c *Cluster) Quorate(lost ...string) bool {
 	left := c.survivors(lost...)
 	if c.paired() {
-		return len(left) > 0
+		return slices.ContainsFunc(left, c.inPair)
 	}
 	return c.voters.Met(func(voter string) bool { return slices.Contains(left, voter) })
 }

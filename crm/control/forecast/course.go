@@ -56,7 +56,7 @@ func (c *Cluster) course(lost string, survivors []string) course {
 	switch {
 	case c.s.LacksFencing():
 		return course{obstacle: Cause{Reason: NoDevice}}
-	case c.paired():
+	case c.inPair(lost):
 		return c.pairCourse(lost)
 	}
 	return c.majorityCourse(lost, survivors)
@@ -120,7 +120,7 @@ func (c *Cluster) pairCourse(lost string) (k course) {
 	switch {
 	case !slices.Contains(c.online, survivor):
 		return course{obstacle: Cause{Reason: Offline, Node: survivor}}
-	case c.facts.Pair != nil && !c.facts.Pair.BothArmed():
+	case !c.bothArmed():
 		return course{obstacle: Cause{Reason: Joining}}
 	}
 	settings := pair.Configure(c.doc.Root(), c.s.Now)

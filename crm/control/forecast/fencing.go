@@ -23,7 +23,7 @@ func (c *Cluster) fencing(target string, survivors []string) fencing {
 	if c.facts.Devices == nil {
 		return fencing{}
 	}
-	ways, delay := c.facts.Devices(c.view, target, survivors, c.paired())
+	ways, delay := c.facts.Devices(c.view, target, survivors, c.inPair(target))
 	if len(ways) == 0 && !c.paired() {
 		if wait, err := controller.WatchdogWait(c.doc, target, c.s.Now); err == nil {
 			return fencing{delay: wait}

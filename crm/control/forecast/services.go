@@ -7,7 +7,6 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/control/division"
-	"systole/crm/control/pair"
 	"systole/crm/lease"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -17,8 +16,7 @@ import (
 
 // Make returns the forecast from the CIB alone; see [Forecast.Given]. It is empty where the CIB is outdated: without quorum, and in a pair that is apart.
 func Make(f Facts) Forecast {
-	apart := f.Pair != nil && pair.Waits(f.Pair.Shown())
-	if apart || !f.Status.Quorum {
+	if f.apart() || !f.Status.Quorum {
 		return Forecast{}
 	}
 	c, err := Read(f)
@@ -26,8 +24,12 @@ func Make(f Facts) Forecast {
 		return Forecast{}
 	}
 	all := c.services()
+	var vital []string
+	if c.lacking(providers{}) != nil {
+		vital = c.vital()
+	}
 	if len(all) == 0 {
-		return Forecast{}
+		return Forecast{Vital: vital}
 	}
 	search := newSearch(c)
 	losses := map[string]*loss{}
@@ -39,7 +41,7 @@ func Make(f Facts) Forecast {
 		losses[s.Node].follow(s)
 		s.Verdict = s.Cause.Reason.Verdict()
 	}
-	return Forecast{Services: all, Until: c.until}
+	return Forecast{Services: all, Vital: vital, Until: c.until}
 }
 
 // The largest cluster whose losses are played. A plan takes time in proportion to resources times nodes, and each node needs a few.
@@ -55,8 +57,8 @@ func playable(resources, nodes int) bool {
 // providers has, for each primitive, the nodes on which it does its work.
 type providers map[string][]string
 
-// providersIn leaves out one node.
-func providersIn(s *status.Status, lost string) providers {
+// providersIn leaves out some nodes.
+func providersIn(s *status.Status, lost ...string) providers {
 	found := providers{}
 	for i := range s.Resources {
 		r := &s.Resources[i]
@@ -65,7 +67,7 @@ func providersIn(s *status.Status, lost string) providers {
 		}
 		for _, n := range r.Active {
 			node := &s.Nodes[n]
-			if node.Online && node.Name != lost && !slices.Contains(found[r.BaseID], node.Name) {
+			if node.Online && !slices.Contains(lost, node.Name) && !slices.Contains(found[r.BaseID], node.Name) {
 				found[r.BaseID] = append(found[r.BaseID], node.Name)
 			}
 		}
@@ -87,7 +89,7 @@ func provides(s *status.Status, r *status.Resource) bool {
 func (c *Cluster) services() (all []Service) {
 	type key struct{ name, node string }
 	index := map[key]int{}
-	present := providersIn(c.s, "")
+	present := providersIn(c.s)
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
 		top := &c.s.Resources[c.s.Top(r.Index)]

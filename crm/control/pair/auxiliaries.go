@@ -12,18 +12,29 @@ import (
 
 // This file says which nodes are to have no vote, so that the other two stay a pair ("Auxiliaries" in DESIGN.md).
 
-// watchdogVoters is how many voters it takes to fence by watchdog.
-const watchdogVoters = 3
+// WatchdogVoters is how many voters it takes to fence by watchdog.
+const WatchdogVoters = 3
 
 // Auxiliaries returns the nodes from which the configuration takes the vote. Raft's configuration says which have none now.
 func Auxiliaries(root *cib.Element, now time.Time) []string {
 	return auxiliariesAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
 }
 
-func auxiliariesAmong(nodes []effective.Attributes, o options.Options) (names []string) {
-	if o.VotingNodes() == options.AllNodesVote {
+// Dataless returns the nodes that voting-nodes=data is about, whether it is set or not, and whether the cluster
+// cannot do without their votes.
+func Dataless(root *cib.Element, now time.Time) (names []string, needed bool) {
+	return datalessAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
+}
+
+func auxiliariesAmong(nodes []effective.Attributes, o options.Options) []string {
+	names, needed := datalessAmong(nodes, o)
+	if needed || o.VotingNodes() == options.AllNodesVote {
 		return nil
 	}
+	return names
+}
+
+func datalessAmong(nodes []effective.Attributes, o options.Options) (names []string, needed bool) {
 	voters := 0
 	for _, n := range nodes {
 		switch {
@@ -34,11 +45,8 @@ func auxiliariesAmong(nodes []effective.Attributes, o options.Options) (names []
 			names = append(names, n[nodeName])
 		}
 	}
-	needsThirdVote := o.Fencing() && o.ReliesOnWatchdog() && voters < watchdogVoters
-	if voters == 0 || needsThirdVote {
-		return nil
-	}
-	return names
+	needsThirdVote := o.Fencing() && o.ReliesOnWatchdog() && voters < WatchdogVoters
+	return names, voters == 0 || needsThirdVote
 }
 
 // nodeName is the attribute that has a node's name.

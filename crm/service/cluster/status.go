@@ -138,7 +138,7 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
 	joined := 0 // of two, the node says what the pair needs
 	for _, m := range st.Members {
-		if m.RaftID != "" {
+		if m.RaftID != "" && !m.Auxiliary {
 			joined++
 		}
 	}

@@ -16,10 +16,10 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/command"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
 	"systole/crm/control/fencing"
+	"systole/crm/control/pair"
 	"systole/crm/effective"
 	"systole/crm/problem"
 	"systole/crm/service/cluster"
@@ -114,7 +114,7 @@ func (r *run) timedFence(ctx context.Context, round drill.Round) (detail string,
 	if err != nil {
 		return "", err
 	}
-	if len(command.NodeNames(doc)) == 2 {
+	if slices.Contains(pair.MachinesIn(doc.Root(), time.Now()), round.Node) {
 		view := effective.Read(doc.Root(), time.Now())
 		r.tooSlow = fencing.TooSlow(view, round.Node, took-fencing.PairDelay(view, r.Node, round.Node))
 	}

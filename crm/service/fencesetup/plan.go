@@ -20,6 +20,8 @@ type Request struct {
 	Args   []string // NAME=VALUE or NODE.NAME=VALUE
 	Nodes  []string // all members except witnesses, sorted
 	Voters int
+	// Auxiliaries are the members that voting-nodes=data has left without a vote.
+	Auxiliaries []string
 
 	CIB      func(context.Context) (*cib.CIB, error)
 	Machines Machines

@@ -12,6 +12,7 @@ import (
 	"systole/conf"
 	"systole/crm/command"
 	"systole/crm/control/fencing"
+	"systole/crm/control/pair"
 	"systole/crm/exit"
 	"systole/crm/options"
 )
@@ -21,7 +22,7 @@ import (
 func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 	o := p.view.Options()
 	switch devices := fencing.Read(p.view, "", p.Nodes).Devices; {
-	case p.Voters < 3:
+	case p.Voters+len(p.Auxiliaries) < pair.WatchdogVoters:
 		return exit.Errorf(exit.Unsatisfied, "watchdogs need a third voter; run crm cluster token here, and crm cluster join --witness --start on a third machine")
 	case o.Text("no-quorum-policy") == "ignore":
 		return exit.Errorf(exit.Unsatisfied, "with no-quorum-policy=ignore, an isolated node would never reset itself; remove that property")
@@ -30,6 +31,11 @@ func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 	}
 	if o.Span("stonith-watchdog-timeout") <= 0 {
 		p.Options["stonith-watchdog-timeout"] = "-1"
+	}
+	if p.Voters < pair.WatchdogVoters {
+		p.Options["voting-nodes"] = ""
+		p.Warnings = append(p.Warnings, "watchdogs need a third voter, so "+strings.Join(p.Auxiliaries, ", ")+
+			" will vote again, and all services stop when half of the voters are off; a witness would avoid that")
 	}
 	p.ready = p.awaitWatchdogs
 	doc, err := p.CIB(ctx)

@@ -45,9 +45,10 @@ type Options struct {
 	Targets map[string]string
 	// Means is what the nodes can fence each other with, if they are a pair.
 	Means pair.Means
-	// Devices and Voters are those of [forecast.Facts].
-	Devices forecast.Devices
-	Voters  quorum.Voters
+	// Devices, Voters and Auxiliaries are those of [forecast.Facts].
+	Devices     forecast.Devices
+	Voters      quorum.Voters
+	Auxiliaries []string
 }
 
 // Study is a cluster at rest, and what it runs.
@@ -57,14 +58,13 @@ type Study struct {
 	options Options
 	nodes   []string // members that are online, in order of name
 	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
-	members int      // all members configured
 	present layout
 	number  map[string]int // by name of what runs, its place in the present names
 	parts   *parts         // nil where everything is one
 	waits   []Wait
 	rideOut *RideOut
 	leftOut []string
-	pair    *pair.Settings // nil unless there are two members
+	pair    *pair.Settings // nil unless two members are a pair
 	devices []string       // the fence devices
 
 	cluster       *forecast.Cluster
@@ -127,7 +127,6 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		if n.Kind != status.Member {
 			continue
 		}
-		s.members++
 		if n.Online && !n.Unclean {
 			s.nodes = append(s.nodes, n.Name)
 		}
@@ -137,15 +136,17 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.leftOut = append(s.leftOut, "resource failures inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
 		}
 	}
-	if s.members == 2 && !o.KeepQuorum {
+	var err error
+	if s.cluster, err = s.read(plan.Status); err != nil {
+		return nil, err
+	}
+	if s.cluster.Pair() != nil && !o.KeepQuorum {
 		s.pair = new(pair.Configure(root, now))
 		if s.pair.Takeover != pair.Everything || s.pair.Deadline > 0 { // the stop timeouts do not count
 			s.waits = nil
 		}
 	}
-	if err := s.findObstacles(plan.Status); err != nil {
-		return nil, err
-	}
+	s.findObstacles(plan.Status)
 	s.rideOut = s.readRideOut()
 	s.divide(plan)
 	return s, nil

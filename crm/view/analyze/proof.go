@@ -11,15 +11,15 @@ import (
 // This file leaves to crm/control/forecast the losses that the cluster cannot prove. The scheduler alone would take a lost node for stopped.
 
 func (s *Study) read(st *status.Status) (*forecast.Cluster, error) {
-	return forecast.Read(forecast.Facts{Status: st, Devices: s.options.Devices, Voters: s.options.Voters})
+	o := s.options
+	return forecast.Read(forecast.Facts{Status: st, Devices: o.Devices, Voters: o.Voters, Auxiliaries: o.Auxiliaries})
 }
 
 // findObstacles asks once for each node.
-func (s *Study) findObstacles(st *status.Status) (err error) {
-	s.cluster, err = s.read(st)
-	otherRules := s.members == 2 && s.options.KeepQuorum
-	if err != nil || otherRules || len(s.nodes) < 2 {
-		return err
+func (s *Study) findObstacles(st *status.Status) {
+	otherRules := s.cluster.Pair() != nil && s.options.KeepQuorum
+	if otherRules || len(s.nodes) < 2 {
+		return
 	}
 	s.ignoresQuorum = st.Options.NoQuorum == status.NoQuorumIgnore
 	s.obstacles = map[string]forecast.Cause{}
@@ -29,7 +29,6 @@ func (s *Study) findObstacles(st *status.Status) (err error) {
 		}
 	}
 	s.waits = slices.DeleteFunc(s.waits, func(w Wait) bool { return s.pair == nil && s.obstructed(w.Node) })
-	return nil
 }
 
 func (s *Study) obstructed(node string) bool { return s.obstacles[node].Reason != "" }

@@ -1,6 +1,7 @@
 package analyze
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -34,6 +35,8 @@ type Report struct {
 	RideOut *RideOut `json:"ride_out,omitempty"`
 	// Pair is a description of what happens when a two-node cluster loses a node.
 	Pair string `json:"pair,omitempty"`
+	// PairNodes are the two nodes of that pair, if the cluster also has nodes without a vote.
+	PairNodes []string `json:"pair_nodes,omitempty"`
 	// Obstacles are the reasons why the loss of a node would have to be confirmed by an administrator.
 	Obstacles []forecast.Cause `json:"obstacles,omitempty"`
 	// LeftOut are other possible failures that were not analyzed.
@@ -50,6 +53,9 @@ func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r.Obstacles = s.faults()
 	if s.pair != nil {
 		r.Pair = s.pair.Outlook(s.options.Means) + s.pairWait()
+		if two := s.cluster.Pair(); len(without(s.nodes, two)) > 0 {
+			r.PairNodes = two
+		}
 	}
 	for _, o := range outcomes {
 		if len(o.Lost) == 1 && o.Failed == "" {
@@ -164,7 +170,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nFailover is blocked: %v. %s\n", cause, cause.Remedy())
 	}
 	if r.Pair != "" {
-		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
+		fmt.Fprintf(&b, "\n%s are a pair. %s\n", cmp.Or(strings.Join(r.PairNodes, " and "), "The two nodes"), r.Pair)
 	}
 	if r.RideOut != nil {
 		fmt.Fprintf(&b, "\n%s\n", r.RideOut.sentence())

@@ -24,9 +24,12 @@ func (c *cluster) apart() {
 	for i := range c.found {
 		c.found[i].SeenBy = c.Node // so this node announces it
 	}
-	if c.waitsForPeer() {
+	switch {
+	case c.waitsForPeer():
 		c.pairWaits()
-	} else {
+	case c.Unled != nil:
+		c.pairIsApart()
+	default:
 		c.noQuorum()
 	}
 }
@@ -125,7 +128,7 @@ func (c *cluster) pairWaits() {
 	}
 	for _, v := range c.services {
 		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice
-		if needed && !c.servesOn(v, r.Node) && !c.critical(v.name) {
+		if needed && !c.servesOn(v, r.Node) && !c.keptByAuxiliary(v) && !c.critical(v.name) {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}

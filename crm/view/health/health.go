@@ -31,9 +31,13 @@ type Facts struct {
 	Pair *pair.Report
 	// Scope is set while that machine works without its peer.
 	Scope *pair.Scope
+	// Auxiliaries are the nodes that voting-nodes=data has left without a vote; nil for a file.
+	Auxiliaries []string
+	// Unled are the two machines of the pair if the node is an auxiliary that still has its lease, but no DC.
+	Unled []string
 	// Fencings has the failed attempts to fence nodes. Only the DC knows them.
 	Fencings map[string]problem.Attempts
-	// Silent are the voters that do not answer a node without quorum.
+	// Silent are the voters that do not answer a node without quorum or without a DC.
 	Silent []string
 	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
 	Departed []string
@@ -74,6 +78,7 @@ func Find(f Facts) []problem.Problem {
 		c.unexcused()
 		c.failedDrill()
 		c.sites()
+		c.votes()
 		c.siteBackup()
 	}
 	c.fencedOften()
@@ -94,11 +99,14 @@ type cluster struct {
 	run      *outage              // nil until the scheduler is asked
 	promoted *[]activity.Instance // nil until it is asked for
 	ev       *status.Evaluator
-	cutOff   bool // without quorum, or waiting for its peer
+	cutOff   bool // without quorum, or waiting for its peer or for the pair
 }
 
 func newCluster(f Facts) *cluster {
-	return &cluster{Facts: f, s: f.Status, services: servicesOf(f.Status), stranded: map[int][]string{}, ev: f.Status.Evaluator(), cutOff: f.waitsForPeer() || !f.Status.Quorum}
+	return &cluster{
+		Facts: f, s: f.Status, services: servicesOf(f.Status), stranded: map[int][]string{}, ev: f.Status.Evaluator(),
+		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
+	}
 }
 
 func (f Facts) waitsForPeer() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }

@@ -30,9 +30,9 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it; settle-later does so after a minute
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0,
-//	                         forget a (its history), unproven a
+//	                         forget a (its history), unproven a, outdated a (its release)
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
-//	     [last-failed=(RESOURCE,ACTION,NODE)]
+//	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)]
 //	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -72,6 +72,8 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "node", &f.Node)
 	d.MaybeScanArgs(t, "silent", &f.Silent)
 	d.MaybeScanArgs(t, "departed", &f.Departed)
+	d.MaybeScanArgs(t, "auxiliaries", &f.Auxiliaries)
+	d.MaybeScanArgs(t, "unled", &f.Unled)
 	if d.HasArg("failures") || d.HasArg("fencings") {
 		var failures, fencings int
 		d.MaybeScanArgs(t, "failures", &failures)
@@ -145,6 +147,10 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 	case "unproven":
 		lost := command.NodeUpdate{Node: value, Standing: command.Standing{Expected: true, Unproven: true}}
 		return edited(t, root, lost.Entries(command.Entry{})...)
+	case "outdated":
+		online := command.Standing{Online: true, Expected: true}
+		joined := command.NodeUpdate{Node: value, Standing: online, Incarnation: 1}
+		return edited(t, root, joined.Entries(command.Entry{})...)
 	case "pending":
 		op, progress, _ := strings.Cut(value, " ")
 		return reported(t, root, op+"=193 "+progress, resources.StatusPending)

@@ -102,9 +102,13 @@ func (c *cluster) offline(n *status.Node) {
 	if command.IsIdleWitness(c.s.Source, n.Name) {
 		left = "It is a witness and needs no fencing, but the cluster lacks its vote"
 	}
-	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
-		left = c.Pair.Sentence()
+	losses := c.Forecast.Losses()
+	switch {
+	case slices.Contains(c.Auxiliaries, n.Name):
+		left = "It has no vote, so the cluster lacks only its capacity"
+	case c.Pair != nil && c.Pair.Shown() == pair.ShownAlone:
+		left, losses = c.Pair.Sentence(), "" // which names that loss
 	}
-	p.Cause = sentences(why, left)
+	p.Cause = sentences(why, left, losses)
 	c.add(p)
 }

@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/cli/tools/call"
 	"systole/crm/control/drill"
+	"systole/crm/control/pair"
 	"systole/crm/control/risk"
 	"systole/crm/exit"
 	"systole/crm/options"
@@ -145,12 +146,16 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 
 func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	v, err := Look(ctx, m.source, m.options)
-	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
-	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 && m.daemon == nil {
+	if err != nil || !m.source.Live() || m.simple || m.format == "xml" {
 		return v, err
 	}
+	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
+	showsPair := len(v.Status.Nodes)-len(pair.Auxiliaries(v.Status.Source, v.Status.Now)) <= 2
+	if !showsPair && m.daemon == nil {
+		return v, nil
+	}
 	st, err := m.daemonStatus(ctx)
-	if err == nil && st.Pair != nil && len(v.Status.Nodes) <= 2 {
+	if err == nil && st.Pair != nil && showsPair {
 		v.Pair = st.Pair.String()
 	}
 	if m.daemon != nil {

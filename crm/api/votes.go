@@ -1,0 +1,26 @@
+package api
+
+// This file reads from a status who votes.
+
+// Voters returns the nodes that have a vote.
+func (s Status) Voters() []string { return s.nodesWith(func(n NodeStatus) bool { return n.Voter }) }
+
+// Auxiliaries returns the nodes that the option voting-nodes keeps from getting a vote.
+func (s Status) Auxiliaries() []string {
+	return s.nodesWith(func(n NodeStatus) bool { return n.Auxiliary })
+}
+
+// HasPair says whether two nodes work as a pair. The field Pair is set only if one of those two was queried.
+func (s Status) HasPair() bool {
+	auxiliaries := len(s.Auxiliaries())
+	return s.Pair != nil || auxiliaries > 0 && len(s.Nodes)-auxiliaries == 2
+}
+
+func (s Status) nodesWith(holds func(NodeStatus) bool) (names []string) {
+	for _, n := range s.Nodes {
+		if holds(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,51 @@
+package shell
+
+import (
+	"context"
+	"slices"
+
+	"systole/crm/control/forecast"
+	"systole/crm/control/pair"
+	"systole/crm/status"
+)
+
+// This file warns before nodes go away without which services would stop.
+
+// warnOfOutage says whether it has warned. Without nodes it is about this one. It is silent if the daemon does not
+// answer, because a node must be able to stop then too.
+func (c *Call) warnOfOutage(ctx context.Context, how forecast.Departure, nodes ...string) bool {
+	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	defer cancel()
+	st, err := c.DaemonStatus(ctx)
+	if err != nil {
+		return false
+	}
+	doc, err := c.Source.ReadLocal(ctx)
+	if err != nil {
+		return false
+	}
+	f := forecast.Facts{Status: status.Unpack(doc.Root(), c.Now()), Voters: st.Voters(), Auxiliaries: st.Auxiliaries()}
+	if st.Pair != nil {
+		f.Pair = &pair.Report{Node: st.Node, Peer: st.Pair.Peer, State: pair.Together}
+		if pair.Waits(st.Pair.State) {
+			f.Pair.State = pair.Waiting
+		}
+	}
+	if len(nodes) == 0 {
+		nodes = []string{st.Node}
+	}
+	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
+	outage := forecast.Depart(f, how, nodes...).String()
+	if outage != "" {
+		c.Warn("%s", outage)
+	}
+	return outage != ""
+}
+
+// AskAboutOutage warns if services would stop, and asks a person whether to go ahead. It never refuses a script.
+func (c *Call) AskAboutOutage(ctx context.Context, how forecast.Departure, nodes ...string) error {
+	if !c.warnOfOutage(ctx, how, nodes...) || c.Force() || c.Prompt(ctx) == nil {
+		return nil
+	}
+	return c.Confirm(ctx, "Go ahead anyway (y/n)? ")
+}

@@ -1,0 +1,160 @@
+package forecast
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/status"
+)
+
+// This file says which nodes the services cannot do without: after a crash, and after a shutdown in good order.
+
+// vital returns the nodes without each of which there would be no quorum, if that stops the services of the others.
+func (c *Cluster) vital() (nodes []string) {
+	if len(c.members) < 2 || !c.stopsWithoutQuorum() {
+		return nil
+	}
+	for _, node := range c.online {
+		if !c.Quorate(node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+func (c *Cluster) stopsWithoutQuorum() bool {
+	keeps := []status.NoQuorumPolicy{status.NoQuorumIgnore, status.NoQuorumFreeze}
+	return !c.s.Options.Maintenance && !slices.Contains(keeps, c.s.Options.NoQuorum)
+}
+
+// Losses names in sentences the nodes whose loss would stop services that are meant to go on; "" if there are none.
+// With names, it is only about those services.
+func (f Forecast) Losses(names ...string) string {
+	var sentences, nodes []string
+	if f.Vital != nil {
+		sentences = append(sentences, "Losing "+anyOf(f.Vital)+" would now stop all services.")
+	}
+	stopped := map[string][]string{}
+	for _, s := range f.With(Blocked) {
+		if slices.Contains(f.Vital, s.Node) || names != nil && !slices.Contains(names, s.Name) {
+			continue
+		}
+		if stopped[s.Node] == nil {
+			nodes = append(nodes, s.Node)
+		}
+		stopped[s.Node] = append(stopped[s.Node], s.Name)
+	}
+	for _, node := range nodes {
+		sentences = append(sentences, "Losing "+node+" would now stop "+Some(stopped[node])+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
+func anyOf(nodes []string) string {
+	last := len(nodes) - 1
+	if last == 0 {
+		return nodes[0]
+	}
+	return strings.Join(nodes[:last], ", ") + " or " + nodes[last]
+}
+
+// Departure is how nodes go away in good order.
+type Departure uint8
+
+// The departures.
+const (
+	ShutDown Departure = iota // a node keeps its vote, unless another can have it
+	Leave                     // the cluster has one member less
+)
+
+// Outage is what a departure would stop. The zero value is nothing.
+type Outage struct {
+	Nodes    []string
+	Services []string
+	// NoQuorum says that the services stop because too few voters remain.
+	NoQuorum bool
+}
+
+// String is a clause, or "".
+func (o Outage) String() string {
+	switch {
+	case o.Services == nil:
+		return ""
+	case o.NoQuorum:
+		return "without " + Some(o.Nodes) + ", the cluster has no quorum, and stops " + Some(o.Services)
+	}
+	return "without " + Some(o.Nodes) + ", no node can run " + Some(o.Services)
+}
+
+// Depart says what would stop. That is nothing if all members go, which can only be meant, and in maintenance, in which
+// a node leaves its resources running. In a cluster that is too large to be played, it finds only a lack of quorum.
+func Depart(f Facts, how Departure, nodes ...string) Outage {
+	c, err := Read(f)
+	if err != nil || len(nodes) >= len(c.members) || c.s.Options.Maintenance {
+		return Outage{}
+	}
+	o := Outage{Nodes: nodes}
+	after := c.s
+	hasDC := f.Status.Quorum && !f.apart()
+	switch quorate := c.quorateAfter(how, nodes); {
+	case hasDC && !quorate && c.stopsWithoutQuorum():
+		o.NoQuorum = true
+		o.Services = c.lacking(providers{})
+		return o
+	case !hasDC, !quorate: // nothing moves
+	case !playable(len(c.s.Resources), len(c.members)):
+		return Outage{}
+	default:
+		after = c.vacated(nodes)
+	}
+	o.Services = c.lacking(providersIn(after, nodes...))
+	return o
+}
+
+// quorateAfter counts on the DC to give a vote to each node that stays and may have one.
+func (c *Cluster) quorateAfter(how Departure, nodes []string) bool {
+	if c.paired() {
+		return c.Quorate(nodes...)
+	}
+	staying := c.survivors(nodes...)
+	heirs := slices.DeleteFunc(slices.Clone(staying), func(node string) bool {
+		return c.voters.Has(node) || c.isAuxiliary(node)
+	})
+	voters := c.voters
+	for _, node := range nodes {
+		switch {
+		case !voters.Has(node):
+		case len(heirs) > 0:
+			voters = append(voters.Without(node), heirs[0])
+			heirs = heirs[1:]
+		case how == Leave:
+			voters = voters.Without(node)
+		}
+	}
+	return voters.Met(func(voter string) bool { return slices.Contains(staying, voter) })
+}
+
+// vacated returns the cluster as it comes to rest when some nodes have given everything up.
+func (c *Cluster) vacated(nodes []string) *status.Status {
+	doc := c.doc
+	for _, node := range nodes {
+		doc = withAttributes(doc, node, c.s.Now, command.AttrChange{Name: "standby", Value: "on"})
+	}
+	doc = c.play(doc, stage{enter: func(doc *cib.CIB) (_, _ *cib.CIB) { return doc, doc }})
+	return status.Unpack(doc.Root(), c.s.Now)
+}
+
+// lacking returns the top-level resources that work now, and have a primitive without a provider.
+func (c *Cluster) lacking(left providers) (names []string) {
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		name := c.s.Resources[c.s.Top(r.Index)].ID
+		needed := provides(c.s, r) && !r.Supplements() && !c.s.IsDisabled(r.Index)
+		if needed && left[r.BaseID] == nil && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

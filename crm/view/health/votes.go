@@ -1,0 +1,108 @@
+package health
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/control/pair"
+	"systole/crm/options"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file finds the nodes without data that have a vote and should have none, and describes the pair to an auxiliary.
+
+func (c *cluster) votes() {
+	doc, err := cib.FromRoot(c.s.Source)
+	if err != nil {
+		return
+	}
+	spare, needed := pair.Dataless(c.s.Source, c.Now)
+	if spare == nil {
+		return
+	}
+	o, outdated := c.ev.View.Options(), command.Outdated(doc)
+	_, chosen := o.Lookup("voting-nodes")
+	switch {
+	case !chosen && !needed && outdated == nil && slices.ContainsFunc(catalog.Read(c.s), catalog.Service.IsFarm):
+		c.add(votingFarm(spare))
+	case o.VotingNodes() == options.AllNodesVote:
+	case needed && o.Fencing() && o.ReliesOnWatchdog():
+		c.add(withoutEffect("Watchdog fencing needs three voters, so "+keep(spare), "crm cluster join --witness",
+			"Add a witness with %s on another machine, or set voting-nodes=all."))
+	case needed:
+		c.add(withoutEffect("Every node has the attribute needs-fencing=false",
+			"crm node attribute NODE delete needs-fencing", "Run %s for the nodes that have the data."))
+	case c.Node == "" || len(c.Auxiliaries) > 0: // a file does not say what is in force
+	case outdated != nil:
+		c.add(withoutEffect(subject(outdated, "runs", "run")+" an earlier release, so "+keep(spare), "",
+			"Upgrade Systole on "+some(outdated)+"."))
+	default:
+		c.awaitedForVotes(spare)
+	}
+}
+
+func keep(spare []string) string { return subject(spare, "keeps its vote", "keep their votes") }
+
+func (c *cluster) awaitedForVotes(spare []string) {
+	var absent []string
+	for _, id := range c.s.NodesByName {
+		if n := &c.s.Nodes[id]; n.Kind == status.Member && !n.Online && !slices.Contains(spare, n.Name) {
+			absent = append(absent, n.Name)
+		}
+	}
+	if absent != nil {
+		c.add(withoutEffect(keep(spare)+" while "+subject(absent, "is", "are")+" offline", "",
+			"Bring "+some(absent)+" back."))
+	}
+}
+
+func withoutEffect(cause, command, remedy string) problem.Problem {
+	return problem.Problem{
+		Kind: problem.Votes, Subject: "voting-nodes", Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: "voting-nodes=data has no effect", Cause: cause, Command: command, Remedy: remedy,
+	}
+}
+
+func votingFarm(spare []string) problem.Problem {
+	return problem.Problem{
+		Kind: problem.Votes, Subject: catalog.Lamp.Group(), Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: "The farm depends on machines without data",
+		Cause:   subject(spare, "has a vote", "have votes") + ", so the site stops when half of the voters are off",
+		Command: catalog.Lamp.Command("--update"),
+		Remedy:  "Run %s on the active machine.",
+	}
+}
+
+// keptByAuxiliary says whether a service last ran on an auxiliary, which keeps it while the pair is apart.
+func (c *cluster) keptByAuxiliary(v *service) bool {
+	isAuxiliary := func(n status.NodeID) bool { return slices.Contains(c.Auxiliaries, c.s.NameOf(n)) }
+	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
+		provides := r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable
+		return provides && !r.Failed && slices.ContainsFunc(r.Active, isAuxiliary)
+	})
+}
+
+// pairIsApart is the problem of an auxiliary that has no DC. The machines of the pair announce theirs, so it does not.
+func (c *cluster) pairIsApart() {
+	machines := c.Unled
+	p := problem.Problem{
+		Kind: problem.PairWaits, Subject: machines[0], Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Nodes: machines, Summary: some(machines) + " have not agreed on a DC", Command: "crm health",
+		Remedy: "Run %s on " + machines[0] + " and on " + machines[1] + ".",
+		Cause: sentences(c.Node+" has no vote. It keeps its resources, but starts nothing and takes no changes",
+			"Resources on other nodes are shown in their last known state"),
+	}
+	isSilent := func(node string) bool { return slices.Contains(c.Silent, node) }
+	answering := slices.DeleteFunc(slices.Clone(machines), isSilent)
+	if len(answering) == 1 {
+		lost := c.Silent[0]
+		p.Subject, p.Summary = lost, lost+" is not responding"
+		p.Command = "" // it works only there
+		p.Remedy = `Run "crm health" on ` + answering[0] + ". If that waits for you, make sure that " + lost +
+			` is off, and run "` + confirm(lost).Command() + `" on ` + answering[0] + "."
+	}
+	c.add(p)
+}
