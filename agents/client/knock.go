@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"systole/agents/netquery"
@@ -89,11 +90,11 @@ func listenOn(device int) (*os.File, error) {
 
 // connect begins the handshake. Binding to the NIC keeps the packet from being delivered locally.
 func connect(socket int, own netquery.Address, server netip.AddrPort) (client netip.AddrPort, err error) {
-	device, err := net.InterfaceByIndex(own.Device)
+	device, err := netlink.LinkByIndex(own.Device)
 	if err != nil {
 		return client, err
 	}
-	err = errors.Join(unix.BindToDevice(socket, device.Name), unix.Bind(socket, &unix.SockaddrInet4{Addr: own.IP.As4()}))
+	err = errors.Join(unix.BindToDevice(socket, device.Attrs().Name), unix.Bind(socket, &unix.SockaddrInet4{Addr: own.IP.As4()}))
 	if err != nil {
 		return client, err
 	}

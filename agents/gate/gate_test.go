@@ -116,7 +116,7 @@ func (m *machine) visit(address string) (conn net.Conn) {
 func (m *machine) await(isOpen bool, within time.Duration) {
 	m.Helper()
 	differs := func() bool { return m.agent.AnyClosed() == isOpen || (m.visit("192.0.2.1:80") != nil) != isOpen }
-	for began := time.Now(); differs(); time.Sleep(50 * time.Millisecond) {
+	for began, tick := time.Now(), time.Tick(50*time.Millisecond); differs(); <-tick {
 		if time.Since(began) > within {
 			m.Fatalf("after %v, open is not %v", within, isOpen)
 		}
@@ -128,8 +128,11 @@ func TestCutOffMachineTakesNoNewClients(t *testing.T) {
 		return
 	}
 	m := newMachine(t)
-	time.Sleep((fall + 1) * testEvery)
-	m.expect(resources.ActionMonitor, resources.OK)
+	tests := time.Tick(testEvery)
+	for range fall + 1 {
+		<-tests
+		m.expect(resources.ActionMonitor, resources.OK)
+	}
 	if n := m.accepted.Load(); n >= fall { // a starved process may complete one
 		t.Errorf("the database has seen %d of the tests", n)
 	}
@@ -157,7 +160,15 @@ func TestCutOffMachineTakesNoNewClients(t *testing.T) {
 	}
 
 	m.web.Close()
-	time.Sleep(100 * time.Millisecond) // the gate may have a copy of the socket
+	isFree := func() bool { // the gate may have a copy of the socket
+		l, err := net.Listen("tcp", ":80")
+		return err == nil && l.Close() == nil
+	}
+	for began, tick := time.Now(), time.Tick(10*time.Millisecond); !isFree(); <-tick {
+		if time.Since(began) > 3*time.Second {
+			t.Fatal("the gate keeps the web server's port")
+		}
+	}
 	m.startWeb()
 	m.await(false, 3*time.Second)
 

@@ -41,6 +41,7 @@ var testedElsewhere = map[string]string{
 	"accept-separate-data":     "crm/control/risk.TestSeparateDatabases",
 	"shared-data":              "crm/control/risk.TestSharedData",
 	"max-start-time":           "crm/node.TestStartThatMakesProgress",
+	"voting-nodes":             "crm/control/pair.TestAuxiliaries",
 	"unfenced-takeover":        "crm/node.TestDataWaitsForConfirmation",
 	"takeover-deadline":        "crm/node.TestPairTakesOverAtTheDeadline",
 	"template-edition":         "crm/view/health.TestOutdatedSite",

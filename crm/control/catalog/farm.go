@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"slices"
-	"sync"
 
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
@@ -26,7 +25,7 @@ type Farm struct {
 	OwnsFiles bool
 
 	s        *status.Status
-	eligible func() placement.Eligibility
+	eligible placement.Eligibility
 }
 
 // FarmOf returns false unless the cluster has a farm.
@@ -35,7 +34,7 @@ func FarmOf(s *status.Status) (Farm, bool) {
 		return Farm{}, false
 	}
 	f := Farm{s: s, SharePorts: []uint16{3307, 3308}, OwnsFiles: has(s, Lamp, ShareNFS)}
-	f.eligible = sync.OnceValue(func() placement.Eligibility { return placement.Eligible(s) })
+	f.eligible = placement.Eligible(s)
 	if f.OwnsFiles {
 		f.SharePorts = slices.Insert(f.SharePorts, 0, 2049)
 	}
@@ -88,7 +87,7 @@ func (f Farm) Spares(n *status.Node, primitive *status.Resource) bool {
 		return n.Name == f.Active || !hasRole(n, roles...)
 	}
 	isPlacedByRule := id == ShareRoute || id == Director
-	return isPlacedByRule && !f.eligible().Allows(primitive.Index, n.Index)
+	return isPlacedByRule && !f.eligible.Allows(primitive.Index, n.Index)
 }
 
 // IsSpare says that no machine has a use for a primitive now, as when the only web machine is the active one.

@@ -53,7 +53,7 @@ func (u Change) checkGrowth(p planner) {
 		p.Refuse("convert the site before it grows: run %s on both machines first",
 			u.to.Names().Command("--update app=upstream"))
 	}
-	for _, node := range u.to.PairNodes() {
+	for _, node := range u.to.everyone() {
 		if slices.Contains(u.c.Outdated, node) {
 			p.Refuse("%s runs a release of Systole that lacks some of a farm's agents; upgrade it first", node)
 		}
