@@ -196,8 +196,7 @@ func (s *shopSite) awaitCalm(crowd *shop.Crowd) {
 	since := time.Now()
 	for !crowd.Log().Calm(since, s.Lab.Long(2*time.Second)) {
 		if time.Since(since) > s.Lab.Long(time.Minute) {
-			active, _ := s.roles()
-			status, _ := s.try(active, "crm status; crm lvs status || true; crm health")
+			status, _ := s.try(s.Nodes[slices.IndexFunc(s.Nodes, (*lab.Node).Running)], "crm status; crm lvs status || true; crm health")
 			s.Lab.GiveUp(s.T, "the site does not serve:\n%s%s", crowd.Log().Failures(since), status)
 		}
 		time.Sleep(200 * time.Millisecond)

@@ -39,8 +39,8 @@ func Deliver(n *lab.Node) error {
 	})
 }
 
-// Patience is how long a visitor waits for an answer.
-const Patience = 30 * time.Second
+// Patience is how long a visitor waits for an answer. A connection that is held back for 20 s is tried again only after 35 s.
+const Patience = 45 * time.Second
 
 // signature ends each good answer, and is followed by the name of the machine.
 const signature = "served by "
