@@ -3,6 +3,7 @@ package pair
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,9 @@ import (
 	"systole/integration/lab"
 	releases "systole/integration/namespaces/stage"
 )
+
+// nextCommand finds the machine and the command with which a template goes on.
+var nextCommand = regexp.MustCompile(`Next, on (\w+): (crm template .*)`)
 
 // TestFarmIsUpgraded takes a farm of 1.2.0, in which all three machines vote, to this release while visitors use it.
 func TestFarmIsUpgraded(t *testing.T) {
@@ -38,7 +42,14 @@ func TestFarmIsUpgraded(t *testing.T) {
 		}
 	}})
 	s.until(active, "crm health | grep -F '"+update+"'")
-	updated := s.suffer(fault{harm: func() { s.run(active, "crm health || true; "+update+" --yes") }})
+	updated := s.suffer(fault{harm: func() {
+		said := s.run(active, "crm health || true; "+update+" --yes")
+		for range s.Nodes {
+			if next := nextCommand.FindStringSubmatch(said); next != nil {
+				said = s.run(s.node(next[1]), next[2]+" --yes")
+			}
+		}
+	}})
 	s.until(active, "crm health")
 	s.wantVoters("a", "b")
 	s.checkStandby()

@@ -40,7 +40,7 @@ func (m *machines) openShop(variables string, further ...*lab.Node) *shopSite {
 	m.form()
 	m.addFenceDevice()
 	m.join(further...)
-	m.run(m.a, "crm template lamp-pair --apply --yes app=own address="+address.String()+" "+variables)
+	m.run(m.a, "crm template lamp-pair --apply --yes app=own fencing=configured address="+address.String()+" "+variables)
 	for _, n := range append([]*lab.Node{m.b}, further...) {
 		m.run(n, "crm template lamp-pair --apply --yes")
 	}

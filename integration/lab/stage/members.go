@@ -43,23 +43,25 @@ func members(ctx context.Context, ask *lab.Node, count int) error {
 	var status struct {
 		DC    string
 		Nodes []struct {
-			Name          string
-			Online, Voter bool
+			Name                     string
+			Online, Voter, Auxiliary bool
 		}
 	}
 	if err := json.Unmarshal([]byte(out), &status); err != nil {
 		return fmt.Errorf("crm cluster status: %w in %q", err, out)
 	}
-	var up, voters int
+	var up, voters, auxiliaries int
 	for _, n := range status.Nodes {
 		if n.Online {
 			up++
 			if n.Voter {
 				voters++
+			} else if n.Auxiliary {
+				auxiliaries++
 			}
 		}
 	}
-	if strings.TrimSpace(status.DC) == "" || up < count || voters < min(count, mostVoters) {
+	if strings.TrimSpace(status.DC) == "" || up < count || voters < min(count-auxiliaries, mostVoters) {
 		return fmt.Errorf("want a DC and %d members, but %s sees %+v", count, ask.Name, status)
 	}
 	return nil
