@@ -20,7 +20,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	s := m.openShop("nodes=a,b webs=w php=p directors=d1,d2", further...)
 	s.php = []*lab.Node{php}
 	s.whole()
-	s.checkStandby()
+	s.expect(s.a, "crm health")
 
 	table := "| fault | without writes | target | failed |\n|---|---|---|---|\n"
 	defer func() { fmt.Printf("\nthe shop with separate roles, detect-within %v\n\n%s\n", m.DetectWithin, table) }()
@@ -51,8 +51,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 				s.follow([]stage.Typed{{On: n.Name, Command: "crm cluster leave"}})
 			}
 		}}))
-		s.run(s.a, "crm status | grep 'Pair: together'")
-		s.checkStandby()
+		s.expect(s.a, "crm status | grep 'Pair: together' && crm health")
 		s.leftNothing()
 	})
 }

@@ -65,6 +65,7 @@ func TestFarmBesideItsPair(t *testing.T) {
 		})
 		s.act("database-path", func(s *shopSite) { s.cutPath(c, 3307) })
 		s.act("nfs-path", func(s *shopSite) { s.cutPath(c, 2049) })
+		s.act("health", func(s *shopSite) { s.expect(s.a, "crm health") })
 		s.act("throughput", func(s *shopSite) { s.compareThroughput(c) })
 	})
 }
@@ -129,10 +130,10 @@ func (s *shopSite) cutPath(web *lab.Node, port uint16) {
 		cut := time.Now()
 		s.Lab.LAN.DropTCP(web, active, port)
 		// The wire alone proves nothing: LVS also avoids a machine for some time because requests hang there.
-		s.run(active, fmt.Sprintf("while grep -q '%X:0050 *Route *[1-9]' /proc/net/ip_vs; do sleep 0.2; done", web.Addr.AsSlice()))
+		s.expect(active, fmt.Sprintf("! grep '%X:0050 *Route *[1-9]' /proc/net/ip_vs", web.Addr.AsSlice()))
 		removed := time.Since(cut)
-		s.until(active, fmt.Sprintf("crm health >said || true; grep ^WARNING said; grep -w %d said", port))
-		s.run(active, "cat said; crm lvs status || true")
+		s.expect(active, fmt.Sprintf("crm health >/run/said; grep ^WARNING /run/said && grep -w %d /run/said", port))
+		s.run(active, "cat /run/said; crm lvs status || true")
 		took := max(removed, handshakes.LastAccepted(web).Sub(cut))
 		fmt.Printf("\nwith port %d cut, %s gets no new visitors after %.1f s; the aim is %v\n\n", port, web, took.Seconds(), cutOffAim)
 		if took > s.Lab.Long(cutOffAim) {

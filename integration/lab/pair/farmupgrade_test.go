@@ -41,7 +41,7 @@ func TestFarmIsUpgraded(t *testing.T) {
 			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled; crm_resource --wait")
 		}
 	}})
-	s.until(active, "crm health | grep -F '"+update+"'")
+	s.expect(active, "crm health | grep -F '"+update+"'")
 	updated := s.suffer(fault{harm: func() {
 		said := s.run(active, "crm health || true; "+update+" --yes")
 		for range s.Nodes {
@@ -50,9 +50,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 			}
 		}
 	}})
-	s.until(active, "crm health")
+	s.expect(active, "crm health")
 	s.wantVoters("a", "b")
-	s.checkStandby()
 	alone := s.rebootStandby()
 
 	fmt.Print("\n| a farm of 1.2.0 | without writes | failed |\n|---|---|---|\n")

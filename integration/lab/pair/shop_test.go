@@ -203,6 +203,16 @@ func (s *shopSite) awaitCalm(crowd *shop.Crowd) {
 	}
 }
 
+// expect waits until a script succeeds. If it does not, the cluster has broken a promise, but the test can go on.
+func (s *shopSite) expect(n *lab.Node, script string) {
+	s.Helper()
+	began := time.Now()
+	if n.Await(s.Context(), script, s.Lab.Long(30*time.Second)) != nil {
+		said, _ := s.try(n, "crm health || true; crm lvs status")
+		s.Lab.Missed(began, "%s: waited in vain on %s for: %s\n%s", s.Name(), n, script, said)
+	}
+}
+
 // cutPower is the power cut of a machine. It stays off until the cluster has dealt with that.
 func (s *shopSite) cutPower(n *lab.Node) fault {
 	return fault{harm: n.PowerCut, meanwhile: func() {
