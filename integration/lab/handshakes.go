@@ -14,6 +14,7 @@ type Handshakes struct {
 
 	mu       sync.Mutex
 	accepted map[string]time.Time    // by node, the last time
+	claimed  map[string]time.Time    // by node, its last ARP packet for the address
 	attempts map[attempt]attemptFate // of the test's own clients
 }
 
@@ -23,15 +24,16 @@ type attempt struct {
 	sequence uint32
 }
 
-// attemptFate is where an attempt went first, and how often it was sent.
+// attemptFate is when and where an attempt went first, and how often it was sent.
 type attemptFate struct {
+	at    time.Time
 	to    [6]byte
 	sends int
 }
 
 // Handshakes begins a new record, and ends the one before.
 func (s *Segment) Handshakes(at netip.AddrPort) *Handshakes {
-	h := &Handshakes{at: at, accepted: map[string]time.Time{}, attempts: map[attempt]attemptFate{}}
+	h := &Handshakes{at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptFate{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.handshakes = h
@@ -45,29 +47,37 @@ func (h *Handshakes) LastAccepted(n *Node) time.Time {
 	return h.accepted[n.Name]
 }
 
-// HeldBack counts the connections that the test has tried to open at a node's hardware address, and had to try again.
-func (h *Handshakes) HeldBack(n *Node) (count int) {
+// HeldBack counts the connections that the test has tried to open at a node's hardware address, and had to try again. Those that
+// came while the node still answered ARP for the address are deliberate: a node without the address ignores them anyway.
+func (h *Handshakes) HeldBack(n *Node) (all, deliberate int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, fate := range h.attempts {
-		if fate.sends > 1 && fate.to == [6]byte(n.lab.LAN.MAC(n)) {
-			count++
+		if fate.sends == 1 || fate.to != [6]byte(n.lab.LAN.MAC(n)) {
+			continue
+		}
+		all++
+		if fate.at.Before(h.claimed[n.Name]) {
+			deliberate++
 		}
 	}
-	return count
+	return all, deliberate
 }
 
 // see notes a frame that a port of the switch has sent.
 func (h *Handshakes) see(from string, f []byte) {
 	const flags, syn, ack = 13, 0x02, 0x10
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if arpSender(f) == h.at.Addr() {
+		h.claimed[from] = time.Now()
+	}
 	tcp := tcpHeader(f)
 	if tcp == nil || tcp[flags]&syn == 0 {
 		return
 	}
 	source := netip.AddrPortFrom(netip.AddrFrom4([4]byte(f[ipHeader+12:])), binary.BigEndian.Uint16(tcp))
 	target := netip.AddrPortFrom(netip.AddrFrom4([4]byte(f[ipHeader+16:])), binary.BigEndian.Uint16(tcp[2:]))
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	switch {
 	case source == h.at && tcp[flags]&ack != 0:
 		h.accepted[from] = time.Now()
@@ -75,9 +85,18 @@ func (h *Handshakes) see(from string, f []byte) {
 		key := attempt{source.Port(), binary.BigEndian.Uint32(tcp[4:])}
 		fate, repeated := h.attempts[key]
 		if !repeated {
-			fate.to = [6]byte(f)
+			fate.at, fate.to = time.Now(), [6]byte(f)
 		}
 		fate.sends++
 		h.attempts[key] = fate
 	}
+}
+
+// arpSender returns the sender's address in an ARP frame, and the zero address for any other frame.
+func arpSender(f []byte) netip.Addr {
+	const sender = 28
+	if len(f) < sender+4 || binary.BigEndian.Uint16(f[12:]) != 0x0806 {
+		return netip.Addr{}
+	}
+	return netip.AddrFrom4([4]byte(f[sender:]))
 }

@@ -112,8 +112,9 @@ func (s *shopSite) cutActive() seen {
 // heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. The switch must have
 // seen that, because a kernel can lack the means to hold them back, as these lack nftables for IP.
 func (s *shopSite) heldBack(v seen, old *lab.Node) {
-	held, refused := v.handshakes.HeldBack(old), len(v.requests.Refused())
-	s.Logf("%s has held back %d connections", old, held)
+	held, deliberate := v.handshakes.HeldBack(old)
+	refused := len(v.requests.Refused())
+	s.Logf("%s has held back %d connections, %d of them while it had the address", old, held, deliberate)
 	if held == 0 || refused > 0 {
 		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused", s.Name(), held, refused)
 	}
