@@ -268,6 +268,9 @@ func (c config) unfinished(ctx context.Context) error {
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
+	if t, err := mounts.Read(); err == nil && c.mountedNowhere(t) {
+		return ocferr.Errorf(resources.NotRunning, "nothing is mounted on %s", c.dir)
+	}
 	p, err := a.locate(ctx, &c)
 	switch {
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -63,6 +64,16 @@ func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
 	return found, nil
 }
 
+// mountedNowhere tells from the table alone that a network file system is not mounted. Resolving its directory could hang, because
+// that may be below another mount whose server has died.
+func (c config) mountedNowhere(t mounts.Table) bool {
+	return c.kind() == onNetwork && !slices.ContainsFunc(t, func(m mounts.Mount) bool { return m.Point == c.dir || c.isExport(m) })
+}
+
+func (c config) isExport(m mounts.Mount) bool {
+	return sameExport(c.device, m.Source) && kinds[m.Type] == onNetwork
+}
+
 // resolveCached is RESOLVE_CACHED of openat2(2), since Linux 5.12: the call fails rather than ask a file system, so it cannot hang.
 const resolveCached = 0x20
 
@@ -103,7 +114,7 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 	case onMemory:
 		mine = m.Type == c.fstype && (onTop || m.Source == c.device)
 	case onNetwork:
-		mine = sameExport(c.device, m.Source) && kinds[m.Type] == onNetwork
+		mine = c.isExport(m)
 	case onTree:
 		source := filepath.Clean(c.device)
 		if mine = t.Binds(m, source); mine {

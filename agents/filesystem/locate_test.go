@@ -101,3 +101,22 @@ func TestCoveredStackedAndNested(t *testing.T) {
 	does("stop", resources.OK)
 	w.left("late")
 }
+
+func TestMountedNowhere(t *testing.T) {
+	sessions := config{device: "127.0.0.1:/sessions", dir: "/srv/site/sessions", fstype: "nfs4"}
+	above := mounts.Mount{Point: "/srv/site", Type: "nfs4", Source: "169.254.1.1:/"}
+	for name, c := range map[string]struct {
+		config config
+		mount  mounts.Mount
+		want   bool
+	}{
+		"only a mount above it":  {sessions, above, true},
+		"perhaps through a link": {sessions, mounts.Mount{Point: "/data/sessions", Type: "nfs4", Source: "localhost:/sessions"}, false},
+		"a stranger":             {sessions, mounts.Mount{Point: sessions.dir, Type: "tmpfs", Source: "none"}, false},
+		"a disk":                 {config{device: "/dev/sdb", dir: sessions.dir, fstype: "ext4"}, above, false},
+	} {
+		if got := c.config.mountedNowhere(mounts.Table{c.mount}); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
