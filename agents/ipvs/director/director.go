@@ -160,6 +160,7 @@ type server struct {
 	weight int  // it takes part with, if it is up
 	full   int  // the same if checks were not believed
 	drain  bool
+	failed bool // a check has found it down, whatever the others will say
 }
 
 func (s *service) decide() {
@@ -219,6 +220,7 @@ func (s *service) judge(r config.Real, report *Server) server {
 		if verdict != check.Up {
 			v.up = false
 		}
+		v.failed = v.failed || st.Verdict == check.Down
 		if st.Verdict == check.Down || report.Reason == "" && st.Reason != "" {
 			report.note(st.Reason, st.Since)
 		}
@@ -349,9 +351,9 @@ func (s *service) decideQuorum() bool {
 	return up
 }
 
-// pending: some server's checks have not answered yet.
+// pending says whether a server may still turn out to be up.
 func (s *service) pending() bool {
-	return slices.ContainsFunc(s.servers, func(v server) bool { return !v.known })
+	return slices.ContainsFunc(s.servers, func(v server) bool { return !v.known && !v.failed })
 }
 
 // place is a server as it appears in the table, if it does.

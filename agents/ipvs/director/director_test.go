@@ -100,6 +100,16 @@ func (s *site) conns(end string, n uint32) {
 
 const three = "virtual tcp 192.0.2.10:80; real 10.0.0.1 weight=2; real 10.0.0.2; real 10.0.0.3 on-failure=inhibit"
 
+func TestOneFailedCheckEndsTheWaitForAServer(t *testing.T) {
+	s := newSite(t, "virtual tcp 192.0.2.10:80; check tcp; check http; real 10.0.0.1; sorry 10.0.0.9")
+	s.want("")
+	tcp := Checks(s.in.Config.Virtuals[0].Reals[0])[0]
+	s.in.Checks[tcp.Key()] = check.Status{Verdict: check.Down, Since: s.in.Now, Checked: s.in.Now}
+	if dec := s.want("9=1"); !dec.Ready {
+		t.Error("the director waits for the second check of a server that is down")
+	}
+}
+
 func TestHealth(t *testing.T) {
 	s := newSite(t, three)
 	if dec := s.want("3=0"); dec.Ready { // inhibited, as it may be dead
