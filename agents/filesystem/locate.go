@@ -64,10 +64,11 @@ func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
 	return found, nil
 }
 
-// mountedNowhere tells from the table alone that a network file system is not mounted. Resolving its directory could hang, because
-// that may be below another mount whose server has died.
+// mountedNowhere tells from the table alone that a network file system is not mounted. Resolving its directory could
+// hang, because that may be below another mount whose server has died.
 func (c config) mountedNowhere(t mounts.Table) bool {
-	return c.kind() == onNetwork && !slices.ContainsFunc(t, func(m mounts.Mount) bool { return m.Point == c.dir || c.isExport(m) })
+	matters := func(m mounts.Mount) bool { return m.Point == c.dir || c.isExport(m) }
+	return c.kind() == onNetwork && !slices.ContainsFunc(t, matters)
 }
 
 func (c config) isExport(m mounts.Mount) bool {

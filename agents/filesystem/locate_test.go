@@ -104,6 +104,7 @@ func TestCoveredStackedAndNested(t *testing.T) {
 
 func TestMountedNowhere(t *testing.T) {
 	sessions := config{device: "127.0.0.1:/sessions", dir: "/srv/site/sessions", fstype: "nfs4"}
+	elsewhere := mounts.Mount{Point: "/data/sessions", Type: "nfs4", Source: "localhost:/sessions"}
 	above := mounts.Mount{Point: "/srv/site", Type: "nfs4", Source: "169.254.1.1:/"}
 	for name, c := range map[string]struct {
 		config config
@@ -111,7 +112,7 @@ func TestMountedNowhere(t *testing.T) {
 		want   bool
 	}{
 		"only a mount above it":  {sessions, above, true},
-		"perhaps through a link": {sessions, mounts.Mount{Point: "/data/sessions", Type: "nfs4", Source: "localhost:/sessions"}, false},
+		"perhaps through a link": {sessions, elsewhere, false},
 		"a stranger":             {sessions, mounts.Mount{Point: sessions.dir, Type: "tmpfs", Source: "none"}, false},
 		"a disk":                 {config{device: "/dev/sdb", dir: sessions.dir, fstype: "ext4"}, above, false},
 	} {

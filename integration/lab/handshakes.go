@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Handshakes records what the nodes do with attempts to connect to one address and port. With direct routing only the switch
-// can tell which machine has answered. Safe for concurrent use.
+// Handshakes records what the nodes do with attempts to connect to one address and port. With direct routing only the
+// switch can tell which machine has answered. Safe for concurrent use.
 type Handshakes struct {
 	at netip.AddrPort
 
@@ -33,7 +33,9 @@ type attemptFate struct {
 
 // Handshakes begins a new record, and ends the one before.
 func (s *Segment) Handshakes(at netip.AddrPort) *Handshakes {
-	h := &Handshakes{at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptFate{}}
+	h := &Handshakes{
+		at: at, accepted: map[string]time.Time{}, claimed: map[string]time.Time{}, attempts: map[attempt]attemptFate{},
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.handshakes = h
@@ -47,8 +49,9 @@ func (h *Handshakes) LastAccepted(n *Node) time.Time {
 	return h.accepted[n.Name]
 }
 
-// HeldBack counts the connections that the test has tried to open at a node's hardware address, and had to try again. Those that
-// came while the node still answered ARP for the address are deliberate: a node without the address ignores them anyway.
+// HeldBack counts the connections that the test has tried to open at a node's hardware address, and had to try again.
+// Those that came while the node still answered ARP for the address are deliberate: a node without the address ignores
+// them anyway.
 func (h *Handshakes) HeldBack(n *Node) (all, deliberate int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -31,8 +31,8 @@ func (n *Node) onOneProcessor(pid int) error {
 	return errors.Join(unix.SchedSetaffinity(pid, one), n.lab.throttle(pid, cpu))
 }
 
-// ShareProcessor moves a running machine to the processor of another one, until it boots again. A test uses it to leave a
-// processor to the machine whose time it measures.
+// ShareProcessor moves a running machine to the processor of another one, until it boots again. A test uses it to leave
+// a processor to the machine whose time it measures.
 func (n *Node) ShareProcessor(with *Node) error {
 	session, err := n.Pid()
 	if err != nil {

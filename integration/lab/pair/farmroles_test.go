@@ -9,8 +9,8 @@ import (
 	"systole/integration/lab/stage"
 )
 
-// TestFarmWithSeparateRoles has a web machine, a PHP machine and two directors beside the pair. It cuts the power of each role, and
-// then goes back to the pair.
+// TestFarmWithSeparateRoles has a web machine, a PHP machine and two directors beside the pair. It cuts the power of
+// each role, and then goes back to the pair.
 func TestFarmWithSeparateRoles(t *testing.T) {
 	m := shopMachines(t, "nginx")
 	web, php, d1, d2 := m.add("w"), m.add("p"), m.add("d1"), m.add("d2")
@@ -26,7 +26,8 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	defer func() { fmt.Printf("\nthe shop with separate roles, detect-within %v\n\n%s\n", m.DetectWithin, table) }()
 	judge := func(title string, v seen) {
 		target := m.Target(farmAim)
-		table += fmt.Sprintf("| %s | %.1f s | %.1f s | %s |\n", title, v.withoutWrites().Seconds(), target.Seconds(), v.failed())
+		table += fmt.Sprintf("| %s | %.1f s | %.1f s | %s |\n",
+			title, v.withoutWrites().Seconds(), target.Seconds(), v.failed())
 		m.Lab.Outage(title, v.began, v.withoutWrites(), target)
 	}
 	cut := func(role string, find func(*shopSite) *lab.Node) {
@@ -62,6 +63,7 @@ const farmAim = 10 * time.Second
 // leftNothing checks that no machine has kept a part of the farm.
 func (m *machines) leftNothing() {
 	for _, n := range m.Nodes {
-		m.run(n, "! { grep ' nfs4 ' /proc/mounts || ip address show lo | grep "+address.String()+" || pgrep systole-relay; }")
+		m.run(n, "! { grep ' nfs4 ' /proc/mounts || ip address show lo | grep "+address.String()+
+			" || pgrep systole-relay; }")
 	}
 }

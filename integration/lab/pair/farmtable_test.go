@@ -28,8 +28,8 @@ var comparisons = []comparison{
 	{"standby", "the standby reboots while the web machine is off", true, (*shopSite).rebootStandby},
 }
 
-// TestFarmBesideItsPair lets the same site suffer the same faults as a pair, and then as a farm of three. Each fault is a subtest
-// that can run alone, as with -run TestFarmBesideItsPair/farm/move.
+// TestFarmBesideItsPair lets the same site suffer the same faults as a pair, and then as a farm of three. Each fault is
+// a subtest that can run alone, as with -run TestFarmBesideItsPair/farm/move.
 func TestFarmBesideItsPair(t *testing.T) {
 	m := shopMachines(t, "apache2")
 	c := m.add("c", "apache2")
@@ -70,8 +70,8 @@ func TestFarmBesideItsPair(t *testing.T) {
 	})
 }
 
-// farmTarget is the longest time without writes that the farm aims at, or 0 if the pair's is not known. Pauses of a second or two
-// are chance on these machines, so they are not compared.
+// farmTarget is the longest time without writes that the farm aims at, or 0 if the pair's is not known. Pauses of a
+// second or two are chance on these machines, so they are not compared.
 func (m *machines) farmTarget(pair seen) time.Duration {
 	if pair.requests == nil {
 		return 0
@@ -81,7 +81,9 @@ func (m *machines) farmTarget(pair seen) time.Duration {
 
 func (s *shopSite) move() seen {
 	active, standby := s.roles()
-	v := s.suffer(fault{harm: func() { s.run(active, "crm -w resource move site "+standby.Name+"; crm resource clear site") }})
+	v := s.suffer(fault{harm: func() {
+		s.run(active, "crm -w resource move site "+standby.Name+"; crm resource clear site")
+	}})
 	s.heldBack(v, active)
 	return v
 }
@@ -109,8 +111,8 @@ func (s *shopSite) cutActive() seen {
 	return s.suffer(s.cutPower(active))
 }
 
-// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. A farm must begin with
-// that while the machine has the address. A pair cannot here, because these kernels have no nftables for IP.
+// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. A farm must
+// begin with that while the machine has the address. A pair cannot here, because these kernels have no nftables for IP.
 func (s *shopSite) heldBack(v seen, old *lab.Node) {
 	held, deliberate := v.handshakes.HeldBack(old)
 	refused := len(v.requests.Refused())
@@ -119,7 +121,8 @@ func (s *shopSite) heldBack(v seen, old *lab.Node) {
 		held = deliberate
 	}
 	if held == 0 || refused > 0 {
-		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused", s.Name(), held, refused)
+		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused",
+			s.Name(), held, refused)
 	}
 }
 
@@ -139,7 +142,8 @@ func (s *shopSite) cutPath(web *lab.Node, port uint16) {
 		s.expect(active, fmt.Sprintf("crm health >/run/said; grep ^WARNING /run/said && grep -w %d /run/said", port))
 		s.run(active, "cat /run/said; crm lvs status || true")
 		took := max(removed, handshakes.LastAccepted(web).Sub(cut))
-		fmt.Printf("\nwith port %d cut, %s gets no new visitors after %.1f s; the aim is %v\n\n", port, web, took.Seconds(), cutOffAim)
+		fmt.Printf("\nwith port %d cut, %s gets no new visitors after %.1f s; the aim is %v\n\n",
+			port, web, took.Seconds(), cutOffAim)
 		if took > s.Lab.Long(cutOffAim) {
 			s.Lab.Missed(cut, "with port %d cut, %s got new visitors for %.1f s", port, web, took.Seconds())
 		}
@@ -148,9 +152,10 @@ func (s *shopSite) cutPath(web *lab.Node, port uint16) {
 
 // printComparison prints the times without writes and the failed requests, in the format of the manual.
 func (m *machines) printComparison(pair, farm map[string]seen) {
-	fmt.Printf("\nthe shop as a pair and as a farm of three, %.1f times as slow as the reference machine, detect-within %v\n\n",
+	fmt.Printf("\nthe shop as a pair and as a farm of three, slowness %.1f, detect-within %v\n\n",
 		m.Lab.Slowness(), m.DetectWithin)
-	fmt.Print("| fault | pair | failed | farm | failed | ratio | target | aims missed |\n|---|---|---|---|---|---|---|---|\n")
+	fmt.Print("| fault | pair | failed | farm | failed | ratio | target | aims missed |\n")
+	fmt.Print("|---|---|---|---|---|---|---|---|\n")
 	for _, each := range comparisons {
 		p, f := pair[each.name], farm[each.name]
 		var ratio, target string
@@ -165,7 +170,8 @@ func (m *machines) printComparison(pair, farm map[string]seen) {
 		if each.planned && len(f.requests.Failed()) > 0 {
 			missed = append(missed, "no failed request")
 		}
-		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n", each.title, p.cells(), f.cells(), ratio, target, strings.Join(missed, ", "))
+		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n",
+			each.title, p.cells(), f.cells(), ratio, target, strings.Join(missed, ", "))
 	}
 	fmt.Println()
 }

@@ -25,7 +25,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 	}
 	m := shopMachines(t, "apache2")
 	c := m.add("c", "apache2")
-	m.boot("rm /usr/sbin/nginx; cp /outside" + old + "/* /usr/sbin/; cp /usr/sbin/crm /usr/sbin/systole-tools" + offline)
+	m.boot("rm /usr/sbin/nginx; cp /outside" + old + "/* /usr/sbin/" +
+		"; cp /usr/sbin/crm /usr/sbin/systole-tools" + offline)
 	s := m.openShop("nodes=a,b webs=a,b,c", c)
 	s.php = s.Nodes
 	s.whole()
@@ -38,7 +39,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 				t.Errorf("health asks for the update before %s is upgraded", n)
 			}
 			s.run(n, "dpkg -i systole_*.deb")
-			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled; crm_resource --wait")
+			s.until(n, "cmp /proc/$(systemctl show --value -p MainPID systoled)/exe /usr/sbin/systoled")
+			s.until(n, "crm_resource --wait")
 		}
 	}})
 	s.expect(active, "crm health | grep -F '"+update+"'")
@@ -63,7 +65,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 	report("update of the template", updated)
 	report("then the standby reboots while the web machine is off", alone)
 	if failed := upgrade.requests.Failed(); len(failed) > 0 {
-		s.Lab.Missed(upgrade.began, "an upgrade leaves the services running, but requests have failed:\n%s", failed.Failures(upgrade.began))
+		s.Lab.Missed(upgrade.began, "an upgrade leaves the services running, but requests have failed:\n%s",
+			failed.Failures(upgrade.began))
 	}
 }
 

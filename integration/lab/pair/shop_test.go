@@ -34,13 +34,14 @@ func shopMachines(t *testing.T, web string) *machines {
 	return m
 }
 
-// openShop forms a cluster of the pair and further machines, applies the template with more variables, and imports the shop. Only
-// the pair has a fence device. Until the test ends, no two machines may answer for the address.
+// openShop forms a cluster of the pair and further machines, applies the template with more variables, and imports the
+// shop. Only the pair has a fence device. Until the test ends, no two machines may answer for the address.
 func (m *machines) openShop(variables string, further ...*lab.Node) *shopSite {
 	m.form()
 	m.addFenceDevice()
 	m.join(further...)
-	m.run(m.a, "crm template lamp-pair --apply --yes app=own fencing=configured address="+address.String()+" "+variables)
+	variables += " app=own fencing=configured address=" + address.String()
+	m.run(m.a, "crm template lamp-pair --apply --yes "+variables)
 	for _, n := range append([]*lab.Node{m.b}, further...) {
 		m.run(n, "crm template lamp-pair --apply --yes")
 	}
@@ -107,7 +108,8 @@ func (s *shopSite) act(name string, play func(*shopSite)) {
 	}
 }
 
-// whole boots the machines that are off, and waits until either machine of the pair could take over, and all get visitors.
+// whole boots the machines that are off, and waits until either machine of the pair could take over, and all get
+// visitors.
 func (s *shopSite) whole() {
 	s.Helper()
 	off := slices.DeleteFunc(slices.Clone(s.Nodes), (*lab.Node).Running)
@@ -181,7 +183,8 @@ func (s *shopSite) suffer(f fault) seen {
 	for _, kind := range []shop.Kind{shop.Insert, shop.Upload, shop.Session, shop.Static} {
 		outages = append(outages, fmt.Sprintf("%s %.1f s", kind, v.requests.Outage(kind).Seconds()))
 	}
-	s.Logf("longest outage: %s; %s requests failed\n%s", strings.Join(outages, ", "), v.failed(), v.requests.Failures(v.began))
+	s.Logf("longest outage: %s; %s requests failed\n%s",
+		strings.Join(outages, ", "), v.failed(), v.requests.Failures(v.began))
 	lost, err := crowd.Lost(s.Context())
 	s.must(err)
 	for _, write := range lost {
@@ -196,7 +199,8 @@ func (s *shopSite) awaitCalm(crowd *shop.Crowd) {
 	since := time.Now()
 	for !crowd.Log().Calm(since, s.Lab.Long(2*time.Second)) {
 		if time.Since(since) > s.Lab.Long(time.Minute) {
-			status, _ := s.try(s.Nodes[slices.IndexFunc(s.Nodes, (*lab.Node).Running)], "crm status; crm lvs status || true; crm health")
+			running := s.Nodes[slices.IndexFunc(s.Nodes, (*lab.Node).Running)]
+			status, _ := s.try(running, "crm status; crm lvs status || true; crm health")
 			s.Lab.GiveUp(s.T, "the site does not serve:\n%s%s", crowd.Log().Failures(since), status)
 		}
 		time.Sleep(200 * time.Millisecond)
@@ -221,7 +225,8 @@ func (s *shopSite) cutPower(n *lab.Node) fault {
 	}}
 }
 
-// rebootStandby shuts down all further machines, and then the standby. The active machine must keep its database running.
+// rebootStandby shuts down all further machines, and then the standby. The active machine must keep its database
+// running.
 func (s *shopSite) rebootStandby() seen {
 	const database = "pgrep -x mariadbd"
 	active, standby := s.roles()

@@ -10,16 +10,18 @@ import (
 	"systole/integration/lab/shop"
 )
 
-// compareThroughput compares a farm of three with one of its machines. It limits each to four workers, which a page keeps for two
-// seconds, and leaves that limit in place.
+// compareThroughput compares a farm of three with one of its machines. It limits each to four workers, which a page
+// keeps for two seconds, and leaves that limit in place.
 func (s *shopSite) compareThroughput(web *lab.Node) {
 	began := time.Now()
 	active, _ := s.roles()
-	s.run(active, `printf '%s\n' 'MaxRequestWorkers 4' 'StartServers 4' 'MinSpareServers 4' >/etc/apache2/conf-enabled/few.conf
+	s.run(active, `printf '%s\n' 'MaxRequestWorkers 4' 'StartServers 4' 'MinSpareServers 4' \
+			>/etc/apache2/conf-enabled/few.conf
 		crm cluster copy --yes /etc/apache2/conf-enabled; crm resource reload web `+active.Name)
 	s.whole()
 	one, three := s.pagesPerSecond(shop.URL("http://"+web.Addr.String()), 8), s.pagesPerSecond(shopURL, 24)
-	fmt.Printf("\none machine serves %.2f pages a second, and three serve %.2f: %.2f times as many\n\n", one, three, three/one)
+	fmt.Printf("\none machine serves %.2f pages a second, and three serve %.2f: %.2f times as many\n\n",
+		one, three, three/one)
 	if one == 0 || three < 2*one {
 		s.Lab.Missed(began, "three machines do not even serve twice as many pages as one")
 	}

@@ -139,7 +139,8 @@ func (l Log) Failures(since time.Time) string {
 func (l Log) missingFrom(stock []string) (missing []string) {
 	for _, r := range l {
 		if r.served() && r.stored() != "" && !slices.Contains(stock, r.stored()) {
-			missing = append(missing, fmt.Sprintf("%s %s, acknowledged at %s", r.Kind, r.Token, r.Ended.UTC().Format("15:04:05.000")))
+			missing = append(missing, fmt.Sprintf("%s %s, acknowledged at %s",
+				r.Kind, r.Token, r.Ended.UTC().Format("15:04:05.000")))
 		}
 	}
 	return missing

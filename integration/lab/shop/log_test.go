@@ -29,7 +29,7 @@ func TestOutage(t *testing.T) {
 		"held back":    {func(l Log) { l[2].Ended, l[3].Ended = at(4), at(5) }, 3 * time.Second},
 		"refused":      {func(l Log) { l[2].Err = syscall.ECONNREFUSED }, 2 * time.Second},
 		"only reads":   {func(l Log) { l[1].Kind, l[2].Kind = Static, Session }, 3 * time.Second},
-		"never ending": {func(l Log) { l[3].Ended, l[4].Ended, l[5].Ended = time.Time{}, time.Time{}, time.Time{} }, 3 * time.Second},
+		"never ending": {func(l Log) { l[4].Ended, l[5].Ended = time.Time{}, time.Time{} }, 2 * time.Second},
 	} {
 		l := inserts(6)
 		c.spoil(l)

@@ -1,8 +1,9 @@
-// Package shop is a PHP site that is light enough for the lab's machines, and its visitors. WordPress keeps those machines so busy
-// that an outage says more about them than about the cluster, so a test that compares times uses this site.
+// Package shop is a PHP site that is light enough for the lab's machines, and its visitors. WordPress keeps those
+// machines so busy that an outage says more about them than about the cluster, so a test that compares times uses this
+// site.
 //
-// A [Crowd] sends requests at a fixed rate, whatever becomes of the earlier ones, and never repeats one. Its [Log] says what
-// the visitors saw.
+// A [Crowd] sends requests at a fixed rate, whatever becomes of the earlier ones, and never repeats one. Its [Log] says
+// what the visitors saw.
 package shop
 
 import (
@@ -21,8 +22,10 @@ import (
 //go:embed site shop.sql
 var files embed.FS
 
-// Import is a script that makes the shop the site of a lamp-pair with app=own. It runs on the active machine, after [Deliver].
-const Import = "cp -r /lab/$(hostname)/shop .; echo open-all-hours | crm site import --yes --db-name shop --db-user shop shop/site shop/shop.sql"
+// Import is a script that makes the shop the site of a lamp-pair with app=own. It runs on the active machine, after
+// [Deliver].
+const Import = "cp -r /lab/$(hostname)/shop .; " +
+	"echo open-all-hours | crm site import --yes --db-name shop --db-user shop shop/site shop/shop.sql"
 
 // Deliver gives a machine the files for [Import].
 func Deliver(n *lab.Node) error {
@@ -39,7 +42,8 @@ func Deliver(n *lab.Node) error {
 	})
 }
 
-// Patience is how long a visitor waits for an answer. A connection that is held back for 20 s is tried again only after 35 s.
+// Patience is how long a visitor waits for an answer. A connection that is held back for 20 s is tried again only after
+// 35 s.
 const Patience = 45 * time.Second
 
 // signature ends each good answer, and is followed by the name of the machine.
@@ -51,7 +55,8 @@ var client = http.Client{Timeout: Patience, Transport: &http.Transport{DisableKe
 // URL is where a shop is served, such as http://10.77.0.100.
 type URL string
 
-// FrontPage asks for a page that uses the database and then keeps its worker for some time. It returns the machine that ran PHP.
+// FrontPage asks for a page that uses the database and then keeps its worker for some time. It returns the machine that
+// ran PHP.
 func (u URL) FrontPage(ctx context.Context, keep time.Duration) (machine string, err error) {
 	_, machine, err = u.ask(ctx, fmt.Sprint("/index.php?wait=", keep.Seconds()), "")
 	return machine, err
