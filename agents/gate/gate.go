@@ -16,10 +16,9 @@ import (
 	"systole/resources"
 )
 
-const (
-	kind         resident.Kind = "gate"
-	noticeSuffix               = ".closed"
-)
+const kind resident.Kind = "gate"
+
+const noticeSuffix = ".closed"
 
 // Agent starts, monitors and stops gates. It has no state and is safe for concurrent use.
 type Agent struct {

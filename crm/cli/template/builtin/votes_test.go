@@ -30,14 +30,15 @@ func TestVotes(t *testing.T) {
 			before: pairWithC + "configure node c attributes needs-fencing=true", lines: grow, want: "commit",
 		},
 		"an older release": {
-			before: pairWithC + "c runs 1.2", lines: grow,
-			want: "upgrade Systole on c, and then run crm template lamp-pair --update",
+			before: pairWithC + "d joins; d runs 1.2", lines: grow,
+			want: "upgrade Systole on d, and then run crm template lamp-pair --update",
 		},
+		"an older release in the farm": {before: pairWithC + "c runs 1.2", lines: grow, want: "upgrade it first"},
 		"after the upgrade, on the active machine": {
-			before: pairWithC + "c runs 1.2; " + grown + "c runs today's", lines: "a: lamp-pair --update", takes: true,
+			before: pairWithC + "d joins; d runs 1.2; " + grown + "d runs today's", lines: "a: lamp-pair --update", takes: true,
 		},
 		"after the upgrade, on the standby": {
-			before: pairWithC + "c runs 1.2; " + grown + "c runs today's", lines: "b: lamp-pair --update", takes: true,
+			before: pairWithC + "d joins; d runs 1.2; " + grown + "d runs today's", lines: "b: lamp-pair --update", takes: true,
 		},
 		"a new farm takes over": {
 			before: "c joins", lines: "a: " + newFarm + "after-crash=takeover" + applyOnAll,
