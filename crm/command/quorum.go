@@ -24,6 +24,15 @@ func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 	return seen
 }
 
+// WithoutDC returns a copy of a CIB for display, in which dc-uuid is empty.
+func WithoutDC(c *cib.CIB) *cib.CIB {
+	seen, err := cib.FromRoot(c.Root().With("dc-uuid", ""))
+	if err != nil {
+		return c
+	}
+	return seen
+}
+
 // WithQuorum is called when somebody replaces the whole CIB with a document. It puts the present values for quorum and DC
 // into the document. The document has those of the time when it was saved, and the DC might plan as if it had no
 // quorum. Other documents stay as they are.

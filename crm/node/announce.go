@@ -108,7 +108,7 @@ func (l *lookout) takeOver(mine func(problem.Problem) bool) {
 func (l *lookout) noteQuorum(ctx context.Context) {
 	var silent []string
 	quorate := l.view.sight.hasQuorum()
-	if !quorate || l.view.unled() != nil {
+	if !quorate || l.view.sight.unled() != nil {
 		silent = l.whoIsSilent(ctx)
 	}
 	l.mu.Lock()

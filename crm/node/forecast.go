@@ -65,7 +65,7 @@ func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Foreca
 
 func (l *lookout) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
 	return forecast.Facts{
-		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.auxiliaries(), Pair: r,
+		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.sight.auxiliaries(), Pair: r,
 	}
 }
 

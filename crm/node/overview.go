@@ -75,7 +75,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 	switch {
 	case d.Apart:
 		out.DC = o.name
-	case o.unled() != nil:
+	case o.sight.unled() != nil:
 		out.DC = ""
 	}
 	o.describePair(&out)
@@ -113,25 +113,6 @@ func (o *overview) status(ctx context.Context) api.Status {
 		out.Faults = append(out.Faults, unansweredDC(out.DC))
 	}
 	return out
-}
-
-func (o *overview) auxiliaries() (names []string) {
-	for _, s := range o.store.Servers() {
-		if s.Auxiliary {
-			names = append(names, s.Node)
-		}
-	}
-	return names
-}
-
-// unled returns the two machines of the pair if this node is an auxiliary whose lease they prolong without a DC.
-func (o *overview) unled() []string {
-	voters := o.store.Voters()
-	leaderless := o.store.DC().Leader == "" && o.sight.hasQuorum()
-	if len(voters) != pairSize || !leaderless || !slices.Contains(o.auxiliaries(), o.name) {
-		return nil
-	}
-	return slices.Sorted(slices.Values(voters))
 }
 
 var transitionStates = [...]api.TransitionState{

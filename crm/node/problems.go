@@ -94,7 +94,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 		f.Scope = r.Scope
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
-	f.Auxiliaries, f.Unled = v.auxiliaries(), v.unled()
+	f.Auxiliaries, f.Unled = v.sight.auxiliaries(), v.sight.unled()
 	if f.Unled == nil { // otherwise the CIB is outdated
 		j.forecast, j.outdated = l.forecaster.get(l.forecastFacts(f.Status, f.Pair), forecastAge)
 	}

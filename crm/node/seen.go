@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"systole/crm/cib"
@@ -27,12 +28,37 @@ type sight struct {
 
 func (s sight) hasQuorum() bool { return s.store.DC().Active || s.right.Remaining() > 0 }
 
+func (s sight) auxiliaries() (names []string) {
+	for _, server := range s.store.Servers() {
+		if server.Auxiliary {
+			names = append(names, server.Node)
+		}
+	}
+	return names
+}
+
+// unled returns the two machines of the pair if this node is an auxiliary whose lease they prolong without a DC.
+func (s sight) unled() []string {
+	if !s.store.IsAuxiliary(s.name) {
+		return nil
+	}
+	voters := s.store.Voters()
+	leaderless := s.store.DC().Leader == "" && s.hasQuorum()
+	if len(voters) != pairSize || !leaderless {
+		return nil
+	}
+	return slices.Sorted(slices.Values(voters))
+}
+
 // of returns a copy of the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
 // lost, or what this node has stopped because of it. So this function changes the copy: have-quorum is 0, dc-uuid is empty, nodes that
 // gossip does not hear are offline, and this node's resources are as its executor knows them. The histories of other nodes stay as they were.
 func (s sight) of(copied store.Snapshot) *cib.CIB {
 	c := s.known(copied).CIB
-	if s.hasQuorum() {
+	switch {
+	case s.unled() != nil:
+		return command.WithoutDC(c)
+	case s.hasQuorum():
 		return c
 	}
 	c, _ = command.Apply(c, s.unreported(c))
