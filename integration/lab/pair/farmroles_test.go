@@ -21,6 +21,9 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	s.php = []*lab.Node{php}
 	s.whole()
 	s.expect(s.a, "crm health")
+	if t.Failed() {
+		return // the faults would only show what health has said
+	}
 
 	table := "| fault | without writes | target | failed |\n|---|---|---|---|\n"
 	defer func() { fmt.Printf("\nthe shop with separate roles, detect-within %v\n\n%s\n", m.DetectWithin, table) }()

@@ -104,7 +104,7 @@ func (s *shopSite) act(name string, play func(*shopSite)) {
 		play(&shopSite{&m, s.php})
 	})
 	if s.Lab.GaveUp() {
-		s.SkipNow() // a test that has failed stays failed
+		s.Skip("a subtest has left the cluster in an unknown state") // a test that has failed stays failed
 	}
 }
 

@@ -131,6 +131,7 @@ func TestPlannedMoveOfAFarm(t *testing.T) {
 			if changes != "webs=c" {
 				p.inOrder("real stop b", "farm-web stop b", "farm-files stop b", "entrance stop a")
 				p.inOrder("share-ip start b", "farm-web start a", "real start a")
+				p.inOrder("entrance stop a", "farm-gate start a")
 			}
 			switch {
 			case strings.Contains(changes, "directors"):
@@ -142,6 +143,7 @@ func TestPlannedMoveOfAFarm(t *testing.T) {
 				fallthrough
 			default:
 				p.inOrder("entrance stop a", "vip stop a", "lvs stop a", "lvs start b", "vip start b")
+				p.inOrder("vip start b", "share-root start b")
 			}
 		})
 	}
@@ -173,6 +175,16 @@ func TestUpdateOfAReleasedFarmRestartsNoServer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAddressMakesWayForSeparateDirectors(t *testing.T) {
+	const apart = "webs=a,b,c directors=b,c"
+	u, _, err := farmUpdate(grownPair(t), apart)
+	if err != nil {
+		t.Fatal(err)
+	}
+	configuration := coldFarm(t, u.To.Script(), apart).Child("configuration")
+	planFor(t, runningFarm(t, "webs=a,b,c").ReplaceChild(0, configuration)).inOrder("vip stop a", "site-real start a")
 }
 
 func TestEveryWebMachineGetsVisitors(t *testing.T) {

@@ -46,6 +46,18 @@ func TestWhatTemplatesMoveBeforeFencing(t *testing.T) {
 	}
 }
 
+// Separate directors have no fence device, so their address would otherwise never fail over.
+func TestDirectorsOfAFarmMoveWithoutFencing(t *testing.T) {
+	u, _, err := farmUpdate(grownPair(t), "webs=a,b directors=b,c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	fenced := strings.ReplaceAll(u.To.Script(), "stonith-enabled=false", "stonith-enabled=true")
+	if got := quickIn(t, fenced, division.Majority); got != "lvs vip" {
+		t.Errorf("got %q, want the director and its address", got)
+	}
+}
+
 // The other templates are made from these examples.
 func TestWhatExamplesMoveBeforeFencing(t *testing.T) {
 	const dir = "../../../../conf/examples/"
