@@ -16,6 +16,10 @@ var kinds = []struct {
 }{
 	{None, 0, "no check is run, and the server always counts as up"},
 	{TCP, 0, "the server accepts a connection; if `expect` is set, the response must match it"},
+	{Alive, 0, "the server reacts to a connection that is opened and closed without a request. " +
+		"Unlike `tcp`, this detects a frozen server, whatever its protocol"},
+	{Page, 80, "the server returns a status from 200 to 299. Port 443 is asked with HTTPS, and other ports with HTTP; " +
+		"a server that expects the PROXY protocol is asked with that"},
 	{HTTP, 80, "the server returns an accepted HTTP status, and the response body meets any conditions that you set"},
 	{HTTPS, 443, "the same as `http`, but over TLS"},
 	{DNS, 53, "a DNS query returns NOERROR with at least one record"},
@@ -66,6 +70,9 @@ func (k Kind) WellKnownPort() uint16 {
 	return 0
 }
 
+// SendsDatagrams tells whether the kind asks without a connection.
+func (k Kind) SendsDatagrams() bool { return k == DNS || k == UDP || k == Ping }
+
 // has tells whether checks of the kind have the option.
 func (k Kind) has(name string) bool {
 	return slices.ContainsFunc(options, func(o option) bool { return o.name == name && o.of(k) })
@@ -75,6 +82,8 @@ func (k Kind) has(name string) bool {
 func defaults(k Kind) Spec {
 	s := Spec{Kind: k, Timing: defaultTiming()}
 	switch k {
+	case Page:
+		s.Path = "/"
 	case HTTP, HTTPS:
 		s.Path, s.Method, s.BodyLimit = "/", "GET", 256<<10
 		s.Status = StatusSet{{200, 299}}
@@ -141,7 +150,7 @@ func names(of func(option) bool) string {
 var (
 	web     = []Kind{HTTP, HTTPS}
 	socket  = []Kind{TCP, HTTP, HTTPS, DNS, SMTP, FTP, IMAP, POP3, LDAP, MySQL, PgSQL, Ping, UDP}
-	ported  = []Kind{TCP, HTTP, HTTPS, DNS, SMTP, FTP, IMAP, POP3, LDAP, MySQL, PgSQL, UDP, Script}
+	ported  = []Kind{TCP, Alive, Page, HTTP, HTTPS, DNS, SMTP, FTP, IMAP, POP3, LDAP, MySQL, PgSQL, UDP, Script}
 	mayTLS  = []Kind{TCP, SMTP, FTP, IMAP, POP3, LDAP}
 	withTLS = append([]Kind{HTTPS}, mayTLS...)
 	logins  = []Kind{HTTP, HTTPS, FTP, IMAP, POP3, LDAP, MySQL, PgSQL}
@@ -162,7 +171,7 @@ const (
 
 // options are all options, in the order in which String prints them.
 var options = []option{
-	{name: "path", kinds: web, doc: "path to request, including any query string", field: func(s *Spec) value { return (*textValue)(&s.Path) }},
+	{name: "path", kinds: []Kind{Page, HTTP, HTTPS}, doc: "path to request, including any query string", field: func(s *Spec) value { return (*textValue)(&s.Path) }},
 	{name: "path", kinds: []Kind{Script, File}, doc: "absolute path of the program or file", field: func(s *Spec) value { return (*pathValue)(&s.Path) }},
 	{name: "arg", kinds: []Kind{Script}, repeat: true, doc: "an argument to pass to the program; may be repeated", field: func(s *Spec) value { return (*listValue)(&s.Args) }},
 	{name: "dynamic", kinds: []Kind{Script}, doc: "derive the server's weight from the program's exit status. A status from 2 to 255 marks the server as up and sets its weight to the status minus 2. Without this option, any non-zero status is a failure", field: func(s *Spec) value { return (*boolValue)(&s.Dynamic) }},
@@ -206,7 +215,7 @@ var options = []option{
 	{name: "slow-start", common: true, doc: "time over which a recovered server ramps up to its full weight", field: func(s *Spec) value { return &durationValue{&s.SlowStart, 0, maxInterval} }},
 	{name: "initial", common: true, doc: "whether a new server counts as `up` or `down` until its first check has finished", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
 	{name: "port", kinds: ported, common: true, doc: "port to check, instead of the real server's own port", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
-	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Script), common: true, doc: "IP address to check, instead of the real server's own address", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
+	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Alive, Page, Script), common: true, doc: "IP address to check, instead of the real server's own address", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
 	{name: "source", kinds: socket, common: true, doc: "source IP address of the packets that the check sends", field: func(s *Spec) value { return (*addrValue)(&s.Source) }},
 	{name: "device", kinds: socket, common: true, doc: "network interface to send the check through", field: func(s *Spec) value { return (*textValue)(&s.Device) }},
 	{name: "source-mark", kinds: socket, common: true, doc: "firewall mark to set on the packets that the check sends", field: func(s *Spec) value { return (*markValue)(&s.SourceMark) }},
@@ -254,6 +263,7 @@ func Reference() string {
 		}
 		b.WriteString("\n")
 	}
+	b.WriteString("\n" + shortFormsDoc + "\n")
 	b.WriteString("\nThe options have the following meanings. The parentheses show which kinds of check accept each option. The kind `none` accepts no options.\n\n")
 	s := defaults(TCP)
 	for _, o := range options {

@@ -22,6 +22,8 @@ type Kind string
 const (
 	None   Kind = "none"
 	TCP    Kind = "tcp"
+	Alive  Kind = "alive"
+	Page   Kind = "page"
 	HTTP   Kind = "http"
 	HTTPS  Kind = "https"
 	DNS    Kind = "dns"
@@ -94,6 +96,11 @@ type Spec struct {
 	Weight    int
 }
 
+// AsksTarget tells whether the check sends something to its target, so that any machine can run it as a client.
+func (s Spec) AsksTarget() bool {
+	return !slices.Contains([]Kind{None, Script, File}, s.Kind) && !s.ConnectTo.IsValid()
+}
+
 // Timing is when a server is asked and how many results make a verdict.
 type Timing struct {
 	Interval   time.Duration
@@ -142,15 +149,15 @@ func ParseDefaults(text string) (Defaults, error) {
 }
 
 // Parse reads a check: its kind, then `option=value` words. Values may be quoted
-// by ' (literally) or " (in which \" and \\ stand for " and \). All problems
-// are reported.
+// by ' (literally) or " (in which \" and \\ stand for " and \). The first word
+// may be a short form, such as /health or https:/readyz. All problems are reported.
 func Parse(text string) (Spec, error) {
 	return Defaults{}.Parse(text)
 }
 
 // Parse is the same with other defaults; those that the kind does not have are left out.
 func (d Defaults) Parse(text string) (Spec, error) {
-	words, err := split(text)
+	words, err := splitCheck(text)
 	if err != nil {
 		return Spec{}, fmt.Errorf("check: %w", err)
 	}
@@ -216,7 +223,7 @@ func (s Spec) validate() error {
 		if s.Path == "" {
 			problem("path", "required; specify path=/…")
 		}
-	case HTTP, HTTPS:
+	case Page, HTTP, HTTPS:
 		if !strings.HasPrefix(s.Path, "/") {
 			problem("path", "must begin with /")
 		}

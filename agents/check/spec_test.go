@@ -35,6 +35,13 @@ var good = []struct{ text, canonical string }{
 	{"pgsql user=u database=d", "pgsql database=d user=u"},
 	{"ping timeout=500ms", ""},
 	{`script path=/bin/true arg="" arg={address} arg=b dynamic`, `script path=/bin/true arg="" arg={address} arg=b dynamic=yes`},
+	{"alive port=53", ""},
+	{"/", "page"},
+	{`/a?b=c&d='e' port=81`, `page path="/a?b=c&d='e'" port=81`},
+	{"http:/health", "http path=/health"},
+	{" https:/readyz?verbose=1 status=401", "https path=/readyz?verbose=1 status=401"},
+	{"dns:www.example.org type=A", "dns name=www.example.org type=A"},
+	{"script:/bin/true arg=a", "script path=/bin/true arg=a"},
 	{"file path=/run/weight weight=-2", ""},
 }
 
@@ -57,8 +64,13 @@ func TestParse(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                               "check: missing kind; expected one of none, tcp, http",
+		"":                               "check: missing kind; expected one of none, tcp, alive",
 		"tpc":                            `check: unknown kind "tpc"; expected one of`,
+		"https://example.org/":           "write https:/PATH",
+		"https:readyz":                   "option path: must begin with /",
+		"https:/a path=/b":               `option "path" is given twice`,
+		"tcp:80":                         `unknown kind "tcp:80"`,
+		"/a\x01":                         "unexpected control character",
 		"tcp=1":                          `unknown kind "tcp"; expected`,
 		"tcp path=/":                     `check tcp: unknown option "path"; valid options: send, expect, tls`,
 		"none interval=1s":               `check none: unknown option "interval"; valid options: none`,

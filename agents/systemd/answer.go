@@ -6,20 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
-	"os"
-	"strings"
 	"syscall"
 	"time"
 
+	"systole/agents/check"
+	"systole/agents/check/probe"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/silence"
-	"systole/agents/internal/web"
 	"systole/resources"
 )
 
-// This file checks that the server of an active unit answers, if the monitor has the parameter check. It only ever asks this machine.
+// This file checks that the server of an active unit answers, if the monitor has the parameter check, which is in the
+// language of package check. It asks this machine, unless the check names another.
 
 const (
 	askEvery = 250 * time.Millisecond
@@ -29,22 +28,24 @@ const (
 
 // serverCheck is what the parameters of a monitor ask for.
 type serverCheck struct {
-	kind    string // "alive", "tcp", or the path of a page
+	spec    check.Spec
 	address netip.AddrPort
 	within  time.Duration
 }
 
 func parseCheck(params map[string]string) (c serverCheck, err error) {
-	c = serverCheck{kind: params["check"]}
-	isPage := strings.HasPrefix(c.kind, "/") && !strings.ContainsAny(c.kind, " \t\r\n")
-	if c.kind != "alive" && c.kind != "tcp" && !isPage {
-		return c, fmt.Errorf("check=%q is not valid: expected alive, tcp or a path such as /health", c.kind)
+	if c.spec, err = check.Parse(params["check"]); err != nil {
+		return c, fmt.Errorf("check=%q is not valid: %w", params["check"], err)
 	}
-	c.address, err = netip.ParseAddrPort(cmp.Or(params["check_address"], "127.0.0.1:80"))
+	c.address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), cmp.Or(c.spec.Kind.WellKnownPort(), 80))
+	if text := params["check_address"]; text != "" {
+		c.address, err = netip.ParseAddrPort(text)
+	}
 	if err != nil || c.address.Port() == 0 {
 		return c, fmt.Errorf("check_address=%q is not valid: expected ADDRESS:PORT", params["check_address"])
 	}
-	c.within, err = silence.Round(params, silence.Brief)
+	c.address = netip.AddrPortFrom(cmp.Or(c.spec.ConnectTo, c.address.Addr()), cmp.Or(c.spec.Port, c.address.Port()))
+	c.within, err = silence.Round(params, max(silence.Brief, c.spec.Timeout))
 	return c, err
 }
 
@@ -77,7 +78,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
 	examine := server.Ping
-	if strings.HasPrefix(c.kind, "/") {
+	if c.spec.Kind != check.Alive && c.spec.Kind != check.TCP {
 		examine = server.Page
 	}
 	for {
@@ -94,6 +95,8 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 			return errChanged
 		case ocferr.Busy(complaint) != "":
 			return complaint
+		case errors.Is(complaint, probe.ErrUnusable):
+			return ocferr.Errorf(resources.Degraded, "the server is not checked: %v", complaint)
 		case errors.Is(complaint, syscall.ECONNREFUSED) && c.toleratesRefusal(st):
 			return ocferr.Errorf(resources.Degraded, "unit %s is active, but does not listen on port %d", a.unit, c.address.Port())
 		case errors.Is(complaint, silence.ErrHung), !retry.Sleep(asking, askEvery):
@@ -105,7 +108,7 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 // toleratesRefusal tells whether a closed port is only worth a warning. A server that was moved to another port on all machines
 // must not be stopped by a check that nobody chose.
 func (c serverCheck) toleratesRefusal(st State) bool {
-	return c.kind == "alive" || time.Since(st.Since) < listensWithin || !isLocal(c.address.Addr())
+	return c.spec.Kind == check.Alive || time.Since(st.Since) < listensWithin || !probe.IsLocal(c.address.Addr())
 }
 
 // whileAwake is a timeout that does not count a pause of the machine, in which the server could not answer either.
@@ -124,60 +127,25 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 	return ctx, cancel
 }
 
-// ask tries the loopback address first, which works on the standby too.
+// ask is the question of a round.
 func (c serverCheck) ask(ctx context.Context) error {
-	loopback := netip.IPv6Loopback()
-	if c.address.Addr().Is4() {
-		loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	spec := c.spec
+	spec.Timeout = c.patience(ctx)
+	if err := probe.Here(ctx, spec, c.address); !errors.Is(err, probe.ErrOutOfReach) {
+		return err
 	}
-	err := c.askAt(ctx, netip.AddrPortFrom(loopback, c.address.Port()))
+	return nil
+}
+
+// patience is how long one attempt may take. A connection waits for as long as the round does, but a datagram may be lost,
+// and is sent again.
+func (c serverCheck) patience(ctx context.Context) time.Duration {
+	end, bounded := ctx.Deadline()
 	switch {
-	case !errors.Is(err, syscall.ECONNREFUSED):
-		return err
-	case isLocal(c.address.Addr()):
-		return c.askAt(ctx, c.address)
-	case bindsNonlocal(c.address.Addr()):
-		return nil // it may be listening at the address, where it cannot be asked yet
+	case c.spec.Kind.SendsDatagrams():
+		return min(c.spec.Timeout, c.within/2)
+	case c.spec.Kind == check.Script || !bounded:
+		return c.within
 	}
-	return err
-}
-
-func (c serverCheck) askAt(ctx context.Context, server netip.AddrPort) error {
-	switch c.kind {
-	case "alive":
-		return silence.Knock(ctx, "tcp", server.String())
-	case "tcp":
-		return web.Connect(ctx, server.String())
-	}
-	return fetch(ctx, server, c.kind)
-}
-
-// maxPage is how much of a page must arrive.
-const maxPage = 64 << 10
-
-func fetch(ctx context.Context, server netip.AddrPort, page string) error {
-	base := "http://" + strings.TrimSuffix(server.String(), ":80")
-	if host, secure := strings.CutSuffix(server.String(), ":443"); secure {
-		base = "https://" + host
-	}
-	target, err := url.Parse(base + page)
-	if err != nil {
-		return err
-	}
-	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxPage}.Do(ctx)
-	if err == nil && response.Status/100 != 2 {
-		return fmt.Errorf("HTTP status %d: expected 200-299", response.Status)
-	}
-	return err
-}
-
-func isLocal(address netip.Addr) bool { return !address.IsUnspecified() && web.Reachable(address) }
-
-func bindsNonlocal(address netip.Addr) bool {
-	family := "ipv6"
-	if address.Is4() {
-		family = "ipv4"
-	}
-	setting, _ := os.ReadFile("/proc/sys/net/" + family + "/ip_nonlocal_bind")
-	return string(setting) == "1\n"
+	return time.Until(end)
 }

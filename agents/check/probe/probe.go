@@ -23,19 +23,37 @@ type question struct {
 	check.Spec
 	server netip.AddrPort // where to ask; the port is 0 for kinds without one
 	tls    *tls.Config    // nil: none is spoken
+	ask    func(context.Context) (answer, error)
 }
 
 // New makes the prober of a check. An error says what makes it impossible
 // whatever the server does.
 func New(c check.Check) (Prober, error) {
+	q, err := prepare(c)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) check.Result {
+		ctx, lives := withLife(ctx)
+		a, err := q.ask(ctx)
+		if err != nil {
+			_, overloaded := errors.AsType[overloadError](err)
+			late, alive := timedOut(ctx, err), lives.Load()
+			return check.Result{Reason: q.phrase(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
+		}
+		return check.Result{OK: true, Weight: a.weight, Reason: a.text}
+	}, nil
+}
+
+func prepare(c check.Check) (*question, error) {
 	q := &question{Spec: c.Spec}
-	ask, ok := map[check.Kind]func(context.Context) (answer, error){
+	q.ask = map[check.Kind]func(context.Context) (answer, error){
 		check.None: q.none, check.TCP: q.tcp, check.DNS: q.dns, check.SMTP: q.smtp, check.FTP: q.ftp,
 		check.IMAP: q.imap, check.POP3: q.pop3, check.LDAP: q.ldap, check.MySQL: q.mysql, check.PgSQL: q.pgsql,
 		check.Ping: q.ping, check.UDP: q.udp, check.Script: q.script, check.File: q.file,
-		check.HTTP: q.http, check.HTTPS: q.http,
+		check.HTTP: q.http, check.HTTPS: q.http, check.Page: q.page, check.Alive: q.alive,
 	}[c.Spec.Kind]
-	if !ok {
+	if q.ask == nil {
 		return nil, fmt.Errorf("check %s: unknown kind of check", c.Spec.Kind)
 	}
 	if err := q.address(c.Target); err != nil {
@@ -44,16 +62,7 @@ func New(c check.Check) (Prober, error) {
 	if err := q.secure(); err != nil {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
 	}
-	return func(ctx context.Context) check.Result {
-		ctx, lives := withLife(ctx)
-		a, err := ask(ctx)
-		if err != nil {
-			_, overloaded := errors.AsType[overloadError](err)
-			late, alive := timedOut(ctx, err), lives.Load()
-			return check.Result{Reason: q.phrase(ctx, err), Slow: late && alive || overloaded, Silent: late && !alive}
-		}
-		return check.Result{OK: true, Weight: a.weight, Reason: a.text}
-	}, nil
+	return q, nil
 }
 
 // answer is a good one: what it was, for people, and the weight it asks for.

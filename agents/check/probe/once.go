@@ -1,0 +1,85 @@
+package probe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"syscall"
+
+	"systole/agents/check"
+	"systole/agents/internal/web"
+)
+
+// This file asks one time, for callers that have a timetable of their own.
+
+var (
+	// ErrUnusable is in the error of a check that cannot be run, whatever the server does.
+	ErrUnusable = errors.New("the check cannot be run")
+	// ErrOutOfReach says that the server may be listening at an address that this machine does not have yet.
+	ErrOutOfReach = errors.New("the server cannot be asked until this machine has the address")
+)
+
+// Once runs a check, within its timeout. The error is one phrase for people. It wraps [context.DeadlineExceeded] if the
+// server was silent, [syscall.ECONNREFUSED] if its port is closed, or [ErrUnusable].
+func Once(ctx context.Context, spec check.Spec, server netip.AddrPort) error {
+	q, err := prepare(check.Check{Target: server, Spec: spec})
+	if err != nil {
+		return failure{err.Error(), ErrUnusable}
+	}
+	ctx, cancel := context.WithTimeout(ctx, spec.Timeout)
+	defer cancel()
+	_, err = q.ask(ctx)
+	_, mismatch := errors.AsType[mismatchError](err)
+	switch {
+	case err == nil:
+		return nil
+	case timedOut(ctx, err) && !mismatch:
+		return failure{q.phrase(ctx, err), context.DeadlineExceeded}
+	}
+	return failure{q.phrase(ctx, err), err}
+}
+
+type failure struct {
+	phrase string
+	cause  error
+}
+
+func (f failure) Error() string { return f.phrase }
+func (f failure) Unwrap() error { return f.cause }
+
+// Here is [Once] for the server on this machine that clients reach at an address, which the machine need not have. It
+// tries the loopback address first, and may return [ErrOutOfReach].
+func Here(ctx context.Context, spec check.Spec, at netip.AddrPort) error {
+	if spec.ConnectTo.IsValid() {
+		return Once(ctx, spec, at)
+	}
+	loopback := netip.IPv6Loopback()
+	if at.Addr().Is4() {
+		loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	err := Once(ctx, spec, netip.AddrPortFrom(loopback, at.Port()))
+	switch {
+	case !errors.Is(err, syscall.ECONNREFUSED):
+		return err
+	case IsLocal(at.Addr()):
+		return Once(ctx, spec, at)
+	case bindsNonlocal(at.Addr()):
+		return fmt.Errorf("port %d: %w", cmp.Or(spec.Port, at.Port()), ErrOutOfReach)
+	}
+	return err
+}
+
+// IsLocal tells whether this machine has an address.
+func IsLocal(address netip.Addr) bool { return !address.IsUnspecified() && web.Reachable(address) }
+
+func bindsNonlocal(address netip.Addr) bool {
+	family := "ipv6"
+	if address.Is4() {
+		family = "ipv4"
+	}
+	setting, _ := os.ReadFile("/proc/sys/net/" + family + "/ip_nonlocal_bind")
+	return string(setting) == "1\n"
+}

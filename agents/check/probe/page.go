@@ -1,0 +1,30 @@
+package probe
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"systole/agents/internal/web"
+)
+
+// page asks as the agents for web servers do, and so needs to be told nothing about the server.
+func (q *question) page(ctx context.Context) (answer, error) {
+	base := "http://" + strings.TrimSuffix(q.server.String(), ":80")
+	if host, secure := strings.CutSuffix(q.server.String(), ":443"); secure {
+		base = "https://" + host
+	}
+	target, err := url.Parse(base + q.Path)
+	if err != nil {
+		return answer{}, err
+	}
+	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxAnswer}.Do(ctx)
+	switch {
+	case err != nil:
+		return answer{}, err
+	case response.Status/100 != 2:
+		return answer{}, fmt.Errorf("HTTP status %d: expected 200-299", response.Status)
+	}
+	return says("HTTP status %d", response.Status)
+}
