@@ -131,10 +131,14 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 func (c serverCheck) ask(ctx context.Context) error {
 	spec := c.spec
 	spec.Timeout = c.patience(ctx)
-	if err := probe.Here(ctx, spec, c.address); !errors.Is(err, probe.ErrOutOfReach) {
-		return err
+	err := probe.Here(ctx, spec, c.address)
+	switch {
+	case errors.Is(err, probe.ErrOutOfReach):
+		return nil
+	case probe.IsFull(err):
+		return silence.NoRoom(err)
 	}
-	return nil
+	return err
 }
 
 // patience is how long one attempt may take. A connection waits for as long as the round does, but a datagram may be lost,

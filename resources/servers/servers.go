@@ -35,6 +35,7 @@ type Kind string
 const (
 	Web      Kind = "web server" // or a reverse proxy
 	Database Kind = "database"
+	DNS      Kind = "DNS server"
 	Other    Kind = "other"
 )
 

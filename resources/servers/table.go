@@ -25,6 +25,8 @@ var table = []*Server{
 	&Apache,
 	&PHPFPM,
 	{Title: "Squid", Units: list{"squid"}, Kind: Other, Risk: WrongAnswers, Config: list{"/etc/squid"}},
+	{Title: "DNS servers", Kind: DNS, Units: list{"unbound", "named", "bind9", "dnsmasq", "dnsdist", "pdns",
+		"pdns-recursor", "knot", "kresd", "nsd", "coredns", "pihole-FTL", "AdGuardHome"}},
 	{Title: "keepalived", Units: list{"keepalived"}, Kind: Other, Risk: WrongAnswers},
 	{Title: "NFS server", Units: list{"nfs-server", "nfs-kernel-server"}, Aliases: list{"nfsserver"}, Kind: Other, Risk: Corruption,
 		Config: list{"/etc/exports", "/etc/exports.d"}, KernelPort: 2049},

@@ -52,7 +52,12 @@ func mysqlHandshake(packet []byte) (answer, error) {
 		if len(body) < 2 {
 			return answer{}, errors.New("not a MySQL server: it sent an error packet with no error code")
 		}
-		return answer{}, fmt.Errorf("error %d: %s", binary.LittleEndian.Uint16(body), body[2:])
+		number := binary.LittleEndian.Uint16(body)
+		refusal := fmt.Errorf("error %d: %s", number, body[2:])
+		if number == mysqlTooManyConnections {
+			refusal = fullError{refusal}
+		}
+		return answer{}, refusal
 	}
 	return answer{}, fmt.Errorf("not a MySQL server: it sent a greeting of type %d", packet[0])
 }
@@ -111,5 +116,9 @@ func pgsqlAnswer(kind byte, message []byte) (answer, error) {
 	if strings.HasPrefix(state, "28") || strings.HasPrefix(state, "3D") {
 		return says("accepts connections")
 	}
-	return answer{}, fmt.Errorf("error %s: %s", state, text)
+	refusal := fmt.Errorf("error %s: %s", state, text)
+	if state == pgsqlTooManyConnections {
+		refusal = fullError{refusal}
+	}
+	return answer{}, refusal
 }

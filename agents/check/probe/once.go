@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"syscall"
 
 	"systole/agents/check"
+	"systole/agents/internal/sockdiag"
 	"systole/agents/internal/web"
 )
 
@@ -66,14 +66,22 @@ func Here(ctx context.Context, spec check.Spec, at netip.AddrPort) error {
 		return err
 	case IsLocal(at.Addr()):
 		return Once(ctx, spec, at)
-	case bindsNonlocal(at.Addr()):
-		return fmt.Errorf("port %d: %w", cmp.Or(spec.Port, at.Port()), ErrOutOfReach)
+	case bindsNonlocal(at.Addr()), isBound(netip.AddrPortFrom(at.Addr(), cmp.Or(spec.Port, at.Port()))):
+		return ErrOutOfReach
 	}
 	return err
 }
 
 // IsLocal tells whether this machine has an address.
 func IsLocal(address netip.Addr) bool { return !address.IsUnspecified() && web.Reachable(address) }
+
+// isBound finds a server that listens at an address which the machine lacks, as IP_FREEBIND allows.
+func isBound(at netip.AddrPort) (found bool) {
+	_ = sockdiag.TCP(sockdiag.Query{States: sockdiag.Listening}, func(s sockdiag.Socket) { // then none is found
+		found = found || s.Local == at
+	})
+	return found
+}
 
 func bindsNonlocal(address netip.Addr) bool {
 	family := "ipv6"

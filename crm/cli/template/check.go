@@ -1,16 +1,19 @@
 package template
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
+	"systole/agents/check"
 	"systole/crm/cli/template/form"
 	"systole/resources/servers"
 )
 
-// Check is how the cluster asks whether a unit's server answers: one of these constants, or the path of a page.
+// Check is how the cluster asks whether a server answers: [AutoCheck], or a text in the language of package check.
 type Check string
 
-// The checks.
+// The checks that templates treat specially.
 const (
 	AutoCheck  Check = "auto"
 	NoCheck    Check = "none"
@@ -21,15 +24,36 @@ const (
 // PortVariable names the port on which a site's server is checked.
 const PortVariable = "port"
 
-var checkKind = form.Matching[Check]("a URL path, tcp, alive, auto or none",
-	`^(auto|none|alive|tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
+// DNSPort is where DNS servers listen.
+const DNSPort = 53
+
+// ParseCheck reads any check but [AutoCheck]. It keeps the spelling, because machines compare their answers.
+func ParseCheck(text string) (Check, error) {
+	// crm text takes typographic quotation marks for plain ones, and the saved answers have one line each.
+	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return "", fmt.Errorf("%q has a character that is not printable ASCII", text)
+	}
+	if _, err := check.Parse(text); err != nil {
+		return "", fmt.Errorf("%q is not a check such as /health, https:/readyz or tcp: %s", text,
+			strings.TrimPrefix(err.Error(), "check: "))
+	}
+	return Check(text), nil
+}
+
+var checkKind = form.Text("a health check, auto or none", func(text string) (Check, error) {
+	if Check(text) == AutoCheck {
+		return AutoCheck, nil
+	}
+	return ParseCheck(text)
+})
 
 // Variable binds the check. find may be nil.
 func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 	return form.Variable{
 		Name: "check", Value: form.Bind(c, checkKind),
-		Meaning: `a page that must return status 200; "tcp" tests only the connection, and "alive" that the server ` +
-			`is not hung; "auto" is alive for nginx, HAProxy and Apache, and none for other units`,
+		Meaning: `a page such as /health or https:/readyz, or any other health check, such as tcp, pgsql or ` +
+			`"dns name=example.org"; "alive" tests that the server is not hung; "auto" is alive for nginx, HAProxy ` +
+			`and Apache, and none for other units`,
 		Default: string(AutoCheck), Asked: form.Never, Find: find, Follows: PortVariable, Update: update,
 	}
 }
@@ -44,3 +68,22 @@ func (c Check) Of(unit string) Check {
 	}
 	return NoCheck
 }
+
+// IsDNSServer says whether a unit is a well-known one. A new site gives it [AliveCheck], which asks for no name: a
+// resolver that has lost its upstream servers would fail any query, on all machines.
+func IsDNSServer(unit string) bool {
+	server, _ := servers.Lookup(unit)
+	return server.Kind == servers.DNS
+}
+
+// Spec is what the check means. It is zero for [AutoCheck].
+func (c Check) Spec() check.Spec {
+	spec, _ := check.Parse(string(c)) // its variable has accepted it
+	return spec
+}
+
+// Escaped is the check as it is written between the double quotes of crm text.
+func (c Check) Escaped() string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(string(c)) }
+
+// Quoted is the check as a value in crm text.
+func (c Check) Quoted() string { return `"` + c.Escaped() + `"` }

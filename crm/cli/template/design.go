@@ -42,6 +42,8 @@ type Design struct {
 	// Afterwards says what a person does when the site is loaded. It is printed only if Server answers.
 	Afterwards string
 	Server     Server
+	// Trials are the checks in the configuration.
+	Trials []Trial
 }
 
 // Needs are what a site asks of a machine.

@@ -78,6 +78,7 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 		p.Creator = s.Nodes.First
 	}
 	s.Values.Plan(p)
+	p.checkTrials()
 	if p.Loaded {
 		p.checkUnchanged()
 	} else {

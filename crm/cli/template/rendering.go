@@ -102,7 +102,7 @@ func (s Site) renderedFor(c Cluster) (Rendering, error) {
 		return s.inheritedFrom(c.LastPrepared()), nil
 	}
 	for _, m := range c.Machines {
-		if m.Error != "" || remembers(m) {
+		if !isOlder(m) {
 			continue
 		}
 		frozen, known := s.renderedBy(released.Last)

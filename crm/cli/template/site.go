@@ -124,6 +124,7 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 	q.Template = s.Names().Key()
 	q.Modules = append(q.Modules, "softdog")
 	s.Ask(&q)
+	s.askTrials(c, &q)
 	for _, f := range s.Rendered.Files {
 		q.Files = append(q.Files, f.Path)
 	}

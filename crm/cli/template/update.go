@@ -68,6 +68,11 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not one of the pair; run this command on the active "+
 			"machine (crm resource locate %s)", c.Here, names.Group())
 	}
+	if here.Answers == "" && t.AnyNumber && t.Loaded(c) {
+		return Update{}, exit.Errorf(exit.Unsatisfied, "%s is not part of the %s yet; to add it, run %s nodes=%s,%[1]s "+
+			"on %[5]s first",
+			c.Here, t.Noun, names.Command("--update"), t.Latest(c)[NodesVariable], c.LastPrepared().Node)
+	}
 	if here.Answers == "" || !t.Loaded(c) {
 		return Update{}, exit.Errorf(exit.Unsatisfied, "%s has no %s to update; to set one up, run %s",
 			c.Here, t.Noun, names.Command("--apply"))
@@ -83,6 +88,9 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 		return Update{}, err
 	}
 	u.From.today, u.To.today = today, today
+	if t.AnyNumber {
+		return u.amongEquals(c)
+	}
 	u.Active = u.To.Values.(Updater).IsActive(here)
 	u.takesVotes = u.To.takesVotes(c)
 	peer := c.Machine(u.From.PeerOf(c.Here))
@@ -107,6 +115,11 @@ func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, 
 			fixed[0], strings.Join(t.Changeable(), ", "))
 	}
 	return changes, once, err
+}
+
+// Updatable says that --update has something to merge on this machine. Otherwise it does what --apply does.
+func (t *Template) Updatable(c Cluster, changes form.Answers) bool {
+	return !t.IsNewcomer(c) && (len(changes) > 0 || !t.IsFurther(c))
 }
 
 // IsFurther says that this machine has no files of its own to update, so that --apply is all that it needs.
@@ -138,8 +151,7 @@ func (u Update) obstacle(peer inspect.Machine) error {
 	case u.Done():
 		return nil
 	case peer.Release == "":
-		return exit.Errorf(exit.Unsatisfied,
-			"%s is offline or runs an earlier release of Systole; start or upgrade it first", peer.Node)
+		return offlineOrOlder(peer.Node)
 	case !u.Active && !u.Follows:
 		return exit.Errorf(exit.Unsatisfied, "this machine does not run the %s; run this command on the active "+
 			"machine first (crm resource locate %s)", u.To.Noun(), u.To.Names().Group())
@@ -202,6 +214,8 @@ func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Configuration}
 	u.To.Values.(Updater).PlanUpdate(p, u, &plan)
 	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
+	p.checkTrials()
+	plan.Warnings = append(plan.Warnings, u.To.judgeTrials(c).warnings...)
 	return plan, p.err()
 }
 
@@ -227,5 +241,5 @@ func (u Update) Newcomers(c Cluster) (nodes []string) {
 			}
 		}
 	}
-	return slices.Compact(nodes)
+	return append(slices.Compact(nodes), u.To.unprepared(c)...)
 }

@@ -34,7 +34,7 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 		warn("tiebreaker=%s has no effect, because the cluster keeps its options; set the property "+
 			"two-node-tiebreaker yourself", cmp.Or(chosen, "none"))
 	}
-	return slices.Concat(warnings, s.VoteWarnings(c), s.Values.Warnings(c))
+	return slices.Concat(warnings, s.VoteWarnings(c), s.judgeTrials(c).warnings, s.Values.Warnings(c))
 }
 
 // tiebreakerIn is the one that the cluster will have when the site is loaded, or "".

@@ -37,7 +37,7 @@ func row(name string, kindOf func(resources.AgentID) Kind) (letters string) {
 // knownNames are those of today's tables and of all editions, and some with a version inside.
 func knownNames() []string {
 	all := slices.Concat(bearable, slices.Collect(maps.Keys(kinds)), []string{"php8.2-fpm", "php74-php-fpm"})
-	for _, kind := range []servers.Kind{servers.Web, servers.Database, servers.Other} {
+	for _, kind := range []servers.Kind{servers.Web, servers.Database, servers.DNS, servers.Other} {
 		for _, unit := range servers.Units(kind) {
 			s, _ := servers.Named(unit)
 			all = slices.Concat(all, []string{unit}, s.Aliases)

@@ -1,8 +1,8 @@
 // Package inspect finds out what crm template must know about the machines of a cluster: their networks, disks, programs, units and
 // ports. Each daemon inspects its own machine, and [Cluster] asks them all.
 //
-// It never changes a machine. Of a file it returns only the checksum, except for what crm template has saved
-// and the AppArmor rules of the servers.
+// It never changes a machine, though a [Trial] may run the administrator's script. Of a file it returns only the
+// checksum, except for what crm template has saved and the AppArmor rules of the servers.
 package inspect
 
 import (
@@ -50,6 +50,8 @@ type Questions struct {
 	Dirs     []string `json:"dirs,omitempty"`
 	Services []string `json:"services,omitempty"` // units, to be described with those behind them
 	Volumes  []string `json:"volumes,omitempty"`  // disks
+
+	Trials []Trial `json:"trials,omitempty"`
 }
 
 // Machine is what one machine answers. What it does not have is missing from the maps.
@@ -92,6 +94,9 @@ type Machine struct {
 	Volumes  map[string]Volume    `json:"volumes"`
 	Mirrors  Mirrors              `json:"mirrors"`
 	Exports  []string             `json:"exports"`
+
+	// Trials are missing from the answers of releases up to 1.2.0.
+	Trials []Tried `json:"trials,omitempty"`
 }
 
 // Saved are the answers with which a machine was prepared for a site.
@@ -164,6 +169,7 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Sites = sites()
 	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	m.Rendered = rendered(q.Template)
+	m.Trials = try(ctx, q.Trials, m.Units)
 
 	for _, pattern := range q.Files {
 		if f, ok := file(pattern); ok {

@@ -34,6 +34,7 @@ type world struct {
 type machine struct {
 	inspect.Machine
 	texts map[string]string // of the files that steps or their owner have written
+	tried inspect.Tried     // how its trials end; they pass if it is zero
 }
 
 // installed are the files of all packages that any template needs.
@@ -94,7 +95,7 @@ func (w *world) join(node string) {
 	for _, file := range append(installed, "/dev/vda", "/dev/vdb") {
 		m.Files[file] = inspect.File{Path: file}
 	}
-	w.machines = append(w.machines, &machine{m, map[string]string{}})
+	w.machines = append(w.machines, &machine{Machine: m, texts: map[string]string{}})
 	w.attributes[node] = map[string]string{}
 	w.voters++
 }
@@ -137,8 +138,20 @@ func (h *machine) answer(q inspect.Questions) inspect.Machine {
 	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	if m.Rendered != nil {
 		m.Rendered = new(h.texts[path.Join(inspect.RenderedDir, q.Template)])
+		m.Trials = h.try(q.Trials, m.Units)
 	}
 	return m
+}
+
+func (h *machine) try(trials []inspect.Trial, units map[string]inspect.Unit) (all []inspect.Tried) {
+	for _, t := range trials {
+		result := inspect.Tried{Trial: t, Outcome: cmp.Or(h.tried.Outcome, inspect.Passed), Answer: h.tried.Answer}
+		if t.Unit != "" && !units[t.Unit].Active {
+			result = inspect.Tried{Trial: t, Outcome: inspect.Idle}
+		}
+		all = append(all, result)
+	}
+	return all
 }
 
 // look is the cluster as a command on one node finds it.
@@ -338,6 +351,12 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.Ports[80] = args
 	case "sees":
 		h.Taken = append(h.Taken, netip.MustParseAddr(arg))
+	case "tries": // with an outcome and an answer
+		h.tried = inspect.Tried{Outcome: inspect.Outcome(args[0]), Answer: strings.Join(args[1:], " ")}
+	case "starts":
+		h.Units[arg] = inspect.Unit{Name: arg, Active: true}
+	case "serves": // DNS
+		h.Ports[53] = args
 	case "misses":
 		h.Silent = append(h.Silent, arg)
 	case "exports":

@@ -34,7 +34,7 @@ type Values struct {
 	Port      uint16
 	Forward   Forward
 	Gateway   netip.Addr // only with [NAT]
-	Page      string     // that the health check requests; empty if it only connects
+	Check     template.Check
 	Scheduler table.Scheduler
 }
 
@@ -49,8 +49,6 @@ const (
 )
 
 const serversVariable = "servers"
-
-var pageOrTCP = form.ZeroAs("tcp", form.Matching[string]("a URL path, or tcp", `^/[A-Za-z0-9._~/+-]*$`, "/health"))
 
 // Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
@@ -74,8 +72,9 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Default: "10.78.0.254", Asked: form.Required,
 		When: form.Condition{Text: "forward=masq", Holds: func() bool { return v.Forward == NAT }},
 	}, {
-		Name: "check", Value: form.Bind(&v.Page, pageOrTCP),
-		Meaning: `the health check page, which must return status 200; use "tcp" to test only the connection`,
+		Name: "check", Value: form.Bind(&v.Check, checkKind),
+		Meaning: `a page such as /health or https:/readyz, which must return status 200, or any other health check; ` +
+			`"tcp" tests only the connection`,
 		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable,
 	}, {
 		Name: "scheduler", Value: form.Bind(&v.Scheduler, form.Scheduler),
@@ -114,6 +113,9 @@ func (v *Values) Stake() template.Stake { return template.NoStake }
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
 	d.Modules = []string{"ip_vs"}
+	for _, server := range v.Servers {
+		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(server, v.Port)})
+	}
 	if v.Forward == NAT {
 		d.Addresses = []netip.Addr{v.Gateway}
 	}

@@ -9,6 +9,7 @@ import (
 	"embed"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	text "text/template"
@@ -72,6 +73,17 @@ func Saves(template catalog.Template, variable string) bool {
 	return slices.Contains(strings.Fields(alwaysSaved[template]), variable)
 }
 
+// ReadsCheck says whether these releases accept the check among some answers.
+func ReadsCheck(template catalog.Template, answers string) bool {
+	words := []string{"", "tcp", "auto", "none", "alive"}
+	if template == catalog.LVSTemplate {
+		words = words[:2]
+	}
+	check := read(answers)["check"]
+	isPage, _ := regexp.MatchString(`^/[A-Za-z0-9._~/+-]*$`, check) // the pattern is valid
+	return isPage || slices.Contains(words, check)
+}
+
 // Site is a configuration with its files. Where it accepts a risk, it has TODAY in place of a date.
 type Site struct {
 	Configuration string
@@ -81,8 +93,12 @@ type Site struct {
 // File is a text and its absolute path.
 type File struct{ Path, Text string }
 
-// Render makes the site of answers that are complete and valid. known is false if they have a later variable.
+// Render makes the site of answers that are complete and valid. known is false if they have a later variable, or a
+// later kind of check.
 func (r Release) Render(template catalog.Template, answers string) (s Site, known bool) {
+	if !ReadsCheck(template, answers) {
+		return Site{}, false
+	}
 	v := values{}
 	for name, value := range read(answers) {
 		if !Saves(template, name) && !slices.Contains(strings.Fields(sometimesSaved[template]), name) {

@@ -188,3 +188,11 @@ func (f finder) port() string {
 	}
 	return ""
 }
+
+// check finds none for a loaded service, so that its answers stay.
+func (f finder) check() string {
+	if template.IsDNSServer(f.CheckedUnit()) && f.Port == template.DNSPort && !f.c.Has(f.Names().Group()) {
+		return string(template.AliveCheck)
+	}
+	return ""
+}

@@ -153,6 +153,7 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	if v.Port != 0 {
 		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
+		d.Trials = template.Trial{Check: v.Checked(), At: d.Server.At, Unit: v.CheckedUnit(), DataOn: v.From}.OfUnit()
 	}
 	if d.Server.Check == template.NoCheck {
 		d.Server.Check = template.TCPCheck

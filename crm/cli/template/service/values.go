@@ -105,7 +105,7 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 		Meaning: "the port on which the last unit is checked",
 		Default: "none", Asked: form.Never, Update: form.Changeable, Find: f.port, Follows: unitsVariable,
 	},
-		v.Check.Variable(nil, form.Changeable),
+		v.Check.Variable(f.check, form.Changeable),
 	}
 }
 

@@ -19,7 +19,10 @@ const (
 
 // Questions implements [template.Values].
 func (v *Values) Questions(template.Cluster) inspect.Questions {
-	return inspect.Questions{Units: servers.Units(servers.Web), Ports: []uint16{httpPort, httpsPort}}
+	return inspect.Questions{
+		Units: slices.Concat(servers.Units(servers.Web), servers.Units(servers.DNS)),
+		Ports: []uint16{httpPort, httpsPort, template.DNSPort},
+	}
 }
 
 // finder has the Find functions of the variables.
@@ -55,11 +58,25 @@ func (f finder) clone() string {
 func (f finder) avoids(port uint16) bool {
 	name := template.UnitName(f.Unit)
 	elsewhere := func(m inspect.Machine) bool { return m.Units[name].Active && !slices.Contains(m.Ports[port], name) }
-	loaded := f.Name == "" && f.c.Has(f.Names().ID(catalog.Server)) // a site with a name has always saved its port
-	return !loaded && f.c.Any(elsewhere)
+	return f.isNew() && f.c.Any(elsewhere)
+}
+
+// isNew is also true of a site with a name, which has always saved its port.
+func (f finder) isNew() bool { return f.Name != "" || !f.c.Has(f.Names().ID(catalog.Server)) }
+
+// servesDNS is false for a server that runs without its port, as dnsmasq does if it only serves DHCP.
+func (f finder) servesDNS() bool {
+	lacksPort := func(m inspect.Machine) bool {
+		programs := template.Without(m.Ports[template.DNSPort], []string{"systemd-resolve"})
+		return m.Units[template.UnitName(f.Unit)].Active && len(programs) == 0
+	}
+	return f.isNew() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
 }
 
 func (f finder) port() string {
+	if f.servesDNS() {
+		return fmt.Sprint(template.DNSPort)
+	}
 	if f.avoids(httpPort) && !f.avoids(httpsPort) {
 		return fmt.Sprint(httpsPort)
 	}
@@ -67,6 +84,9 @@ func (f finder) port() string {
 }
 
 func (f finder) check() string {
+	if f.Port == template.DNSPort && f.servesDNS() {
+		return string(template.AliveCheck)
+	}
 	if f.Port == httpPort && f.avoids(httpPort) {
 		return string(template.NoCheck)
 	}

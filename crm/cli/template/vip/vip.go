@@ -120,6 +120,9 @@ func (v *Values) Design() (template.Design, error) {
 	if v.Checked() != template.NoCheck {
 		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
 	}
+	if v.Clone == "" {
+		d.Trials = template.Trial{Check: v.Checked(), At: d.Server.At, Unit: v.Unit}.OfUnit()
+	}
 	if v.isSeparateDatabase() {
 		d.Acceptance = template.Acceptance{
 			Question:      "Does " + v.Unit + " replicate its data by itself, or may the two databases differ",

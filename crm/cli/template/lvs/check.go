@@ -1,0 +1,45 @@
+package lvs
+
+import (
+	"strings"
+
+	"systole/agents/check"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+)
+
+// This file turns the variable check into the line that the director gets.
+
+// timing holds unless the check has its own.
+const timing = "interval=1s timeout=1s"
+
+var checkKind = form.Text("a health check", func(text string) (template.Check, error) {
+	_, err := template.ParseCheck(withScheme(text))
+	if err == nil {
+		_, err = timed(text)
+	}
+	return template.Check(text), err
+})
+
+// withScheme lets a bare page mean plain HTTP on every port, as it does to the directors of all releases.
+func withScheme(text string) string {
+	if strings.HasPrefix(text, "/") {
+		return "http path=" + text
+	}
+	return text
+}
+
+func timed(text string) (check.Spec, error) {
+	defaults, _ := check.ParseDefaults(timing) // it is valid
+	return defaults.Parse(withScheme(text))
+}
+
+// Checked is the check of the real servers.
+func (v *Values) Checked() template.Check {
+	spec, _ := timed(string(v.Check)) // its variable has accepted it
+	text := spec.String()
+	if spec.Kind == check.HTTP && spec.Path == "/" { // the owner sees where to put another page
+		text = "http path=/" + strings.TrimPrefix(text, "http")
+	}
+	return template.Check(text)
+}

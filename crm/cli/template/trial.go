@@ -1,0 +1,189 @@
+package template
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/agents/check"
+	"systole/crm/cli/template/released"
+	"systole/crm/service/inspect"
+)
+
+// This file tries a site's checks before anything is changed, because the cluster stops a server that fails its check.
+
+// Trial is a check that the site's configuration has.
+type Trial struct {
+	Check Check
+	// At is the site's address and port if there is a Unit, and otherwise a server that the site's machines ask.
+	At netip.AddrPort
+	// Unit is asked on each machine where it is active.
+	Unit string
+	// DataOn is the machine whose data the unit will have everywhere, if the site moves data. Elsewhere it may fail
+	// for the lack of that.
+	DataOn string
+}
+
+// OfUnit returns the trials of a unit's check: one, or none if it is not checked.
+func (t Trial) OfUnit() []Trial {
+	if t.Check == NoCheck {
+		return nil
+	}
+	return []Trial{t}
+}
+
+func (t Trial) question() inspect.Trial {
+	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit}
+}
+
+// fromOutside is the question for a machine of an earlier release, which runs no trials: the others ask its server.
+func (t Trial) fromOutside(c Cluster, node string) inspect.Trial {
+	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
+}
+
+// trialsOn leaves out what the cluster runs on a machine already.
+func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
+	if !s.Template.Loaded(c) {
+		return s.Trials
+	}
+	var running Site
+	if m.Answers != "" {
+		running, _ = s.Template.render(s.Template.Saved(m)) // answers that are not valid have no trials
+	}
+	for _, t := range s.Trials {
+		if t.Unit == "" || slices.Contains(running.Trials, t) {
+			continue
+		}
+		if m.Answers != "" && t.DataOn != "" { // an update begins on the machine that has the data now
+			t.DataOn = c.Here
+		}
+		left = append(left, t)
+	}
+	return left
+}
+
+func (s Site) askTrials(c Cluster, q *inspect.Questions) {
+	for _, node := range s.Members() {
+		m := c.Machine(node)
+		for _, t := range s.trialsOn(c, m) {
+			question := t.question()
+			if t.Unit != "" {
+				q.Units = Union(q.Units, []string{t.Unit})
+			}
+			if t.Unit != "" && isOlder(m) && c.Addresses[node].IsValid() {
+				question = t.fromOutside(c, node)
+			}
+			if !slices.Contains(q.Trials, question) {
+				q.Trials = append(q.Trials, question)
+			}
+		}
+	}
+}
+
+// isOlder says that a machine has answered, and runs release 1.2.0 or an earlier one.
+func isOlder(m inspect.Machine) bool { return m.Error == "" && !remembers(m) }
+
+// checkTrials refuses a check that fails, or that a machine could not run.
+func (p *Planner) checkTrials() {
+	p.problems = append(p.problems, p.judgeTrials(p.Cluster).refusals...)
+	if released.ReadsCheck(p.Template.Name, p.Answers.Text) {
+		return
+	}
+	for _, node := range p.Members() {
+		if m := p.Cluster.Machine(node); isOlder(m) {
+			p.problems = append(p.problems, olderRelease(m))
+		}
+	}
+}
+
+// findings are what the trials have shown.
+type findings struct {
+	refusals []error
+	warnings []string
+}
+
+func (f *findings) refuse(format string, args ...any) {
+	f.refusals = append(f.refusals, fmt.Errorf(format, args...))
+}
+
+func (f *findings) warn(format string, args ...any) {
+	f.warnings = append(f.warnings, fmt.Sprintf(format, args...))
+}
+
+func (s Site) judgeTrials(c Cluster) (f findings) {
+	for _, node := range s.Members() {
+		m := c.Machine(node)
+		for _, t := range s.trialsOn(c, m) {
+			switch {
+			case t.Unit == "":
+				f.judgeServer(t, node, resultOf(m, t.question()))
+			case !isOlder(m):
+				f.judgeUnit(t, node, resultOf(m, t.question()))
+			case m.Units[t.Unit].Active:
+				f.judgeOlder(t, node, resultOf(c.Machine(c.Here), t.fromOutside(c, node)))
+			}
+		}
+	}
+	return f
+}
+
+// resultOf has no outcome if the machine has not run the trial.
+func resultOf(m inspect.Machine, question inspect.Trial) inspect.Tried {
+	if i := slices.IndexFunc(m.Trials, func(r inspect.Tried) bool { return r.Trial == question }); i >= 0 {
+		return m.Trials[i]
+	}
+	return inspect.Tried{}
+}
+
+func (f *findings) judgeUnit(t Trial, node string, r inspect.Tried) {
+	failure := fmt.Sprintf("%s on %s fails the check %q: %s", t.Unit, node, t.Check, r.Answer)
+	switch {
+	case r.Outcome == inspect.OutOfReach:
+		f.warn("the check of %s was not tried on %s, because the server may listen only at %s", t.Unit, node, t.At)
+	case r.Answer == "": // it has passed, or does not run
+	case r.Outcome == inspect.Closed && t.Check.Spec().Kind == check.Alive:
+		f.warn("%s; the cluster only warns of that; correct port=, or let the server listen on all addresses", failure)
+	case t.DataOn != "" && t.DataOn != node:
+		f.warn("%s; unless that is only because it lacks the data of %s, a failover will fail", failure, t.DataOn)
+	default:
+		f.refuse("%s; the cluster would stop it, so %s", failure, t.remedy(r))
+	}
+}
+
+// judgeOlder goes by what a client sees, which may be less than the machine's own check would.
+func (f *findings) judgeOlder(t Trial, node string, r inspect.Tried) {
+	switch {
+	case r.Outcome == inspect.Passed:
+	case r.Outcome == inspect.Failed && (t.DataOn == "" || t.DataOn == node):
+		f.refuse("%s on %s fails the check %q from outside: %s; %s, or upgrade Systole on %[2]s, so that it can try "+
+			"the check itself", t.Unit, node, t.Check, r.Answer, t.remedy(r))
+	default:
+		f.warn("the check of %s was not tried on %s, which runs an earlier release of Systole", t.Unit, node)
+	}
+}
+
+// judgeServer lets a server be down: that is what its check is for.
+func (f *findings) judgeServer(t Trial, node string, r inspect.Tried) {
+	switch r.Outcome {
+	case inspect.Failed:
+		f.refuse("%s fails the check %q from %s: %s; it would get no connections, so %s",
+			t.At, t.Check, node, r.Answer, t.remedy(r))
+	case inspect.Closed, inspect.Unanswered:
+		f.warn("%s does not answer %s: %s; it gets no connections until it does", t.At, node, r.Answer)
+	}
+}
+
+func (t Trial) remedy(r inspect.Tried) string {
+	spec := t.Check.Spec()
+	isPlain := spec.Kind == check.HTTP || spec.Kind == check.Page && t.At.Port() != 443
+	// A port that speaks TLS says 400, or something that is not HTTP.
+	hasStatus := strings.HasPrefix(r.Answer, "HTTP status") && !strings.HasPrefix(r.Answer, "HTTP status 400")
+	switch {
+	case r.Outcome == inspect.Closed:
+		return "correct port=, or let the server listen on all addresses"
+	case isPlain && !hasStatus:
+		return "correct check= or port=; for a server that speaks TLS, specify check=https:" + spec.Path
+	}
+	return "repair the server, or correct check= or port="
+}

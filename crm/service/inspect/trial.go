@@ -1,0 +1,110 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"systole/agents/check"
+	"systole/agents/check/probe"
+)
+
+// This file runs the checks that a site is about to get, as its resources will.
+
+// Trial is a check to run.
+type Trial struct {
+	Check string         `json:"check"` // in the language of package check
+	At    netip.AddrPort `json:"at"`
+	// Unit is set for a server on the machine itself, which clients will reach at At. It is asked only if the unit is
+	// active, so the unit must be among the questions too.
+	Unit string `json:"unit,omitempty"`
+}
+
+// Tried is the result of a trial.
+type Tried struct {
+	Trial
+	Outcome Outcome `json:"outcome"`
+	Answer  string  `json:"answer,omitempty"` // for people, unless the check has passed
+}
+
+// Outcome is how a trial has ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Passed Outcome = "passed"
+	// Failed is a wrong answer, or a check that cannot be run.
+	Failed Outcome = "failed"
+	// Closed says that nothing listens there.
+	Closed     Outcome = "closed"
+	Unanswered Outcome = "unanswered"
+	// Idle says that the unit is not active.
+	Idle Outcome = "idle"
+	// OutOfReach says that the server may listen only at an address that the machine does not have yet.
+	OutOfReach Outcome = "out of reach"
+)
+
+const (
+	// passesWithin is how long the monitor of a unit repeats a check that fails.
+	passesWithin = 4 * time.Second
+	tryEvery     = 250 * time.Millisecond
+	// triesWithin leaves the inspection time to answer, whatever the timeout of a check.
+	triesWithin = lookWithin / 2
+)
+
+// try runs all trials at once.
+func try(ctx context.Context, trials []Trial, units map[string]Unit) []Tried {
+	ctx, cancel := context.WithTimeout(ctx, triesWithin)
+	defer cancel()
+	all := make([]Tried, len(trials))
+	var running sync.WaitGroup
+	for i, t := range trials {
+		if t.Unit != "" && !units[t.Unit].Active {
+			all[i] = Tried{Trial: t, Outcome: Idle}
+			continue
+		}
+		running.Go(func() { all[i] = t.ended(t.run(ctx)) })
+	}
+	running.Wait()
+	return all
+}
+
+func (t Trial) run(ctx context.Context) error {
+	spec, err := check.Parse(t.Check)
+	if err != nil {
+		return err
+	}
+	if t.Unit == "" {
+		return probe.Once(ctx, spec, t.At)
+	}
+	if !spec.Kind.SendsDatagrams() {
+		spec.Timeout = max(spec.Timeout, passesWithin)
+	}
+	for began := time.Now(); ; time.Sleep(tryEvery) {
+		err := probe.Here(ctx, spec, t.At)
+		isFinal := err == nil || errors.Is(err, probe.ErrOutOfReach) || errors.Is(err, probe.ErrUnusable)
+		if isFinal || ctx.Err() != nil || time.Since(began) >= passesWithin {
+			return err
+		}
+	}
+}
+
+func (t Trial) ended(err error) Tried {
+	if err == nil {
+		return Tried{Trial: t, Outcome: Passed}
+	}
+	outcome := Failed
+	switch {
+	case errors.Is(err, probe.ErrOutOfReach):
+		outcome = OutOfReach
+	case errors.Is(err, syscall.ECONNREFUSED):
+		outcome = Closed
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, syscall.EHOSTUNREACH),
+		errors.Is(err, syscall.ENETUNREACH):
+		outcome = Unanswered
+	}
+	return Tried{t, outcome, err.Error()}
+}
