@@ -40,7 +40,7 @@ func TestASocketThatChangesHandsIsFoundAgain(t *testing.T) {
 	}
 	sockets := daemon.TCPSockets()
 	maps.DeleteFunc(sockets, func(_ string, addr netip.AddrPort) bool { return addr.String() != socket.Addr().String() })
-	if got := holdersOf(sockets); !slices.Contains(got, os.Getpid()) {
+	if got := tcpHolders.of(sockets); !slices.Contains(got, os.Getpid()) {
 		t.Fatalf("this process is not among %v", got)
 	}
 	file, err := socket.File()
@@ -53,7 +53,7 @@ func TestASocketThatChangesHandsIsFoundAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { heir.Wait() })
-	if got := holdersOf(sockets); !slices.Equal(got, []int{heir.Process.Pid}) {
+	if got := tcpHolders.of(sockets); !slices.Equal(got, []int{heir.Process.Pid}) {
 		t.Errorf("got %v, want only %d", got, heir.Process.Pid)
 	}
 }

@@ -3,6 +3,7 @@ package footprint
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,10 +12,11 @@ import (
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/sockdiag"
 	"systole/resources"
 )
 
-// Listener is a listening TCP socket, and a process that holds it.
+// Listener is a listening socket, and a process that holds it.
 type Listener struct {
 	Addr    netip.AddrPort
 	Program string
@@ -22,10 +24,28 @@ type Listener struct {
 	origin Origin
 }
 
-// Listeners returns those of this machine, by address. It leaves out process 1, whose sockets are for the units that it starts.
-func Listeners() (all []Listener) {
-	sockets := daemon.TCPSockets()
-	for _, pid := range holdersOf(sockets) {
+// Listeners returns those of this machine for TCP, by address. It leaves out process 1, whose sockets are for the units that it starts.
+func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
+
+// UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
+func UDPListeners() []Listener {
+	const firstEphemeral = 32768
+	sockets := map[string]netip.AddrPort{}
+	_ = sockdiag.UDPServers(func(s sockdiag.Socket) { // a kernel without udp_diag shows none
+		if s.Local.Port() < firstEphemeral && s.Inode != 0 {
+			sockets[fmt.Sprintf("socket:[%d]", s.Inode)] = s.Local
+		}
+	})
+	return udpHolders.listeners(sockets)
+}
+
+// holders are the processes that the last search has found.
+type holders struct{ last atomic.Pointer[[]int] }
+
+var tcpHolders, udpHolders holders
+
+func (h *holders) listeners(sockets map[string]netip.AddrPort) (all []Listener) {
+	for _, pid := range h.of(sockets) {
 		for _, name := range proc.EarlySockets(pid) {
 			if addr, ok := sockets[name]; ok {
 				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: OriginOf(pid)})
@@ -36,12 +56,9 @@ func Listeners() (all []Listener) {
 	return slices.Compact(all)
 }
 
-// lastHolders are those of the last search.
-var lastHolders atomic.Pointer[[]int]
-
-// holdersOf searches the machine unless the processes that were found last time still have all the sockets.
-func holdersOf(sockets map[string]netip.AddrPort) (pids []int) {
-	if last := lastHolders.Load(); last != nil && holdAll(*last, sockets) {
+// of searches the machine unless the processes that were found last time still have all the sockets.
+func (h *holders) of(sockets map[string]netip.AddrPort) (pids []int) {
+	if last := h.last.Load(); last != nil && holdAll(*last, sockets) {
 		return *last
 	}
 	listens := func(name string) bool { return sockets[name].IsValid() }
@@ -50,7 +67,7 @@ func holdersOf(sockets map[string]netip.AddrPort) (pids []int) {
 			pids = append(pids, pid)
 		}
 	}
-	lastHolders.Store(&pids)
+	h.last.Store(&pids)
 	return pids
 }
 

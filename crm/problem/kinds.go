@@ -17,6 +17,7 @@ const (
 	Blocked      Kind = "blocked"
 	Down         Kind = "down"
 	NoPrimary    Kind = "no-primary"
+	Unanswered   Kind = "unanswered"
 	Unreachable  Kind = "unreachable"
 	Undelivered  Kind = "alert"
 	Failed       Kind = "failed"
@@ -65,6 +66,8 @@ var table = []Traits{
 		"A promotable clone has no promoted instance, for example because another one " +
 			"[may still be promoted](../configuring.md#promotable-clones). " +
 			"In the first minute of a planned move, this is a warning."},
+	{Unanswered, Critical, "no answer", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client) another node, or answers DNS from the wrong address."},
 	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,
 		"Since a virtual IP has moved, it [does not answer as before](../operating/standby.md#asking-as-a-client)."},
 	{Undelivered, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,

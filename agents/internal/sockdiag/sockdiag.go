@@ -1,4 +1,4 @@
-// Package sockdiag lists TCP sockets through sock_diag(7). The kernel does the filtering, and the list is never held in
+// Package sockdiag lists sockets through sock_diag(7). The kernel does the filtering, and the list is never held in
 // memory, so that the connections of other servers cost little.
 package sockdiag
 
@@ -49,8 +49,16 @@ type Socket struct {
 
 // TCP calls each for the sockets of IPv4, and for those of IPv6 unless that is turned off.
 func TCP(q Query, each func(Socket)) error {
-	err := q.dump(unix.AF_INET, each)
-	_ = q.dump(unix.AF_INET6, each)
+	err := q.dump(unix.AF_INET, unix.IPPROTO_TCP, each)
+	_ = q.dump(unix.AF_INET6, unix.IPPROTO_TCP, each)
+	return err
+}
+
+// UDPServers is [TCP] for the UDP sockets that are not connected.
+func UDPServers(each func(Socket)) error {
+	q := Query{States: 1 << netlink.TCP_CLOSE}
+	err := q.dump(unix.AF_INET, unix.IPPROTO_UDP, each)
+	_ = q.dump(unix.AF_INET6, unix.IPPROTO_UDP, each)
 	return err
 }
 
@@ -60,9 +68,9 @@ const (
 	attrBytecode, attrInfo   = 1, 2
 )
 
-func (q Query) dump(family uint8, each func(Socket)) error {
+func (q Query) dump(family, protocol uint8, each func(Socket)) error {
 	body := make([]byte, requestSize)
-	body[0], body[1] = family, unix.IPPROTO_TCP
+	body[0], body[1] = family, protocol
 	if q.Info {
 		body[2] = 1 << (attrInfo - 1)
 	}

@@ -76,6 +76,8 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 		return in.compareVersions(ctx, d)
 	case d.Check == readiness.Clients:
 		return in.checkArrival(ctx, d)
+	case d.Check == readiness.Reached:
+		return in.checkReach(ctx, d)
 	case d.Check == readiness.Watched:
 		return in.lookForMonitor(ctx, d)
 	case d.Check == readiness.Enabled:

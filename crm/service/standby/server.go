@@ -26,6 +26,9 @@ const (
 	skewPath  = QuestionsPrefix + "skew"
 	portsPath = QuestionsPrefix + "ports"
 	visitPath = QuestionsPrefix + "visit"
+
+	udpPortsPath = QuestionsPrefix + "udp-ports"
+	visitorsPath = QuestionsPrefix + "visitors"
 )
 
 // answerWithin bounds the wait for a node's round, which goes on afterwards.
@@ -72,6 +75,8 @@ func (c *Checker) QuestionsHandler() http.Handler {
 	mux.Handle("POST "+skewPath, api.Endpoint(api.MaxBody, c.packageSkew))
 	mux.Handle("POST "+portsPath, api.Endpoint(api.MaxBody, c.ports))
 	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
+	mux.Handle("POST "+udpPortsPath, api.Endpoint(api.MaxBody, c.udpPorts))
+	mux.Handle("POST "+visitorsPath, api.Endpoint(api.MaxBody, c.getsVisitors))
 	return mux
 }
 

@@ -82,8 +82,9 @@ type Checker struct {
 	failingSince map[readiness.Key]time.Time
 	// devicesAsked is when a round last did not spare the fence devices.
 	devicesAsked time.Time
-	// expected is by virtual IP. Only Run uses it.
+	// expected and reached are by virtual IP. Only Run uses them.
 	expected map[string]expectation
+	reached  map[string]reached
 	// inspected is the CIB with which the last round began. Only Run uses it.
 	inspected *cib.CIB
 	cache     usage.Cache
@@ -94,7 +95,8 @@ type request struct{ answer chan<- []readiness.Finding }
 
 // New makes a Checker, which does nothing before Run.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, requests: make(chan request), failingSince: map[readiness.Key]time.Time{}, expected: map[string]expectation{}}
+	return &Checker{cfg: cfg, requests: make(chan request), failingSince: map[readiness.Key]time.Time{},
+		expected: map[string]expectation{}, reached: map[string]reached{}}
 }
 
 // Problems returns the confirmed faults, and never waits. Until the first round, those of the daemon's last run stay open.
@@ -177,7 +179,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAg
 	if minAge == 0 {
 		in.purpose = fencing.AskedCheck
 	}
-	for _, d := range slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties()) {
+	for _, d := range slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties(), in.cluster.Visits(in.Node)) {
 		if due(d.Key) && ctx.Err() == nil {
 			findings = append(findings, in.check(ctx, d))
 		}
@@ -215,7 +217,7 @@ func (c *Checker) note(findings []readiness.Finding, minAge time.Duration) {
 		wait := minAge
 		if f.Verdict == readiness.Hung { // the machine may just have paused
 			wait = confirmAfter
-		} else if isArrival(f.Key) {
+		} else if isArrival(f.Key) || f.Check == readiness.Reached {
 			wait = min(wait, warmUp)
 		}
 		switch {

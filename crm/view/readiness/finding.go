@@ -22,6 +22,7 @@ const (
 	Held       = Check(problem.Held)        // whether a file system could be unmounted
 	Versions   = Check(problem.Versions)    // whether the active node has the same software
 	Clients    = Check(problem.Unreachable) // whether a virtual IP answers as it did on the Peer
+	Reached    = Check(problem.Unanswered)  // whether a virtual IP of the Peer answers at all
 	Watched    = Check(problem.Unwatched)   // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
 	Enabled    = Check(problem.NotEnabled)  // whether the daemon starts at boot
 )
@@ -35,7 +36,7 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Watched, Enabled}, check)
+	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Reached, Watched, Enabled}, check)
 }
 
 // Verdict is the outcome of a check.
@@ -43,14 +44,15 @@ type Verdict string
 
 // The verdicts.
 const (
-	Passed      Verdict = "passed"
-	Faulty      Verdict = "faulty"       // the agent refuses, or the files differ
-	Lacking     Verdict = "lacking"      // the node lacks a port, user, module or program that the resource uses
-	CannotFence Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
-	Unreadable  Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
-	Hung        Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
-	NotChecked  Verdict = "not-checked"  // a standby cannot find out
-	Unanswered  Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
+	Passed       Verdict = "passed"
+	Faulty       Verdict = "faulty"       // the agent refuses, or the files differ
+	Lacking      Verdict = "lacking"      // the node lacks a port, user, module or program that the resource uses
+	CannotFence  Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
+	Unreadable   Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
+	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
+	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
+	NotChecked   Verdict = "not-checked"  // a standby cannot find out
+	Unanswered   Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
 )
 
 // Finding is what a node has found in one check. Without a key, it stands for all checks of the node, or of all nodes.
@@ -105,6 +107,11 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Cause = "The device fails its check: " + p.Cause
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
+	case f.Verdict == Misaddressed:
+		p.Severity, p.Nodes, p.Resources = problem.Critical, []string{f.Peer}, []string{f.Resource}
+		p.Summary = fmt.Sprintf("The DNS server behind %s on %s answers UDP from the wrong address", f.Resource, f.Peer)
+		p.Cause += " Clients discard such answers."
+		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
 	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:
 		return problem.Problem{}, false
 	case f.Check == Held:
@@ -126,6 +133,11 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Check the firewall, the network and the server on %s, or move the service back. "+
 			"If the change is intended, list the other ports in the meta attribute %s.", f.Node, ClientPorts)
+	case f.Check == Reached:
+		p.Severity, p.Nodes, p.Resources = problem.Critical, []string{f.Peer}, []string{f.Resource}
+		p.Summary = fmt.Sprintf("%s has stopped answering on %s", f.Resource, f.Peer)
+		p.Remedy = fmt.Sprintf("Check that the provider or router sends the address to %s, and check the firewall and the server there. "+
+			`If only %s is shut out, run "crm resource meta %s set %s none".`, f.Peer, f.Node, f.Resource, ClientPorts)
 	case f.Check == Watched:
 		p.Summary = "The cluster would not notice a failure of " + f.Resource + " on " + f.Node
 		p.Command = "crm configure edit " + f.Resource

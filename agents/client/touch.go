@@ -1,0 +1,85 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+)
+
+// This file has the questions that may be repeated for ever, because a server has no reason to mind them.
+
+var errNoAnswer = errors.New("no answer")
+
+// Touch says whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
+// the server neither logs it nor counts a failed login.
+func Touch(ctx context.Context, at netip.AddrPort) error {
+	dialer := net.Dialer{Timeout: connectWithin, KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) (err error) {
+		return errors.Join(c.Control(func(fd uintptr) {
+			err = errors.Join(unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 1), // delays that packet
+				unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
+		}), err)
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", at.String())
+	if err != nil {
+		return brief(err)
+	}
+	return conn.Close()
+}
+
+// brief drops the addresses, which the caller knows.
+func brief(err error) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno
+	}
+	return errNoAnswer
+}
+
+// queries is how many are sent, because a datagram may be lost.
+const queries = 3
+
+// Query asks a DNS server over UDP, and returns the address from which the answer has come. A refusal is an answer too.
+// The query asks for no recursion, so it is answered also while the server's upstream is down.
+func Query(ctx context.Context, at netip.AddrPort) (sender netip.Addr, _ error) {
+	conn, err := net.ListenUDP("udp", nil) // a connected socket would discard the answer of another sender
+	if err != nil {
+		return sender, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	query := new(dns.Msg).SetQuestion(".", dns.TypeSOA)
+	query.RecursionDesired = false
+	packet, err := query.Pack()
+	if err != nil {
+		return sender, err
+	}
+	for range queries {
+		if _, err := conn.WriteToUDPAddrPort(packet, at); err != nil {
+			return sender, brief(err)
+		}
+		if sender = awaitReply(conn, query.Id, at.Port()); sender.IsValid() {
+			return sender, nil
+		}
+	}
+	return sender, errNoAnswer
+}
+
+func awaitReply(conn *net.UDPConn, id, port uint16) (sender netip.Addr) {
+	_ = conn.SetReadDeadline(time.Now().Add(connectWithin / queries)) // it fails only if the read does too
+	for packet := make([]byte, dns.MinMsgSize); ; {
+		n, from, err := conn.ReadFromUDPAddrPort(packet)
+		if err != nil {
+			return sender
+		}
+		var reply dns.Msg
+		_ = reply.Unpack(packet[:n]) // the header is enough
+		if reply.Response && reply.Id == id && from.Port() == port {
+			return from.Addr().Unmap().WithZone("")
+		}
+	}
+}
