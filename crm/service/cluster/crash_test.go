@@ -105,3 +105,19 @@ func TestOwnAddr(t *testing.T) {
 		t.Errorf("%s: %v", addr, err)
 	}
 }
+
+func TestOwnAddrWithOnlyIPv6(t *testing.T) {
+	from := func(source string) (string, error) {
+		return ownAddr(func(host string) (string, error) {
+			if !strings.HasPrefix(host, "[") {
+				return "", syscall.ENETUNREACH
+			}
+			return source, nil
+		})
+	}
+	if got, err := from("[2001:db8::11]:7737"); got != "[2001:db8::11]:7737" {
+		t.Errorf("got %q, %v", got, err)
+	}
+	_, err := from("[fe80::11%eth0]:7737")
+	wantRefusal(t, err, 64, "link-local")
+}

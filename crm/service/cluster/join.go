@@ -207,13 +207,26 @@ func JoinHost(addr string) string {
 }
 
 // OwnAddr guesses the address at which others reach this machine: the one it
-// would use towards the rest of the world, with DefaultPort.
+// would use towards the rest of the world, with DefaultPort. IPv4 comes first.
 func OwnAddr(ctx context.Context) (string, error) {
-	addr, err := towards(ctx, "192.0.2.1:9") // TEST-NET-1: nobody is there, and nothing is sent
-	if err != nil {
-		return "", refuse(api.CodeUsage, "cannot determine this machine's address (no default route): specify it with --bind")
+	return ownAddr(func(host string) (string, error) { return towards(ctx, host) })
+}
+
+func ownAddr(towards func(host string) (string, error)) (string, error) {
+	const unknown = "cannot determine this machine's address (%s): specify it with --bind"
+	why := "no default route"
+	// These are reserved for documentation: nobody is there, and nothing is sent.
+	for _, world := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} {
+		addr, err := towards(world)
+		if err != nil {
+			continue
+		}
+		if own := netip.MustParseAddrPort(addr).Addr(); own.Is4() || own.IsGlobalUnicast() {
+			return addr, nil
+		}
+		why = "it has only a link-local one"
 	}
-	return addr, nil
+	return "", refuse(api.CodeUsage, unknown, why)
 }
 
 // towards is this machine's address on the way to host. No packet is sent.
