@@ -72,7 +72,7 @@ func (a *Agent) raise(ctx context.Context, c config) error {
 // linkFailure is linked for an active address, which may outlast a short outage. [Agent.Watch] has the monitor repeated meanwhile.
 func (a *Agent) linkFailure(c config, p place, resource string) error {
 	down := c.linked(p)
-	lasted := a.outages.note(c.ip, down)
+	lasted := a.outages.note(c.scoped(), down)
 	if down != nil && a.cfg.LinkPatience != nil && lasted < a.cfg.LinkPatience(resource) {
 		return nil
 	}
@@ -146,7 +146,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 			return err == nil
 		}
 		down := c.linked(p)
-		a.outages.note(c.ip, down)
+		a.outages.note(c.scoped(), down)
 		return down != nil
 	}
 	// A machine may have thousands of addresses, so each looks only at what may be about itself.

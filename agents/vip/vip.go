@@ -52,7 +52,7 @@ type Config struct {
 type Agent struct {
 	cfg        Config
 	announcing *announcers
-	guarded    sync.Map // the addresses that this process has put under guard
+	guarded    sync.Map // the scoped addresses that this process has put under guard
 	used       sync.Map // the indexes of the devices on which this process has seen an address
 	placed     sync.Map // the index of the device on which this process last saw each [binding]
 	outages    outages
@@ -85,7 +85,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			return resources.Result{Code: resources.ErrInstalled, Reason: err.Error()}
 		}
 	case resources.ActionStop:
-		a.outages.note(c.ip, nil)
+		a.outages.note(c.scoped(), nil)
 		err = a.stop(ctx, c)
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, c, op)
@@ -98,6 +98,14 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
 	}
 	return resources.Result{}
+}
+
+// scoped tells an address from all others on this node: each network may have the same link-local one.
+func (c config) scoped() netip.Addr {
+	if c.ip.IsLinkLocalUnicast() {
+		return c.ip.WithZone(c.nic)
+	}
+	return c.ip
 }
 
 // MetaOwnerGone is the operation meta attribute by which a start says that
@@ -173,7 +181,7 @@ func (a *Agent) protect(ctx context.Context, c config, p place) error {
 	}
 	err := a.cfg.Guard.Protect(ctx, p.device(), c.ip.String())
 	if err == nil {
-		a.guarded.Store(c.ip, p.index())
+		a.guarded.Store(c.scoped(), p.index())
 	}
 	return err
 }
@@ -199,7 +207,7 @@ func (a *Agent) begin(ctx context.Context, c config, p place) {
 		if !c.background {
 			count = 0
 		}
-		a.announcing.start(c.ip, func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, count, a.mine(c, p)) })
+		a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, count, a.mine(c, p)) })
 	}
 }
 
@@ -228,8 +236,8 @@ func (a *Agent) mine(c config, p place) func() bool {
 }
 
 func (a *Agent) stop(ctx context.Context, c config) error {
-	a.announcing.end(c.ip)
-	a.guarded.Delete(c.ip)
+	a.announcing.end(c.scoped())
+	a.guarded.Delete(c.scoped())
 	c, err := a.followRename(c)
 	if err != nil {
 		return err
@@ -309,7 +317,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 	}
 	if !there {
-		a.announcing.end(c.ip)
+		a.announcing.end(c.scoped())
 		res := resources.Result{Code: resources.NotRunning}
 		if !op.IsProbe() {
 			res.Reason = fmt.Sprintf("the address %v is missing", c.ip)
@@ -321,7 +329,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 	}
 	a.remember(c, p)
 	// The cluster relies on the guard also for an address that it has only found, or whose guard was flushed while no daemon ran.
-	if on, _ := a.guarded.Load(c.ip); on != p.index() {
+	if on, _ := a.guarded.Load(c.scoped()); on != p.index() {
 		if err := a.protect(ctx, c, p); err != nil {
 			return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 		}
@@ -333,8 +341,8 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		for range c.monitorCount {
 			a.announceNow(c, p)
 		}
-		if c.refresh > 0 && !a.announcing.active(c.ip) && a.leased() { // adopted from an earlier daemon
-			a.announcing.start(c.ip, func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, 0, a.mine(c, p)) })
+		if c.refresh > 0 && !a.announcing.active(c.scoped()) && a.leased() { // adopted from an earlier daemon
+			a.announcing.start(c.scoped(), func(ctx context.Context) { c.repeat(ctx, a.cfg.Log, p, 0, a.mine(c, p)) })
 		}
 	}
 	return resources.Result{}

@@ -398,3 +398,34 @@ func TestFoundAddressIsGuarded(t *testing.T) {
 		t.Errorf("the guard was asked %q, want %q", r.guard.calls, want)
 	}
 }
+
+// A router has fe80::1 in each of its networks, and each of them is a resource.
+func TestLinkLocalAddressOnTwoDevices(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	const ip, other = "ip=fe80::1", "second"
+	attrs := netlink.LinkAttrs{Name: other, Flags: net.FlagUp}
+	err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: attrs, PeerName: "its-peer"})
+	if err == nil {
+		err = netlink.LinkSetUp(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "its-peer"}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	staying := []string{ip, "nic=" + r.w.Near, "arp_count=1000"}
+	leaving := []string{ip, "nic=" + other, "link_check=false"}
+	r.run(resources.ActionStart, resources.OK, staying...)
+	r.run(resources.ActionMonitor, resources.NotRunning, leaving...)
+	r.run(resources.ActionStart, resources.OK, leaving...)
+	r.run(resources.ActionStop, resources.OK, leaving...)
+	r.guard.calls = nil
+	r.run(resources.ActionMonitor, resources.OK, staying...)
+	if present(other, "fe80::1") || r.guard.calls != nil {
+		t.Errorf("%s has %q, and the guard was asked %q", other, addresses(other), r.guard.calls)
+	}
+	if !r.a.announcing.active(netip.MustParseAddr("fe80::1%" + r.w.Near)) {
+		t.Error("the address that stays is no longer announced")
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -108,12 +107,13 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 		by *member           // the instances that have it
 	}
 	var all []held
-	index := map[netip.Addr]int{} // in all
+	index := map[slot]int{} // in all
 	for _, i := range m.of {
 		for _, a := range i.addresses {
-			k, known := index[a.ip]
+			s := i.slotOf(a)
+			k, known := index[s]
 			if !known {
-				k, index[a.ip] = len(all), len(all)
+				k, index[s] = len(all), len(all)
 				all = append(all, held{a, map[string]string{}, &member{}})
 			}
 			b := all[k]
@@ -132,11 +132,10 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 		}
 	}
 	for _, a := range all {
-		if at, taken := p.held[a.ip]; taken {
+		if at, taken := p.hold(a.address, a.on); taken {
 			p.report.Unsupported(a.at, "%s is left out here, because it is already defined at %s", a.ip, at)
 			continue
 		}
-		p.held[a.ip] = a.at
 		untracked := map[string]string{}
 		for _, i := range a.by.of {
 			if !i.needs(a.on[i.node]) {

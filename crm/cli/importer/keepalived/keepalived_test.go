@@ -134,6 +134,9 @@ func TestMeaning(t *testing.T) {
 		"script for a shell":              {"vrrp_script up {\n script \"killall -0 x >/dev/null 2>&1\"\n}\n" + director("track_script {\n up\n}"), []string{`check="/bin/bash -c 'killall -0 x >/dev/null 2>&1'"`}},
 		"odd detail of a tunnel":          {strings.Replace(service("", ""), "NAT", "TUN type gre remcsum", 1), []string{"forward=tun tunnel=gre panic", "real 10.0.0.11:80", "tunnel-checksum=remcsum is left out"}},
 		"address of two instances":        {director("") + strings.Replace(director(""), "VI_1", "VI_2", 1), []string{"VI_1-vip", "!VI_2-vip", "is left out here, because it is already defined"}},
+		"link-local address on two links": {router("A", "eth0", "") + router("B", "eth1", ""), []string{"A-vip", "B-vip", "nic=eth1", "0 not supported"}},
+		"link-local twice in an instance": {router("A", "eth0", "fe80::1/64 dev eth1"), []string{"nic=eth0", "nic=eth1", "!already defined"}},
+		"link-local twice on one link":    {router("A", "eth0", "") + router("B", "eth0", ""), []string{"!B-vip", "already defined"}},
 		"one odd option of a check":       {service("", "HTTP_GET {\n url {\n path /\n status_code ok\n}\n}"), []string{"check http interval", "status=ok is left out"}},
 		"mark of a byte order":            {"\ufeff" + director(""), []string{"ip=192.0.2.10"}},
 		"apostrophe before a comment":     {director("snmp_name Bob's\n priority 7 # Bob's"), []string{"VI_1 7: a", "0 not supported"}},
@@ -259,4 +262,10 @@ func FuzzImport(f *testing.F) {
 		r := keepalived.Import(keepalived.Source{File: file, Node: "a", Open: loop}, keepalived.Source{File: importer.File{Name: "b", Text: text}, Node: "b"})
 		importertest.Check(t, r, file)
 	})
+}
+
+// router is an instance with the address fe80::1, and perhaps another.
+func router(name, device, address string) string {
+	return "vrrp_instance " + name + " {\n interface " + device +
+		"\n virtual_ipaddress {\n fe80::1/64\n " + address + "\n }\n}\n"
 }

@@ -52,7 +52,7 @@ type plan struct {
 	members  []*member
 	units    []*unit
 	services []importer.Service
-	held     map[netip.Addr]importer.Place // addresses that a group has
+	held     map[scope]importer.Place // addresses that a group has
 	watchers []*watcher
 	alike    [][2]importer.Place // a line, and one of another file that says the same
 }
@@ -72,7 +72,7 @@ type unit struct {
 }
 
 func newPlan(report *importer.Report, sites []*site) *plan {
-	p := &plan{report: report, sites: sites, held: map[netip.Addr]importer.Place{}}
+	p := &plan{report: report, sites: sites, held: map[scope]importer.Place{}}
 	for _, s := range sites {
 		if s.node == "" {
 			p.nodes = nil
