@@ -32,6 +32,20 @@ func (d *daemon) reachable() error {
 	return nil
 }
 
+// lostAddress says how to renumber a node whose machine has got another address, as from DHCP.
+func (d *daemon) lostAddress() string {
+	addr, err := netip.ParseAddrPort(d.advertised())
+	if err != nil || onInterface(addr.Addr()) {
+		return ""
+	}
+	remedy := `stop systoled, run "crm cluster address NEW-ADDRESS" here, and start systoled again`
+	if d.conf.Advertise.IsValid() {
+		remedy = `set "advertise" in systole.conf to the new one, and restart systoled`
+	}
+	return fmt.Sprintf("The other nodes know it as %s, which is on no interface. Restore that address, or %s. "+
+		"A node needs a fixed address.", addr.Addr(), remedy)
+}
+
 func onInterface(ip netip.Addr) bool {
 	there, err := netquery.Assigned(ip)
 	return err != nil || ip.IsLoopback() || there

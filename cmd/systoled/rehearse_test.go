@@ -73,4 +73,7 @@ func TestAddressOnNoInterfaceIsSaid(t *testing.T) {
 	if got := strings.Join(d.warnings(t.Context()), " "); !strings.Contains(got, "192.0.2.77 is not on any interface") || !strings.Contains(got, `set "advertise"`) {
 		t.Errorf("warnings: %q", got)
 	}
+	if got := d.lostAddress(); !strings.Contains(got, "crm cluster address") {
+		t.Errorf("the advice for health: %q", got)
+	}
 }

@@ -78,6 +78,8 @@ type Config struct {
 	Warnings func(context.Context) []string
 	// Problems returns those that only the caller sees, such as broken links; may be nil. It must not wait.
 	Problems func() []problem.Problem
+	// LostAddress says what to do if the machine does not have the node's address, and else returns "". It may be nil.
+	LostAddress func() string
 	// Voters is how many nodes vote; 0 means store.DefaultVoters.
 	Voters int
 

@@ -111,7 +111,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 // own are the problems that only this node sees.
 func (l *lookout) own() []problem.Problem {
 	v := l.view
-	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(),
+	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(), l.renumbered(),
 		l.fault("disk", "The disk on node "+l.name+" is full or hung", l.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+l.name+" has discarded configuration changes", v.discarded()...))
 	if r := l.regime(); r.Paired {
@@ -127,6 +127,23 @@ func (l *lookout) own() []problem.Problem {
 		}
 	}
 	return all
+}
+
+// renumbered is reported only without contact, because a node behind NAT never has its address.
+func (l *lookout) renumbered() []problem.Problem {
+	l.mu.Lock()
+	unanswered := l.silent != nil
+	l.mu.Unlock()
+	r, lost := l.regime(), l.view.cfg.LostAddress
+	isApart := unanswered || r.Paired && r.Report.Shown() != pair.ShownTogether
+	if !isApart || lost == nil {
+		return nil
+	}
+	advice := lost()
+	if advice == "" {
+		return nil
+	}
+	return l.fault("address", "Node "+l.name+" does not have its cluster address", advice)
 }
 
 // slow is the problem of a machine that cannot keep its timing.
