@@ -159,7 +159,7 @@ func directorPage() string {
 }
 
 func checksPage() string {
-	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers. Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference()
+	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers, and so do [units](../operating/systemd.md#check-that-the-server-answers) and the `check=` of [templates](../templates.md). Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference()
 }
 
 func exitPage() string {
