@@ -141,8 +141,8 @@ func (c serverCheck) ask(ctx context.Context) error {
 	return err
 }
 
-// patience is how long one attempt may take. A connection waits for as long as the round does, but a datagram may be lost,
-// and is sent again.
+// patience is how long one attempt may take. A connection waits for as long as the round does, but a datagram
+// may be lost, and is sent again.
 func (c serverCheck) patience(ctx context.Context) time.Duration {
 	end, bounded := ctx.Deadline()
 	switch {
