@@ -1,14 +1,18 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"systole/agents/check"
+	"systole/agents/check/probe"
 	"systole/agents/client"
 	"systole/agents/footprint"
 	"systole/crm/problem"
@@ -28,6 +32,8 @@ type reached struct {
 // doors are the ports of a virtual IP, as its holder knows them.
 type doors struct {
 	tcp, udp []uint16
+	// checks are the servers' own, by port.
+	checks map[uint16]check.Spec
 }
 
 func (in *inspector) checkReach(ctx context.Context, d readiness.Duty) readiness.Finding {
@@ -55,7 +61,9 @@ func (in *inspector) checkReach(ctx context.Context, d readiness.Duty) readiness
 	}
 	f = in.judgeReach(ctx, f, &known, replies)
 	in.checker.reached[d.Resource] = known
-	unasked := slices.DeleteFunc(open.udp, func(port uint16) bool { return port == dnsPort })
+	unasked := slices.DeleteFunc(open.udp, func(port uint16) bool {
+		return port == dnsPort || open.checks[port].Kind.SendsDatagrams()
+	})
 	if f.Verdict == readiness.Passed && len(unasked) > 0 {
 		return f.With(readiness.NotChecked, fmt.Sprintf("its UDP ports %v cannot be asked as a client", unasked))
 	}
@@ -103,11 +111,22 @@ func (in *inspector) doorsOf(ctx context.Context, f readiness.Front) (open doors
 		open.tcp = append(open.tcp, p.Number)
 	}
 	open.udp, _ = ask(ctx, in.checker, f.Node, udpPortsPath, in.checker.udpPorts, f.Resource) // releases up to 1.2.0 name none
+	open.checks = map[uint16]check.Spec{}
+	for port, text := range in.cluster.OwnChecks(f) {
+		spec, wrong := check.Parse(text)
+		port = cmp.Or(spec.Port, port)
+		if wrong == nil && saysMore(spec) && (f.Ports == nil || slices.Contains(f.Ports, port)) {
+			open.checks[port] = spec
+		}
+	}
 	return open, err
 }
 
+// saysMore is false for a check that another node cannot run, or that only connects.
+func saysMore(spec check.Spec) bool { return spec.AsksTarget() && spec.Kind != check.TCP }
+
 func (in *inspector) askAll(ctx context.Context, f readiness.Front, open doors) ([]readiness.Reply, error) {
-	ports := slices.Clone(open.tcp)
+	ports := slices.AppendSeq(slices.Clone(open.tcp), maps.Keys(open.checks))
 	if slices.Contains(open.udp, dnsPort) {
 		ports = append(ports, dnsPort)
 	}
@@ -163,6 +182,9 @@ func (in *inspector) askPort(ctx context.Context, f readiness.Front, port uint16
 			r.Sender, err = sender, errOtherSender
 		}
 		note(readiness.ByQuery, err)
+	}
+	if spec, has := open.checks[port]; has {
+		note(readiness.ByOwnCheck, probe.Once(ctx, spec, at))
 	}
 	return r
 }

@@ -97,3 +97,23 @@ func (c *Cluster) visitor(f Front) (name string) {
 	}
 	return name
 }
+
+// OwnChecks returns, by port, the checks with which the holder of a virtual IP monitors the servers there.
+func (c *Cluster) OwnChecks(f Front) map[uint16]string {
+	checks := map[uint16]string{}
+	note := func(params map[string]string) {
+		if at, err := netip.ParseAddrPort(params["check_address"]); err == nil && at.Addr() == f.Address {
+			checks[at.Port()] = params["check"]
+		}
+	}
+	n, _ := c.s.Node(f.Node)
+	for _, i := range n.Active {
+		note(c.ev.Params(i, n.Index))
+		if config := c.s.Resources[i].Config; config != nil {
+			for k := range config.Ops {
+				note(c.ev.OpParams(&config.Ops[k], n.Index))
+			}
+		}
+	}
+	return checks
+}
