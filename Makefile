@@ -24,7 +24,7 @@ SHELL_TOOLS := crm_report ipvsadm
 DAEMONS := pacemaker-based pacemaker-controld pacemaker-fenced pacemaker-schedulerd
 
 # Native agents, linked too so that other cluster managers can run them as OCF scripts.
-AGENTS := Delay Dummy Filesystem IPaddr2 IPsrcaddr Route Stateful apache controld drbd entrance exportfs gate httpd ipvs mysql nfsserver nginx notify php-fpm realserver relay script track vrrp website wordpress
+AGENTS := Delay Dummy Filesystem IPaddr2 IPsrcaddr Route Stateful apache check controld drbd entrance exportfs gate httpd ipvs mysql nfsserver nginx notify php-fpm realserver relay script track vrrp website wordpress
 
 PREFIX     ?= /usr
 DESTDIR    ?=
@@ -43,6 +43,7 @@ export SYSTOLE_CASES ?= $(abspath $(CASES))
 export SYSTOLE_SPEC  ?= $(abspath $(RECORDED)/spec)
 export SYSTOLE_SCORE ?= $(abspath $(RECORDED)/tools/sched_score.py)
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+ROUTING_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/routing.packages)
 YEAR_ROOT   = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)
 UPGRADE_ROOT = integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages)
 SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
@@ -250,6 +251,7 @@ lab: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
+	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); export SYSTOLE_ROUTING_ROOT=$$routing;) \
 	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \

@@ -43,6 +43,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"IPsrcaddr":  {"ipaddress": "192.0.2.77"},
 		"Route":      {"destination": "198.51.100.0/24", "device": "none0"},
 		"entrance":   {"vip": "192.0.2.77"},
+		"check":      {"check": "tcp", "attribute": "x"},
 		"exportfs":   {"directory": filepath.Join(dir, "export"), "clientspec": "192.0.2.1", "fsid": "7"},
 		"gate":       {"ports": "80", "mount": dir},
 		"ipvs":       {"services": "virtual=192.0.2.77:80\n\treal=192.0.2.78:80 gate\n"},

@@ -59,6 +59,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
 		"apache":     takingTurns(apache.Agent{Lease: cfg.Lease, Dir: tmp}),
+		"check":      script.NewChecker(scripts),
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
 		"drbd":       drbd.New(mirrors),
 		"exportfs":   nfs.NewExporter(),

@@ -1,5 +1,6 @@
-// Package script has three agents for what keepalived calls tracking and notification:
+// Package script has four agents for what keepalived calls tracking and notification:
 //
+//   - ocf:systole:check keeps the result of a health check in a node attribute;
 //   - ocf:systole:script runs the administrator's programs when a resource starts and stops, and a check at regular intervals;
 //   - ocf:systole:track keeps the state of a link, or the number in a file, in a node attribute;
 //   - ocf:systole:notify tells programs whether a node is master, backup or faulty.

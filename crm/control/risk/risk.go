@@ -48,10 +48,10 @@ var bearable = []string{
 	"entrance",         // only tells directors when to wait
 	"realserver",       // keeps quiet about its address
 	"script", "notify", // their programs are told that they must bear it
-	"relay", // only passes connections on
-	"gate",  // only turns its own node's clients away
-	"track", // only looks
-	"vrrp",  // advertises only while the addresses answer
+	"relay",          // only passes connections on
+	"gate",           // only turns its own node's clients away
+	"track", "check", // only look
+	"vrrp", // advertises only while the addresses answer
 }
 
 // Of is the kind of an agent in this release. See also [Agreed].

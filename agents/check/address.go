@@ -1,0 +1,12 @@
+package check
+
+// ForAddress returns the defaults of a check that decides where a virtual IP may be. primary says that it passes on one
+// node by design. Its answer then changes on purpose, and every write waits until the address has followed.
+func ForAddress(primary bool) Defaults {
+	if primary {
+		return Defaults{[]word{
+			{name: "interval", value: "250ms"}, {name: "rise", value: "1"}, {name: "fall", value: "1"},
+		}}
+	}
+	return Defaults{[]word{{name: "interval", value: "1s"}}}
+}

@@ -1,0 +1,208 @@
+package script
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+
+	"systole/agents/check"
+	"systole/agents/check/probe"
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file is the agent ocf:systole:check. It only asks: it never starts, stops or signals the server, and no answer
+// makes an operation fail.
+
+// CheckMetadata describes the agent.
+var CheckMetadata = resources.Metadata{
+	Name: resources.CheckAgent, Version: "1.0", API: "1.1",
+	Short: "Checks a server that the cluster does not run",
+	Long: "Runs a health check against this node's server at every monitor operation, and stores the result in a " +
+		"node attribute: pass, fail, or silent if the server gives no answer at all. Configure the resource as a " +
+		"clone, and place a virtual IP with rules such as \"location vip-by-check vip rule -inf: not_defined api " +
+		"or api eq fail rule 10000: api eq pass\". The agent never starts or stops the server. " +
+		"crm template vip sets this up with service=none.",
+	Parameters: []resources.Parameter{{
+		Name: "check", Type: resources.ParamString, Required: true, Reloadable: true, Short: "Health check to run",
+		Long: "Any health check, such as https:/readyz. Its options timeout, rise and fall apply; " +
+			"the monitor's interval says how often it runs.",
+	}, {
+		Name: "check_address", Type: resources.ParamString, Default: "127.0.0.1:0", Reloadable: true,
+		Short: "Address and port at which clients reach the server",
+		Long: "The port is asked on the loopback address, and on this address if the node has it. " +
+			"Port 0 stands for the usual port of the kind of check.",
+	}, {
+		Name: resources.CheckAttributeParam, Type: resources.ParamString, Required: true,
+		Short: "Node attribute that holds the result",
+		Long:  "The attribute is defined while the resource is running on the node.",
+	}, {
+		Name: resources.CheckPrimaryParam, Type: resources.ParamBoolean, Default: "false", Reloadable: true,
+		Short: "The check passes on one node by design",
+		Long: "A failure is then no fault, silence counts as a failure, and rise and fall are 1 by default. " +
+			"The port may also be open only on the node's own address in the network of check_address.",
+	}},
+	Actions: []resources.ActionSpec{
+		{Name: "start", Timeout: "20s"},
+		{Name: "stop", Timeout: "20s"},
+		{Name: "monitor", Timeout: "20s", Interval: "1s", Depth: "0"},
+		{Name: "reload-agent", Timeout: "20s"},
+		{Name: "validate-all", Timeout: "5s"},
+		{Name: "meta-data", Timeout: "5s"},
+	},
+}
+
+// Checker is safe for concurrent use.
+type Checker struct {
+	cfg Config
+
+	mu      sync.Mutex // guards tallies
+	tallies map[string]tally
+}
+
+// NewChecker makes the agent.
+func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg, tallies: map[string]tally{}} }
+
+// MetaData is the OCF document.
+func (*Checker) MetaData(context.Context) ([]byte, error) { return CheckMetadata.XML(), nil }
+
+// inquiry is what the parameters ask for.
+type inquiry struct {
+	spec      check.Spec
+	at        netip.AddrPort
+	attribute string
+	primary   bool
+}
+
+func readInquiry(params map[string]string) (inquiry, error) {
+	v, err := CheckMetadata.Resolve(params)
+	if err != nil {
+		return inquiry{}, err
+	}
+	q := inquiry{attribute: v.String(resources.CheckAttributeParam), primary: v.Bool(resources.CheckPrimaryParam)}
+	if q.spec, err = check.ForAddress(q.primary).Parse(v.String("check")); err != nil {
+		return q, CheckMetadata.Wrong("check", "%v", err)
+	}
+	if q.at, err = netip.ParseAddrPort(v.String("check_address")); err != nil {
+		return q, CheckMetadata.Wrong("check_address", "%q is not ADDRESS:PORT", v.String("check_address"))
+	}
+	return q, nil
+}
+
+// Execute runs one operation.
+func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result {
+	q, err := readInquiry(op.Params)
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	file := c.cfg.state(resources.CheckAgent, op)
+	runs, err := file.read(nil)
+	if err != nil {
+		return ocferr.Result(ctx, err)
+	}
+	switch op.Action {
+	case resources.ActionValidateAll:
+		return resources.Result{}
+	case resources.ActionStart:
+		if err := file.write(nil); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+		return c.look(ctx, op, q)
+	case resources.ActionMonitor, resources.ActionReloadAgent:
+		if !runs {
+			return resources.Result{Code: resources.NotRunning}
+		}
+		return c.look(ctx, op, q)
+	case resources.ActionStop:
+		if !runs {
+			return resources.Result{}
+		}
+		c.remember(op, tally{})
+		if err := file.remove(); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+		return told(c.cfg.publish(ctx, op, q.attribute, ""))
+	}
+	unsupported := ocferr.Unsupported(resources.CheckAgent, op.Action)
+	return resources.Result{Code: resources.ErrUnimplemented, Reason: unsupported.Error()}
+}
+
+// look asks once. It always writes the attribute, because the cluster may have forgotten it.
+func (c *Checker) look(ctx context.Context, op resources.Op, q inquiry) resources.Result {
+	answer := q.ask(ctx)
+	if ctx.Err() != nil { // that says nothing about the server
+		return ocferr.Result(ctx, ctx.Err())
+	}
+	before := c.recall(op)
+	now := before.after(q.standingOf(answer), answer, q.spec.Timing)
+	c.remember(op, now)
+	if now.standing != before.standing && c.cfg.Log != nil {
+		c.cfg.Log.Info("check result changed", "rsc", instance(op), "value", now.standing, "reason", now.why)
+	}
+	res := told(c.cfg.publish(ctx, op, q.attribute, string(now.standing)))
+	if q.primary {
+		return res
+	}
+	return ocferr.Warn(op, res, now.why)
+}
+
+func (q inquiry) ask(ctx context.Context) error {
+	ctx, cancel := early(ctx)
+	defer cancel()
+	err := probe.Foreign(ctx, q.spec, q.at, q.primary)
+	if err != nil {
+		return fmt.Errorf("%s: %w", q.spec.Kind, err)
+	}
+	return nil
+}
+
+// standingOf is what one answer stands for.
+func (q inquiry) standingOf(answer error) resources.Standing {
+	unanswered := errors.Is(answer, context.DeadlineExceeded) || errors.Is(answer, probe.ErrUnusable)
+	switch {
+	case answer == nil:
+		return resources.Passing
+	case unanswered && !q.primary:
+		return resources.Silent
+	}
+	return resources.Failing
+}
+
+func (c *Checker) recall(op resources.Op) tally {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tallies[instance(op)]
+}
+
+func (c *Checker) remember(op resources.Op, t tally) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tallies[instance(op)] = t
+}
+
+// tally is what the answers so far come to. The zero value has had none.
+type tally struct {
+	standing resources.Standing
+	// why is the answer that led to it. Later ones do not replace it, because each new text would be written to the CIB.
+	why error
+	// For and against a pass, the answers in a row that have not changed the standing yet.
+	good, bad int
+}
+
+// after counts an answer. The first one decides at once. Silence never redeems a server that has failed.
+func (t tally) after(seen resources.Standing, answer error, timing check.Timing) tally {
+	next := tally{standing: t.standing, why: t.why}
+	switch {
+	case seen == t.standing, seen == resources.Silent && t.standing == resources.Failing:
+	case seen == resources.Passing:
+		next.good = t.good + 1
+	default:
+		next.bad = t.bad + 1
+	}
+	if t.standing == "" || next.good >= timing.Rise || next.bad >= timing.Fall {
+		return tally{standing: seen, why: answer}
+	}
+	return next
+}
