@@ -16,7 +16,9 @@ const (
 	Link         Kind = "link"
 	Blocked      Kind = "blocked"
 	Down         Kind = "down"
+	Unclaimed    Kind = "unclaimed"
 	NoPrimary    Kind = "no-primary"
+	Primaries    Kind = "primaries"
 	Unanswered   Kind = "unanswered"
 	Unreachable  Kind = "unreachable"
 	Undelivered  Kind = "alert"
@@ -62,10 +64,15 @@ var table = []Traits{
 		"A resource runs nowhere, fails after every recovery, or is a web site that " +
 			"[serves nobody](../operating/site.md#what-health-reports). " +
 			"In the first minute of a planned move, this is a warning."},
+	{Unclaimed, Critical, "not claimed", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"The [command](../operating/providers.md) that tells a provider where a virtual IP is has failed."},
 	{NoPrimary, Critical, "no primary", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A promotable clone has no promoted instance, for example because another one " +
 			"[may still be promoted](../configuring.md#promotable-clones). " +
-			"In the first minute of a planned move, this is a warning."},
+			"In the first minute of a planned move, this is a warning. " +
+			"Or an address [follows a primary](../templates.md#follow-a-primary), and its check passes on no node."},
+	{Primaries, Warning, "several primaries", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"An address [follows a primary](../templates.md#follow-a-primary), but its check passes on several nodes."},
 	{Unanswered, Critical, "no answer", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client) another node, or answers DNS from the wrong address."},
 	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,

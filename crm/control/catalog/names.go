@@ -85,8 +85,11 @@ const (
 	Director Resource = "lvs"
 )
 
-// Server is the unit of the template vip.
-const Server Resource = "service"
+// The resources of the template vip. A site has at most one of them.
+const (
+	Server      Resource = "service" // the unit
+	ServerCheck Resource = "check"   // asks a server that the cluster does not run
+)
 
 // The resources of lamp-pair. A site has either App or WordPress.
 const (
@@ -116,6 +119,7 @@ type Constraint string
 // The constraints by which sites without storage are known.
 const (
 	VIPWithServer    Constraint = "vip-with-service"
+	VIPOnNodes       Constraint = "vip-on-nodes" // of a site without a unit
 	SiteWithDirector Constraint = "site-with-director"
 )
 

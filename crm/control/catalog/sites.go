@@ -14,7 +14,7 @@ import (
 
 // members has, for each template, a resource of every part that a site may have.
 var members = map[Template][]Resource{
-	VIPTemplate:     {VIP, Server},
+	VIPTemplate:     {VIP, Server, ServerCheck},
 	LVSTemplate:     {VIP, Director},
 	ServiceTemplate: {Data, VIP, Mirror},
 	LampTemplate:    {Database, Data, VIP, Mirror},
@@ -63,7 +63,7 @@ func serviceSites(s *status.Status) (sites []Site) {
 	return sites
 }
 
-// vipSites are known by an address that is tied to a clone, or is placed together with its unit.
+// vipSites are known by an address that is tied to a clone, or is placed together with its unit or by itself.
 func vipSites(s *status.Status, constraints map[string]bool) (sites []Site) {
 	for i := range s.Resources {
 		r := &s.Resources[i]
@@ -73,7 +73,8 @@ func vipSites(s *status.Status, constraints map[string]bool) (sites []Site) {
 		site := Site{VIPTemplate, strings.TrimSuffix(strings.TrimSuffix(r.ID, string(VIP)), "-")}
 		besideClone := constraints[site.ConstraintID(VIPWithServer)]
 		inGroup := constraints[site.Placement()] && has(s, site, Server)
-		if r.ID == site.ID(VIP) && (besideClone || inGroup) {
+		byItself := constraints[site.ConstraintID(VIPOnNodes)]
+		if r.ID == site.ID(VIP) && (besideClone || inGroup || byItself) {
 			sites = append(sites, site)
 		}
 	}

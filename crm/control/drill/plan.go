@@ -44,6 +44,7 @@ type Options struct {
 func Make(root *cib.Element, now time.Time, o Options) (Plan, error) {
 	s := status.Unpack(root, now)
 	p := planner{s: s, eligible: placement.Eligible(s), all: Running(s), options: o}
+	p.primaries = catalog.PrimaryChecks(s)
 	for _, n := range s.NodesByName {
 		if err := p.round(&s.Nodes[n]); err != nil {
 			return Plan{}, err
@@ -64,6 +65,8 @@ type planner struct {
 	eligible placement.Eligibility
 	all      Services
 	options  Options
+
+	primaries []catalog.Check
 }
 
 func (p *planner) note(format string, args ...any) {
@@ -137,6 +140,9 @@ func (p *planner) whyFixed(v Service, home *status.Node) string {
 	part := catalog.PartOf(p.s, top.Index)
 	if slices.ContainsFunc(part.Primitives, func(r *status.Resource) bool { return !r.Managed }) {
 		return "it is not managed"
+	}
+	if _, follows := catalog.Followed(p.primaries, v.ID); follows {
+		return "it follows a primary that the cluster does not choose; test it with the server's own switchover"
 	}
 	standsBy := func(n *status.Node) bool { return n.Index != home.Index }
 	if !slices.ContainsFunc(catalog.Candidates(p.s, p.eligible, top.Index), standsBy) {

@@ -27,6 +27,7 @@ type Service struct {
 	// Resources are the IDs of its primitives.
 	Resources []string `json:"resources"`
 	// Verdict is one of "ready", "at-risk" (the failover would be attempted, but may fail), "manual" (it needs a confirmation, as configured),
+	// "follows" (it goes wherever another program puts the primary),
 	// "stays" (the service is not meant to fail over), "blocked" (it is meant to, but would not) or "unknown".
 	Verdict Verdict `json:"verdict"`
 	// To is the node that would take over, if necessary after a confirmation.
@@ -69,6 +70,7 @@ const (
 	Ready   Verdict = "ready"
 	AtRisk  Verdict = "at-risk"
 	Manual  Verdict = "manual"
+	Follows Verdict = "follows"
 	Stays   Verdict = "stays"
 	Blocked Verdict = "blocked"
 	Unknown Verdict = "unknown"
@@ -93,6 +95,8 @@ type Reason string
 const (
 	SingleNode Reason = "single-node" // no other node runs resources
 	Confined   Reason = "confined"    // constraints allow Subject on no other node
+
+	FollowsPrimary Reason = "follows-primary" // it goes where the check Subject passes
 
 	Unconfirmed Reason = "needs-confirmation" // a pair without fencing, or unfenced-takeover=confirm; Subject is what two-node-takeover=addresses leaves behind
 
@@ -135,6 +139,8 @@ func (r Reason) Verdict() Verdict {
 		return Ready
 	case SingleNode, Confined:
 		return Stays
+	case FollowsPrimary:
+		return Follows
 	case Unconfirmed:
 		return Manual
 	case NotReady, Held, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:

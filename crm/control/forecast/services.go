@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/division"
 	"systole/crm/lease"
 	"systole/crm/model"
@@ -19,6 +20,8 @@ func Make(f Facts) Forecast {
 	if f.apart() || !f.Status.Quorum {
 		return Forecast{}
 	}
+	primaries := catalog.PrimaryChecks(f.Status)
+	f.Status = withAnyPrimary(f.Status, primaries)
 	c, err := Read(f)
 	if err != nil {
 		return Forecast{}
@@ -39,6 +42,7 @@ func Make(f Facts) Forecast {
 			losses[s.Node] = search.lose(s.Node)
 		}
 		losses[s.Node].follow(s)
+		s.leaveToPrimary(primaries)
 		s.Verdict = s.Cause.Reason.Verdict()
 	}
 	return Forecast{Services: all, Vital: vital, Until: c.until}

@@ -57,6 +57,8 @@ var wordings = map[Reason]wording{
 	NodeTrouble:   {clause: "NODE is not working properly"},
 	Unchecked:     {clause: "a standby check did not finish"},
 	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
+
+	FollowsPrimary: {clause: "goes wherever its check passes"},
 }
 
 const whenDone = "Run COMMAND when the work is done."
@@ -96,7 +98,10 @@ func (c Cause) Remedy() string {
 	return c.fill(strings.Replace(w.remedy, "COMMAND", `"`+w.command+`"`, 1))
 }
 
-var verdictWords = map[Verdict]string{Ready: "ready", AtRisk: "at risk", Manual: "manual", Stays: "none", Blocked: "not possible", Unknown: "not checked"}
+var verdictWords = map[Verdict]string{
+	Ready: "ready", AtRisk: "at risk", Manual: "manual", Follows: "follows the primary", Stays: "none",
+	Blocked: "not possible", Unknown: "not checked",
+}
 
 // Outlook is a few words: "ready, to b (begins within 6 s)".
 func (s Service) Outlook() string {
@@ -123,7 +128,7 @@ func Some(names []string) string {
 	return plaintext.Some(names, shown)
 }
 
-var worstFirst = []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Ready}
+var worstFirst = []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Follows, Ready}
 
 // Compare puts the worse verdict first.
 func Compare(a, b Service) int {

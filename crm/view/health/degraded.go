@@ -15,7 +15,7 @@ import (
 // degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
 func (c *cluster) degraded() {
 	for _, v := range c.services {
-		if c.servesNobody(v) {
+		if c.servesNobody(v) || c.judgedAsCheck(v) {
 			continue
 		}
 		nodes, reasons, needsPerson := c.complaints(v, withImpact("", resources.ImpactOutage))

@@ -48,6 +48,8 @@ func (c *cluster) covers(p problem.Problem, g forecast.Group) bool {
 		return p.Kind == problem.Moved && sameResources
 	case forecast.Failed, forecast.DeviceFailed:
 		return (p.Kind == problem.Failed || p.Kind == problem.Down) && slices.Contains(p.Resources, g.Cause.Subject)
+	case forecast.Attribute:
+		return p.Kind == problem.NotReady && sameResources && slices.Contains(p.Nodes, g.Cause.Node)
 	case forecast.NotPromotable, forecast.Outdated:
 		return p.Kind == problem.Degraded && sameResources
 	case forecast.Standby:

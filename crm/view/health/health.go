@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/crm/control/activity"
+	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
@@ -54,6 +55,7 @@ type Facts struct {
 // Find returns the problems, the worst first. A node that is cut off judges only its own resources, because what it knows of other nodes is old.
 func Find(f Facts) []problem.Problem {
 	c := newCluster(f)
+	c.placing = catalog.Checks(c.s)
 	if c.cutOff {
 		c.apart()
 	} else {
@@ -62,6 +64,7 @@ func Find(f Facts) []problem.Problem {
 		c.promotedTooOften()
 		c.leftOver()
 		c.loops()
+		c.checks()
 		c.outages()
 	}
 	c.failures()
@@ -94,6 +97,7 @@ type cluster struct {
 	Facts
 	s        *status.Status
 	services []*service
+	placing  []catalog.Check
 	found    []problem.Problem
 	stranded map[int][]string     // the stopped services that wait for a fencing, by its place in found
 	run      *outage              // nil until the scheduler is asked

@@ -1,0 +1,110 @@
+package catalog
+
+import (
+	"slices"
+
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file finds the checks of servers that the cluster does not run, and what they place.
+
+// Check is a resource of the agent [resources.CheckAgent]. Get all of them from [Checks].
+type Check struct {
+	// Resource is one of its instances.
+	Resource  *status.Resource
+	Attribute string
+	// Primary says that it passes on one node by design.
+	Primary bool
+	// Placed are the primitives that a rule keeps off the nodes on which it fails. There is at least one.
+	Placed []string
+	// Followers are the IDs of their parts, and of all that must be on the same node.
+	Followers []string
+
+	s *status.Status
+}
+
+// Checks returns those that place something, in the order of the configuration.
+func Checks(s *status.Status) (all []Check) {
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		listed := func(c Check) bool { return c.Resource.BaseID == r.BaseID }
+		if !isCheck(r) || slices.ContainsFunc(all, listed) {
+			continue
+		}
+		params := s.Evaluator().Params(r.Index, status.NoNode)
+		c := Check{Resource: r, Attribute: params[resources.CheckAttributeParam], s: s}
+		c.Primary = effective.TruthOr(params[resources.CheckPrimaryParam], false)
+		if c.Placed = placedBy(s, c.Attribute); c.Placed != nil {
+			c.Followers = partsBeside(s, c.Placed)
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func isCheck(r *status.Resource) bool {
+	return r.Config != nil && !r.Orphan && r.Config.Provider == "systole" && r.Config.Type == resources.CheckAgent
+}
+
+// placedBy finds the primitives that have more bans where a check fails than where it passes.
+func placedBy(s *status.Status, attribute string) (ids []string) {
+	view := effective.Of(s.Config, s.Now)
+	bans := func(r effective.Resource, standing resources.Standing) int {
+		return len(view.Bans(r, []effective.Attributes{{attribute: string(standing)}}))
+	}
+	for _, r := range view.Resources() {
+		if r.Kind == model.Primitive && bans(r, resources.Failing) > bans(r, resources.Passing) {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// partsBeside returns the parts of the services that have some primitives, except for clones that serve on every node.
+func partsBeside(s *status.Status, primitives []string) (ids []string) {
+	hasOne := func(p Part) bool {
+		return slices.ContainsFunc(p.Primitives, func(r *status.Resource) bool {
+			return slices.Contains(primitives, r.BaseID)
+		})
+	}
+	for _, v := range Read(s) {
+		if !slices.ContainsFunc(v.Parts, hasOne) {
+			continue
+		}
+		for _, p := range v.Parts {
+			if p.Clone == nil || p.Promotable || hasOne(p) {
+				ids = append(ids, p.ID)
+			}
+		}
+	}
+	return ids
+}
+
+// Nodes returns the online nodes on which the check has one of some standings, by name.
+func (c Check) Nodes(standings ...resources.Standing) (nodes []string) {
+	for _, id := range c.s.NodesByName {
+		n := &c.s.Nodes[id]
+		if n.Online && !n.Unclean && slices.Contains(standings, resources.Standing(n.Attributes[c.Attribute])) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// PrimaryChecks are the [Checks] that pass on one node by design.
+func PrimaryChecks(s *status.Status) []Check {
+	return slices.DeleteFunc(Checks(s), func(c Check) bool { return !c.Primary })
+}
+
+// Followed returns the one of some checks that a part follows.
+func Followed(checks []Check, part string) (Check, bool) {
+	for _, c := range checks {
+		if slices.Contains(c.Followers, part) {
+			return c, true
+		}
+	}
+	return Check{}, false
+}

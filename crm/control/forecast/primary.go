@@ -1,0 +1,38 @@
+package forecast
+
+import (
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file is about services that follow a primary which another program chooses. That program may choose any node, so
+// the loss is played as if the check passed wherever it runs. What still keeps the service from moving is a real cause.
+
+// withAnyPrimary returns the cluster in which some checks pass on all nodes that have a result.
+func withAnyPrimary(s *status.Status, checks []catalog.Check) *status.Status {
+	if len(checks) == 0 {
+		return s
+	}
+	doc, err := cib.FromRoot(s.Source)
+	if err != nil {
+		return s
+	}
+	for _, c := range checks {
+		for _, node := range c.Nodes(resources.Failing) {
+			doc = withAttributes(doc, node, s.Now,
+				command.AttrChange{Name: c.Attribute, Value: string(resources.Passing)})
+		}
+	}
+	return status.Unpack(doc.Root(), s.Now)
+}
+
+// leaveToPrimary takes back the promise of a node and a time, which the other program decides.
+func (s *Service) leaveToPrimary(checks []catalog.Check) {
+	if c, follows := catalog.Followed(checks, s.Name); follows && s.Cause.Reason == "" {
+		s.Cause = Cause{Reason: FollowsPrimary, Subject: c.Resource.BaseID}
+		s.To, s.WaitMS = "", 0
+	}
+}
