@@ -31,16 +31,17 @@ type Cluster struct {
 	// Displaced are the units in whose place a site runs servers of its own, each with that site's template.
 	Displaced map[string]catalog.Template
 
-	Options    options.Options
-	Devices    bool                  // it has fence devices
-	Runs       bool                  // it has other resources
-	Resources  []string              // the IDs of all that it has
-	Groups     map[string][]string   // their members
-	Units      map[string]Managed    // the units that are resources, without ".service"
-	Mounts     map[string]string     // by directory: the resource that mounts it
-	NFSServer  string                // the resource that runs the kernel's NFS server
-	VirtualIPs map[string]netip.Addr // by resource
-	URLs       map[string]string     // by resource, for those that have one
+	Options     options.Options
+	Devices     bool                  // it has fence devices
+	Runs        bool                  // it has other resources
+	Resources   []string              // the IDs of all that it has
+	Constraints []string              // likewise
+	Groups      map[string][]string   // their members
+	Units       map[string]Managed    // the units that are resources, without ".service"
+	Mounts      map[string]string     // by directory: the resource that mounts it
+	NFSServer   string                // the resource that runs the kernel's NFS server
+	VirtualIPs  map[string]netip.Addr // by resource
+	URLs        map[string]string     // by resource, for those that have one
 }
 
 // Managed is the resource of a unit.
@@ -58,6 +59,9 @@ func (c Cluster) Configured(root *cib.Element, view *effective.View) Cluster {
 	c.Mounts = map[string]string{}
 	c.VirtualIPs = map[string]netip.Addr{}
 	c.URLs = map[string]string{}
+	for _, e := range root.Path("configuration", "constraints").Children() {
+		c.Constraints = append(c.Constraints, e.ID())
+	}
 	for _, r := range view.Resources() {
 		c.Resources = append(c.Resources, r.ID)
 		for _, member := range r.Members {

@@ -36,6 +36,9 @@ type Design struct {
 	// Dispensable are primitives that may run nowhere although the site works.
 	Dispensable []string
 
+	// IsNew says that release 1.2.0 would misread the answers, although it knows all their variables.
+	IsNew bool
+
 	// Caveat is the first line of [Site.Price].
 	Caveat     string
 	Acceptance Acceptance

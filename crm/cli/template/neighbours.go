@@ -34,6 +34,9 @@ func (p *Planner) checkFencing() {
 	case f.AfterCrash == Wait && c.TakesOverEverything():
 		p.Refuse("after-crash=wait contradicts the cluster's two-node-takeover=everything, " +
 			"which holds for all sites; specify after-crash=takeover, or change that property")
+	case f.Way == ByIPMI && len(p.Nodes.List()) != 2:
+		p.Refuse("bmc= is for two machines; " +
+			"run crm cluster fencing setup ipmi first, and then this command without bmc=")
 	case f.BySetup(): // which makes its own checks
 	case f.Way == Configured && !c.Devices:
 		p.Refuse("fencing=configured, but the cluster has no fence device; " +

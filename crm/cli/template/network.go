@@ -51,17 +51,26 @@ func (p *Planner) checkNetwork(m inspect.Machine) {
 
 // CheckAddresses refuses those of the site that are in use, or that a machine cannot have.
 func (p *Planner) CheckAddresses(m inspect.Machine) {
-	hasNIC := slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == p.NIC })
 	for _, a := range p.Addresses {
-		own := NetOf(m, a)
-		network := own.Address.Masked()
-		onChosenNIC := a == p.Address && p.NIC != ""
 		switch {
 		case HasAddress(m, a):
 			p.Refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s",
 				m.Node, a)
 		case slices.Contains(m.Taken, a):
 			p.Refuse("%s found another machine already using %s; choose a free address", m.Node, a)
+		}
+	}
+	p.CheckNetworks(m)
+}
+
+// CheckNetworks refuses those of the site's addresses that a machine cannot have.
+func (p *Planner) CheckNetworks(m inspect.Machine) {
+	hasNIC := slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == p.NIC })
+	for _, a := range p.Addresses {
+		own := NetOf(m, a)
+		network := own.Address.Masked()
+		onChosenNIC := a == p.Address && p.NIC != ""
+		switch {
 		case slices.Contains(p.Routed, a):
 		case onChosenNIC && !hasNIC:
 			p.Refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, p.NIC)

@@ -2,6 +2,7 @@ package template
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"systole/crm/cli/template/form"
@@ -14,7 +15,7 @@ import (
 type Pair struct {
 	Name    string // empty unless it tells the site from others of its template
 	Address netip.Addr
-	Nodes   form.Both[string]
+	Nodes   Nodes
 	NIC     string // empty if each machine takes the one on the network of the address
 
 	Storage Storage // zero for a site without data
@@ -24,8 +25,9 @@ type Pair struct {
 	Notify     string     // a mail address; may be empty
 	MailServer string
 
-	template catalog.Template
-	noun     string
+	template  catalog.Template
+	noun      string
+	anyNumber bool
 }
 
 // Stake is what fails over with a site's address. It decides what a takeover must wait for.
@@ -61,7 +63,7 @@ func (p *Pair) PeerOf(node string) string {
 	return p.Nodes.First
 }
 
-// NodeList is the two machines as a person types them.
+// NodeList is the machines as a person types them.
 func (p *Pair) NodeList() string { return strings.Join(p.Nodes.List(), ",") }
 
 const addressVariable = "address"
@@ -72,12 +74,7 @@ func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable 
 		Name: addressVariable, Value: form.Bind(&p.Address, form.Exclusive(form.Address)),
 		Meaning: "the virtual IP that clients connect to; choose an unused address",
 		Default: "10.77.0.100", Asked: form.Required, Update: address,
-	}, {
-		Name: "nodes", Value: form.Bind(&p.Nodes, form.Two("nodes", form.Exclusive(form.Node))),
-		Meaning: "the two machines",
-		Default: "a,b", Asked: form.Required,
-		Find: c.findNodes, Found: "detected: the cluster's members",
-	}, {
+	}, p.nodesVariable(c), {
 		Name: "interface", Value: form.Bind(&p.NIC, form.ZeroAs("auto", form.Device)),
 		Meaning: `the NIC for the virtual IP; "auto" selects the NIC on the same network as that address`,
 		Default: "eth0", Asked: form.Required, Update: address, Follows: addressVariable,
@@ -112,37 +109,36 @@ func (p *Pair) FencingVariables(c Cluster, stake func() Stake) []form.Variable {
 	})
 }
 
-// each asks both machines, and returns their answers with a comma between them, or "" unless both have one.
-func (p *Pair) each(c Cluster, ask func(inspect.Machine) string) string {
-	first, second := ask(c.Machine(p.Nodes.First)), ask(c.Machine(p.Nodes.Second))
-	if first == "" || second == "" {
-		return ""
+// answers asks all machines. There are none unless each has one.
+func (p *Pair) answers(c Cluster, ask func(inspect.Machine) string) (all []string) {
+	for _, node := range p.Nodes.List() {
+		all = append(all, ask(c.Machine(node)))
 	}
-	return first + "," + second
+	if slices.Contains(all, "") {
+		return nil
+	}
+	return all
 }
 
-// Agreed is the answer that both machines give, or "".
+// each returns those answers with commas between them.
+func (p *Pair) each(c Cluster, ask func(inspect.Machine) string) string {
+	return strings.Join(p.answers(c, ask), ",")
+}
+
+// Agreed is the answer that all machines give, or "".
 func (p *Pair) Agreed(c Cluster, ask func(inspect.Machine) string) string {
-	if first, second, _ := strings.Cut(p.each(c, ask), ","); first == second {
-		return first
+	if different := Union(p.answers(c, ask)); len(different) == 1 {
+		return different[0]
 	}
 	return ""
 }
 
-func (c Cluster) findNodes() string {
-	if len(c.Machines) != 2 {
-		return ""
-	}
-	return c.Machines[0].Node + "," + c.Machines[1].Node
-}
-
 func (p *Pair) findNIC(c Cluster) string {
 	nic := func(m inspect.Machine) string { return NetOf(m, p.Address).Device }
-	first, second, _ := strings.Cut(p.each(c, nic), ",")
-	if first != second {
+	if len(Union(p.answers(c, nic))) > 1 {
 		return "auto"
 	}
-	return first
+	return p.Agreed(c, nic)
 }
 
 func (p *Pair) findTiebreaker(c Cluster) string {

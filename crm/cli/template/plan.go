@@ -69,8 +69,7 @@ func (s Site) planner(c Cluster) *Planner {
 func (s Site) Plan(c Cluster) (Plan, error) {
 	for _, node := range s.Nodes.List() {
 		if !c.IsMember(node) {
-			return Plan{}, exit.Errorf(exit.Unsatisfied,
-				"nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
+			return Plan{}, notAMember(node)
 		}
 	}
 	p := s.planner(c)

@@ -90,7 +90,7 @@ func (p *Planner) SaveAnswers(m inspect.Machine) {
 // isHalfUpdated says that only the other machine has been updated. New answers on this one would make its old files
 // look like the owner's edits.
 func (p *Planner) isHalfUpdated(m inspect.Machine) bool {
-	if !p.Loaded || m.Answers == "" {
+	if !p.Loaded || m.Answers == "" || p.Template.AnyNumber { // without files, nothing is mistaken
 		return false
 	}
 	own, latest := p.Template.completed(m), p.Template.completed(p.Cluster.LastPrepared())

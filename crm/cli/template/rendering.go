@@ -77,6 +77,9 @@ func (t *Template) SiteOn(m inspect.Machine) (Site, error) {
 
 // renderedBy returns what a release that saved no record made of the site's answers, if it knew all of them.
 func (s Site) renderedBy(release released.Release) (r Rendering, known bool) {
+	if s.IsNew {
+		return Rendering{}, false
+	}
 	site, known := release.Render(s.Template.Name, s.Answers.Text)
 	r.Configuration = site.Configuration
 	for _, f := range site.Files {

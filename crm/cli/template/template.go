@@ -48,6 +48,8 @@ type Template struct {
 	Example string
 	// Main are resources that only its sites have. A site is loaded if the cluster has one of them.
 	Main []catalog.Resource
+	// AnyNumber says that a site may have any number of machines, which are equals. It then has no storage and no files.
+	AnyNumber bool
 	// New returns empty values. They may also be an [Updater] or a [Remover].
 	New func() Values
 	// Imply adds answers that follow from the others. It may be nil.
@@ -65,6 +67,7 @@ func (t *Template) Names() catalog.Site { return catalog.Site{Template: t.Name, 
 func (t *Template) blank() Values {
 	v := t.New()
 	v.Common().template, v.Common().noun = t.Name, t.Noun
+	v.Common().anyNumber = t.AnyNumber
 	return v
 }
 
@@ -152,7 +155,8 @@ func (t *Template) completed(m inspect.Machine) form.Answers {
 // Loaded says whether the cluster has a site that was made with this template.
 func (t *Template) Loaded(c Cluster) bool {
 	has := func(r catalog.Resource) bool { return c.Has(t.Names().ID(r)) }
-	onlyAddress := t.site != "" && has(catalog.VIP)
+	placedAlone := slices.Contains(c.Constraints, t.Names().ConstraintID(catalog.VIPOnNodes))
+	onlyAddress := has(catalog.VIP) && (t.site != "" || t.AnyNumber && placedAlone)
 	return len(t.Latest(c)) > 0 && (onlyAddress || slices.ContainsFunc(t.Main, has))
 }
 

@@ -16,13 +16,16 @@ import (
 // Trial is a check that the site's configuration has.
 type Trial struct {
 	Check Check
-	// At is the site's address and port if there is a Unit, and otherwise a server that the site's machines ask.
+	// At is the site's address and port if there is a Unit or a Foreign, and otherwise a server that the site's
+	// machines ask.
 	At netip.AddrPort
 	// Unit is asked on each machine where it is active.
 	Unit string
 	// DataOn is the machine whose data the unit will have everywhere, if the site moves data. Elsewhere it may fail
 	// for the lack of that.
 	DataOn string
+	// Foreign is set in place of Unit for a server that the cluster does not run. It is asked on each machine.
+	Foreign inspect.Foreign
 }
 
 // OfUnit returns the trials of a unit's check: one, or none if it is not checked.
@@ -34,7 +37,7 @@ func (t Trial) OfUnit() []Trial {
 }
 
 func (t Trial) question() inspect.Trial {
-	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit}
+	return inspect.Trial{Check: string(t.Check), At: t.At, Unit: t.Unit, Foreign: t.Foreign}
 }
 
 // fromOutside is the question for a machine of an earlier release, which runs no trials: the others ask its server.
@@ -42,10 +45,10 @@ func (t Trial) fromOutside(c Cluster, node string) inspect.Trial {
 	return inspect.Trial{Check: string(t.Check), At: netip.AddrPortFrom(c.Addresses[node], t.At.Port())}
 }
 
-// trialsOn leaves out what the cluster runs on a machine already.
+// trialsOn leaves out what the cluster runs on a machine already, and the [Site.foreignTrials].
 func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 	if !s.Template.Loaded(c) {
-		return s.Trials
+		return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool { return t.Foreign != "" })
 	}
 	var running Site
 	if m.Answers != "" {
@@ -64,6 +67,9 @@ func (s Site) trialsOn(c Cluster, m inspect.Machine) (left []Trial) {
 }
 
 func (s Site) askTrials(c Cluster, q *inspect.Questions) {
+	for _, t := range s.foreignTrials(c) {
+		q.Trials = append(q.Trials, t.question())
+	}
 	for _, node := range s.Members() {
 		m := c.Machine(node)
 		for _, t := range s.trialsOn(c, m) {
@@ -112,6 +118,9 @@ func (f *findings) warn(format string, args ...any) {
 }
 
 func (s Site) judgeTrials(c Cluster) (f findings) {
+	for _, t := range s.foreignTrials(c) {
+		f.judgeForeign(t, c, s.Members())
+	}
 	for _, node := range s.Members() {
 		m := c.Machine(node)
 		for _, t := range s.trialsOn(c, m) {

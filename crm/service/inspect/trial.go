@@ -21,7 +21,18 @@ type Trial struct {
 	// Unit is set for a server on the machine itself, which clients will reach at At. It is asked only if the unit is
 	// active, so the unit must be among the questions too.
 	Unit string `json:"unit,omitempty"`
+	// Foreign is set instead for such a server that the cluster does not run.
+	Foreign Foreign `json:"foreign,omitempty"`
 }
+
+// Foreign says what the check of a server that the cluster does not run looks for.
+type Foreign string
+
+// It looks for any server that works, or for the primary.
+const (
+	ForeignServer  Foreign = "server"
+	ForeignPrimary Foreign = "primary"
+)
 
 // Tried is the result of a trial.
 type Tried struct {
@@ -76,6 +87,9 @@ func (t Trial) run(ctx context.Context) error {
 	spec, err := check.Parse(t.Check)
 	if err != nil {
 		return err
+	}
+	if t.Foreign != "" {
+		return probe.Foreign(ctx, spec, t.At, t.Foreign == ForeignPrimary)
 	}
 	if t.Unit == "" {
 		return probe.Once(ctx, spec, t.At)

@@ -79,7 +79,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		s.tell(site, plan)
 		return nil
 	case !slices.Contains(site.Members(), here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
-		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes.List(), " and "))
+		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, site.Nodes)
 	case plan.Steps[here] != nil || plan.LoadsOn(here):
 		s.tell(site, plan)
 		if script, err = s.agreedScript(ctx, site, plan); err != nil {
@@ -87,7 +87,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		}
 		question := "Run these steps on " + here + " now (y/n)? "
 		if prepared && plan.Handover == nil {
-			question = "Both machines are prepared. Load the configuration now (y/n)? "
+			question = "The machines are prepared. Load the configuration now (y/n)? "
 		}
 		if err := s.Confirm(ctx, question); err != nil {
 			return err
@@ -165,7 +165,7 @@ func (s *setup) warnOfStandby(reports []standby.Report) bool {
 
 // tellNext names the nodes on which the same command is still to be run.
 func (s *setup) tellNext(nodes ...string) {
-	if where := strings.Join(nodes, " and "); where != "" {
+	if where := template.And(nodes); where != "" {
 		s.IO.Printf("Next, on %s: %s\n", where, s.template.Names().Command("--"+string(s.task)))
 	}
 }

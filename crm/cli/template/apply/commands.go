@@ -71,13 +71,16 @@ func templateCommand(t *template.Template) *shell.Command {
 	c := newCommand(name, t.Short, t.Variables())
 	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --output FILE|DIR/|-] [--yes]", true
 	c.Flags = func(fs *pflag.FlagSet) { taskFlags(fs, t) }
-	c.Long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect " +
+	c.Long = "The command inspects the machines of the cluster, and prompts only for values that it cannot detect " +
 		"(crm template show " + name + " lists the variables). " +
-		"Run the command with --apply on both machines, at once or in turn; " +
+		"Run the command with --apply on each machine, at once or in turn; " +
 		"in turn, you enter the values only on the first machine. " +
 		"Repeating the command on a machine that is already set up changes nothing. " +
 		"Without --apply, the command only prints the configuration and the steps that it would take."
 	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
+	if t.AnyNumber {
+		c.Args = "[NAME=VALUE]… [--apply | --update | --output FILE|DIR/|-] [--yes]"
+	}
 	if t.Removes() {
 		c.Args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
 	}
@@ -177,7 +180,7 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 		return err
 	case task == removeSite:
 		return s.remove(ctx, answers)
-	case task == updateSite && (len(answers) > 0 || !t.IsFurther(s.Cluster)):
+	case task == updateSite && s.template.Updatable(s.Cluster, answers):
 		return s.update(ctx, answers)
 	}
 	return s.setUp(ctx, answers)

@@ -53,6 +53,10 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 	if err := s.look(ctx, t.Questions()); err != nil {
 		return nil, err
 	}
+	if len(s.Machines) < 2 && task != removeSite && !t.FitsOneMachine(answers, s.Cluster) {
+		return nil, exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; "+
+			"run crm cluster token here, and crm cluster join on the second machine")
+	}
 	if task == updateSite || task == removeSite {
 		if err := t.Existing(s.Cluster, answers); err != nil {
 			return nil, err
@@ -100,9 +104,6 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 }
 
 func (s *setup) bothAnswer() error {
-	if len(s.Machines) < 2 {
-		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; run crm cluster token here, and crm cluster join on the second machine")
-	}
 	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
 		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
 	}

@@ -48,7 +48,7 @@ func (s *setup) update(ctx context.Context, changes form.Answers) error {
 		s.IO.Printf("Next, on %s: upgrade Systole, and run %s\n", u.Next, s.template.Names().Command("--update"))
 	case u.Next != "":
 		s.tellNext(u.Next)
-	case newcomers != nil:
+	case len(newcomers) > 0:
 		s.task = applySite
 		s.tellNext(newcomers...)
 	default:

@@ -56,7 +56,7 @@ func (s *story) command(node, name string, args []string) error {
 	}
 	c = s.look(node, t.Questions())
 	switch {
-	case option("update") && (len(answers) > 0 || !t.IsFurther(c)):
+	case option("update") && t.Updatable(c, answers):
 		return s.update(t, c, answers)
 	case option("remove") && option("keep-storage"):
 		return s.remove(t, c, template.ByMount)

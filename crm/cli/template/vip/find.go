@@ -56,6 +56,9 @@ func (f finder) clone() string {
 
 // avoids says that the server of a new site is running, but not on a port.
 func (f finder) avoids(port uint16) bool {
+	if f.Unit == "" {
+		return !f.c.Any(func(m inspect.Machine) bool { return len(m.Ports[port]) > 0 })
+	}
 	name := template.UnitName(f.Unit)
 	elsewhere := func(m inspect.Machine) bool { return m.Units[name].Active && !slices.Contains(m.Ports[port], name) }
 	return f.isNew() && f.c.Any(elsewhere)
@@ -91,4 +94,11 @@ func (f finder) check() string {
 		return string(template.NoCheck)
 	}
 	return ""
+}
+
+func (f finder) follow() string {
+	if asksForPrimary(string(f.Check)) {
+		return string(Primary)
+	}
+	return string(AnyServer)
 }

@@ -1,4 +1,5 @@
-// Package vip is the template of one virtual IP in front of a systemd unit. It copies no data.
+// Package vip is the template of one virtual IP in front of a systemd unit, or of a server that the cluster does not
+// run. It copies no data.
 package vip
 
 import (
@@ -21,21 +22,26 @@ var texts = template.NewTexts(files)
 // Template is crm template vip.
 var Template = &template.Template{
 	Name:  catalog.VIPTemplate,
-	Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit; copies no data",
+	Short: "Any number of machines: one virtual IP in front of a systemd unit, a container or a primary; copies no data",
 	Noun:  "site",
 	Main:  []catalog.Resource{catalog.Server},
 	New:   func() template.Values { return &Values{} },
+
+	AnyNumber: true,
 }
 
 // Values are those of one site.
 type Values struct {
 	template.Pair
+	// Unit is empty if the cluster does not run the server.
 	Unit string
 	Runs Runs
 	// Clone is empty unless another site runs the unit on both machines already.
 	Clone string
 	Port  uint16
 	Check template.Check
+	// Follow is empty unless Unit is.
+	Follow Follow
 }
 
 // Runs says where the unit runs.
@@ -47,7 +53,11 @@ const (
 	Once   Runs = "once"
 )
 
-const unitVariable = "service"
+const (
+	unitVariable   = "service"
+	checkVariable  = "check"
+	followVariable = "follow"
+)
 
 var cloneKind = form.ZeroAs("new", form.Matching[string]("a resource", `^[A-Za-z_][\w.-]*$`, "web"))
 
@@ -60,24 +70,34 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}}
 	f := finder{v, c}
 	return slices.Concat(name, v.AddressVariables(c, form.Fixed), []form.Variable{{
-		Name: unitVariable, Value: form.Bind(&v.Unit, form.Unit),
-		Meaning: "the systemd unit that serves clients on the virtual IP",
+		Name: unitVariable, Value: form.Bind(&v.Unit, form.Or("none", form.Unit)),
+		Meaning: `the systemd unit that serves clients on the virtual IP; with "none", the cluster starts and stops ` +
+			`no server, and the check decides where the virtual IP may be`,
 		Default: "nginx", Asked: form.Required,
 		Find: f.unit, Found: "detected: the only such server that runs or is installed",
 	}, {
 		Name: "runs", Value: form.Bind(&v.Runs, form.OneOf(OnBoth, Once)),
-		Meaning: `where the unit runs: "both" runs it on both machines, so that only the virtual IP moves; ` +
+		Meaning: `where the unit runs: "both" runs it on all machines, so that only the virtual IP moves; ` +
 			`"once" runs it only on the machine that has the virtual IP`,
 		Default: string(OnBoth), Asked: form.Never,
+		When: form.Condition{Text: "a unit as service", Holds: func() bool { return v.Unit != "" }},
 	}, {
 		Name: "clone", Value: form.Bind(&v.Clone, cloneKind),
 		Default: "new", Asked: form.Never, Recorded: true, Find: f.clone, Follows: unitVariable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
 		Meaning: "the port on which the server is checked",
-		Default: "80", Asked: form.Never, Find: f.port, Follows: unitVariable,
+		Default: "80", Asked: form.Never, Find: f.port, Follows: unitVariable, Update: form.Changeable,
 	},
-		v.Check.Variable(f.check, form.Fixed),
+		v.Check.Variable(f.check, form.Changeable),
+		{
+			Name: followVariable, Value: form.Bind(&v.Follow, form.OneOf(AnyServer, Primary)),
+			Meaning: `"primary" if the check passes on only one machine by design; ` +
+				`that is the default for Patroni's pages, such as /primary`,
+			Default: string(AnyServer), Derive: f.follow, Asked: form.Never, Follows: checkVariable,
+			Update: form.Changeable,
+			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
+		},
 	}, v.FencingVariables(c, v.Stake))
 }
 
@@ -89,8 +109,13 @@ func (v *Values) Stake() template.Stake {
 	return template.NoStake
 }
 
-// Checked is the check that the unit gets.
-func (v *Values) Checked() template.Check { return v.Check.Of(v.Unit) }
+// Checked is the check that the server gets.
+func (v *Values) Checked() template.Check {
+	if v.Unit == "" && v.Check == template.AutoCheck {
+		return template.AliveCheck
+	}
+	return v.Check.Of(v.Unit)
+}
 
 // isSeparateDatabase says that the site's own unit is a database, whose data it does not copy.
 func (v *Values) isSeparateDatabase() bool { return v.Clone == "" && risk.IsDatabase(v.Unit) }
@@ -105,11 +130,15 @@ func (v *Values) configuration(meta string) string {
 
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
+	if v.Unit == "" {
+		return v.foreignDesign()
+	}
 	d := template.Design{
 		Configuration: v.configuration(""),
 		Afterwards:    texts.Render("vip.txt", v),
 		Caveat: "This template copies no data: whatever " + v.Unit +
 			" stores on one machine is missing on the other after a failover.",
+		IsNew: len(v.Nodes.List()) != 2,
 	}
 	if v.Clone == "" {
 		d.Units = []string{v.Unit}

@@ -1,0 +1,73 @@
+package template
+
+import (
+	"slices"
+
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+)
+
+// This file plans the update of a site whose machines are equals, as those of a template that is [Template.AnyNumber].
+// Such a site has no files. The first machine on which the command runs changes the configuration; the others only save
+// the answers.
+
+// amongEquals completes an update whose sites are known.
+func (u Update) amongEquals(c Cluster) (Update, error) {
+	t := u.To.Template
+	isCurrent := func(m inspect.Machine) bool {
+		s, err := t.SiteOn(m)
+		return err == nil && m.Answers == u.To.Answers.Text && s.Rendered.equal(u.To.Rendered)
+	}
+	u.result = u.To.Rendered
+	u.Follows = isCurrent(c.LastPrepared())
+	u.Active = !u.Follows
+	if u.Active { // this machine may have missed an update, which would then look like the owner's edit
+		latest, err := t.SiteOn(c.LastPrepared())
+		if err != nil {
+			return Update{}, err
+		}
+		latest.today = u.From.today
+		u.From = latest
+	}
+	var behind []string
+	for _, node := range u.To.Nodes.List() {
+		m := c.Machine(node)
+		switch {
+		case u.Active && !c.IsMember(node):
+			return Update{}, notAMember(node)
+		case u.Active && !remembers(m):
+			return Update{}, offlineOrOlder(node)
+		case node != c.Here && m.Answers != "" && !isCurrent(m):
+			behind = append(behind, node)
+		}
+	}
+	u.Next = And(behind)
+	return u, nil
+}
+
+func notAMember(node string) error {
+	return exit.Errorf(exit.Unsatisfied,
+		"nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
+}
+
+func offlineOrOlder(node string) error {
+	return exit.Errorf(exit.Unsatisfied,
+		"%s is offline or runs an earlier release of Systole; start or upgrade it first", node)
+}
+
+// unprepared are the machines of such a site that have no answers yet.
+func (s Site) unprepared(c Cluster) []string {
+	if !s.Template.AnyNumber {
+		return nil
+	}
+	return slices.DeleteFunc(s.Nodes.List(), func(node string) bool {
+		m := c.Machine(node)
+		return m.Answers != "" || m.Error != ""
+	})
+}
+
+// IsNewcomer says that an update elsewhere has added this machine, so that --apply is all that it needs.
+func (t *Template) IsNewcomer(c Cluster) bool {
+	s, err := t.render(t.Latest(c))
+	return err == nil && t.Loaded(c) && slices.Contains(s.unprepared(c), c.Here)
+}

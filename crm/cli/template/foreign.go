@@ -1,0 +1,64 @@
+package template
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/service/inspect"
+)
+
+// This file judges the trial of a server that the cluster does not run. Nothing would be stopped for its check, so what
+// counts is where the address could go: all machines are judged together.
+
+// foreignTrials are those that the cluster does not run on all of the site's machines yet.
+func (s Site) foreignTrials(c Cluster) []Trial {
+	var running Site
+	if s.Template.Loaded(c) {
+		running, _ = s.Template.render(s.Template.Latest(c)) // answers that are not valid have no trials
+	}
+	return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool {
+		isRunning := slices.Contains(running.Trials, t) && len(Without(s.Members(), running.Members())) == 0
+		return t.Foreign == "" || isRunning
+	})
+}
+
+func (f *findings) judgeForeign(t Trial, c Cluster, nodes []string) {
+	var passing []string
+	var wrong, down []string // the answers of the others
+	var remedy string
+	for _, node := range nodes {
+		r := resultOf(c.Machine(node), t.question())
+		answer := fmt.Sprintf("on %s: %s", node, r.Answer)
+		switch r.Outcome {
+		case "": // the plan refuses a machine that cannot be checked
+			return
+		case inspect.Passed:
+			passing = append(passing, node)
+		case inspect.Failed:
+			wrong, remedy = append(wrong, answer), t.remedy(r)
+		default:
+			down = append(down, answer)
+		}
+	}
+	if remedy == "" {
+		remedy = "start the server, correct port=, or let the server listen on all addresses"
+	}
+	list := func(answers ...[]string) string { return strings.Join(slices.Concat(answers...), "; ") }
+	isPrimary := t.Foreign == inspect.ForeignPrimary
+	switch {
+	case passing == nil:
+		f.refuse("the check %q passes on no machine (%s); the address would be down, so %s",
+			t.Check, list(wrong, down), remedy)
+	case isPrimary && len(passing) > 1:
+		f.refuse("the check %q passes on %s, but there can be only one primary; correct check=, or specify follow=any",
+			t.Check, And(passing))
+	case !isPrimary && wrong != nil && len(passing) == 1:
+		f.refuse("the check %q passes only on %s (%s); if that is by design, specify follow=primary; otherwise %s",
+			t.Check, passing[0], list(wrong, down), remedy)
+	case !isPrimary && wrong != nil:
+		f.refuse("the check %q fails (%s); %s", t.Check, list(wrong), remedy)
+	case down != nil:
+		f.warn("the address cannot go to a machine until its server answers the check (%s)", list(down))
+	}
+}

@@ -1,0 +1,71 @@
+package vip
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/agents/check"
+	"systole/crm/cli/template"
+	"systole/crm/exit"
+	"systole/crm/service/inspect"
+)
+
+// This file has the site with service=none. Its server is somebody else's: nothing here may start, stop or disable one.
+
+// Follow says how many machines are meant to pass the check.
+type Follow string
+
+// The address goes to any machine that passes, or to the one primary.
+const (
+	AnyServer Follow = "any"
+	Primary   Follow = "primary"
+)
+
+// primaryPages are those of Patroni that answer with status 200 only on the leader. A default is not saved, so
+// a page that is added here would change the sites that have it.
+var primaryPages = []string{"/primary", "/master", "/leader", "/read-write", "/standby-leader"}
+
+func asksForPrimary(text string) bool {
+	spec, err := check.Parse(text)
+	path, _, _ := strings.Cut(spec.Path, "?")
+	return err == nil && spec.AsksTarget() && slices.Contains(primaryPages, path)
+}
+
+// FollowsPrimary says that the check passes on one machine by design.
+func (v *Values) FollowsPrimary() bool { return v.Follow == Primary }
+
+func (v *Values) foreignDesign() (template.Design, error) {
+	unchecked := v.Checked() == template.NoCheck
+	if v.FollowsPrimary() && (unchecked || v.Check == template.AutoCheck) {
+		const missing = "follow=primary needs a check that passes only on the primary, such as check=/primary port=8008"
+		return template.Design{}, exit.With(exit.DataErr, errors.New(missing))
+	}
+	spec, err := check.ForAddress(v.FollowsPrimary()).Parse(string(v.Checked()))
+	if err != nil {
+		return template.Design{}, exit.With(exit.DataErr, err)
+	}
+	d := template.Design{
+		Configuration: texts.Render("foreign.crm", struct {
+			*Values
+			Interval, Timeout string
+		}{v, fmt.Sprint(spec.Interval.Milliseconds(), "ms"), fmt.Sprint(int(spec.Timeout.Seconds())+20, "s")}),
+		Afterwards: texts.Render("foreign.txt", v),
+		Caveat:     "The cluster only moves the address. It starts and stops no server, and copies no data.",
+		IsNew:      true,
+	}
+	at := netip.AddrPortFrom(v.Address, v.Port)
+	switch {
+	case unchecked:
+	case v.FollowsPrimary(): // its check may ask a port that clients never use
+		d.Trials = []template.Trial{{Check: v.Check, At: at, Foreign: inspect.ForeignPrimary}}
+	default:
+		d.Trials = []template.Trial{{Check: v.Checked(), At: at, Foreign: inspect.ForeignServer}}
+		if spec.AsksTarget() {
+			d.Server = template.Server{At: at, Check: v.Checked()}
+		}
+	}
+	return d, nil
+}

@@ -1,0 +1,62 @@
+package vip
+
+import (
+	"fmt"
+	"maps"
+
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/service/inspect"
+)
+
+// This file has the template's part of an update, which adds and removes machines, or changes the check.
+
+// IsActive implements [template.Updater]. Any machine may change the configuration.
+func (v *Values) IsActive(inspect.Machine) bool { return true }
+
+// Changed implements [template.Updater].
+func (v *Values) Changed(t *template.Template, c template.Cluster, changes form.Answers) (form.Answers, error) {
+	answers := t.Latest(c)
+	if s, err := t.SiteOn(c.LastPrepared()); err == nil && s.Values.(*Values).FollowsPrimary() {
+		answers[followVariable] = string(Primary) // it may have been the default of the old check
+	}
+	maps.Copy(answers, changes)
+	return answers, nil
+}
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *template.UpdatePlan) {
+	if u.Follows {
+		return
+	}
+	from := u.From.Values.(*Values)
+	added := template.Without(v.Nodes.List(), from.Nodes.List())
+	for _, node := range added {
+		v.admit(p, p.Cluster.Machine(node))
+	}
+	if v.Clone != "" && len(added) > 0 {
+		plan.Warnings = append(plan.Warnings, fmt.Sprintf(
+			"%s belongs to another site; the address can go to %s only if that site has them too",
+			v.Clone, template.And(added)))
+	}
+	if gone := template.Without(from.Nodes.List(), v.Nodes.List()); len(gone) > 0 && v.Unit != "" && v.Clone == "" {
+		plan.Warnings = append(plan.Warnings,
+			fmt.Sprintf("%s will be stopped on %s, and stays disabled there", v.Unit, template.And(gone)))
+	}
+	if v.Fencing.Way == template.ByIPMI && v.Nodes.Both != from.Nodes.Both {
+		p.Refuse("nodes: the BMCs belong to %s and %s, so list these first", from.Nodes.First, from.Nodes.Second)
+	}
+	if v.Fencing.Fences() && len(added) > 0 {
+		plan.Warnings = append(plan.Warnings,
+			"make sure that "+template.And(added)+" can be fenced too; see crm cluster fencing setup")
+	}
+}
+
+// admit refuses a new machine that could not serve, or that would disturb the site.
+func (v *Values) admit(p *template.Planner, m inspect.Machine) {
+	p.CheckSoftware(m, p.Needs)
+	p.CheckNetworks(m)
+	if v.Runs == Once && m.Units[v.Unit].Active {
+		p.Refuse("%s is running on %s, but may run on only one machine; stop it there", v.Unit, m.Node)
+	}
+}
