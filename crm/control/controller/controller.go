@@ -101,9 +101,10 @@ type Controller struct {
 	grace      time.Time // nodes never seen count as lost after this time
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
 	fenceAttempts map[string]*attempts
-	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
-	homes         map[string]string    // by quick resource; see homes.go
-	reprobed      map[string]bool      // the migrations whose target was probed again, by transition key
+	misses        map[command.Ban]bool  // starts and probes that a node has not carried out; see missed.go
+	streaks       map[restartKey]streak // see restarts.go
+	homes         map[string]string     // by quick resource; see homes.go
+	reprobed      map[string]bool       // the migrations whose target was probed again, by transition key
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
 	faults        []string // and tellFaults
@@ -218,6 +219,9 @@ func (c *Controller) Wake() (at time.Time) {
 		for _, h := range r.held {
 			at = earliest(at, h.until)
 		}
+		for _, p := range r.paused {
+			at = earliest(at, p.until)
+		}
 	}
 	if len(c.pendingFences) > 0 {
 		at = earliest(at, c.surveyAt)
@@ -255,8 +259,9 @@ func (c *Controller) elected(e Elected) {
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, auxiliaries: e.Auxiliaries, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		homes: map[string]string{}, reprobed: map[string]bool{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
-		cause: c.node + " became the DC",
-		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
+		streaks: map[restartKey]streak{},
+		cause:   c.node + " became the DC",
+		grace:   c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
 	c.inheritOrigins()
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)

@@ -34,6 +34,7 @@ func (c *Controller) walk(r *run) {
 	}
 	r.shutdowns = slices.DeleteFunc(r.shutdowns, func(a *transition.Action) bool { return c.dismiss(r, a) })
 	r.held = slices.DeleteFunc(r.held, func(h heldAction) bool { return c.release(r, h) })
+	r.paused = slices.DeleteFunc(r.paused, func(p pausedAction) bool { return c.resume(r, p) })
 	c.failNotDue(r)
 }
 
@@ -74,7 +75,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 		c.confirm(r, a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
 	case a.Task == transition.TaskCancel && c.lifeOf(a.Node).ridesOut():
 		c.confirm(r, a.ID, transition.Succeeded) // its monitors go on
-	case c.hold(r, a):
+	case c.hold(r, a), c.pause(r, a):
 	case c.takesOrders(r, cmp.Or(a.Router, a.Node), a):
 		if o = c.order(r, a); o.Op.Action.MayActivate() {
 			return o, true

@@ -38,6 +38,8 @@ type run struct {
 	shutdowns []*transition.Action
 	// held wait for a node that was lost early; see held.go.
 	held []heldAction
+	// paused are restarts that came too soon; see restarts.go.
+	paused []pausedAction
 	// untold is the decision until it is reported, named are the nodes in its cause; see start.
 	untold []transition.Intent
 	named  []string

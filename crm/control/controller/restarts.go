@@ -1,0 +1,89 @@
+package controller
+
+import (
+	"maps"
+	"time"
+
+	"systole/crm/model"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file slows down a resource that fails again and again on one node. It only delays a start or a promotion there:
+// the plan stays the scheduler's, and any news ends the wait, so a stop or a move is never held up.
+
+const (
+	// promptRestarts are made without a pause. With migration-threshold=3, a failover thus takes no longer.
+	promptRestarts = 2
+	// The pause counts from one order to the next, so it overlaps with that of failure-retry.
+	firstRestartPause, restartDoublings = time.Second, 4
+	// recoveredAfter is how long a resource must last, beyond its next pause, to be restarted at once again.
+	recoveredAfter = 10 * time.Second
+)
+
+// restartKey is a start or a promotion of one instance on one node.
+type restartKey struct{ resource, node, task string }
+
+// streak is a run of restarts in quick succession.
+type streak struct {
+	length   int
+	last     time.Time // when the last was ordered
+	failures string    // the fail counts at that time
+}
+
+// next is the earliest time for another restart.
+func (s streak) next() time.Time {
+	if s.length < promptRestarts {
+		return s.last
+	}
+	return s.last.Add(firstRestartPause << min(s.length-promptRestarts, restartDoublings))
+}
+
+// pausedAction is a restart that waits.
+type pausedAction struct {
+	action *transition.Action
+	until  time.Time
+}
+
+// pause puts an action off if it is a restart that comes too soon.
+func (c *Controller) pause(r *run, a *transition.Action) bool {
+	if !a.Is(resources.ActionStart, resources.ActionPromote) {
+		return false
+	}
+	maps.DeleteFunc(c.streaks, func(_ restartKey, s streak) bool { return c.now.Sub(s.next()) > recoveredAfter })
+	key := restartKey{a.Resource.ID, a.Node, a.Task}
+	s, failures := c.streaks[key], c.failCounts(key)
+	switch {
+	case failures == "": // it has never failed here, or was cleaned up
+		delete(c.streaks, key)
+	case failures == s.failures: // it is not started because of a failure of its own
+	case c.now.Before(s.next()):
+		c.log(Info, "a resource keeps failing, so its restart is delayed", "rsc", key.resource, "node", key.node,
+			"pause", s.next().Sub(c.now).Round(time.Millisecond))
+		r.paused = append(r.paused, pausedAction{a, s.next()})
+		return true
+	default:
+		c.streaks[key] = streak{length: s.length + 1, last: c.now, failures: failures}
+	}
+	return false
+}
+
+// resume ends a pause that is over, or whose plan is. The next plan has the action again, if it is still right.
+func (c *Controller) resume(r *run, p pausedAction) bool {
+	if c.now.Before(p.until) && !r.aborted() {
+		return false
+	}
+	c.want("the pause before " + inWords(p.action) + " ended")
+	c.confirm(r, p.action.ID, transition.ActionFailed)
+	return true
+}
+
+// failCounts returns a text that changes with each failure of a resource on a node; "" without any.
+func (c *Controller) failCounts(key restartKey) (counts string) {
+	for name, value := range c.record(key.node).Attributes() {
+		if f, _ := model.ParseFailureAttr(name); f.Count && f.Resource == key.resource {
+			counts += f.Operation + "=" + value + " "
+		}
+	}
+	return counts
+}
