@@ -74,6 +74,9 @@ const (
 	ActionCancel      Action = "cancel"
 )
 
+// ActionRemind has ocf:systole:notify repeat what it has told a master's programs. No DC orders it.
+const ActionRemind Action = "remind"
+
 // MayActivate says whether the action can make a resource active or promoted; migrate_to does that on its target. Such
 // an action needs the node's lease, and if its result is lost, the resource may be running.
 func (a Action) MayActivate() bool {

@@ -22,7 +22,7 @@ var NotifyMetadata = resources.Metadata{
 		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. If programs from the previous state change are still running, the agent waits up to 3 seconds for them before it runs the next ones. " +
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
 	Parameters: []resources.Parameter{
-		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the MASTER state", Long: "Runs when the instance is promoted."},
+		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the MASTER state", Long: "Runs when the instance is promoted. After a network split, the remaining master runs it again, followed by the \"any\" command."},
 		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the BACKUP state", Long: "The command runs when the node changes from MASTER or FAULT to BACKUP, and when BACKUP is the node's first state after a boot."},
 		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the FAULT state", Long: "The command runs when the node changes to FAULT, and when FAULT is the node's first state after a boot."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
@@ -122,6 +122,11 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	case err != nil:
 		return ocferr.Result(ctx, err)
 	case action == resources.ActionValidateAll, action == resources.ActionNotify, action == resources.ActionStop && !runs:
+		return resources.Result{}
+	case action == resources.ActionRemind:
+		if s.Promoted {
+			n.tell(ctx, op, v, master)
+		}
 		return resources.Result{}
 	case !slices.ContainsFunc(NotifyMetadata.Actions, func(a resources.ActionSpec) bool { return a.Name == string(action) }):
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("notify", action).Error()}

@@ -168,3 +168,16 @@ func TestProbeWritesTheAttribute(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAMasterIsReminded(t *testing.T) {
+	dir := t.TempDir()
+	log := filepath.Join(dir, "log")
+	params := map[string]string{"any": "/bin/sh -c 'echo $0 >>" + log + "'"}
+	n := NewNotifier(Config{Dir: dir})
+	for _, action := range []resources.Action{"start", "remind", "promote", "remind", "demote", "remind", "stop"} {
+		if res := n.Execute(t.Context(), resources.Op{Resource: "n", Action: action, Params: params}); res.Code != 0 {
+			t.Fatalf("%s: %+v", action, res)
+		}
+	}
+	await(t, log, "BACKUP\nMASTER\nMASTER\nBACKUP\nSTOP\n")
+}

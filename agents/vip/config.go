@@ -37,6 +37,7 @@ type config struct {
 	nodad         bool
 	noprefixroute bool
 	preferred     int // seconds; -1 is for ever
+	provider      provider
 }
 
 // read checks the parameters. It does not look at the machine.
@@ -97,7 +98,8 @@ func read(params map[string]string) (config, error) {
 			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2 from the resource-agents package")
 		}
 	}
-	return c, errors.Join(errs...)
+	c.provider, err = readProvider(v)
+	return c, errors.Join(append(errs, err)...)
 }
 
 // prefixLength reads "24" or "255.255.255.0".

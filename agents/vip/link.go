@@ -28,6 +28,9 @@ func (c config) validate(op resources.Op) error {
 	if err != nil || op.CheckLevel < resources.HostLevel {
 		return err
 	}
+	if err := c.provider.installed(); err != nil {
+		return err
+	}
 	return c.linked(p)
 }
 

@@ -9,7 +9,7 @@ var Metadata = resources.Metadata{
 	Short: "Manages a virtual IPv4 or IPv6 address",
 	Long: "Adds an address to a network device, announces it to the local network (gratuitous ARP or IPv6 neighbour advertisements), and removes it when stopping. " +
 		"If this node loses contact with the cluster, the node's lease (its time-limited permission to run resources) expires. The address is then blocked automatically, provided that the kernel supports this feature.",
-	Parameters: []resources.Parameter{
+	Parameters: append([]resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Required: true, Unique: true, Short: "IPv4 or IPv6 address",
 			Long: "Use dotted quad or colon notation, without a prefix length."},
 		{Name: "nic", Type: resources.ParamString, Short: "Network device",
@@ -53,7 +53,7 @@ var Metadata = resources.Metadata{
 			Long: "If true, the kernel does not add a route to the address's subnet."},
 		{Name: "preferred_lft", Type: resources.ParamString, Default: "forever", Short: "IPv6 preferred lifetime",
 			Long: "A number of seconds, or \"forever\". A value of 0 keeps the address from being chosen as a source address."},
-	},
+	}, claimParameters...),
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
 		{Name: "stop", Timeout: "20s"},

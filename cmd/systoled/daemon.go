@@ -41,6 +41,7 @@ import (
 	"systole/crm/node"
 	"systole/crm/node/watchdog"
 	"systole/crm/service/alerts"
+	"systole/crm/service/claim"
 	"systole/crm/service/cluster"
 	"systole/crm/service/conductor"
 	"systole/crm/service/database"
@@ -89,6 +90,7 @@ type daemon struct {
 	vault    *secret.Vault
 	standby  *standby.Checker
 	mounts   *mountguard.Guard
+	claims   *claim.Claimer
 	drills   *conductor.Conductor
 	again    atomic.Bool // the program is to be re-executed; see reload.go
 
@@ -243,6 +245,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	balancing := directors.NewServer(directors.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
 	lookup := d.secrets.Agents(d.agents.Lookup)
 	d.mounts = mountguard.New(mountguard.Config{Name: d.id.Node, StateDir: d.conf.ClusterDir, Node: guardedNode{d}, Lookup: lookup, Log: d.log.With("part", "mounts")})
+	d.claims = d.newClaimer()
 	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
@@ -251,7 +254,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
 		LostAddress: d.lostAddress,
-		Lookup:      gate.Agents(d.mounts.Lookup), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
+		Lookup:      gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
@@ -497,6 +500,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
 	wait.Go(func() { d.standby.Run(ctx) })
 	wait.Go(func() { d.mounts.Run(ctx) })
+	wait.Go(func() { d.claims.Run(ctx) })
 	wait.Go(func() { d.keepSBD(ctx) })
 	wait.Go(func() { d.drills.Run(ctx) })
 	wait.Go(func() { d.obey(ctx, stop) })

@@ -281,6 +281,9 @@ func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load
 // Remaining is how long this node may still run resources.
 func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
 
+// Lapses counts how often the lease has come back after its end.
+func (n *Node) Lapses() uint64 { return n.right.Lapses() }
+
 // UntilDue is Remaining and the ride-out after it.
 func (n *Node) UntilDue() time.Duration { return n.right.UntilDue() }
 

@@ -181,6 +181,9 @@ func (n *Node) Pair() (pair.Report, bool) {
 	return r.Report, r.Paired
 }
 
+// Reunions counts those of this node's pair.
+func (n *Node) Reunions() pair.Reunions { return n.partner.Reunions() }
+
 // describePair adds the pair to a status.
 func (o *overview) describePair(s *api.Status) {
 	regime := o.regime()

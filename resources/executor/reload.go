@@ -7,25 +7,35 @@ import (
 	"systole/resources"
 )
 
-// This file reloads a running service because a person asks for it.
+// This file reloads a running service because a person asks for it, or reminds it after a split.
 
 // Reload has a service read its own configuration again. It is a [Executor.Try] of the action reload, with the agent and the parameters
 // that the resource runs with. If the resource is not running when its turn comes, the agent is not called and the result is NotRunning.
 // No outcome is ever reported, not even after a restart of the daemon; the recurring monitors run right afterwards instead.
 func (e *Executor) Reload(ctx context.Context, instance string, timeout time.Duration) (resources.Result, error) {
+	return e.unreported(ctx, instance, resources.Op{Action: resources.ActionReload, Timeout: timeout})
+}
+
+// Remind is like [Executor.Reload], with the action remind.
+func (e *Executor) Remind(ctx context.Context, instance string) (resources.Result, error) {
+	return e.unreported(ctx, instance, resources.Op{Action: resources.ActionRemind})
+}
+
+// unreported takes the action and the timeout from asked.
+func (e *Executor) unreported(ctx context.Context, instance string, asked resources.Op) (resources.Result, error) {
 	return e.answered(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
 		if !e.leased() {
 			return ErrLease // some agents reload by starting the service again
 		}
-		return m.reload(instance, timeout, now, answer)
+		return m.reload(instance, asked, now, answer)
 	})
 }
 
 var nothingToReload = resources.Result{Code: resources.NotRunning, Reason: "the resource is not running"}
 
 // reload accepts a reload; answer gets its result.
-func (m *machine) reload(id string, timeout time.Duration, now time.Time, answer func(resources.Result)) error {
-	if err := m.may(resources.ActionReload, true); err != nil {
+func (m *machine) reload(id string, asked resources.Op, now time.Time, answer func(resources.Result)) error {
+	if err := m.may(asked.Action, true); err != nil {
 		return err
 	}
 	r := m.resources[id]
@@ -33,15 +43,15 @@ func (m *machine) reload(id string, timeout time.Duration, now time.Time, answer
 		answer(nothingToReload)
 		return nil
 	}
-	m.queue = append(m.queue, &job{res: r, order: r.ownReload(timeout), queued: now, answer: answer, reload: true})
+	m.queue = append(m.queue, &job{res: r, order: r.ownReload(asked), queued: now, answer: answer, reload: true})
 	return nil
 }
 
 // ownReload returns the order that reloads what runs here.
-func (r *resource) ownReload(timeout time.Duration) Order {
+func (r *resource) ownReload(asked resources.Op) Order {
 	op := r.ownStop()
-	op.Action = resources.ActionReload
-	op.Timeout = timeout
+	op.Action = asked.Action
+	op.Timeout = asked.Timeout
 	return Order{Op: op}
 }
 
@@ -52,6 +62,6 @@ func (j *job) reloadable() bool {
 		j.answer(nothingToReload)
 		return false
 	}
-	j.order = j.res.ownReload(j.order.Op.Timeout)
+	j.order = j.res.ownReload(j.order.Op)
 	return true
 }

@@ -68,6 +68,9 @@ func (p *Pair) NodeList() string { return strings.Join(p.Nodes.List(), ",") }
 
 const addressVariable = "address"
 
+// AddressParams are further parameters of the virtual IP, each after a space. A template may override it.
+func (Pair) AddressParams() string { return "" }
+
 // AddressVariables say where the site runs. address says whether a running site can get another virtual IP.
 func (p *Pair) AddressVariables(c Cluster, address form.Update) []form.Variable {
 	return []form.Variable{{

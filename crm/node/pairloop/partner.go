@@ -77,6 +77,7 @@ type Partner struct {
 	detector    pair.Detector
 	marks       Marks
 	decision    pair.Decision
+	reunions    pair.Reunions
 	peer        string
 	sent        pair.Pulse
 	scope       *pair.Scope   // nil without a branch
@@ -348,4 +349,11 @@ func (p *Partner) report() pair.Report {
 // entry makes a log entry in the name of the daemon.
 func (p *Partner) entry(kind command.Kind) command.Entry {
 	return command.OwnEntry(kind, p.cfg.Name, time.Now())
+}
+
+// Reunions returns how often the peer has stopped acting on its own in this run of the daemon.
+func (p *Partner) Reunions() pair.Reunions {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.reunions
 }

@@ -117,6 +117,7 @@ func (p *Partner) publish(d pair.Decision, o pair.Observation) pair.Report {
 		p.arming.Ring()
 	}
 	p.decision = d
+	p.reunions = p.reunions.After(d)
 	p.marks.Armed = p.marks.Armed || d.Duties.Arm
 	p.marks.Shared = d.Shared
 	p.tieBreakers = o.Settings.TieBreakers

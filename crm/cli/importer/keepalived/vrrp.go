@@ -145,7 +145,9 @@ func instanceKeywords(i *instance) keywords {
 	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
-	k.alias(idle(neverText), "notify_deleted", "notify_master_rx_lower_pri")
+	k["notify_deleted"] = idle(neverText)
+	k["notify_master_rx_lower_pri"] = note("this script is never run; instead, the remaining master runs " +
+		"notify_master and notify again after a split")
 	k["notify_priority_changes"] = priorityChanges
 	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")

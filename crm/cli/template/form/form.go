@@ -5,7 +5,7 @@
 // depend on the fields before it.
 //
 // Values are held to characters that mean nothing to a shell, crm, nginx, PHP, MariaDB or DRBD, so that none can say
-// more than itself. Only a health check may have others, and is quoted. Secrets are never variables.
+// more than itself. Only a health check or a command may have others, and is quoted. Secrets are never variables.
 package form
 
 import (

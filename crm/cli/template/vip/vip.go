@@ -42,6 +42,7 @@ type Values struct {
 	Check template.Check
 	// Follow is empty unless Unit is.
 	Follow Follow
+	Claim  Claim
 }
 
 // Runs says where the unit runs.
@@ -98,6 +99,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 			Update: form.Changeable,
 			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
 		},
+		v.Claim.Variable(),
 	}, v.FencingVariables(c, v.Stake))
 }
 

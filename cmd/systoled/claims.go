@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"systole/agents/vip"
+	"systole/crm/command"
+	"systole/crm/consensus/transport"
+	"systole/crm/problem"
+	"systole/crm/service/claim"
+	"systole/crm/service/secret"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// This file connects crm/service/claim to the node, its links and its secrets.
+
+func (d *daemon) newClaimer() *claim.Claimer {
+	return claim.New(claim.Config{
+		Name: d.id.Node, Node: claimingNode{d}, Tell: d.tellProvider, Log: d.log.With("part", "claim"),
+	})
+}
+
+// tellProvider uses a stored secret even if the configuration does not refer to it, as that of a template does not.
+func (d *daemon) tellProvider(ctx context.Context, op resources.Op) resources.Result {
+	_, stored := d.vault.Get(secret.Key{Resource: op.Instance, Parameter: vip.ClaimSecretParam})
+	if stored && op.Params[vip.ClaimSecretParam] == "" {
+		op.Params = maps.Clone(op.Params)
+		op.Params[vip.ClaimSecretParam] = secret.Reference
+	}
+	tell := func(params map[string]string, missing []string) resources.Result {
+		if len(missing) > 0 {
+			return resources.Result{Code: resources.ErrConfigured, Reason: "secret " + missing[0] + " is not known here"}
+		}
+		op.Params = params
+		return vip.TellProvider(ctx, op)
+	}
+	return d.secrets.Lend(ctx, op.Resource, op.Params, tell)
+}
+
+// claimingNode implements claim.Node. The daemon's node is made after the claimer.
+type claimingNode struct{ d *daemon }
+
+func (n claimingNode) Remaining() time.Duration     { return n.d.node.Remaining() }
+func (n claimingNode) Manages(instance string) bool { return n.d.node.Manages(instance) }
+func (n claimingNode) Active() []*executor.Active   { return n.d.node.Executor().Active() }
+func (n claimingNode) Announced() []problem.Problem { return n.d.node.Announced() }
+
+func (n claimingNode) Remind(ctx context.Context, instance string) (resources.Result, error) {
+	return n.d.node.Executor().Remind(ctx, instance)
+}
+
+func (n claimingNode) Sight() claim.Sight {
+	d := n.d
+	s := claim.Sight{Lapses: d.node.Lapses(), Reunions: d.node.Reunions(), Others: map[string]claim.Presence{}}
+	if report, paired := d.node.Pair(); paired {
+		s.Peer = report.Peer
+	}
+	works := func(l transport.Link) bool { return l.State != transport.LinkDown }
+	for r := range command.Records(d.node.CIB()) {
+		if r.Name != d.id.Node {
+			heard := slices.ContainsFunc(d.fabric.Peer(r.Name).Links, works)
+			s.Others[r.Name] = claim.Presence{Heard: heard, Online: r.Online, Incarnation: r.Incarnation}
+		}
+	}
+	return s
+}

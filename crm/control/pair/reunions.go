@@ -1,0 +1,36 @@
+package pair
+
+// This file counts the times when the peer has stopped acting on its own. No decision of the pair depends on it.
+
+// Reunions are counted for crm/service/claim, which looks too seldom to see every state. The zero value is ready.
+type Reunions struct {
+	// All counts the times when the two have come together, or the peer was proven off after they had parted.
+	All uint64
+	// Splits counts those before which the peer was heard to have gone on by itself.
+	Splits uint64
+
+	absent    bool // they have not been together since the last reunion
+	parted    bool // this machine has been on a branch since then
+	peerActed bool
+}
+
+// After returns the counts after a decision.
+func (r Reunions) After(d Decision) Reunions {
+	f := d.Facts
+	peerActs := f.Contact != Silent && (f.Peer.Apart() || f.Peer == Meeting || f.Peer == Overruled)
+	together := d.State == Together && f.peerIs(Together)
+	switch {
+	case d.State == Unpaired:
+	case together && r.absent, d.State == Alone && r.parted && !peerActs:
+		next := Reunions{All: r.All + 1, Splits: r.Splits}
+		if r.peerActed {
+			next.Splits++
+		}
+		return next
+	case !together:
+		r.absent = true
+		r.parted = r.parted || d.State.Apart()
+		r.peerActed = r.peerActed || peerActs
+	}
+	return r
+}

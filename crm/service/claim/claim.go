@@ -1,0 +1,210 @@
+// Package claim has the holder of a virtual IP tell a hosting provider where the address is, and repeats the programs
+// of ocf:systole:notify after a split. cmd/systoled runs it on every node.
+//
+// It must never run a command for an address that this node does not hold, and it never starts or stops a resource.
+// See DESIGN.md.
+package claim
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/agents/script"
+	"systole/agents/vip"
+	"systole/crm/consensus/wake"
+	"systole/crm/control/risk"
+	"systole/crm/problem"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// lookEvery is the pause between two looks at the cluster.
+const lookEvery = 500 * time.Millisecond
+
+// Lookup finds an agent, as executor.Config has it.
+type Lookup = func(resources.AgentID) (resources.Agent, error)
+
+// Node is the running node.
+type Node interface {
+	resources.Lease
+	Manages(instance string) bool
+	Active() []*executor.Active
+	Remind(ctx context.Context, instance string) (resources.Result, error)
+	// Announced returns the open problems.
+	Announced() []problem.Problem
+	Sight() Sight
+}
+
+// Config is what a [Claimer] needs.
+type Config struct {
+	Name string
+	Node Node
+	// Tell runs the claim command of an address once. Its result must be free of secrets.
+	Tell func(context.Context, resources.Op) resources.Result
+	Log  *slog.Logger
+}
+
+// Claimer makes the calls for this node's addresses. Have the executor get its agents from [Claimer.Agents], and call
+// [Claimer.Run] once. It is safe for concurrent use.
+type Claimer struct {
+	cfg Config
+
+	mu       sync.Mutex          // guards holdings
+	holdings map[string]*holding // by instance; nil once Run has ended
+}
+
+// New makes a Claimer. It does not use the Node yet.
+func New(cfg Config) *Claimer { return &Claimer{cfg: cfg, holdings: map[string]*holding{}} }
+
+// Run follows the cluster until ctx is done. Then it kills the commands that still run.
+func (c *Claimer) Run(ctx context.Context) {
+	defer c.close()
+	var reminders sync.WaitGroup
+	defer reminders.Wait()
+	var l lookout
+	for wake.Next(ctx, lookEvery) {
+		held, masters := c.held(), c.masters()
+		if len(held) == 0 && len(masters) == 0 {
+			l = lookout{}
+			continue
+		}
+		n := l.see(c.cfg.Node.Sight())
+		if n == split {
+			reminders.Go(func() { c.remind(ctx) })
+		}
+		for _, h := range held {
+			if n >= reunion {
+				wake.Nudge(h.reunited)
+			}
+			h.unanswered.Store(c.isUnanswered(h.op.Instance))
+		}
+	}
+}
+
+// Problems returns one for each address whose last call has failed.
+func (c *Claimer) Problems() (all []problem.Problem) {
+	for _, h := range c.held() {
+		if p := h.problem.Load(); p != nil {
+			all = append(all, *p)
+		}
+	}
+	slices.SortFunc(all, problem.Compare)
+	return all
+}
+
+// Agents returns agents whose operations tell the Claimer which addresses this node holds.
+func (c *Claimer) Agents(lookup Lookup) Lookup {
+	return func(id resources.AgentID) (resources.Agent, error) {
+		a, err := lookup(id)
+		if err != nil || risk.Of(id) != risk.Address {
+			return a, err
+		}
+		if w, watches := a.(resources.Watcher); watches {
+			return watchedAddress{address{a, c}, w}, nil
+		}
+		return address{a, c}, nil
+	}
+}
+
+type address struct {
+	resources.Agent
+	claimer *Claimer
+}
+
+type watchedAddress struct {
+	address
+	resources.Watcher
+}
+
+// Execute runs the operation. No command outlasts the beginning of a stop.
+func (a address) Execute(ctx context.Context, op resources.Op) resources.Result {
+	op.Instance = cmp.Or(op.Instance, op.Resource)
+	if op.Action == resources.ActionStop || op.Action == resources.ActionStart {
+		a.claimer.release(op.Instance)
+	}
+	res := a.Agent.Execute(ctx, op)
+	isHere := res.Status == resources.StatusDone && res.Code.Plain() == resources.OK
+	switch {
+	case op.Action != resources.ActionStart && op.Action != resources.ActionMonitor:
+	case !isHere:
+		a.claimer.release(op.Instance)
+	case op.Params[vip.ClaimParam] != "":
+		a.claimer.hold(ctx, op)
+	}
+	return res
+}
+
+// hold begins the calls for an address, unless they have begun. They keep the mark of the operation, so the next daemon
+// finds a command that this one has left behind.
+func (c *Claimer) hold(ctx context.Context, op resources.Op) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.holdings != nil && c.holdings[op.Instance] == nil {
+		c.holdings[op.Instance] = beginHolding(context.WithoutCancel(ctx), c.cfg, op)
+	}
+}
+
+// release returns when no command runs for an address.
+func (c *Claimer) release(instance string) {
+	c.mu.Lock()
+	h := c.holdings[instance]
+	delete(c.holdings, instance)
+	c.mu.Unlock()
+	if h != nil {
+		h.end()
+	}
+}
+
+func (c *Claimer) close() {
+	c.mu.Lock()
+	all := c.holdings
+	c.holdings = nil
+	c.mu.Unlock()
+	for _, h := range all {
+		h.end()
+	}
+}
+
+func (c *Claimer) held() []*holding {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Values(c.holdings))
+}
+
+func (c *Claimer) isUnanswered(instance string) bool {
+	return slices.ContainsFunc(c.cfg.Node.Announced(), func(p problem.Problem) bool {
+		return p.Kind == problem.Unanswered && p.Subject == instance && slices.Contains(p.Nodes, c.cfg.Name)
+	})
+}
+
+// masters returns the promoted instances of ocf:systole:notify.
+func (c *Claimer) masters() (instances []string) {
+	notifier := resources.AgentID{Class: resources.ClassOCF, Provider: "systole", Type: script.NotifyMetadata.Name}
+	for _, a := range c.cfg.Node.Active() {
+		if a.Op.Agent == notifier && a.Role == executor.RolePromoted {
+			instances = append(instances, a.ID)
+		}
+	}
+	return instances
+}
+
+// remind has those that are still masters after a split run their programs again, as soon as there is a lease.
+func (c *Claimer) remind(ctx context.Context) {
+	leased := func() bool { return c.cfg.Node.Remaining() > 0 }
+	if !wake.Sleep(ctx, settling) || !wake.Until(ctx, lookEvery, leased) {
+		return
+	}
+	for _, instance := range c.masters() {
+		if !c.cfg.Node.Manages(instance) {
+			continue
+		}
+		if _, err := c.cfg.Node.Remind(ctx, instance); err != nil && ctx.Err() == nil {
+			c.cfg.Log.Warn("the master's programs were not repeated after a split", "rsc", instance, "err", err)
+		}
+	}
+}

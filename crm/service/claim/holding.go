@@ -1,0 +1,146 @@
+package claim
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/problem"
+	"systole/resources"
+)
+
+// This file makes the calls for one address, for as long as this node holds it.
+
+const (
+	// checkEvery bounds how long a command outlasts the lease.
+	checkEvery = 100 * time.Millisecond
+	// alarmAfter lets one refusal, and the retry that succeeds, pass without an alert.
+	alarmAfter = 2 * time.Second
+	// longestQuote is how much of a command's last line a problem repeats.
+	longestQuote = 200
+)
+
+// holding is an address on this node. Its goroutine owns the schedule.
+type holding struct {
+	cfg Config
+	op  resources.Op
+
+	cancel     context.CancelFunc
+	ended      chan struct{}
+	reunited   chan struct{}
+	unanswered atomic.Bool
+	problem    atomic.Pointer[problem.Problem]
+
+	schedule     schedule
+	failingSince time.Time
+}
+
+func beginHolding(ctx context.Context, cfg Config, op resources.Op) *holding {
+	h := &holding{cfg: cfg, op: op, ended: make(chan struct{}), reunited: make(chan struct{}, 1)}
+	ctx, h.cancel = context.WithCancel(ctx)
+	h.schedule.bringForward(time.Now())
+	go h.run(ctx)
+	return h
+}
+
+// end returns when no command runs.
+func (h *holding) end() {
+	h.cancel()
+	<-h.ended
+}
+
+func (h *holding) run(ctx context.Context) {
+	defer close(h.ended)
+	tick := time.NewTicker(lookEvery)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		h.schedule.followAnswers(h.unanswered.Load(), time.Now())
+		if h.schedule.isDue(time.Now()) && h.mayCall() {
+			h.call(ctx)
+			tick.Reset(lookEvery) // pauses count from here
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-h.reunited:
+			h.schedule.reunite(time.Now())
+		}
+	}
+}
+
+func (h *holding) mayCall() bool {
+	return h.cfg.Node.Remaining() > 0 && h.cfg.Node.Manages(h.op.Instance)
+}
+
+// call runs the command once, and kills it if it may not go on.
+func (h *holding) call(ctx context.Context) {
+	ctx, kill := context.WithCancel(ctx)
+	defer kill()
+	began := time.Now()
+	h.schedule.begin()
+	result := make(chan resources.Result, 1)
+	go func() { result <- h.cfg.Tell(ctx, h.op) }()
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-h.reunited:
+			h.schedule.reunite(time.Now())
+		case <-tick.C:
+			if h.cfg.Node.Remaining() <= 0 || h.schedule.isOverdue(time.Now()) {
+				kill()
+			}
+		case res := <-result:
+			switch {
+			case !res.Failed(resources.Op{}):
+				h.succeeded(began)
+			case ctx.Err() != nil:
+				h.schedule.interrupt(time.Now())
+			default:
+				h.failed(began, res)
+			}
+			return
+		}
+	}
+}
+
+func (h *holding) succeeded(began time.Time) {
+	h.schedule.succeed(time.Now())
+	h.problem.Store(nil)
+	h.cfg.Log.Info("address claimed", "rsc", h.op.Instance, "took", time.Since(began).Round(time.Millisecond))
+}
+
+func (h *holding) failed(began time.Time, res resources.Result) {
+	if h.schedule.failures == 0 {
+		h.failingSince = began
+	}
+	h.schedule.fail(time.Now())
+	p := unclaimed(h.op.Instance, h.cfg.Name, reasonOf(res))
+	if time.Since(h.failingSince) >= alarmAfter {
+		p.Handling = problem.Retrying
+	}
+	if last := h.problem.Swap(&p); last == nil || last.Cause != p.Cause {
+		h.cfg.Log.Warn("the claim command has failed, and will be repeated",
+			"rsc", h.op.Instance, "reason", reasonOf(res))
+	}
+}
+
+func unclaimed(resource, node, reason string) problem.Problem {
+	return problem.Problem{
+		Kind: problem.Unclaimed, Subject: resource, SeenBy: node,
+		Severity: problem.Critical, Handling: problem.Recovering,
+		Summary: fmt.Sprintf("Clients may not reach %s: its claim command fails on %s", resource, node),
+		Cause:   fmt.Sprintf("The provider may still route the address to another machine: %s.", reason),
+		Remedy:  "Check the provider's status, and the command's token.",
+		Nodes:   []string{node}, Resources: []string{resource},
+	}
+}
+
+// reasonOf adds the last line of the command's output to the reason of a failure.
+func reasonOf(res resources.Result) string {
+	said := strings.TrimSpace(res.Output)
+	line := strings.Join(strings.Fields(said[strings.LastIndexByte(said, '\n')+1:]), " ")
+	return strings.TrimRight(fmt.Sprintf("%s: %.*s", res.Reason, longestQuote, line), ":. ")
+}

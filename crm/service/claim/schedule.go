@@ -1,0 +1,76 @@
+package claim
+
+import "time"
+
+// This file says when the next call for one address is due. It reads no clock.
+
+const (
+	// shortestPause is between any two calls. Providers allow about one a second.
+	shortestPause = time.Second
+	// longestPause is short, because clients may be waiting.
+	longestPause = 30 * time.Second
+	// settling lets a request that another node has sent before a reunion arrive first.
+	settling = time.Second
+	// overdueAfter is how long a call that began before a reunion may hold up the one after it.
+	overdueAfter = 3 * time.Second
+	// A successful call has not helped an address that stays unanswered, so further ones are rare.
+	firstRepeat, rarestRepeat = 30 * time.Second, 5 * time.Minute
+)
+
+// schedule is that of one address on its holder.
+type schedule struct {
+	due      time.Time // zero while no call is needed
+	ended    time.Time // of the last call
+	failures int       // in a row
+
+	repeatAt    time.Time // for an unanswered address
+	repeatPause time.Duration
+}
+
+// isDue says whether a call may begin.
+func (s *schedule) isDue(now time.Time) bool {
+	return !s.due.IsZero() && !now.Before(s.due) && now.Sub(s.ended) >= shortestPause
+}
+
+// isOverdue says whether a running call must make way for the next.
+func (s *schedule) isOverdue(now time.Time) bool {
+	return !s.due.IsZero() && now.Sub(s.due) >= overdueAfter
+}
+
+func (s *schedule) begin() { s.due = time.Time{} }
+
+// bringForward makes a call due no later than the given time.
+func (s *schedule) bringForward(to time.Time) {
+	if s.due.IsZero() || to.Before(s.due) {
+		s.due = to
+	}
+}
+
+func (s *schedule) succeed(now time.Time) { s.ended, s.failures = now, 0 }
+
+func (s *schedule) fail(now time.Time) {
+	s.ended = now
+	s.bringForward(now.Add(min(shortestPause<<min(s.failures, 5), longestPause)))
+	s.failures++
+}
+
+// interrupt notes a call that was killed through no fault of its own.
+func (s *schedule) interrupt(now time.Time) {
+	s.ended = now
+	s.bringForward(now)
+}
+
+// reunite asks for a call that begins after the reunion has settled, and so replaces one that is due earlier.
+func (s *schedule) reunite(now time.Time) { s.due = now.Add(settling) }
+
+// followAnswers asks for calls while other nodes get no answer from the address. The caller skips it during a call.
+func (s *schedule) followAnswers(unanswered bool, now time.Time) {
+	switch {
+	case !unanswered:
+		s.repeatAt, s.repeatPause = time.Time{}, 0
+	case s.due.IsZero() && !now.Before(s.repeatAt):
+		s.due = now
+		s.repeatPause = min(max(2*s.repeatPause, firstRepeat), rarestRepeat)
+		s.repeatAt = now.Add(s.repeatPause)
+	}
+}
