@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -64,10 +65,25 @@ func (in *inspector) checkReach(ctx context.Context, d readiness.Duty) readiness
 	unasked := slices.DeleteFunc(open.udp, func(port uint16) bool {
 		return port == dnsPort || open.checks[port].Kind.SendsDatagrams()
 	})
-	if f.Verdict == readiness.Passed && len(unasked) > 0 {
-		return f.With(readiness.NotChecked, fmt.Sprintf("its UDP ports %v cannot be asked as a client", unasked))
+	halfOpen := slices.DeleteFunc(replies, func(r readiness.Reply) bool { return !r.FallsShort() })
+	switch {
+	case f.Verdict != readiness.Passed:
+	case len(halfOpen) > 0:
+		return f.With(readiness.NotChecked, fmt.Sprintf("%s accepts connections, but does not answer %s (%s)",
+			front.Address, in.Node, readiness.Refusals(halfOpen)))
+	case len(unasked) > 0:
+		return f.With(readiness.NotChecked, "it cannot be asked as a client on "+udpPortList(unasked))
 	}
 	return f
+}
+
+// udpPortList is "UDP port 123, UDP port 443".
+func udpPortList(ports []uint16) string {
+	var words []string
+	for _, port := range ports {
+		words = append(words, fmt.Sprint("UDP port ", port))
+	}
+	return strings.Join(words, ", ")
 }
 
 // unasked keeps an open problem open.
@@ -78,7 +94,9 @@ func (in *inspector) unasked(f readiness.Finding, err error) readiness.Finding {
 	return f.With(readiness.NotChecked, "it cannot be asked as a client: "+err.Error())
 }
 
-func (in *inspector) judgeReach(ctx context.Context, f readiness.Finding, known *reached, replies []readiness.Reply) readiness.Finding {
+func (in *inspector) judgeReach(
+	ctx context.Context, f readiness.Finding, known *reached, replies []readiness.Reply,
+) readiness.Finding {
 	wasOpen := slices.ContainsFunc(in.checker.Problems(), func(p problem.Problem) bool {
 		return p.Kind == problem.Unanswered && p.Subject == f.Resource
 	})
@@ -86,17 +104,21 @@ func (in *inspector) judgeReach(ctx context.Context, f readiness.Finding, known 
 	switch {
 	case misaddressed >= 0:
 		r := replies[misaddressed]
-		return f.With(readiness.Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(known.address, r.Port), r.Sender))
+		return f.With(readiness.Misaddressed,
+			fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(known.address, r.Port), r.Sender))
 	case len(replies) == 0 || known.ways.Answered(replies):
 		*known = reached{address: known.address, ways: known.ways.After(replies)}
 		return f.With(readiness.Passed, "")
 	case known.ways == nil && !wasOpen:
-		return f.With(readiness.NotChecked, fmt.Sprintf("%s has never answered %s, perhaps because of a firewall (%s)", known.address, in.Node, readiness.Refusals(replies)))
+		return f.With(readiness.NotChecked, fmt.Sprintf("%s has never answered %s, perhaps because of a firewall (%s)",
+			known.address, in.Node, readiness.Refusals(replies)))
 	case !slices.ContainsFunc(replies, readiness.Reply.Connects) && in.othersGetThrough(ctx, f):
 		*known = reached{address: known.address}
-		return f.With(readiness.NotChecked, fmt.Sprintf("%s takes other clients, but not %s, perhaps because of a firewall", known.address, in.Node))
+		return f.With(readiness.NotChecked,
+			fmt.Sprintf("%s takes other clients, but not %s, perhaps because of a firewall", known.address, in.Node))
 	}
-	return f.With(readiness.Faulty, fmt.Sprintf("Asked from %s, %s answers on no port (%s)", in.Node, known.address, readiness.Refusals(replies)))
+	return f.With(readiness.Faulty,
+		fmt.Sprintf("Asked from %s, %s answers on no port (%s)", in.Node, known.address, readiness.Refusals(replies)))
 }
 
 // othersGetThrough says whether the holder gets new clients.

@@ -37,6 +37,9 @@ type Reply struct {
 // Connects says that no firewall is in the way, whatever the server does.
 func (r Reply) Connects() bool { return r.Passed != NoWay }
 
+// FallsShort says that the port is open, but has failed a better question.
+func (r Reply) FallsShort() bool { return r.Connects() && r.Passed < r.Tried }
+
 // Reach has the best way in which each port has ever answered this node. The zero value is that of an address that never has.
 type Reach map[uint16]Way
 

@@ -1,56 +1,113 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net"
-	"net/netip"
 	"time"
 
 	"systole/agents/check/probe"
+	"systole/agents/client"
 	"systole/crm/cli/template"
 	"systole/crm/consensus/wake"
+	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
+	"systole/crm/service/standby"
+	"systole/crm/view/readiness"
 )
 
-// This file tests a new site's port before the template says that the server answers.
+// This file asks a new site as its clients will, before the template says that the server answers.
 
 const (
 	serverListensWithin = 10 * time.Second
 	serverAnswersWithin = 5 * time.Second
 )
 
-// afterwards is the last word of a template whose site is running.
-func (s *setup) afterwards(ctx context.Context, site template.Site) string {
-	server := site.Server.At
-	if !server.IsValid() {
-		return site.Afterwards
+// conclude prints the last word of a template whose site is running. The standby checks need all machines prepared.
+func (s *setup) conclude(ctx context.Context, site template.Site, allPrepared bool) {
+	doubt := s.tryServer(ctx, site.Server)
+	var reports []standby.Report
+	if allPrepared {
+		reports = s.AskStandbys(ctx)
 	}
-	running := "WARNING: the " + s.template.Noun + " is running"
-	awaitPort(ctx, server)
-	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Hosts: []string{server.String()}})
+	if site.Server.At.IsValid() {
+		doubt = cmp.Or(doubt, doubtOfStandby(reports, site.Names().ID(catalog.VIP)))
+	}
+	if doubt == "" {
+		s.IO.Printf("%s", site.Afterwards)
+	} else {
+		s.IO.Printf("WARNING: the %s is running, but %s\n", s.template.Noun, doubt)
+	}
+	s.warnOfStandby(reports)
+}
+
+// doubtOfStandby is "" if the node that asks an address in the standby checks has nothing to say against it.
+func doubtOfStandby(reports []standby.Report, address string) string {
+	for _, f := range standby.With(reports, readiness.Faulty, readiness.Misaddressed, readiness.NotChecked) {
+		switch {
+		case f.Check != readiness.Reached || f.Resource != address:
+		case f.Verdict == readiness.NotChecked:
+			return "not all of it could be checked: " + f.Detail
+		default:
+			return "its clients are not served"
+		}
+	}
+	return ""
+}
+
+// tryServer returns why the server may not answer its clients, or "".
+func (s *setup) tryServer(ctx context.Context, server template.Server) (doubt string) {
+	switch {
+	case !server.At.IsValid():
+		return ""
+	case server.Check.Spec().Kind.SendsDatagrams():
+		return s.tryDatagrams(ctx, server)
+	}
+	return s.tryConnections(ctx, server)
+}
+
+func (s *setup) tryConnections(ctx context.Context, server template.Server) (doubt string) {
+	awaitServer(ctx, func(ctx context.Context) error { return client.Touch(ctx, server.At) })
+	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Hosts: []string{server.At.String()}})
 	if err != nil {
-		return fmt.Sprintf("%s, but %s could not be tested: %v\n", running, server, err)
+		return fmt.Sprintf("%s could not be tested: %v", server.At, err)
 	}
 	for _, m := range machines {
 		if len(m.Silent) > 0 {
-			return fmt.Sprintf("%s, but %s cannot connect to %s; check the firewall, and where the server listens\n", running, m.Node, server)
+			return fmt.Sprintf("%s cannot connect to %s; %s", m.Node, server.At, checkThePath)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverAnswersWithin)
 	defer cancel()
-	if site.Server.Check != template.TCPCheck && probe.Alive(ctx, server) != nil {
-		return fmt.Sprintf("%s, but the server at %s does not answer; run crm health\n", running, server)
+	if server.Check != template.TCPCheck && probe.Alive(ctx, server.At) != nil {
+		return fmt.Sprintf("the server at %s does not answer; run crm health", server.At)
 	}
-	return site.Afterwards
+	return ""
 }
 
-// awaitPort gives a server time to listen, because its unit may be active before that.
-func awaitPort(ctx context.Context, server netip.AddrPort) {
+const checkThePath = "check the firewall, and where the server listens"
+
+// tryDatagrams has each machine run the site's check, because the server need not have a TCP port.
+func (s *setup) tryDatagrams(ctx context.Context, server template.Server) (doubt string) {
+	awaitServer(ctx, func(ctx context.Context) error { return probe.Once(ctx, server.Check.Spec(), server.At) })
+	trials := []inspect.Trial{{Check: string(server.Check), At: server.At}}
+	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Trials: trials})
+	if err != nil {
+		return fmt.Sprintf("%s could not be tested: %v", server.At, err)
+	}
+	for _, m := range machines {
+		for _, tried := range m.Trials {
+			if tried.Outcome != inspect.Passed {
+				return fmt.Sprintf("%s fails its check from %s: %s; %s", server.At, m.Node, tried.Answer, checkThePath)
+			}
+		}
+	}
+	return ""
+}
+
+// awaitServer gives a server time to listen, because its unit may be active before that.
+func awaitServer(ctx context.Context, ask func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, serverListensWithin)
 	defer cancel()
-	wake.Until(ctx, 200*time.Millisecond, func() bool {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", server.String())
-		return err == nil && conn.Close() == nil
-	})
+	wake.Until(ctx, 200*time.Millisecond, func() bool { return ask(ctx) == nil })
 }

@@ -140,9 +140,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	if err := s.load(ctx, site, plan, script); err != nil {
 		return err
 	}
-	if len(plan.Steps) == 0 {
-		s.warnOfStandby(s.AskStandbys(ctx))
-	}
+	s.conclude(ctx, site, len(plan.Steps) == 0)
 	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
 	return nil
 }
@@ -265,11 +263,7 @@ func (s *setup) load(ctx context.Context, site template.Site, plan template.Plan
 	if err := s.Idle(ctx); err != nil {
 		return err
 	}
-	if err := s.running(ctx, site); err != nil {
-		return err
-	}
-	s.IO.Printf("%s", s.afterwards(ctx, site))
-	return nil
+	return s.running(ctx, site)
 }
 
 // running returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
