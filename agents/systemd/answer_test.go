@@ -44,7 +44,7 @@ func TestChecksOverTLS(t *testing.T) {
 // The timeout of a check is shorter than the round, but only the round counts.
 func TestSlowPagePasses(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		<-time.After(200 * time.Millisecond) // a slow page, not a wait for something else
+		time.Sleep(200 * time.Millisecond)
 	}))
 	defer server.Close()
 	if err := examined(t, "/slow timeout=50ms", server.Listener.Addr()); err != nil {
