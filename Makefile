@@ -252,13 +252,13 @@ lab: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); export SYSTOLE_ROUTING_ROOT=$$routing;) \
+	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); patroni=$$($(PATRONI_ROOT));) \
 	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
-	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT)); patroni=$$($(PATRONI_ROOT));) \
+	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
 	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
-	SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
+	SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)

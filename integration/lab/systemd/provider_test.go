@@ -155,6 +155,12 @@ func TestFloatingIP(t *testing.T) {
 	}
 	until(t, holder, "crm health --check")
 
+	t.Log("the provider loses the route")
+	must(t, api.route("nobody", "10.77.0.99"))
+	says(t, holder, "crm health --check", "has stopped answering")
+	api.awaitTarget(t, holder)
+	until(t, holder, "crm health --check")
+
 	for _, m := range p.machines {
 		said := run(t, m, "cibadmin --query; crm history events; journalctl --no-pager; cat /run/systole/lrm.json")
 		if strings.Contains(said, apiToken) {
