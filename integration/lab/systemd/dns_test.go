@@ -83,13 +83,13 @@ func TestDNSRecipe(t *testing.T) {
 
 	t.Log("a server that answers from its own address")
 	run(t, first, "sed -i 's/interface-automatic: yes/interface: 0.0.0.0/' "+conf+"; systemctl restart unbound")
-	says(t, first, "crm health --check", "answers UDP from the wrong address")
+	comesToSay(t, first, "crm health --check", "answers UDP from the wrong address")
 	run(t, first, "sed -i 's/interface: 0.0.0.0/interface-automatic: yes/' "+conf+"; systemctl restart unbound")
 	until(t, first, "crm health --check")
 
 	t.Log("a firewall that drops the queries")
 	run(t, first, "nft 'table ip wall { chain in { type filter hook input priority 0; udp dport 53 drop; }; }'")
-	says(t, first, "crm health --check", "has stopped answering")
+	comesToSay(t, first, "crm health --check", "has stopped answering")
 	run(t, first, "nft delete table ip wall")
 	until(t, first, "crm health --check")
 	client.await(t, first)

@@ -58,8 +58,8 @@ func (s *site) cook(t *testing.T, heading string, block int) {
 	}
 }
 
-// says waits until a command prints a text, whatever its exit status.
-func says(t *testing.T, m *machine, command, text string) {
+// comesToSay waits until a command prints a text, whatever its exit status.
+func comesToSay(t *testing.T, m *machine, command, text string) {
 	t.Helper()
 	await(t, command+" says "+text, func() error {
 		said, _ := try(t, m, command+" 2>&1 || true")
@@ -109,7 +109,7 @@ func TestPostgreSQLRecipe(t *testing.T) {
 	const patronis = "systemctl is-enabled patroni@15-lab; systemctl show -P MainPID patroni@15-lab"
 	before := run(t, s.machines[0], patronis)
 
-	says(t, s.machines[0], "crm template vip --apply --yes address=10.77.0.10 service=none port=8008 check=/nowhere",
+	comesToSay(t, s.machines[0], "crm template vip --apply --yes address=10.77.0.10 service=none port=8008 check=/nowhere",
 		"nothing was changed")
 	s.cook(t, "A PostgreSQL primary", 0)
 	s.watch(t)
@@ -118,9 +118,9 @@ func TestPostgreSQLRecipe(t *testing.T) {
 		t.Fatalf("the address is on %s, and the primary on %s", holder.name, first.name)
 	}
 	until(t, first, "crm health --check")
-	says(t, first, "crm health", "follows the primary")
-	says(t, first, "crm cluster drill --yes", "because it follows a primary")
-	says(t, first, "crm resource move vip "+s.besides(first).name+"; crm resource clear vip; crm -w status", "vip")
+	comesToSay(t, first, "crm health", "follows the primary")
+	comesToSay(t, first, "crm cluster drill --yes", "because it follows a primary")
+	comesToSay(t, first, "crm resource move vip "+s.besides(first).name+"; crm resource clear vip; crm -w status", "vip")
 	writes := startWriter(t)
 
 	follows := func(what string, old *machine) *machine {
@@ -152,7 +152,7 @@ func TestPostgreSQLRecipe(t *testing.T) {
 	}
 
 	second.switchOff()
-	says(t, first, "crm health", "no primary to follow")
+	comesToSay(t, first, "crm health", "no primary to follow")
 	third := follows("power cut", second)
 	switchOn(t, second)
 	if holder := s.whole(t); holder != third {
@@ -243,7 +243,7 @@ func TestKubernetesRecipe(t *testing.T) {
 	s.cook(t, heading, 0)
 	s.watch(t)
 	s.everywhere(t, startAPI)
-	says(t, a, "crm template vip --update --yes nodes=a,b,c port=6443 check=/readyz", "check=https:/readyz")
+	comesToSay(t, a, "crm template vip --update --yes nodes=a,b,c port=6443 check=/readyz", "check=https:/readyz")
 	s.cook(t, heading, 1)
 	answersFrom := func(m *machine) {
 		t.Helper()
@@ -251,20 +251,20 @@ func TestKubernetesRecipe(t *testing.T) {
 	}
 	answersFrom(a)
 	until(t, a, "crm health --check")
-	says(t, a, "crm cluster drill --yes", "passed")
+	comesToSay(t, a, "crm cluster drill --yes", "passed")
 
 	t.Log("a server that is not ready loses the address, and keeps running")
 	pid := run(t, a, "touch /run/unready; cat /run/api.pid")
 	second := s.serving(t, a)
 	answersFrom(second)
-	says(t, a, "crm health", "status 500")
+	comesToSay(t, a, "crm health", "status 500")
 
 	t.Log("a frozen server loses it to one that answers, but the last one keeps it")
 	const freeze, thaw = "kill -STOP $(cat /run/api.pid)", "kill -CONT $(cat /run/api.pid)"
 	run(t, second, freeze)
 	last := s.serving(t, a, second)
 	run(t, last, freeze)
-	says(t, a, "crm health", "answers its check on no node")
+	comesToSay(t, a, "crm health", "answers its check on no node")
 	if holder := s.whole(t); holder != last {
 		t.Errorf("the address went from %s to %s", last.name, holder.name)
 	}
@@ -319,11 +319,11 @@ func TestAddressWithOnlyIPv6(t *testing.T) {
 	a, b, c := s.machines[0], s.machines[1], s.machines[2]
 	s.form(t, own(a), func(m *machine) string { return "--bind " + own(m) })
 	const apply = "crm template vip --yes "
-	says(t, a, apply+"--apply address=2001:db8::10 nodes=a,b", "Next, on b")
-	says(t, b, apply+"--apply", "nginx answers at 2001:db8::10")
-	says(t, c, apply+"--update", "nodes=a,b,c")
-	says(t, b, apply+"--update nodes=a,b,c", "Next, on a")
-	says(t, a, apply+"--update", "Next, on c")
+	comesToSay(t, a, apply+"--apply address=2001:db8::10 nodes=a,b", "Next, on b")
+	comesToSay(t, b, apply+"--apply", "nginx answers at 2001:db8::10")
+	comesToSay(t, c, apply+"--update", "nodes=a,b,c")
+	comesToSay(t, b, apply+"--update nodes=a,b,c", "Next, on a")
+	comesToSay(t, a, apply+"--update", "Next, on c")
 	run(t, c, apply+"--apply; ! systemctl is-enabled nginx")
 	for _, m := range s.machines {
 		run(t, m, apply+"--apply name=loose address=2001:db8::20 service=none check=/")
