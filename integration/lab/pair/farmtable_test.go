@@ -1,12 +1,15 @@
 package pair
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"systole/crm/consensus/wake"
 	"systole/integration/lab"
 )
 
@@ -89,14 +92,37 @@ func (s *shopSite) move() seen {
 }
 
 func (s *shopSite) drill() seen {
-	active, _ := s.roles()
+	active, standby := s.roles()
 	var said string
-	v := s.suffer(fault{harm: func() { said = s.run(active, "crm cluster drill --yes") }})
+	v := s.suffer(fault{harm: func() {
+		defer s.freeProcessorOnReturn(active, standby)()
+		said = s.run(active, "crm cluster drill --yes")
+	}})
 	if strings.Contains(said, "not tested") {
 		s.Error("the drill has left out an address")
 	}
 	s.heldBack(v, active)
 	return v
+}
+
+// freeProcessorOnReturn lets the site start with a processor of its own on its way back too, as in the pair. It moves
+// the further machines to the standby's processor when the disk is back on the active machine.
+func (s *shopSite) freeProcessorOnReturn(active, standby *lab.Node) (end func()) {
+	began := time.Now()
+	ctx, cancel := context.WithCancel(s.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		isBack := func() bool { return strings.Contains(s.Steps(began), "disk promoted on "+active.Name) }
+		if s.php == nil || !wake.Until(ctx, time.Second, isBack) {
+			return
+		}
+		for _, n := range s.Nodes[2:] {
+			if err := n.ShareProcessor(standby); err != nil {
+				s.Error(err)
+			}
+		}
+	})
+	return func() { cancel(); watching.Wait() }
 }
 
 func (s *shopSite) rebootActive() seen {

@@ -54,6 +54,8 @@ func TestFarmIsUpgraded(t *testing.T) {
 	}})
 	s.expect(active, "crm health")
 	s.wantVoters("a", "b")
+	s.must(c.ShareProcessor(active))
+	drilled := s.drill()
 	alone := s.rebootStandby()
 
 	fmt.Print("\n| a farm of 1.2.0 | without writes | failed |\n|---|---|---|\n")
@@ -63,6 +65,7 @@ func TestFarmIsUpgraded(t *testing.T) {
 	}
 	report("upgrade of each machine", upgrade)
 	report("update of the template", updated)
+	fmt.Printf("| then a drill | %s |\n", drilled.cells())
 	report("then the standby reboots while the web machine is off", alone)
 	if failed := upgrade.requests.Failed(); len(failed) > 0 {
 		s.Lab.Missed(upgrade.began, "an upgrade leaves the services running, but requests have failed:\n%s",
