@@ -2,12 +2,12 @@ package pair
 
 import (
 	"fmt"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"systole/integration/lab"
-	"systole/integration/lab/shop"
 )
 
 // compareThroughput compares a farm of three with one of its machines. It limits each to four workers, which a page
@@ -19,7 +19,7 @@ func (s *shopSite) compareThroughput(web *lab.Node) {
 			>/etc/apache2/conf-enabled/few.conf
 		crm cluster copy --yes /etc/apache2/conf-enabled; crm resource reload web `+active.Name)
 	s.whole()
-	one, three := s.pagesPerSecond(shop.URL("http://"+web.Addr.String()), 8), s.pagesPerSecond(shopURL, 24)
+	one, three := s.pagesPerSecond(web.Addr, 8), s.pagesPerSecond(address, 24)
 	fmt.Printf("\none machine serves %.2f pages a second, and three serve %.2f: %.2f times as many\n\n",
 		one, three, three/one)
 	if one == 0 || three < 2*one {
@@ -27,7 +27,7 @@ func (s *shopSite) compareThroughput(web *lab.Node) {
 	}
 }
 
-func (s *shopSite) pagesPerSecond(url shop.URL, visitors int) float64 {
+func (s *shopSite) pagesPerSecond(at netip.Addr, visitors int) float64 {
 	const warmUp, span = 3 * time.Second, 12 * time.Second
 	var pages atomic.Int64
 	var all sync.WaitGroup
@@ -36,7 +36,7 @@ func (s *shopSite) pagesPerSecond(url shop.URL, visitors int) float64 {
 	for range visitors {
 		all.Go(func() {
 			for tick := time.Tick(100 * time.Millisecond); time.Now().Before(end); <-tick {
-				_, err := url.FrontPage(s.Context(), 2*time.Second)
+				err := shopURL.FrontPageAt(s.Context(), at, 2*time.Second)
 				if err == nil && time.Now().After(warm) && time.Now().Before(end) {
 					pages.Add(1)
 				}

@@ -13,6 +13,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -58,9 +59,22 @@ type URL string
 // FrontPage asks for a page that uses the database and then keeps its worker for some time. It returns the machine that
 // ran PHP.
 func (u URL) FrontPage(ctx context.Context, keep time.Duration) (machine string, err error) {
-	_, machine, err = u.ask(ctx, fmt.Sprint("/index.php?wait=", keep.Seconds()), "")
+	_, machine, err = u.ask(ctx, frontPage(keep), "")
 	return machine, err
 }
+
+// FrontPageAt asks for that page at any address, such as that of one web machine.
+func (u URL) FrontPageAt(ctx context.Context, at netip.Addr, keep time.Duration) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(u)+frontPage(keep), nil)
+	if err != nil {
+		return err
+	}
+	request.URL.Host = at.String() // the header Host still names the site
+	_, _, err = fetch(request)
+	return err
+}
+
+func frontPage(keep time.Duration) string { return fmt.Sprint("/index.php?wait=", keep.Seconds()) }
 
 // ask gets a page, or posts a body to it.
 func (u URL) ask(ctx context.Context, path, body string) (page, machine string, err error) {
@@ -72,6 +86,10 @@ func (u URL) ask(ctx context.Context, path, body string) (page, machine string, 
 	if err != nil {
 		return "", "", err
 	}
+	return fetch(request)
+}
+
+func fetch(request *http.Request) (page, machine string, err error) {
 	response, err := client.Do(request)
 	if err != nil {
 		return "", "", err
