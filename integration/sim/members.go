@@ -142,21 +142,22 @@ func (m *machine) forgetCluster() {
 }
 
 // enter asks the DC to admit the machine until it is a member, as a daemon does that is not in
-// raft's configuration.
+// raft's configuration. It asks again without a lease, because the log of the DC that has admitted it may be discarded.
 func (m *machine) enter(d *daemon) {
-	id := d.Store().ID()
+	id, admitted := d.Store().ID(), false
 	for d.life.Err() == nil {
 		if slices.ContainsFunc(d.Store().Servers(), func(s store.Server) bool { return s.ID == id }) {
 			return
 		}
-		if dc := m.c.dc(); dc != nil && dc != m && m.c.net.Reachable(m.addr(), dc.addr()) && m.c.net.Reachable(dc.addr(), m.addr()) {
+		asks := !admitted || d.Remaining() <= 0
+		if dc := m.c.dc(); asks && dc != nil && dc != m && m.c.net.Reachable(m.addr(), dc.addr()) && m.c.net.Reachable(dc.addr(), m.addr()) {
 			if host := dc.up(); host != nil {
 				ctx, cancel := host.while(d.life)
 				err := host.Host().Admit(ctx, administration.Entrant{Name: m.name, Addr: m.addr(), RaftID: id, Protocol: administration.Protocol})
 				cancel()
 				if err == nil {
 					m.c.trace.add(m.name, "was admitted to the cluster by %s", dc.name)
-					return
+					admitted = true
 				}
 			}
 		}
