@@ -28,6 +28,8 @@ const (
 	guestPart = "vm"
 	// loneRecovers is its monitor interval, and the second that slow operations may add.
 	loneRecovers = 2 * time.Second
+	// loneRests keeps its crashes apart, because the DC delays the restart of a resource that fails again and again.
+	loneRests = 12 * time.Second
 )
 
 var strands = []strand{
@@ -51,6 +53,7 @@ type tangle struct {
 	ids   []string // without lonePart
 	// guestDisturbed says that something has happened for which the guest may be restarted.
 	guestDisturbed bool
+	loneCrashed    time.Time
 }
 
 func slowServices(c *cluster, ctx context.Context) {
@@ -196,6 +199,10 @@ func (t *tangle) crash(id string) (crashed bool) {
 
 func (t *tangle) crashLone() {
 	time.Sleep(time.Second) // for an election or a refused order
+	if time.Since(t.loneCrashed) < loneRests {
+		return
+	}
+	t.loneCrashed = time.Now()
 	if t.crash(lonePart) && !t.until(loneRecovers, func() bool { return t.runs(lonePart) }) {
 		t.fail("%s has waited for another service: %s", lonePart, t.describe())
 	}
