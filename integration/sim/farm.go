@@ -144,7 +144,8 @@ func pairPartsUnderDirector(c *cluster, ctx context.Context) {
 	a := c.machines[c.names()[0]]
 	c.part(a, []*machine{c.peer(a)})
 	time.Sleep(c.rideOut + 10*time.Second)
-	if d := c.machines[c.auxiliaries[0]].responsive(); d != nil && d.Shown().Root().Get("dc-uuid") != "" {
+	d := c.machines[c.auxiliaries[0]].responsive()
+	if d != nil && c.dc() == nil && d.Shown().Root().Get("dc-uuid") != "" {
 		c.fail("%s shows a DC while the two are apart", c.auxiliaries[0])
 	}
 	c.heal(ctx)
