@@ -118,7 +118,7 @@ func (in *inspector) judgeReach(
 			fmt.Sprintf("%s takes other clients, but not %s, perhaps because of a firewall", known.address, in.Node))
 	}
 	return f.With(readiness.Faulty,
-		fmt.Sprintf("Asked from %s, %s answers on no port (%s)", in.Node, known.address, readiness.Refusals(replies)))
+		fmt.Sprintf("Asked from %s, %s no longer answers (%s)", in.Node, known.address, readiness.Refusals(replies)))
 }
 
 // othersGetThrough says whether the holder gets new clients.
@@ -203,7 +203,9 @@ func (in *inspector) askPort(ctx context.Context, f readiness.Front, port uint16
 		if err == nil && sender != f.Address {
 			r.Sender, err = sender, errOtherSender
 		}
-		note(readiness.ByQuery, err)
+		if note(readiness.ByQuery, err); err != nil {
+			return r // a check over TCP would hide that
+		}
 	}
 	if spec, has := open.checks[port]; has {
 		note(readiness.ByOwnCheck, probe.Once(ctx, spec, at))

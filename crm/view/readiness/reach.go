@@ -51,8 +51,11 @@ func (r Reach) answers(reply Reply) bool {
 	return reply.Connects() && reply.Passed >= min(r[reply.Port], reply.Tried)
 }
 
-// Answered says whether any port still answers.
-func (r Reach) Answered(replies []Reply) bool { return slices.ContainsFunc(replies, r.answers) }
+// Answered says whether any port still answers. None makes up for DNS, whose server often has a web page too.
+func (r Reach) Answered(replies []Reply) bool {
+	lostDNS := func(reply Reply) bool { return reply.Tried == ByQuery && r[reply.Port] >= ByQuery && !r.answers(reply) }
+	return slices.ContainsFunc(replies, r.answers) && !slices.ContainsFunc(replies, lostDNS)
+}
 
 // After is what to remember of replies of which some have answered. A port that has closed meanwhile is forgotten.
 func (r Reach) After(replies []Reply) Reach {
@@ -69,7 +72,9 @@ func (r Reach) After(replies []Reply) Reach {
 func Refusals(replies []Reply) string {
 	var parts []string
 	for _, reply := range replies {
-		parts = append(parts, fmt.Sprintf("port %d: %s", reply.Port, reply.Refusal))
+		if reply.Refusal != "" {
+			parts = append(parts, fmt.Sprintf("port %d: %s", reply.Port, reply.Refusal))
+		}
 	}
 	return strings.Join(parts, "; ")
 }

@@ -7,6 +7,7 @@ func TestReach(t *testing.T) {
 	resolves := Reply{Port: 53, Tried: ByQuery, Passed: ByQuery}
 	frozen := Reply{Port: 53, Tried: ByQuery, Passed: ByConnect}
 	silent := Reply{Port: 53, Tried: ByQuery}
+	closed := Reply{Port: 53, Tried: ByConnect}
 	web := Reply{Port: 80, Tried: ByConnect, Passed: ByConnect}
 	for name, row := range map[string]struct {
 		before, now []Reply
@@ -17,7 +18,8 @@ func TestReach(t *testing.T) {
 		"frozen":                       {[]Reply{resolves}, []Reply{frozen}, false},
 		"UDP has never got through":    {[]Reply{frozen}, []Reply{frozen}, true},
 		"UDP was turned off":           {[]Reply{resolves}, []Reply{connects}, true},
-		"the server has changed ports": {[]Reply{resolves}, []Reply{silent, web}, true},
+		"the server has changed ports": {[]Reply{resolves}, []Reply{closed, web}, true},
+		"only its web page answers":    {[]Reply{resolves, web}, []Reply{frozen, web}, false},
 	} {
 		if got := Reach(nil).After(row.before).Answered(row.now); got != row.want {
 			t.Errorf("%s: got %v", name, got)
