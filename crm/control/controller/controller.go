@@ -104,6 +104,7 @@ type Controller struct {
 	misses        map[command.Ban]bool  // starts and probes that a node has not carried out; see missed.go
 	streaks       map[restartKey]streak // see restarts.go
 	homes         map[string]string     // by quick resource; see homes.go
+	exploring     bool                  // from an election beside an unknown node until a transition completes; see homes.go
 	reprobed      map[string]bool       // the migrations whose target was probed again, by transition key
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
@@ -259,9 +260,9 @@ func (c *Controller) elected(e Elected) {
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, auxiliaries: e.Auxiliaries, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		homes: map[string]string{}, reprobed: map[string]bool{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
-		streaks: map[restartKey]streak{},
-		cause:   c.node + " became the DC",
-		grace:   c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
+		streaks: map[restartKey]streak{}, exploring: hasUnknownNode(e.CIB),
+		cause: c.node + " became the DC",
+		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
 	c.inheritOrigins()
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)

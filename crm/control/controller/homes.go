@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -15,7 +16,8 @@ import (
 
 // This file keeps a hiccup from upsetting the balance. The scheduler spreads resources without stickiness by their number, so an
 // address that leaves a silent node could push a database off a healthy one. Therefore such resources get one point for staying
-// while a node rides out, and the quick ones get one for going back afterwards.
+// while a node rides out, and the quick ones get one for going back afterwards. The same goes for the time in which a new DC has
+// yet to learn what a node runs, as when the two machines of a pair have met.
 
 // noteHomes remembers where the end of a lease has stopped quick resources.
 func (c *Controller) noteHomes(r command.NodeRecord) {
@@ -56,7 +58,7 @@ func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
 		c.noteHomes(r)
 		silence = silence || c.lifeOf(r.Name).ridesOut()
 	}
-	if !silence && len(c.homes) == 0 {
+	if !silence && !c.exploring && len(c.homes) == 0 {
 		return input
 	}
 	places := map[string]string{}
@@ -69,7 +71,26 @@ func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
 			places[id] = place
 		}
 	}
+	c.exploring = c.exploring && len(places) > 0
 	return command.WithPreferences(input, places)
+}
+
+// hasUnknownNode says that some node has no history at all, so that the scheduler takes it for empty.
+func hasUnknownNode(doc *cib.CIB) bool {
+	for r := range command.Records(doc) {
+		if len(slices.Collect(r.Histories())) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// endExploring asks for the plan that restores the balance, now that all probes have answered.
+func (c *Controller) endExploring() {
+	if c.exploring {
+		c.exploring = false
+		c.cause = cmp.Or(c.cause, "all nodes were probed")
+	}
 }
 
 // withoutStickiness lists such primitives, apart from those of clones.

@@ -97,6 +97,7 @@ func (c *Controller) finish(r *run) {
 func (c *Controller) complete() {
 	c.completed = c.transition
 	c.forgetOwned()
+	c.endExploring()
 	c.origins.completed(c.cause != "" || len(c.waits) > 0)
 }
 
