@@ -16,7 +16,6 @@ type edit struct {
 
 const (
 	hiccupStory = "integration/sim.TestHiccups/"
-	farmStory   = "integration/sim.TestFarm/"
 	handovers   = "integration/sim.TestHandovers/"
 	slowStory   = "integration/sim.TestSlowServices"
 	withheld    = "crm/control/interlock.TestWithhold"
@@ -61,15 +60,15 @@ var edits = []edit{
 	{"a guest that migrates runs twice", "node/pairloop/meeting.go", "case a.Leaving:", "case false:", hiccupStory + "pair_migrates"},
 	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/lease.TestOvertakenOrderIsStale"},
 
-	{"A1 further machines vote", "node/voters.go", "p.Voteless = true", "", farmStory + "all_off"},
+	{"A1 further machines vote", "node/voters.go", "p.Voteless = true", "", farmStory("all_off_and_a_shutdown")},
 	{"A1 a vote comes with the recall", "consensus/store/voters.go", "Step: Recall,", "Step: Promote,", "crm/consensus/store.TestNextChange"},
-	{"A2 nobody prolongs", "node/answer.go", "h.prolong(b)", "", farmStory + "the_DC_crashes"},
-	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory + "cut_from"},
-	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory + "an_old_log"},
+	{"A2 nobody prolongs", "node/answer.go", "h.prolong(b)", "", farmStory("the_DC_crashes")},
+	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_from_the_DC")},
+	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory("an_old_log")},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.cut = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
-	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory + "an_old_proof"},
-	{"auxiliaries wait for the peer", "consensus/store/alone.go", " && !s.IsAuxiliary(nodeOf(from))", "", farmStory + "a_lone_boot"},
-	{"a branch waits for auxiliaries", "control/controller/nodes.go", "c.apart && slices.Contains(c.auxiliaries, name)", "false", farmStory + "a_takeover"},
+	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},
+	{"auxiliaries wait for the peer", "consensus/store/alone.go", " && !s.IsAuxiliary(nodeOf(from))", "", farmStory("a_lone_boot")},
+	{"a branch waits for auxiliaries", "control/controller/nodes.go", "c.apart && slices.Contains(c.auxiliaries, name)", "false", farmStory("a_takeover")},
 	{"a branch plans for auxiliaries", "control/pair/input.go", "append([]string{s.Peer}, auxiliaries...)", "append([]string{s.Peer}, auxiliaries[:0]...)", "crm/control/pair.TestBranchLeavesAuxiliariesAlone"},
 
 	{"I1 an action begins twice", interlock, "s.hold(hold{id, node, anyMotion})", "", withheld},
@@ -98,6 +97,8 @@ var edits = []edit{
 	{"a guest is not pinned", "control/controller/controller.go", "c.pins(sent)", "c.pins(nil)", migration + "new_DC_and_back"},
 	{"a reload does not wait", "node/restart.go", "defer cancel()", "defer cancel()\nif pause > 0 { return d.obtainGrant(ctx, pause) }", migration + "source_reloads"},
 }
+
+func farmStory(name string) string { return "integration/sim.TestFarm/" + name + ",_swapped_false" }
 
 func (e edit) path() string { return filepath.Join("..", "..", "crm", e.file) }
 
