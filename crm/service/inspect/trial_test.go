@@ -16,14 +16,14 @@ func TestTrials(t *testing.T) {
 	own := netip.MustParseAddrPort(server.Listener.Addr().String())
 	virtual := netip.AddrPortFrom(netip.MustParseAddr("192.0.2.10"), own.Port()) // it is asked on loopback
 	want := []Tried{
-		{Trial{"https:/readyz", virtual, "api"}, Passed, ""},
-		{Trial{"/readyz", virtual, "api"}, Failed, "HTTP status 400"},
-		{Trial{"/readyz", virtual, "stopped"}, Idle, ""},
-		{Trial{"https:/readyz", own, ""}, Passed, ""},
-		{Trial{"tcp", netip.MustParseAddrPort(gone.Listener.Addr().String()), ""}, Closed, "connection refused"},
-		{Trial{"tcp expect=hello timeout=50ms", own, ""}, Unanswered, "no complete answer within 50ms"},
-		{Trial{"https verify ca-file=/nonexistent", virtual, "api"}, Failed, "ca-file"},
-		{Trial{"later", own, ""}, Failed, "unknown kind"},
+		{Trial{"https:/readyz", virtual, "api", ""}, Passed, ""},
+		{Trial{"/readyz", virtual, "api", ""}, Failed, "HTTP status 400"},
+		{Trial{"/readyz", virtual, "stopped", ""}, Idle, ""},
+		{Trial{"https:/readyz", own, "", ""}, Passed, ""},
+		{Trial{"tcp", netip.MustParseAddrPort(gone.Listener.Addr().String()), "", ""}, Closed, "connection refused"},
+		{Trial{"tcp expect=hello timeout=50ms", own, "", ""}, Unanswered, "no complete answer within 50ms"},
+		{Trial{"https verify ca-file=/nonexistent", virtual, "api", ""}, Failed, "ca-file"},
+		{Trial{"later", own, "", ""}, Failed, "unknown kind"},
 	}
 	var trials []Trial
 	for _, w := range want {
