@@ -4,10 +4,19 @@ import "systole/crm/cib"
 
 // This file edits what the root of a CIB says about quorum and the DC, outside the log.
 
-// WithoutQuorum returns a copy of a CIB for display: have-quorum is 0, dc-uuid is empty, and unheard nodes are offline.
-// The attribute dc-uuid must never be missing, because crmsh would crash. It is always there in a running Pacemaker, too.
+// WithoutQuorum is [WithoutDC], and have-quorum is 0.
 func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
-	root := c.Root().With("have-quorum", "0").With("dc-uuid", "")
+	return withoutDC(c, c.Root().With("have-quorum", "0"), unheard)
+}
+
+// WithoutDC returns a copy of a CIB for display: dc-uuid is empty, and unheard nodes are offline.
+// The attribute dc-uuid must never be missing, because crmsh would crash. It is always there in a running Pacemaker, too.
+func WithoutDC(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
+	return withoutDC(c, c.Root(), unheard)
+}
+
+func withoutDC(c *cib.CIB, root *cib.Element, unheard func(node string) bool) *cib.CIB {
+	root = root.With("dc-uuid", "")
 	if status := root.Child("status"); status != nil {
 		at := root.IndexFunc(func(e *cib.Element) bool { return e == status })
 		for i, state := range status.Children() {
@@ -18,15 +27,6 @@ func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 		root = root.ReplaceChild(at, status)
 	}
 	seen, err := cib.FromRoot(root)
-	if err != nil {
-		return c
-	}
-	return seen
-}
-
-// WithoutDC returns a copy of a CIB for display, in which dc-uuid is empty.
-func WithoutDC(c *cib.CIB) *cib.CIB {
-	seen, err := cib.FromRoot(c.Root().With("dc-uuid", ""))
 	if err != nil {
 		return c
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/problem"
@@ -108,8 +109,11 @@ func (l *lookout) takeOver(mine func(problem.Problem) bool) {
 func (l *lookout) noteQuorum(ctx context.Context) {
 	var silent []string
 	quorate := l.view.sight.hasQuorum()
-	if !quorate || l.view.sight.unled() != nil {
-		silent = l.whoIsSilent(ctx)
+	switch {
+	case !quorate || l.view.sight.unled() != nil:
+		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
+	case l.store.DC().Apart:
+		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -109,7 +109,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
 	if err == nil {
 		out.Transition, out.Nodes = there.Transition, there.Nodes
-	} else if out.Quorum && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
+	} else if out.DC != "" && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
 		out.Faults = append(out.Faults, unansweredDC(out.DC))
 	}
 	return out

@@ -165,20 +165,20 @@ func (l *lookout) fault(subject, summary string, sentences ...string) []problem.
 		Summary: summary, Cause: strings.Join(sentences, " "), Nodes: []string{l.name}}}
 }
 
-// whoIsSilent asks all voters whether they are there. Without a DC nobody records that, and gossip is many seconds late.
-func (l *lookout) whoIsSilent(ctx context.Context) (silent []string) {
+// whoIsSilent asks some servers whether they are there. Without a DC nobody records that, and gossip is many seconds late.
+func (l *lookout) whoIsSilent(ctx context.Context, asked func(store.Server) bool) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
-	voters := slices.DeleteFunc(slices.Clone(l.store.Servers()), func(s store.Server) bool { return !s.Voter || s.Node == l.name })
-	failures := make([]error, len(voters))
+	others := slices.DeleteFunc(slices.Clone(l.store.Servers()), func(s store.Server) bool { return !asked(s) || s.Node == l.name })
+	failures := make([]error, len(others))
 	var wait sync.WaitGroup
-	for i, s := range voters {
+	for i, s := range others {
 		wait.Go(func() { failures[i] = l.peers.call(ctx, s.Node, "/rpc/index", struct{}{}, nil) })
 	}
 	wait.Wait()
 	for i, err := range failures {
 		if _, answered := errors.AsType[*refusal](err); err != nil && !answered {
-			silent = append(silent, voters[i].Node)
+			silent = append(silent, others[i].Node)
 		}
 	}
 	slices.SortFunc(silent, status.CompareNames)

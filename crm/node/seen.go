@@ -57,16 +57,21 @@ func (s sight) of(copied store.Snapshot) *cib.CIB {
 	c := s.known(copied).CIB
 	switch {
 	case s.unled() != nil:
-		return command.WithoutDC(c)
+		return command.WithoutDC(c, s.unheard())
 	case s.hasQuorum():
 		return c
 	}
 	c, _ = command.Apply(c, s.unreported(c))
+	return command.WithoutQuorum(c, s.unheard())
+}
+
+// unheard tells the nodes that gossip does not hear now.
+func (s sight) unheard() func(node string) bool {
 	gossip := s.gossip()
-	return command.WithoutQuorum(c, func(node string) bool {
+	return func(node string) bool {
 		opinion, known := gossip[node]
 		return known && opinion != string(membership.StateAlive)
-	})
+	}
 }
 
 // unreported returns an entry with the stops and demotions on this node that the CIB lacks. It is never committed.

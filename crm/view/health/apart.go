@@ -84,6 +84,9 @@ func (c *cluster) noQuorum() {
 	if c.Starting || c.RidingOut {
 		p.Handling, p.Remedy = problem.Recovering, "Wait a few seconds, then check again with %s."
 	}
+	if slices.Contains(c.Auxiliaries, c.Node) && p.Handling == problem.NeedsPerson {
+		p.Command, p.Remedy = "crm health", c.Node+" has no vote, and waits for the machines with data. Run %s on those."
+	}
 	if c.Node == "" {
 		c.add(p)
 		return
@@ -135,6 +138,9 @@ func (c *cluster) pairWaits() {
 	if p.Resources != nil {
 		p.Severity = problem.Critical
 		p.Summary = some(catalog.ByGroups(c.s, p.Resources)) + " may be down: " + p.Summary
+	}
+	if silent := slices.DeleteFunc(slices.Clone(c.Silent), func(n string) bool { return n == r.Peer }); len(silent) > 0 {
+		p.Cause = sentences(p.Cause, subject(silent, "is", "are")+" not responding either")
 	}
 	switch {
 	case r.Failure != "":

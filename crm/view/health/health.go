@@ -38,7 +38,8 @@ type Facts struct {
 	Unled []string
 	// Fencings has the failed attempts to fence nodes. Only the DC knows them.
 	Fencings map[string]problem.Attempts
-	// Silent are the voters that do not answer a node without quorum or without a DC.
+	// Silent are the voters that do not answer a node without quorum or without a DC. For a machine of a pair that is apart,
+	// they are the auxiliaries that do not.
 	Silent []string
 	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
 	Departed []string

@@ -78,10 +78,17 @@ func votingFarm(spare []string) problem.Problem {
 
 // keptByAuxiliary says whether a service last ran on an auxiliary, which keeps it while the pair is apart.
 func (c *cluster) keptByAuxiliary(v *service) bool {
-	isAuxiliary := func(n status.NodeID) bool { return slices.Contains(c.Auxiliaries, c.s.NameOf(n)) }
+	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Auxiliaries, node) && !c.isSilent(node) })
+}
+
+func (c *cluster) isSilent(node string) bool { return slices.Contains(c.Silent, node) }
+
+// lastRanOn says whether one of some nodes provided a service when the CIB was last current.
+func (c *cluster) lastRanOn(v *service, isOne func(node string) bool) bool {
+	counts := func(n status.NodeID) bool { return isOne(c.s.NameOf(n)) }
 	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
 		provides := r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable
-		return provides && !r.Failed && slices.ContainsFunc(r.Active, isAuxiliary)
+		return provides && !r.Failed && slices.ContainsFunc(r.Active, counts)
 	})
 }
 
@@ -95,14 +102,23 @@ func (c *cluster) pairIsApart() {
 		Cause: sentences(c.Node+" has no vote. It keeps its resources, but starts nothing and takes no changes",
 			"Resources on other nodes are shown in their last known state"),
 	}
-	isSilent := func(node string) bool { return slices.Contains(c.Silent, node) }
-	answering := slices.DeleteFunc(slices.Clone(machines), isSilent)
+	answering := slices.DeleteFunc(slices.Clone(machines), c.isSilent)
 	if len(answering) == 1 {
 		lost := c.Silent[0]
 		p.Subject, p.Summary = lost, lost+" is not responding"
 		p.Command = "" // it works only there
 		p.Remedy = `Run "crm health" on ` + answering[0] + ". If that waits for you, make sure that " + lost +
 			` is off, and run "` + confirm(lost).Command() + `" on ` + answering[0] + "."
+	}
+	isHeard := func(node string) bool { return !c.isSilent(node) }
+	for _, v := range c.services {
+		if c.lastRanOn(v, c.isSilent) && !c.lastRanOn(v, isHeard) && !v.instances[0].FenceDevice {
+			p.Resources = append(p.Resources, v.name)
+		}
+	}
+	if p.Resources != nil {
+		p.Severity = problem.Critical
+		p.Summary = some(catalog.ByGroups(c.s, p.Resources)) + " may be down: " + p.Summary
 	}
 	c.add(p)
 }
