@@ -63,7 +63,7 @@ var edits = []edit{
 	{"A1 further machines vote", "node/voters.go", "p.Voteless = true", "", farmStory("all_off_and_a_shutdown")},
 	{"A1 a vote comes with the recall", "consensus/store/voters.go", "Step: Recall,", "Step: Promote,", "crm/consensus/store.TestNextChange"},
 	{"A2 nobody prolongs", "node/answer.go", "h.prolong(b)", "", farmStory("the_DC_crashes")},
-	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_from_the_DC")},
+	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_for_good")},
 	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory("an_old_log")},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.cut = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
 	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},

@@ -174,6 +174,13 @@ func directorCut(fromDC bool) story {
 	}
 }
 
+// directorLosesDC is the story of an auxiliary that reaches only the DC's peer. That one must not prolong its lease.
+func directorLosesDC(c *cluster, _ context.Context) {
+	c.part(c.holder(), c.minority(true)[:1])
+	time.Sleep(c.rideOut + 10*time.Second)
+	c.holder()
+}
+
 // oldLogBesideDirector is the story of a machine that boots with an old log, and reaches only the auxiliary that its peer has lost.
 // It must not prolong that lease.
 func oldLogBesideDirector(c *cluster, ctx context.Context) {

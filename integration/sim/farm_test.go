@@ -15,6 +15,7 @@ func TestFarm(t *testing.T) {
 		"the two part":           {auxiliaries: 2, mode: withAddresses, story: pairPartsUnderDirector},
 		"a takeover":             {auxiliaries: 2, mode: withEverything, story: lostCarrier(activeOne, activeOne)},
 		"cut from the DC":        {auxiliaries: 2, mode: withFencing, story: directorCut(true)},
+		"cut for good":           {auxiliaries: 2, mode: withFencing, story: directorLosesDC},
 		"cut without fencing":    {auxiliaries: 2, mode: &mode{}, story: directorCut(true)},
 		"an old log":             {auxiliaries: 2, mode: withFencing, story: oldLogBesideDirector},
 		"a lone boot":            {auxiliaries: 1, mode: withFencing, story: loneBoot},
