@@ -46,39 +46,46 @@ const queries = 3
 // Query asks a DNS server over UDP, and returns the address from which the answer has come. A refusal is an answer too.
 // The query asks for no recursion, so it is answered also while the server's upstream is down.
 func Query(ctx context.Context, at netip.AddrPort) (sender netip.Addr, _ error) {
-	conn, err := net.ListenUDP("udp", nil) // a connected socket would discard the answer of another sender
-	if err != nil {
-		return sender, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	query := new(dns.Msg).SetQuestion(".", dns.TypeSOA)
 	query.RecursionDesired = false
 	packet, err := query.Pack()
 	if err != nil {
 		return sender, err
 	}
+	return Exchange(ctx, at, packet, func(packet []byte) bool {
+		var reply dns.Msg
+		_ = reply.Unpack(packet) // the header is enough
+		return reply.Response && reply.Id == query.Id
+	})
+}
+
+// Exchange sends a datagram, and returns the address from which its answer has come.
+func Exchange(ctx context.Context, at netip.AddrPort, question []byte, isAnswer func([]byte) bool) (netip.Addr, error) {
+	conn, err := net.ListenUDP("udp", nil) // a connected socket would discard the answer of another sender
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	for range queries {
-		if _, err := conn.WriteToUDPAddrPort(packet, at); err != nil {
-			return sender, brief(err)
+		if _, err := conn.WriteToUDPAddrPort(question, at); err != nil {
+			return netip.Addr{}, brief(err)
 		}
-		if sender = awaitReply(conn, query.Id, at.Port()); sender.IsValid() {
+		if sender := awaitAnswer(conn, at.Port(), isAnswer); sender.IsValid() {
 			return sender, nil
 		}
 	}
-	return sender, errNoAnswer
+	return netip.Addr{}, errNoAnswer
 }
 
-func awaitReply(conn *net.UDPConn, id, port uint16) (sender netip.Addr) {
+func awaitAnswer(conn *net.UDPConn, port uint16, isAnswer func([]byte) bool) (sender netip.Addr) {
 	_ = conn.SetReadDeadline(time.Now().Add(connectWithin / queries)) // it fails only if the read does too
-	for packet := make([]byte, dns.MinMsgSize); ; {
+	for packet := make([]byte, dns.DefaultMsgSize); ; {
 		n, from, err := conn.ReadFromUDPAddrPort(packet)
 		if err != nil {
 			return sender
 		}
-		var reply dns.Msg
-		_ = reply.Unpack(packet[:n]) // the header is enough
-		if reply.Response && reply.Id == id && from.Port() == port {
+		if from.Port() == port && isAnswer(packet[:n]) {
 			return from.Addr().Unmap().WithZone("")
 		}
 	}

@@ -2,34 +2,113 @@ package footprint
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"net/netip"
+	"os"
+	"slices"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
-	"systole/agents/internal/retry"
-	"systole/agents/internal/sockdiag"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 )
 
-// GetsVisitors watches an address of this machine for a while, and says whether another host has made a TCP connection to it.
-// It misses one that leaves no socket behind.
-func GetsVisitors(ctx context.Context, address netip.Addr, span time.Duration) (gets bool, _ error) {
-	type ends struct{ local, remote netip.AddrPort }
-	connections := func(each func(ends)) error {
-		return sockdiag.TCP(sockdiag.Query{States: sockdiag.Connected}, func(s sockdiag.Socket) {
-			fromOutside := s.Local.Addr() == address && s.Remote.Addr() != address
-			if fromOutside && s.State != netlink.TCP_SYN_RECV && s.State != netlink.TCP_SYN_SENT {
-				each(ends{s.Local, s.Remote})
-			}
-		})
+// This file finds out whether other hosts get answers from an address. The kernel drops all other packets, and the
+// content of none is read.
+
+// Ports are those of a server.
+type Ports struct {
+	TCP, UDP []uint16
+}
+
+// AnswersOthers watches an address of this machine for a while. It says whether one of some ports has accepted a
+// connection from another host, or has sent a datagram to one.
+func AnswersOthers(ctx context.Context, address netip.Addr, ports Ports, span time.Duration) (bool, error) {
+	packets, err := capture(answersFrom(address, ports))
+	if err != nil {
+		return false, fmt.Errorf("watch %s: %w", address, err)
 	}
-	old := map[ends]bool{}
-	if err := connections(func(e ends) { old[e] = true }); err != nil {
-		return false, err
+	defer packets.Close()
+	defer context.AfterFunc(ctx, func() { packets.Close() })()
+	_ = packets.SetReadDeadline(time.Now().Add(span)) // it fails only if the read does too
+	_, err = packets.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return false, nil
 	}
-	if !retry.Sleep(ctx, span) {
-		return false, context.Cause(ctx)
+	return err == nil, err
+}
+
+// capture returns the packets of all devices that pass a filter, from their network header on.
+func capture(filter []bpf.Instruction) (*os.File, error) {
+	assembled, err := bpf.Assemble(filter)
+	if err != nil {
+		return nil, err
 	}
-	err := connections(func(e ends) { gets = gets || !old[e] })
-	return gets, err
+	var code []unix.SockFilter
+	for _, i := range assembled {
+		code = append(code, unix.SockFilter{Code: i.Op, Jt: i.Jt, Jf: i.Jf, K: i.K})
+	}
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	if err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err == nil {
+		all := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
+		err = unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all}) // packets arrive only from here on
+	}
+	if err != nil {
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), "packets"), nil
+}
+
+// The verdicts of a filter.
+var accept, drop = bpf.RetConstant{Val: 1}, bpf.RetConstant{Val: 0}
+
+// answersFrom is the filter for the SYN-ACKs and the datagrams that leave some ports of an address.
+func answersFrom(address netip.Addr, ports Ports) []bpf.Instruction {
+	const flagsAt, synAck = 13, 0x12
+	etherType, protocolAt, sourceAt := uint32(unix.ETH_P_IP), uint32(9), uint32(12)
+	var skipHeader bpf.Instruction = bpf.LoadMemShift{}
+	if address.Is6() {
+		etherType, protocolAt, sourceAt = unix.ETH_P_IPV6, 6, 8
+		skipHeader = bpf.LoadConstant{Dst: bpf.RegX, Val: 40}
+	}
+	filter := slices.Concat(
+		require(bpf.JumpEqual, unix.PACKET_OUTGOING, bpf.LoadExtension{Num: bpf.ExtType}),
+		require(bpf.JumpNotEqual, unix.ARPHRD_LOOPBACK, bpf.LoadExtension{Num: bpf.ExtLinkLayerType}),
+		require(bpf.JumpEqual, etherType, bpf.LoadExtension{Num: bpf.ExtProto}))
+	for word := range slices.Chunk(address.AsSlice(), 4) {
+		load := bpf.LoadAbsolute{Off: sourceAt, Size: 4}
+		filter = append(filter, require(bpf.JumpEqual, binary.BigEndian.Uint32(word), load)...)
+		sourceAt += 4
+	}
+	protocol := bpf.LoadAbsolute{Off: protocolAt, Size: 1}
+	datagrams := acceptFrom(ports.UDP)
+	return slices.Concat(filter,
+		[]bpf.Instruction{
+			skipHeader, protocol,
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_UDP, SkipTrue: 1}, bpf.Jump{Skip: uint32(len(datagrams))},
+		},
+		datagrams,
+		require(bpf.JumpEqual, unix.IPPROTO_TCP, protocol),
+		require(bpf.JumpEqual, synAck,
+			bpf.LoadIndirect{Off: flagsAt, Size: 1}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: synAck}),
+		acceptFrom(ports.TCP))
+}
+
+// require drops a packet unless what is loaded compares to a value.
+func require(condition bpf.JumpTest, value uint32, load ...bpf.Instruction) []bpf.Instruction {
+	return append(load, bpf.JumpIf{Cond: condition, Val: value, SkipTrue: 1}, drop)
+}
+
+// acceptFrom decides by the source port.
+func acceptFrom(ports []uint16) []bpf.Instruction {
+	filter := []bpf.Instruction{bpf.LoadIndirect{Size: 2}}
+	for _, port := range ports {
+		filter = append(filter, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: uint32(port), SkipTrue: 1}, accept)
+	}
+	return append(filter, drop)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -37,6 +36,14 @@ type doors struct {
 	checks map[uint16]check.Spec
 }
 
+// takesDatagrams says whether a port is asked over UDP.
+func (d doors) takesDatagrams(port uint16) bool {
+	spec := d.checks[port]
+	return d.servesDNS(port) || saysMore(spec) && spec.Kind.SendsDatagrams()
+}
+
+func (d doors) servesDNS(port uint16) bool { return port == dnsPort && slices.Contains(d.udp, port) }
+
 func (in *inspector) checkReach(ctx context.Context, d readiness.Duty) readiness.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*visitWithin)
 	defer cancel()
@@ -60,11 +67,9 @@ func (in *inspector) checkReach(ctx context.Context, d readiness.Duty) readiness
 	if err != nil {
 		return in.unasked(f, err)
 	}
-	f = in.judgeReach(ctx, f, &known, replies)
+	f = in.judgeReach(ctx, f, &known, open, replies)
 	in.checker.reached[d.Resource] = known
-	unasked := slices.DeleteFunc(open.udp, func(port uint16) bool {
-		return port == dnsPort || open.checks[port].Kind.SendsDatagrams()
-	})
+	unasked := slices.DeleteFunc(slices.Clone(open.udp), open.takesDatagrams)
 	halfOpen := slices.DeleteFunc(replies, func(r readiness.Reply) bool { return !r.FallsShort() })
 	switch {
 	case f.Verdict != readiness.Passed:
@@ -95,7 +100,7 @@ func (in *inspector) unasked(f readiness.Finding, err error) readiness.Finding {
 }
 
 func (in *inspector) judgeReach(
-	ctx context.Context, f readiness.Finding, known *reached, replies []readiness.Reply,
+	ctx context.Context, f readiness.Finding, known *reached, open doors, replies []readiness.Reply,
 ) readiness.Finding {
 	wasOpen := slices.ContainsFunc(in.checker.Problems(), func(p problem.Problem) bool {
 		return p.Kind == problem.Unanswered && p.Subject == f.Resource
@@ -110,9 +115,9 @@ func (in *inspector) judgeReach(
 		*known = reached{address: known.address, ways: known.ways.After(replies)}
 		return f.With(readiness.Passed, "")
 	case known.ways == nil && !wasOpen:
-		return f.With(readiness.NotChecked, fmt.Sprintf("%s has never answered %s, perhaps because of a firewall (%s)",
+		return f.With(readiness.NotChecked, fmt.Sprintf("%s does not answer %s, perhaps because of a firewall (%s)",
 			known.address, in.Node, readiness.Refusals(replies)))
-	case !slices.ContainsFunc(replies, readiness.Reply.Connects) && in.othersGetThrough(ctx, f):
+	case in.othersGetThrough(ctx, f, open.silentPorts(known.ways, replies)):
 		*known = reached{address: known.address}
 		return f.With(readiness.NotChecked,
 			fmt.Sprintf("%s takes other clients, but not %s, perhaps because of a firewall", known.address, in.Node))
@@ -121,9 +126,33 @@ func (in *inspector) judgeReach(
 		fmt.Sprintf("Asked from %s, %s no longer answers (%s)", in.Node, known.address, readiness.Refusals(replies)))
 }
 
-// othersGetThrough says whether the holder gets new clients.
-func (in *inspector) othersGetThrough(ctx context.Context, f readiness.Finding) bool {
-	gets, err := ask(ctx, in.checker, f.Peer, visitorsPath, in.checker.getsVisitors, f.Resource)
+// silentPorts are those that a firewall may be hiding. One that accepts a connection and then fails is not hidden.
+func (d doors) silentPorts(known readiness.Reach, replies []readiness.Reply) (ports footprint.Ports) {
+	if known != nil {
+		replies = known.Lost(replies)
+	}
+	for _, r := range replies {
+		switch {
+		case d.takesDatagrams(r.Port):
+			ports.UDP = append(ports.UDP, r.Port)
+		case !r.Connects():
+			ports.TCP = append(ports.TCP, r.Port)
+		}
+	}
+	return ports
+}
+
+// visitorsQuestion asks the holder of a virtual IP whether some of its ports answer other hosts.
+type visitorsQuestion struct {
+	Resource string
+	Ports    footprint.Ports
+}
+
+func (in *inspector) othersGetThrough(ctx context.Context, f readiness.Finding, ports footprint.Ports) bool {
+	if ports.TCP == nil && ports.UDP == nil {
+		return false
+	}
+	gets, err := ask(ctx, in.checker, f.Peer, visitorsPath, in.checker.getsVisitors, visitorsQuestion{f.Resource, ports})
 	return gets && err == nil
 }
 
@@ -137,19 +166,31 @@ func (in *inspector) doorsOf(ctx context.Context, f readiness.Front) (open doors
 	for port, text := range in.cluster.OwnChecks(f) {
 		spec, wrong := check.Parse(text)
 		port = cmp.Or(spec.Port, port)
-		if wrong == nil && saysMore(spec) && (f.Ports == nil || slices.Contains(f.Ports, port)) {
+		if wrong == nil && spec.AsksTarget() && (f.Ports == nil || slices.Contains(f.Ports, port)) {
 			open.checks[port] = spec
+		}
+	}
+	for port, spec := range open.checks {
+		if spec.Kind == check.TCP { // a forwarded port has no socket
+			open.tcp = append(open.tcp, port)
 		}
 	}
 	return open, err
 }
 
-// saysMore is false for a check that another node cannot run, or that only connects.
-func saysMore(spec check.Spec) bool { return spec.AsksTarget() && spec.Kind != check.TCP }
+// saysMore is false for a check that only connects, or that takes silence for an answer.
+func saysMore(spec check.Spec) bool {
+	return spec.Kind != "" && spec.Kind != check.TCP && (spec.Kind != check.UDP || !spec.Expect.Empty())
+}
 
 func (in *inspector) askAll(ctx context.Context, f readiness.Front, open doors) ([]readiness.Reply, error) {
-	ports := slices.AppendSeq(slices.Clone(open.tcp), maps.Keys(open.checks))
-	if slices.Contains(open.udp, dnsPort) {
+	ports := slices.Clone(open.tcp)
+	for port, spec := range open.checks {
+		if saysMore(spec) {
+			ports = append(ports, port)
+		}
+	}
+	if open.servesDNS(dnsPort) {
 		ports = append(ports, dnsPort)
 	}
 	ports = slices.Compact(slices.Sorted(slices.Values(ports)))
@@ -181,34 +222,37 @@ func knockAt(ctx context.Context, address netip.Addr, port uint16) (readiness.Re
 	return r, err
 }
 
-var errOtherSender = errors.New("the answer comes from another address")
-
 // askPort tries each way that applies, from the weakest to the best.
 func (in *inspector) askPort(ctx context.Context, f readiness.Front, port uint16, open doors) readiness.Reply {
-	r, at := readiness.Reply{Port: port}, netip.AddrPortFrom(f.Address, port)
-	note := func(way readiness.Way, err error) {
-		r.Tried = way
-		switch {
-		case err == nil:
-			r.Passed, r.Refusal = way, ""
-		case r.Refusal == "":
+	spec, isChecked := open.checks[port]
+	r, at := readiness.Reply{Port: port, Main: isChecked || open.servesDNS(port)}, netip.AddrPortFrom(f.Address, port)
+	passes := func(way readiness.Way, err error) bool {
+		if r.Tried = way; err != nil {
 			r.Refusal = err.Error()
+			return false
 		}
+		r.Passed, r.Refusal = way, ""
+		return true
+	}
+	noteSender := func(sender netip.Addr, err error) error {
+		if err == nil && sender != f.Address {
+			r.Sender = sender
+			return errors.New("the answer comes from another address")
+		}
+		return err
 	}
 	if slices.Contains(open.tcp, port) {
-		note(readiness.ByConnect, client.Touch(ctx, at))
+		passes(readiness.ByConnect, client.Touch(ctx, at))
 	}
-	if port == dnsPort && slices.Contains(open.udp, port) {
-		sender, err := client.Query(ctx, at)
-		if err == nil && sender != f.Address {
-			r.Sender, err = sender, errOtherSender
-		}
-		if note(readiness.ByQuery, err); err != nil {
-			return r // a check over TCP would hide that
-		}
+	if open.servesDNS(port) && !passes(readiness.ByQuery, noteSender(client.Query(ctx, at))) {
+		return r // a check over TCP would hide that
 	}
-	if spec, has := open.checks[port]; has {
-		note(readiness.ByOwnCheck, probe.Once(ctx, spec, at))
+	switch {
+	case !saysMore(spec) || passes(readiness.ByOwnCheck, probe.Once(ctx, spec, at)):
+	case spec.Kind == check.DNS:
+		_ = noteSender(client.Query(ctx, at)) // only the sender is news
+	case spec.Kind == check.UDP:
+		_ = noteSender(client.Exchange(ctx, at, spec.Send, spec.Expect.Match))
 	}
 	return r
 }
@@ -240,10 +284,10 @@ func isTenant(l footprint.Listener, tenants []readiness.Tenant) bool {
 // visitorsWithin is how long the holder of a virtual IP waits for a new client.
 const visitorsWithin = 3 * time.Second
 
-func (c *Checker) getsVisitors(ctx context.Context, resource string) (bool, error) {
-	f, err := c.passing().front(resource)
+func (c *Checker) getsVisitors(ctx context.Context, q visitorsQuestion) (bool, error) {
+	f, err := c.passing().front(q.Resource)
 	if err != nil {
 		return false, err
 	}
-	return footprint.GetsVisitors(ctx, f.Address, visitorsWithin)
+	return footprint.AnswersOthers(ctx, f.Address, q.Ports, visitorsWithin)
 }

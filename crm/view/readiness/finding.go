@@ -109,7 +109,7 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
 	case f.Verdict == Misaddressed:
 		p.Severity, p.Nodes, p.Resources = problem.Critical, []string{f.Peer}, []string{f.Resource}
-		p.Summary = fmt.Sprintf("The DNS server behind %s on %s answers UDP from the wrong address", f.Resource, f.Peer)
+		p.Summary = fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Peer)
 		p.Cause += " Clients discard such answers."
 		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
 	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:

@@ -26,9 +26,11 @@ const (
 // Reply is what one port has done.
 type Reply struct {
 	Port uint16
+	// Main says that the address is there for this port: it has a check of its own, or serves DNS.
+	Main bool
 	// Tried is the best way in which it was asked, Passed the best one that it has answered.
 	Tried, Passed Way
-	// Refusal says why the way after Passed has failed.
+	// Refusal says why Tried has failed.
 	Refusal string
 	// Sender is valid if a datagram was answered from another address than the virtual IP.
 	Sender netip.Addr
@@ -51,10 +53,17 @@ func (r Reach) answers(reply Reply) bool {
 	return reply.Connects() && reply.Passed >= min(r[reply.Port], reply.Tried)
 }
 
-// Answered says whether any port still answers. None makes up for DNS, whose server often has a web page too.
+// Answered says whether any port still answers. None makes up for a main port.
 func (r Reach) Answered(replies []Reply) bool {
-	lostDNS := func(reply Reply) bool { return reply.Tried == ByQuery && r[reply.Port] >= ByQuery && !r.answers(reply) }
-	return slices.ContainsFunc(replies, r.answers) && !slices.ContainsFunc(replies, lostDNS)
+	isMain := func(reply Reply) bool { return reply.Main }
+	return slices.ContainsFunc(replies, r.answers) && !slices.ContainsFunc(r.Lost(replies), isMain)
+}
+
+// Lost returns the replies of the ports that do worse than they did.
+func (r Reach) Lost(replies []Reply) []Reply {
+	return slices.DeleteFunc(slices.Clone(replies), func(reply Reply) bool {
+		return r[reply.Port] == NoWay || r.answers(reply)
+	})
 }
 
 // After is what to remember of replies of which some have answered. A port that has closed meanwhile is forgotten.

@@ -88,10 +88,12 @@ func TestDNSRecipe(t *testing.T) {
 	until(t, first, "crm health --check")
 
 	t.Log("a firewall that drops the queries")
-	run(t, first, "nft 'table ip wall { chain in { type filter hook input priority 0; udp dport 53 drop; }; }'")
+	const wall = "nft 'table ip wall { chain in { type filter hook input priority 0; %s udp dport 53 drop; }; }'"
+	run(t, first, fmt.Sprintf(wall, "iif eth0"))
 	comesToSay(t, first, "crm health --check", "has stopped answering")
-	run(t, first, "nft delete table ip wall")
-	until(t, first, "crm health --check")
+	run(t, first, "nft delete table ip wall; "+fmt.Sprintf(wall, "ip saddr "+second.node.Addr.String()))
+	comesToSay(t, first, "crm health --check", "takes other clients")
+	run(t, first, "crm health --check; nft delete table ip wall")
 	client.await(t, first)
 
 	servedBy(second, failover, "a power cut", first.switchOff)
