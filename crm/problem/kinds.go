@@ -64,7 +64,7 @@ var table = []Traits{
 		"A resource runs nowhere, fails after every recovery, or is a web site that " +
 			"[serves nobody](../operating/site.md#what-health-reports). " +
 			"In the first minute of a planned move, this is a warning."},
-	{Unclaimed, Critical, "not claimed", OfResources, BarsDrill, AllowsMove, NoRisk,
+	{Unclaimed, Critical, "not claimed", OfResources, BarsDrill | FailsDrill, AllowsMove, NoRisk,
 		"The [command](../operating/providers.md) that tells a provider where a virtual IP is has failed."},
 	{NoPrimary, Critical, "no primary", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A promotable clone has no promoted instance, for example because another one " +
@@ -74,7 +74,7 @@ var table = []Traits{
 	{Primaries, Warning, "several primaries", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"An address [follows a primary](../templates.md#follow-a-primary), but its check passes on several nodes."},
 	{Unanswered, Critical, "no answer", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client) another node, or answers DNS from the wrong address."},
+		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client) another node, or answers UDP from the wrong address."},
 	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,
 		"Since a virtual IP has moved, it [does not answer as before](../operating/standby.md#asking-as-a-client)."},
 	{Undelivered, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,

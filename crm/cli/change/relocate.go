@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/isotime"
@@ -60,6 +61,11 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	}
 	if len(at) == 1 && at[0] == node.Index && !r.Force && !isMigrating(s, rsc) {
 		return root, out, exit.Errorf(exit.Exists, "%s is already on %s", r.Resource, node.Name)
+	}
+	check, follows := catalog.Followed(catalog.PrimaryChecks(s), s.Resources[s.Top(rsc.Index)].ID)
+	if follows && !check.PassesOn(node.Name) {
+		return root, out, exit.Errorf(exit.Unsatisfied, "%s follows a primary, and %s is not the primary; "+
+			"use the server's own switchover", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})

@@ -52,6 +52,7 @@ type Design struct {
 // Needs are what a site asks of a machine.
 type Needs struct {
 	Packages  []Package
+	Programs  []string // the owner's own, by path
 	Modules   []string
 	Users     []string            // that packages create
 	Ports     []Port              // on which the site listens
@@ -127,7 +128,7 @@ func (n Needs) Ask(q *inspect.Questions) {
 	for _, p := range n.Ports {
 		q.Ports = append(q.Ports, p.Number)
 	}
-	q.Files = append(q.Files, n.Foreign)
+	q.Files = append(append(q.Files, n.Programs...), n.Foreign)
 	q.Modules = Union(q.Modules, n.Modules)
 	q.Users = Union(q.Users, n.Users)
 	q.Units = Union(q.Units, n.Units, n.Stopped, n.Disabled)

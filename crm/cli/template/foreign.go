@@ -11,14 +11,14 @@ import (
 // This file judges the trial of a server that the cluster does not run. Nothing would be stopped for its check, so what
 // counts is where the address could go: all machines are judged together.
 
-// foreignTrials are those that the cluster does not run on all of the site's machines yet.
+// foreignTrials are those that the cluster does not yet run on exactly the site's machines.
 func (s Site) foreignTrials(c Cluster) []Trial {
 	var running Site
 	if s.Template.Loaded(c) {
 		running, _ = s.Template.render(s.Template.Latest(c)) // answers that are not valid have no trials
 	}
 	return slices.DeleteFunc(slices.Clone(s.Trials), func(t Trial) bool {
-		isRunning := slices.Contains(running.Trials, t) && len(Without(s.Members(), running.Members())) == 0
+		isRunning := slices.Contains(running.Trials, t) && slices.Equal(Union(s.Members()), Union(running.Members()))
 		return t.Foreign == "" || isRunning
 	})
 }

@@ -162,6 +162,7 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 	if missing != nil {
 		p.Refuse("%s is missing packages; on Debian, run: apt install %s", m.Node, strings.Join(missing, " "))
 	}
+	p.CheckPrograms(m, n)
 	for _, name := range n.Users {
 		if m.Users[name] == "" && missing == nil { // else a package will create it
 			p.Refuse("%s has no user %s; create it with useradd --system", m.Node, name)
@@ -239,6 +240,15 @@ func (p *Planner) AllowInAppArmor(m inspect.Machine, n Needs) {
 				"add these rules to it in %s, and reload it with apparmor_parser -r:\n    %s",
 				m.Node, profile.Name, cmp.Or(profile.File, "a file in /etc/apparmor.d"),
 				strings.Join(missing, "\n    "))
+		}
+	}
+}
+
+// CheckPrograms refuses a machine that lacks one of the owner's programs.
+func (p *Planner) CheckPrograms(m inspect.Machine, n Needs) {
+	for _, path := range n.Programs {
+		if !HasFile(m, path) {
+			p.Refuse("%s has no program %s; install it there first", m.Node, path)
 		}
 	}
 }

@@ -94,6 +94,9 @@ func (c Check) Nodes(standings ...resources.Standing) (nodes []string) {
 	return nodes
 }
 
+// PassesOn says whether a node is online, and passes the check.
+func (c Check) PassesOn(node string) bool { return slices.Contains(c.Nodes(resources.Passing), node) }
+
 // PrimaryChecks are the [Checks] that pass on one node by design.
 func PrimaryChecks(s *status.Status) []Check {
 	return slices.DeleteFunc(Checks(s), func(c Check) bool { return !c.Primary })

@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/catalog"
 	"systole/crm/problem"
@@ -59,11 +60,26 @@ func (c *cluster) primaryCheck(k catalog.Check) {
 			Kind: problem.NoPrimary, Subject: name, Severity: problem.Critical, Handling: handling,
 			Resources: slices.Clone(k.Placed), Nodes: failing,
 			Summary: name + " has no primary to follow: its check passes on no node",
-			Cause:   "The check fails on " + some(failing) + ". The cluster does not choose the primary",
+			Cause: sentences("The check fails on "+some(failing), c.uncheckedPrimary(),
+				"The cluster does not choose the primary"),
 			Command: "journalctl -u systoled -g 'check result'",
 			Remedy:  "If no election is under way, promote a server with its own tools; %s on a node shows its answers.",
 		})
 	}
+}
+
+// uncheckedPrimary keeps people from promoting a second server beside one that the cluster no longer asks.
+func (c *cluster) uncheckedPrimary() string {
+	var resting []string
+	for _, id := range c.s.NodesByName {
+		if n := &c.s.Nodes[id]; n.Online && n.Standby && !cib.True(n.Attributes["witness"]) {
+			resting = append(resting, n.Name)
+		}
+	}
+	if resting == nil {
+		return ""
+	}
+	return subject(resting, "is", "are") + " in standby and not checked, so the primary may still run there"
 }
 
 func (c *cluster) ordinaryCheck(k catalog.Check) {

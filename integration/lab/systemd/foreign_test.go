@@ -120,7 +120,9 @@ func TestPostgreSQLRecipe(t *testing.T) {
 	until(t, first, "crm health --check")
 	comesToSay(t, first, "crm health", "follows the primary")
 	comesToSay(t, first, "crm cluster drill --yes", "because it follows a primary")
-	comesToSay(t, first, "crm resource move vip "+s.besides(first).name+"; crm resource clear vip; crm -w status", "vip")
+	comesToSay(t, first, "crm resource move vip "+s.besides(first).name, "is not the primary")
+	replicas := s.besides(first).name + "," + s.besides(s.besides(first)).name
+	comesToSay(t, s.besides(first), "crm template vip --update --yes nodes="+replicas, "passes on no machine")
 	writes := startWriter(t)
 
 	follows := func(what string, old *machine) *machine {
@@ -297,6 +299,13 @@ func TestDockerRecipe(t *testing.T) {
 	s.watch(t)
 	first := s.serving(t)
 	until(t, first, "crm health --check")
+
+	const wall = "nft 'table ip wall { chain in { type filter hook prerouting priority -200; %s tcp dport 8080 drop; }; }'"
+	run(t, first, fmt.Sprintf(wall, "iif eth0")) // port 80 still answers
+	comesToSay(t, first, "crm health --check", "has stopped answering")
+	run(t, first, "nft delete table ip wall; "+fmt.Sprintf(wall, "ip saddr "+s.besides(first).node.Addr.String()))
+	comesToSay(t, first, "crm health --check", "takes other clients")
+	run(t, first, "crm health --check; nft delete table ip wall")
 
 	run(t, first, "kill $(cat /run/box.pid)") // the proxy still accepts connections
 	second := s.serving(t, first)

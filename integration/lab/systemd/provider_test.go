@@ -93,6 +93,8 @@ func TestFloatingIP(t *testing.T) {
 	// A careless script also prints the token when it fails.
 	script := strings.TrimSpace(strings.Replace(p.blocks[0], "https://api.example.net", server.URL, 1)) +
 		` || { echo "no luck with $SYSTOLE_SECRET" >&2; exit 1; }`
+	comesToSay(t, p.a, "crm template vip --apply --yes address="+routedAddress+" interface=eth0 claim=/nowhere",
+		"a has no program /nowhere")
 	for _, m := range p.machines {
 		must(t, m.write("/usr/local/sbin/claim-ip", script))
 	}
@@ -171,4 +173,10 @@ func TestFloatingIP(t *testing.T) {
 		}
 	}
 	p.servedWithin(t, 10*time.Second, p.other(holder), "a power cut", holder.switchOff)
+
+	t.Log("a drill while the API refuses")
+	switchOn(t, holder)
+	until(t, holder, "crm health --check")
+	api.with(func() { api.refuses = true })
+	says(t, holder, "crm cluster drill --yes", 1, "claim command fails")
 }

@@ -38,6 +38,12 @@ func parseClaim(s string) (Claim, error) {
 	return Claim(strings.TrimSpace(s)), err
 }
 
+// programs has that of the command, if there is one.
+func (c Claim) programs() []string {
+	words, _ := agent.ClaimWords(string(c)) // its variable has accepted it
+	return words[:min(1, len(words))]
+}
+
 // AddressParams overrides that of [template.Pair].
 func (v *Values) AddressParams() string {
 	if v.Claim == "" {

@@ -56,6 +56,7 @@ func (v *Values) foreignDesign() (template.Design, error) {
 		Caveat:     "The cluster only moves the address. It starts and stops no server, and copies no data.",
 		IsNew:      true,
 	}
+	d.Programs = v.Claim.programs()
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
 	case unchecked:

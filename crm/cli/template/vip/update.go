@@ -34,6 +34,11 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	for _, node := range added {
 		v.admit(p, p.Cluster.Machine(node))
 	}
+	for _, node := range template.Without(v.Nodes.List(), added) {
+		if v.Claim != from.Claim {
+			p.CheckPrograms(p.Cluster.Machine(node), p.Needs)
+		}
+	}
 	if v.Clone != "" && len(added) > 0 {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf(
 			"%s belongs to another site; the address can go to %s only if that site has them too",

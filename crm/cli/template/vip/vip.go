@@ -142,6 +142,7 @@ func (v *Values) Design() (template.Design, error) {
 			" stores on one machine is missing on the other after a failover.",
 		IsNew: len(v.Nodes.List()) != 2,
 	}
+	d.Programs = v.Claim.programs()
 	if v.Clone == "" {
 		d.Units = []string{v.Unit}
 		d.Disabled = []string{v.Unit}
