@@ -338,6 +338,16 @@ func TestAddressWithOnlyIPv6(t *testing.T) {
 		run(t, m, apply+"--apply name=loose address=2001:db8::20 service=none check=/")
 	}
 	until(t, a, "crm health --check")
+
+	t.Log("a firewall keeps out the node that asks, while c is a client")
+	run(t, a, "crm -w resource ban vip c")
+	run(t, c, "systemd-run --unit client sh -c 'while sleep .3; do curl -sg -m 1 http://[2001:db8::10]/; done'")
+	s.everywhere(t, "nft 'table ip6 wall { chain in { type filter hook input priority 0; "+
+		"iif eth0 ip6 saddr != 2001:db8::c ip6 daddr 2001:db8::10 tcp dport 80 drop; }; }'")
+	comesToSay(t, a, "crm health --check", "takes other clients")
+	s.everywhere(t, "nft delete table ip6 wall")
+	run(t, a, "crm -w resource clear vip")
+
 	run(t, a, "crm -w node standby a; crm -w node standby b")
 	for _, address := range []string{"2001:db8::10", "2001:db8::20"} {
 		until(t, a, "[ $(curl -fsg -m 1 http://["+address+"]/) = c ]")
