@@ -174,8 +174,9 @@ func TestPostgreSQLRecipe(t *testing.T) {
 // leader waits until Patroni calls a machine other than old the primary, and returns when it last had not.
 func (s *site) leader(t *testing.T, old *machine) (found *machine, since time.Time) {
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	since = time.Now()
 	await(t, "a primary", func() error {
-		since = time.Now()
+		asked := time.Now()
 		for _, m := range s.machines {
 			if m == old {
 				continue
@@ -186,6 +187,7 @@ func (s *site) leader(t *testing.T, old *machine) (found *machine, since time.Ti
 				return nil
 			}
 		}
+		since = asked
 		return os.ErrNotExist
 	})
 	return found, since
