@@ -33,6 +33,7 @@ func TestFarmIsUpgraded(t *testing.T) {
 	s.wantVoters("a", "b", "c")
 	active, standby := s.roles()
 
+	s.must(c.ShareProcessor(standby)) // with half a processor, a daemon that has just reloaded misses its lease
 	upgrade := s.suffer(fault{harm: func() {
 		for _, n := range []*lab.Node{c, standby, active} {
 			if strings.Contains(s.run(c, "crm health || true"), update) {
