@@ -19,3 +19,9 @@ const (
 	// Silent is a server that gives no answer at all. It may only be busy.
 	Silent Standing = "silent"
 )
+
+// The parameters that give a check and its server, to that agent and to the monitor of a unit.
+const (
+	CheckParam        = "check"
+	CheckAddressParam = "check_address"
+)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // This file judges whether a virtual IP still answers another node ("Asking as a client" in DESIGN.md).
@@ -119,8 +120,8 @@ func (c *Cluster) visitor(f Front) (name string) {
 func (c *Cluster) OwnChecks(f Front) map[uint16]string {
 	checks := map[uint16]string{}
 	note := func(params map[string]string) {
-		if at, err := netip.ParseAddrPort(params["check_address"]); err == nil && at.Addr() == f.Address {
-			checks[at.Port()] = params["check"]
+		if at, err := netip.ParseAddrPort(params[resources.CheckAddressParam]); err == nil && at.Addr() == f.Address {
+			checks[at.Port()] = params[resources.CheckParam]
 		}
 	}
 	n, _ := c.s.Node(f.Node)
