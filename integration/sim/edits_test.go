@@ -55,7 +55,7 @@ var edits = []edit{
 	{"a retry moves what works", "scheduler/placement/placement.go", "s.WithOnly(t.allowed)", "s", "crm/scheduler.TestRetryMovesNothing"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "control/controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},
-	{"an early loss ends the ride-out", "control/controller/run.go", "case c.hold(r, a):", "", hiccupStory + "lie"},
+	{"an early loss ends the ride-out", "control/controller/run.go", "c.hold(r, a), ", "", hiccupStory + "lie"},
 	{"a hiccup changes the balance", "control/controller/homes.go", "command.WithPreferences(input, places)", "input", hiccupStory + "spread"},
 	{"a guest that migrates runs twice", "node/pairloop/meeting.go", "case a.Leaving:", "case false:", hiccupStory + "pair_migrates"},
 	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/lease.TestOvertakenOrderIsStale"},
