@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"slices"
+
+	"systole/conf/release"
+	"systole/crm/consensus/store"
+	"systole/crm/service/cluster"
+)
+
+// This file asks the DC to admit this node to raft's configuration.
+
+// enter asks to be taken into the cluster when raft's configuration does not
+// have this node under its present address.
+func (d *daemon) enter(ctx context.Context) error {
+	id := d.node.Store().ID()
+	for _, s := range d.node.Store().Servers() {
+		if s.ID == id && s.Addr == d.fabric.Addr() {
+			return nil
+		}
+	}
+	return d.admin.Enter(ctx, d.entrant())
+}
+
+// enterAgain asks once more while this node has neither a vote nor a lease. A pair takes a third node out again if it does not get its
+// vote, and the log of that node may never say so.
+func (d *daemon) enterAgain(ctx context.Context) {
+	s := d.node.Store()
+	servers := s.Servers()
+	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
+	established := i >= 0 && (servers[i].Voter || servers[i].Auxiliary || len(s.Voters()) != 2)
+	if established || d.node.Remaining() > 0 {
+		return
+	}
+	if err := d.admin.Enter(ctx, d.entrant()); err != nil {
+		d.log.Debug("this node was not admitted again", "err", err) // the status explains a removal
+	}
+}
+
+func (d *daemon) entrant() cluster.Entrant {
+	return cluster.Entrant{
+		Name: d.id.Node, Addr: d.fabric.Addr(), RaftID: d.node.Store().ID(), Version: release.Version(), Protocol: cluster.Protocol,
+		Witness: d.conf.Witness || d.id.Witness,
+	}
+}
