@@ -28,15 +28,19 @@ type Listener struct {
 func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
 
 // UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
-func UDPListeners() []Listener {
-	const firstEphemeral = 32768
+func UDPListeners() []Listener { return udpHolders.listeners(udpSockets()) }
+
+// firstEphemeral is where Linux begins to choose ports.
+const firstEphemeral = 32768
+
+func udpSockets() map[string]netip.AddrPort {
 	sockets := map[string]netip.AddrPort{}
 	_ = sockdiag.UDPServers(func(s sockdiag.Socket) { // a kernel without udp_diag shows none
 		if s.Local.Port() < firstEphemeral && s.Inode != 0 {
 			sockets[fmt.Sprintf("socket:[%d]", s.Inode)] = s.Local
 		}
 	})
-	return udpHolders.listeners(sockets)
+	return sockets
 }
 
 // holders are the processes that the last search has found.

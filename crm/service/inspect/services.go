@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"systole/agents/realserver/survey"
+	"systole/agents/footprint"
 	"systole/agents/systemd"
 )
 
@@ -21,7 +21,9 @@ type Service struct {
 	Users    []string         `json:"users"`
 	Groups   []string         `json:"groups"`
 	State    []string         `json:"state"`   // the directories of its StateDirectory=
-	Listens  []netip.AddrPort `json:"listens"` // where its main process does
+	Listens  []netip.AddrPort `json:"listens"` // where its processes do, the main one first
+	// FollowsAddresses says that it notices when the machine gets another address.
+	FollowsAddresses bool `json:"follows_addresses,omitempty"`
 
 	after []string
 }
@@ -69,7 +71,7 @@ func inStartOrder(left []Service) (ordered []Service) {
 }
 
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
-	shown, err := output(ctx, "/bin/systemctl", "show", "--property=User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +91,8 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 		s.State = append(s.State, path.Join(states, dir))
 	}
 	pid, _ := strconv.Atoi(lastValue(shown, "MainPID"))
-	s.Listens = survey.ListensAt(pid)
+	sockets := footprint.SocketsOfUnit(lastValue(shown, "Id"), pid)
+	s.Listens, s.FollowsAddresses = sockets.Listens, sockets.FollowsAddresses
 
 	triggers, err := units(ctx, list("TriggeredBy"))
 	for _, name := range list("TriggeredBy") {

@@ -184,7 +184,7 @@ func (f finder) port() string {
 		return fmt.Sprint(nfsPort)
 	}
 	if listens := all[len(all)-1].Listens; listens != nil {
-		return fmt.Sprint(listens[0].Port())
+		return fmt.Sprint(clientPort(listens))
 	}
 	return ""
 }

@@ -3,7 +3,6 @@ package service
 import (
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 
 	"systole/crm/cli/template"
@@ -15,20 +14,15 @@ func (v *Values) Warnings(c template.Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	source, dirs := v.sourceIn(c), v.Mounted()
 	failsOver := func(path string) bool { return overlapsAny(path, dirs) }
-	var listens []netip.AddrPort
 	for _, service := range v.servicesOn(source) {
 		server, _ := servers.Lookup(service.Name)
 		if usual := slices.Concat(service.State, server.Data); usual != nil && !slices.ContainsFunc(usual, failsOver) {
 			warn("%s usually keeps data in %s, which would not fail over; "+
 				"if it does so here, add that directory to dirs=", service.Name, usual[0])
 		}
-		listens = append(listens, service.Listens...)
 	}
-	reachable := func(at netip.AddrPort) bool { return at.Addr().IsUnspecified() || at.Addr() == v.Address }
-	if listens != nil && !slices.ContainsFunc(listens, reachable) {
-		warn("the service listens on %s, so clients cannot reach it at %s; make it listen on all addresses",
-			listens[0], v.Address)
-	}
+	own := template.NetOf(source, v.Address).Address.Addr()
+	warnings = append(warnings, v.unreachable(v.servicesOn(source), own)...)
 	for _, dir := range dirs {
 		links := source.Dirs[dir].Links
 		for _, link := range slices.Sorted(maps.Keys(links)) {

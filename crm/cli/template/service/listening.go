@@ -1,0 +1,38 @@
+package service
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"systole/crm/service/inspect"
+)
+
+// This file judges the addresses at which a service listens.
+
+// clientPort is the first port that other hosts can reach, or else the first. There must be one.
+func clientPort(listens []netip.AddrPort) uint16 {
+	public := slices.IndexFunc(listens, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() })
+	return listens[max(0, public)].Port()
+}
+
+// unreachable warns if no unit would listen at the virtual IP. own is the machine's address in the same network.
+func (v *Values) unreachable(units []inspect.Service, own netip.Addr) []string {
+	var listens []netip.AddrPort
+	for _, unit := range units {
+		for _, at := range unit.Listens {
+			bindsEach := at.Addr() == own && slices.ContainsFunc(unit.Listens, func(other netip.AddrPort) bool {
+				return other.Addr().IsLoopback() && other.Port() == at.Port()
+			})
+			if at.Addr().IsUnspecified() || at.Addr() == v.Address || bindsEach && unit.FollowsAddresses {
+				return nil
+			}
+			listens = append(listens, at)
+		}
+	}
+	if listens == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the service listens on %s, so clients cannot reach it at %s; "+
+		"make it listen on all addresses", listens[0], v.Address)}
+}
