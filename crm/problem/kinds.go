@@ -105,7 +105,7 @@ var table = []Traits{
 	{Files, Warning, "", OfResources, BarsDrill, DiscouragesMove, RiskFiles,
 		"A resource's files differ between the nodes."},
 	{Drill, Warning, "", OfResources, AllowsDrill, AllowsMove, RiskDrill,
-		"The last drill failed."},
+		"The last drill of a service failed."},
 	{Unwatched, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
 		"No monitor would notice that a unit's server has died."},
 	{NotEnabled, Warning, "", OfResources, BarsFencingDrill, AllowsMove, NoRisk,

@@ -88,5 +88,5 @@ const (
 	RiskDegraded                       // those that involve the subject
 	RiskMachine                        // those that go to the faulty machine, or need its tie-breaker
 	RiskUnfenced                       // all, because the subject has yet to be fenced
-	RiskDrill                          // all, because a drill has failed
+	RiskDrill                          // those that involve the resources whose drill has failed
 )

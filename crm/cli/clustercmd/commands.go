@@ -40,9 +40,11 @@ func Commands() []*shell.Command {
 				"Files that the source does not have are removed. All that is replaced or removed is kept in /var/lib/systole/replaced on the target. " +
 				"The target tests the new configuration and reloads what runs; if that breaks a resource, the copy is undone."},
 		fencingCommand(),
-		{Name: "drill", Args: "[--fence] [--force] [--yes]", Short: "Test a failover: move each service to its standby, check it, and move it back",
-			Flags: clusterDrillFlags, Run: clusterDrill, Example: "crm cluster drill\ncrm cluster drill --fence",
-			Long: "The command shows its plan and asks. Each move interrupts the service. Only root may run it. With --fence, run it on the standby. " +
+		{Name: "drill", Args: "[--fence] [--force] [--yes] [SERVICE]", Max: 1, Complete: shell.InTurn(shell.Services, shell.Words()),
+			Short: "Test a failover: move a service to its standby, check it, and move it back",
+			Flags: clusterDrillFlags, Run: clusterDrill, Example: "crm cluster drill mail\ncrm cluster drill\ncrm cluster drill --fence",
+			Long: "Without a name, the services are tested one at a time, until one fails. " +
+				"The command shows its plan and asks. Each move interrupts the service. Only root may run it. With --fence, run it on the standby. " +
 				"The exit status is 1 if the drill fails, and 107 if the cluster is not ready for it."},
 		{Name: "timing", Short: "Show the timings measured on this node, and the timeouts derived from detect-within (the failure detection time in systole.conf)", Shows: shell.Shows(clusterTiming, tellTiming)},
 		{Name: "rotate-keys", Short: "Replace the cluster key on all nodes", Flags: rotateFlags, Run: clusterRotate},

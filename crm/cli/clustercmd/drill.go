@@ -11,6 +11,7 @@ import (
 	"systole/crm/control/drill"
 	"systole/crm/exit"
 	"systole/crm/service/conductor"
+	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/readiness"
 )
@@ -29,6 +30,11 @@ func clusterDrill(ctx context.Context, c *shell.Call) error {
 		return err
 	}
 	var request conductor.Request
+	if len(c.Args) > 0 {
+		if request.Service = c.Args[0]; request.Service == "" {
+			return exit.Errorf(exit.Usage, "the name of the service is empty; leave it out to drill all services")
+		}
+	}
 	request.Fence, _ = c.Flags.GetBool("fence")
 	request.Force, _ = c.Flags.GetBool("force")
 	request.Agreed, err = conductor.Plan(ctx, client, request)
@@ -61,8 +67,9 @@ func warnOfObstacles(ctx context.Context, c *shell.Call, plan drill.Plan) {
 	if err != nil {
 		return
 	}
+	s := status.Unpack(doc.Root(), c.Now())
 	for _, round := range plan.Rounds {
-		move, _ := readiness.Foresee(doc.Root(), drill.Pinned(doc.Root(), round.Away), c.Now())
+		move, _ := readiness.Foresee(doc.Root(), drill.Moved(s, round.Away), c.Now())
 		c.WarnOfMove(ctx, move)
 	}
 }

@@ -6,7 +6,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/control/catalog"
 	"systole/crm/options"
+	"systole/crm/status"
 )
 
 // Completer gives candidates for the argument that follows before. A command takes [Nodes] or [Resources], or builds
@@ -40,6 +42,15 @@ func (sh *Shell) local(ctx context.Context) *cib.Element {
 // Resources completes the id of a resource.
 func Resources(ctx context.Context, sh *Shell, _ []string) []string {
 	return resourceIDs(sh.local(ctx))
+}
+
+// Services completes the name of a service.
+func Services(ctx context.Context, sh *Shell, _ []string) []string {
+	doc, err := sh.Source.ReadLocal(ctx)
+	if err != nil {
+		return nil
+	}
+	return catalog.NewIndex(status.Unpack(doc.Root(), sh.Now())).Names()
 }
 
 // Nodes completes the name of a node.

@@ -10,11 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cli/source"
+	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/exit"
 	"systole/crm/problem"
 	"systole/crm/service/standby"
+	"systole/crm/status"
 	"systole/crm/view/readiness"
 )
 
@@ -102,7 +104,8 @@ func (c *Call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
 	if err != nil {
 		return ""
 	}
-	return drill.Last(doc.Root()).Basis(promised)
+	s := status.Unpack(doc.Root(), c.Now())
+	return drill.ResultsIn(s).Basis(catalog.NewIndex(s), promised)
 }
 
 // checkStandbys has the nodes run their checks, if --check asks for that.

@@ -55,7 +55,7 @@ func Read(s *status.Status) (all []Service) {
 }
 
 func (v Service) name() string {
-	if v.Site.Name != "" {
+	if v.Site.Name != "" && !v.nameIsTaken() {
 		return v.Site.Name
 	}
 	for _, kind := range []model.Kind{model.Group, model.Primitive} {
@@ -64,6 +64,20 @@ func (v Service) name() string {
 		}
 	}
 	return v.Parts[0].ID
+}
+
+// nameIsTaken says that a resource outside the service has the name of its site.
+func (v Service) nameIsTaken() bool {
+	r, exists := v.s.Resource(v.Site.Name)
+	return exists && !r.Orphan && !slices.ContainsFunc(v.Parts, func(p Part) bool { return p.Index == v.s.Top(r.Index) })
+}
+
+// Primitives returns those of all its parts.
+func (v Service) Primitives() (all []*status.Resource) {
+	for _, p := range v.Parts {
+		all = append(all, p.Primitives...)
+	}
+	return all
 }
 
 // Addresses returns the service's virtual IPs.

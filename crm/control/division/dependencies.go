@@ -4,6 +4,8 @@ package division
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"systole/crm/effective"
@@ -28,6 +30,15 @@ func (e Edges) add(from, to []string) {
 func (e Edges) join(some, others []string) {
 	e.add(some, others)
 	e.add(others, some)
+}
+
+// Reversed returns the edges that lead the other way.
+func (e Edges) Reversed() Edges {
+	back := Edges{}
+	for _, from := range slices.Sorted(maps.Keys(e)) {
+		back.add(e[from], []string{from})
+	}
+	return back
 }
 
 // From returns what can be reached from a set in one step or more.

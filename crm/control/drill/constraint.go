@@ -16,7 +16,12 @@ func Pinned(root *cib.Element, services Services) *cib.Element {
 	return constrained(root, pins(services))
 }
 
-// Emptied is [Pinned] for the standbys of a round, and also bans all that still runs on the round's node.
+// Moved is [Pinned], and keeps the other services [steady].
+func Moved(s *status.Status, services Services) *cib.Element {
+	return steady(s, Pinned(s.Source, services), services)
+}
+
+// Emptied is [Moved] for the standbys of a round, and also bans all that still runs on the round's node.
 func Emptied(s *status.Status, r Round) *cib.Element {
 	all := pins(r.Away)
 	n, known := s.Node(r.Node)
@@ -26,7 +31,7 @@ func Emptied(s *status.Status, r Round) *cib.Element {
 			all = append(all, ban(Service{ID: part.ID, Node: r.Node}))
 		}
 	}
-	return constrained(s.Source, all)
+	return steady(s, constrained(s.Source, all), r.Away)
 }
 
 func pins(services Services) (all []*cib.Element) {

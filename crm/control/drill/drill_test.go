@@ -1,13 +1,16 @@
 package drill
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/control/catalog"
 	"systole/crm/control/pair"
+	"systole/crm/status"
 )
 
 const threeNodes = `<cib admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config/>
@@ -121,7 +124,7 @@ func TestPinsYieldToTheSurvivorOfAPair(t *testing.T) {
 func TestRecordEndsTheConstraints(t *testing.T) {
 	root := after(t, empty(t), stack)
 	want := Record{State: Failed, Node: "a", Began: now, Detail: "Move site to b"}
-	ended := want.Into(Pinned(Record{State: InProgress, Began: now}.Into(root), Services{{ID: "site", Node: "b"}}))
+	ended := want.Into(Pinned(Record{State: InProgress, Began: now}.Into(root, nil), Services{{ID: "site", Node: "b"}}), nil)
 	if Last(ended) != want || !cib.Equal(ended.Path("configuration", "constraints"), root.Path("configuration", "constraints")) {
 		t.Errorf("got %s", ended.Child("configuration"))
 	}
@@ -134,8 +137,70 @@ func TestBasis(t *testing.T) {
 		"drill of 2026-12-18.":  {State: Passed, Began: day, Services: "mail site"},
 		"did not include mail.": {State: Passed, Began: day, Services: "site"},
 	} {
-		if got := r.Basis([]string{"site", "mail"}); !strings.Contains(got, want) {
+		if got := resultsAfter(t, r, nil).Basis(catalog.Index{}, []string{"site", "mail"}); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func resultsAfter(t *testing.T, r Record, results Results) Results {
+	root := after(t, empty(t), stack+"primitive mail ocf:systole:Dummy")
+	return ResultsIn(status.Unpack(r.Into(root, results), now))
+}
+
+func TestResults(t *testing.T) {
+	passed := Result{Passed, "2001-09-09"}
+	moved, reset := Result{Failed, "Move disks, site to b"}, Result{Failed, "Reset a"}
+	for name, row := range map[string]struct {
+		last         Result
+		stored, want Results
+	}{
+		"a pass leaves another's failure": {passed, Results{"site": moved, "mail": passed}, Results{"site": moved, "mail": passed}},
+		"the failed service was deleted":  {reset, Results{"gone": reset}, nil},
+		"1.2.0 failed in a move":          {moved, nil, Results{"disks": moved, "site": moved}},
+		"1.2.0 failed in a fencing":       {reset, nil, Results{"disks": reset, "site": reset, "mail": reset}},
+		"1.1.0 passed":                    {passed, nil, Results{"disks": passed, "site": passed, "mail": passed}},
+	} {
+		got := resultsAfter(t, Record{State: row.last.State, Detail: row.last.Detail, Began: now}, row.stored)
+		if !maps.Equal(got, row.want) {
+			t.Errorf("%s: got %v, want %v", name, got, row.want)
+		}
+	}
+}
+
+func TestOneServiceAtATime(t *testing.T) {
+	const mail = "primitive mail ocf:systole:Dummy\n"
+	const both = stack + mail + "location l mail 9: a\nlocation m mail 5: b\n"
+	const balanced = "property stonith-enabled=false\nnode 3: c attributes standby=on\n" + mail + "primitive dns ocf:systole:Dummy\n"
+	for _, row := range []struct {
+		text string
+		o    Options
+		want string
+	}{
+		{both, Options{}, "disks, site to b|mail to b|"},
+		{both, Options{Service: "mail"}, "mail to b|"},
+		{both, Options{Service: "vip"}, "disks, site to b|"},
+		{both, Options{Service: "male"}, `there is no service "male"; choose one of: site, mail`},
+		{both, Options{Fence: true}, "disks, site to b|mail to b|disks, site, mail to b|fence|"},
+		{both, Options{Service: "mail", Fence: true}, "a cannot be fenced, because it would not be empty; leave out --fence or the name"},
+		{both + "rsc_defaults target-role=Stopped", Options{Service: "mail"}, "there is nothing to move: mail is not running, or runs on several nodes"},
+		{balanced, Options{Service: "mail"}, "mail to b|"},
+		{balanced, Options{Service: "mail", Fence: true}, "mail to b|fence|"},
+		{balanced + "colocation apart -inf: dns mail", Options{Service: "mail"}, "mail to b and dns to a|"},
+	} {
+		plan, err := Make(after(t, empty(t), row.text), now, row.o)
+		got := ""
+		for _, r := range plan.Rounds {
+			got += r.Away.Phrase("to") + "|"
+			if r.Fence {
+				got += "fence|"
+			}
+		}
+		if err != nil {
+			got = err.Error()
+		}
+		if got != row.want {
+			t.Errorf("%+v: got %s, want %s", row.o, got, row.want)
 		}
 	}
 }

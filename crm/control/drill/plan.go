@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
+	"systole/crm/control/division"
 	"systole/crm/scheduler/placement"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -20,12 +21,14 @@ import (
 
 // Plan is what a drill will do.
 type Plan struct {
-	Rounds []Round
+	// Service is the name of the only [catalog.Service] that was asked for; empty for all.
+	Service string `json:",omitempty"`
+	Rounds  []Round
 	// Notes say what is not tested, and why.
 	Notes []string
 }
 
-// Round empties one node, and fills it again.
+// Round moves one [catalog.Service] away from its node, and back. One that fences moves all services of the node.
 type Round struct {
 	Node string
 	// Home and Away have the same services in the same order: where they run, and on their standbys.
@@ -35,7 +38,9 @@ type Round struct {
 
 // Options are the choices of a drill.
 type Options struct {
-	Fence bool
+	// Service is a word for [Choose]; empty for all services.
+	Service string
+	Fence   bool
 	// Node conducts the drill, so it is not fenced.
 	Node string
 }
@@ -45,18 +50,41 @@ func Make(root *cib.Element, now time.Time, o Options) (Plan, error) {
 	s := status.Unpack(root, now)
 	p := planner{s: s, eligible: placement.Eligible(s), all: Running(s), options: o}
 	p.primaries = catalog.PrimaryChecks(s)
+	p.index = catalog.NewIndex(s)
+	p.anchors = division.Read(s.Evaluator().View).Anchored.Reversed()
+	idle := "no service runs on exactly one node"
+	if o.Service != "" {
+		chosen, err := Choose(p.index, o.Service)
+		if err != nil {
+			return Plan{}, err
+		}
+		p.Service = chosen.Name
+		idle = chosen.Name + " is not running, or runs on several nodes"
+	}
 	for _, n := range s.NodesByName {
-		if err := p.round(&s.Nodes[n]); err != nil {
+		if err := p.rounds(&s.Nodes[n]); err != nil {
 			return Plan{}, err
 		}
 	}
 	if p.Rounds == nil {
-		return Plan{}, errors.New("there is nothing to move: " + cmp.Or(strings.Join(p.Notes, "; "), "no service runs on exactly one node"))
+		return Plan{}, errors.New("there is nothing to move: " + cmp.Or(strings.Join(p.Notes, "; "), idle))
 	}
 	if o.Fence && !slices.ContainsFunc(p.Rounds, func(r Round) bool { return r.Fence }) {
 		return Plan{}, errors.New(strings.Join(p.Notes, "; "))
 	}
 	return p.Plan, nil
+}
+
+// Choose returns the service that a word names. Its error lists the names.
+func Choose(index catalog.Index, word string) (catalog.Service, error) {
+	v, found := index.Find(word)
+	switch {
+	case found:
+		return v, nil
+	case index.Services == nil:
+		return v, fmt.Errorf("there is no service %q; the cluster has none", word)
+	}
+	return v, fmt.Errorf("there is no service %q; choose one of: %s", word, strings.Join(index.Names(), ", "))
 }
 
 type planner struct {
@@ -66,6 +94,8 @@ type planner struct {
 	all      Services
 	options  Options
 
+	index     catalog.Index
+	anchors   division.Edges
 	primaries []catalog.Check
 }
 
@@ -73,62 +103,135 @@ func (p *planner) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-func (p *planner) round(n *status.Node) error {
-	var bans []*cib.Element
-	emptied := !slices.ContainsFunc(n.Active, func(r status.ResID) bool { return !p.s.Resources[r].Managed })
+// rounds plans those of a node. Its services move together, for a fencing, only after each has passed by itself.
+func (p *planner) rounds(n *status.Node) error {
+	movable := p.movable(n)
+	var rounds []Round
+	for left := movable; len(left) > 0; {
+		r, err := p.round(n, p.companions(left[0]))
+		if err != nil {
+			return err
+		}
+		rounds = append(rounds, r)
+		left = left[1:].where(func(v Service) bool { return !r.Home.has(v) })
+	}
+	if p.options.Fence && rounds != nil {
+		var err error
+		if rounds, err = p.withFencing(n, rounds, movable); err != nil {
+			return err
+		}
+	}
+	for _, r := range rounds {
+		if err := p.tryReturn(r); err != nil {
+			return err
+		}
+	}
+	p.Rounds = append(p.Rounds, rounds...)
+	return nil
+}
+
+// movable returns what is to leave a node, and notes what cannot.
+func (p *planner) movable(n *status.Node) (all Services) {
 	for _, v := range p.all {
-		if v.Node != n.Name {
+		chosen := p.Service == "" || p.Service == p.index.NameOf(v.ID)
+		if v.Node != n.Name || !chosen {
 			continue
 		}
-		reason := p.whyFixed(v, n)
-		if reason != "" {
+		if reason := p.whyFixed(v, n); reason != "" {
 			p.note("%s stays on %s, because %s", v.ID, n.Name, reason)
-			emptied = false
 			continue
 		}
+		all = append(all, v)
+	}
+	return all
+}
+
+// companions returns what leaves a node in one round: the parts of a service, and of those that it must run beside.
+func (p *planner) companions(first Service) Services {
+	own := division.IDs{}
+	whole, _ := p.index.Of(first.ID)
+	for _, r := range whole.Primitives() {
+		own[r.BaseID] = true
+	}
+	names := map[string]bool{whole.Name: true}
+	for id := range p.anchors.From(own) {
+		names[p.index.NameOf(id)] = true
+	}
+	home, _ := p.s.Node(first.Node)
+	return p.all.where(func(v Service) bool {
+		return v.Node == first.Node && names[p.index.NameOf(v.ID)] && p.whyFixed(v, home) == ""
+	})
+}
+
+// round bans some services from their node on paper, and reads what moves.
+func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
+	var bans []*cib.Element
+	for _, v := range leaving {
 		bans = append(bans, ban(v))
 	}
-	if bans == nil {
-		return nil
-	}
+	names := strings.Join(p.index.NamesOf(leaving.IDs()), ", ")
 	r := Round{Node: n.Name}
 	after := Running(atRest(constrained(p.s.Source, bans), p.s.Now))
+	if away := after.where(leaving.has); len(away) == len(leaving) {
+		after = Running(atRest(Moved(p.s, away), p.s.Now))
+	}
 	for _, home := range p.all {
 		i := slices.IndexFunc(after, home.same)
 		if i < 0 {
-			return fmt.Errorf("%s would not keep running if the services left %s; see \"crm explain %[1]s\"", home.ID, n.Name)
+			return r, fmt.Errorf("%s would not keep running if %s left %s; see \"crm explain %[1]s\"", home.ID, names, n.Name)
 		}
 		if after[i].Node != home.Node {
 			r.Home = append(r.Home, home)
 			r.Away = append(r.Away, after[i])
-			emptied = emptied && after[i].Node != n.Name
 		}
 	}
 	if r.Away == nil {
-		return fmt.Errorf("the services cannot leave %s; see \"crm explain\"", n.Name)
+		return r, fmt.Errorf("%s cannot leave %s; see \"crm explain\"", names, n.Name)
 	}
-	switch {
-	case !p.options.Fence:
+	return r, nil
+}
+
+// withFencing ends the rounds of a node with one that fences it, or notes why there can be none.
+func (p *planner) withFencing(n *status.Node, rounds []Round, movable Services) (_ []Round, err error) {
+	var before []Round
+	last := rounds[0]
+	if len(rounds) > 1 {
+		before = rounds
+		if last, err = p.round(n, movable); err != nil {
+			return nil, err
+		}
+	}
+	switch emptied := p.empties(n, last); {
+	case !emptied && p.Service != "":
+		p.note("%s cannot be fenced, because it would not be empty; leave out --fence or the name", n.Name)
 	case !emptied:
 		p.note("%s cannot be fenced, because it would not be empty", n.Name)
 	case n.Name == p.options.Node:
-		p.note("%s cannot be fenced by a drill that runs on it; run the drill on %s", n.Name, r.Away[0].Node)
+		p.note("%s cannot be fenced by a drill that runs on it; run the drill on %s", n.Name, last.Away[0].Node)
 	default:
-		r.Fence = true
+		last.Fence = true
+		return append(before, last), nil
 	}
-	p.Rounds = append(p.Rounds, r)
-	return p.tryReturn(r)
+	return rounds, nil
+}
+
+// empties says whether a round leaves nothing on a node except for clones that the cluster can stop.
+func (p *planner) empties(n *status.Node, r Round) bool {
+	unmanaged := slices.ContainsFunc(n.Active, func(id status.ResID) bool { return !p.s.Resources[id].Managed })
+	stays := slices.ContainsFunc(p.all, func(v Service) bool { return v.Node == n.Name && !r.Home.has(v) })
+	arrives := slices.ContainsFunc(r.Away, func(v Service) bool { return v.Node == n.Name })
+	return !unmanaged && !stays && !arrives
 }
 
 // tryReturn goes through a round on paper, so that no service is moved that could not come home.
 func (p *planner) tryReturn(r Round) error {
 	now := p.s.Now
-	away := atRest(Pinned(p.s.Source, r.Away), now)
+	away := atRest(Moved(p.s, r.Away), now)
 	if r.Fence {
 		emptied := atRest(Emptied(away, r), now)
-		away = atRest(Pinned(emptied.Source, r.Away), now)
+		away = atRest(Moved(emptied, r.Away), now)
 	}
-	if Try(Pinned(away.Source, r.Home), now, r.Home) != nil {
+	if Try(Moved(away, r.Home), now, r.Home) != nil {
 		return fmt.Errorf("the constraints would not allow moving %s", r.Home.Phrase("back to"))
 	}
 	return nil
@@ -136,16 +239,15 @@ func (p *planner) tryReturn(r Round) error {
 
 // whyFixed says why the configuration keeps a service on its node; "" if it does not.
 func (p *planner) whyFixed(v Service, home *status.Node) string {
-	top, _ := p.s.Resource(v.ID)
-	part := catalog.PartOf(p.s, top.Index)
-	if slices.ContainsFunc(part.Primitives, func(r *status.Resource) bool { return !r.Managed }) {
+	part := v.part(p.s)
+	if !isManaged(part) {
 		return "it is not managed"
 	}
 	if _, follows := catalog.Followed(p.primaries, v.ID); follows {
 		return "it follows a primary that the cluster does not choose; test it with the server's own switchover"
 	}
 	standsBy := func(n *status.Node) bool { return n.Index != home.Index }
-	if !slices.ContainsFunc(catalog.Candidates(p.s, p.eligible, top.Index), standsBy) {
+	if !slices.ContainsFunc(catalog.Candidates(p.s, p.eligible, part.Index), standsBy) {
 		return "no other node may run it"
 	}
 	return ""

@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -37,8 +36,7 @@ const RecordID = "systole-drill"
 
 func isRecord(e *cib.Element) bool { return e.ID() == RecordID }
 
-// Last reads the record of a CIB.
-func Last(root *cib.Element) Record {
+func recorded(root *cib.Element) map[string]string {
 	values := map[string]string{}
 	for set := range root.Path("configuration", "crm_config").Each("cluster_property_set") {
 		if !isRecord(set) {
@@ -48,6 +46,16 @@ func Last(root *cib.Element) Record {
 			values[pair.Get("name")] = pair.Get("value")
 		}
 	}
+	return values
+}
+
+func property(name, value string) *cib.Element {
+	return cib.New("nvpair", "id", RecordID+"-"+name, "name", name, "value", value)
+}
+
+// Last reads the record of a CIB.
+func Last(root *cib.Element) Record {
+	values := recorded(root)
 	began, err := time.Parse(time.RFC3339, values["drill-began"])
 	if err != nil {
 		return Record{}
@@ -56,12 +64,12 @@ func Last(root *cib.Element) Record {
 		Services: values["drill-services"]}
 }
 
-// Into returns a CIB that has this record, and no constraint of a drill.
-func (r Record) Into(root *cib.Element) *cib.Element {
+// Into returns a CIB that has this record and these results, and no constraint of a drill.
+func (r Record) Into(root *cib.Element, results Results) *cib.Element {
 	set := cib.New("cluster_property_set", "id", RecordID)
 	add := func(name, value string) {
 		if value != "" {
-			set = set.Append(cib.New("nvpair", "id", RecordID+"-drill-"+name, "name", "drill-"+name, "value", value))
+			set = set.Append(property("drill-"+name, value))
 		}
 	}
 	add("state", string(r.State))
@@ -69,6 +77,7 @@ func (r Record) Into(root *cib.Element) *cib.Element {
 	add("began", r.Began.Format(time.RFC3339))
 	add("detail", r.Detail)
 	add("services", r.Services)
+	set = set.Append(results.properties()...)
 	return replaceIn(Pinned(root, nil), "crm_config", isRecord, set)
 }
 
@@ -78,19 +87,4 @@ func (r Record) String() string {
 		return ""
 	}
 	return strings.TrimSuffix(string(r.State)+", "+r.Began.Format("2006-01-02 15:04 MST")+" ("+r.Detail+")", " ()")
-}
-
-// Basis says in a sentence what the forecast rests on that some services would fail over.
-func (r Record) Basis(services []string) string {
-	untested := slices.DeleteFunc(slices.Clone(services), func(id string) bool {
-		return r.State == Passed && (r.Services == "" || slices.Contains(strings.Fields(r.Services), id))
-	})
-	drilled := "This rests on checks, and on the drill of " + r.Began.Format(time.DateOnly)
-	switch len(untested) {
-	case len(services):
-		return `This rests on checks alone; "crm cluster drill" also tests a real start, the firewall and the network.`
-	case 0:
-		return drilled + "."
-	}
-	return drilled + ", which did not include " + strings.Join(untested, ", ") + "."
 }

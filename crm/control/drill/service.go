@@ -22,8 +22,35 @@ func (v Service) same(other Service) bool {
 	return v.ID == other.ID && slices.Equal(v.Members, other.Members)
 }
 
+func (v Service) part(s *status.Status) catalog.Part {
+	top, _ := s.Resource(v.ID)
+	return catalog.PartOf(s, top.Index)
+}
+
+func isManaged(p catalog.Part) bool {
+	return !slices.ContainsFunc(p.Primitives, func(r *status.Resource) bool { return !r.Managed })
+}
+
 // Services is a list of services.
 type Services []Service
+
+// IDs returns theirs.
+func (all Services) IDs() (ids []string) {
+	for _, v := range all {
+		ids = append(ids, v.ID)
+	}
+	return ids
+}
+
+func (all Services) has(v Service) bool { return slices.ContainsFunc(all, v.same) }
+
+func (all Services) hasElsewhere(v Service) bool {
+	return slices.ContainsFunc(all, func(other Service) bool { return v.same(other) && v.Node != other.Node })
+}
+
+func (all Services) where(wanted func(Service) bool) Services {
+	return slices.DeleteFunc(slices.Clone(all), func(v Service) bool { return !wanted(v) })
+}
 
 // Running returns the services of a cluster, in the order of the configuration.
 func Running(s *status.Status) (all Services) {

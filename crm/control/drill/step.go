@@ -1,5 +1,7 @@
 package drill
 
+import "slices"
+
 // This file lists the steps of a plan.
 
 // Action is what a step does.
@@ -44,3 +46,12 @@ func (p Plan) Steps() (all []Step) {
 
 // Return is the step that moves the services home.
 func (r Round) Return() Step { return Step{r, MoveHome, "Move " + r.Home.Phrase("back to")} }
+
+// Moves returns the IDs of all that the plan moves, each once.
+func (p Plan) Moves() (ids []string) {
+	for _, r := range p.Rounds {
+		ids = append(ids, r.Home.IDs()...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}

@@ -85,7 +85,8 @@ func (s Service) risk(p problem.Problem) Cause {
 	case problem.RiskUnfenced:
 		return Cause{Reason: NodeTrouble, Node: p.Subject}
 	case problem.RiskDrill:
-		return Cause{Reason: DrillFailed}
+		drilled := p.Resources == nil || slices.ContainsFunc(p.Resources, s.involves) // 1.2.0 names none
+		return causeIf(drilled, Cause{Reason: DrillFailed})
 	}
 	return Cause{}
 }

@@ -10,11 +10,13 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/fencing"
 	"systole/crm/effective"
 	"systole/crm/problem"
 	"systole/crm/service/standby"
+	"systole/crm/status"
 )
 
 // This file decides whether the cluster is ready for a drill.
@@ -40,12 +42,17 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	if err := refuseSecond(c.CIB().Root()); err != nil {
 		return drill.Plan{}, err
 	}
-	if err := c.refuseUnready(ctx, r); err != nil && !r.Force {
+	options := drill.Options{Service: r.Service, Fence: r.Fence, Node: c.Node}
+	scope, err := c.expectedScope(r, options)
+	if err != nil {
+		return drill.Plan{}, err
+	}
+	if err := c.refuseUnready(ctx, r, scope); err != nil && !r.Force {
 		return drill.Plan{}, err
 	}
 	c.CatchUp(ctx)
 	doc := c.CIB()
-	plan, err := drill.Make(doc.Root(), time.Now(), drill.Options{Fence: r.Fence, Node: c.Node})
+	plan, err := drill.Make(doc.Root(), time.Now(), options)
 	if r.Fence && !effective.Read(doc.Root(), time.Now()).Options().Fencing() {
 		return plan, refusal("fencing is disabled; leave out --fence")
 	}
@@ -60,7 +67,29 @@ func (c *Conductor) checkedPlan(ctx context.Context, r Request) (drill.Plan, err
 	return plan, nil
 }
 
-func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
+// expectedScope refuses an unknown name before the checks, which take a while.
+func (c *Conductor) expectedScope(r Request, options drill.Options) (catalog.Scope, error) {
+	if r.Service == "" {
+		return catalog.Scope{}, nil
+	}
+	s := status.Unpack(c.CIB().Root(), time.Now())
+	chosen, err := drill.Choose(catalog.NewIndex(s), r.Service)
+	if err != nil {
+		return catalog.Scope{}, &api.Error{Code: api.CodeNoSuch, Message: err.Error()}
+	}
+	plan, _ := drill.Make(s.Source, s.Now, options) // if there is none, a problem may give the better reason
+	return scopeOf(s, r, append(plan.Moves(), chosen.Parts[0].ID)), nil
+}
+
+// scopeOf returns what matters to a drill. The reset of a node concerns every service.
+func scopeOf(s *status.Status, r Request, moved []string) catalog.Scope {
+	if r.Service == "" || r.Fence {
+		return catalog.Scope{}
+	}
+	return catalog.ScopeOf(s, moved...)
+}
+
+func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.Scope) error {
 	settled, settleErr := c.Backend.Settle(ctx, idleWithin)
 	reports := c.Check(ctx)
 	known, err := c.Backend.Problems(ctx)
@@ -73,7 +102,7 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
 	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if p.Kind.Traits().Drill.Has(barring) {
+		if p.Kind.Traits().Drill.Has(barring) && scope.Concerns(p) {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}
@@ -83,8 +112,10 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request) error {
 	if settleErr == nil && !settled.Settled {
 		return refusal("the cluster is busy with %s; try again later", strings.Join(settled.Pending, ", "))
 	}
-	if gaps := standby.Gaps(reports); len(gaps) > 0 {
-		return refusal("cannot check %v", gaps[0])
+	for _, gap := range standby.Gaps(reports) {
+		if scope.Covers(gap.Resource) {
+			return refusal("cannot check %v", gap)
+		}
 	}
 	return settleErr
 }

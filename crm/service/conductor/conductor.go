@@ -18,6 +18,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/drill"
 	"systole/crm/service/standby"
+	"systole/crm/status"
 )
 
 // Conductor is one node's part in drills. All exported fields are required.
@@ -62,7 +63,7 @@ func (c *Conductor) Run(ctx context.Context) {
 		last := drill.Last(after)
 		if last.State == drill.InProgress {
 			last.State = drill.Interrupted
-			after = last.Into(after)
+			after = last.Into(after, drill.ResultsIn(status.Unpack(after, time.Now())))
 		}
 		if err := c.propose(ctx, before, after); err != nil {
 			c.Log.Debug("an interrupted drill cannot be cleaned up yet", "err", err)

@@ -55,7 +55,7 @@ func (r *run) mayReturn(s drill.Step) bool {
 // and on-fail=stop would keep it from its own node too. The pins come first, or the cluster would try the standby again.
 func (r *run) forgive(ctx context.Context, s drill.Step) {
 	caused := slices.DeleteFunc(failures(r.status()), func(f failure) bool {
-		unrelated := r.tolerated[f] || f.node == s.Node
+		unrelated := r.tolerated[f] || f.node == s.Node || !r.scope.Covers(f.resource)
 		mayRun := f.action == resources.ActionStop || !r.stopped(f)
 		return unrelated || mayRun
 	})

@@ -11,6 +11,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/status"
 )
@@ -20,6 +21,8 @@ import (
 // run is a drill in progress.
 type run struct {
 	*Conductor
+	plan   drill.Plan
+	scope  catalog.Scope
 	record drill.Record
 	report func(Progress)
 
@@ -29,7 +32,7 @@ type run struct {
 	boot       string           // of the node that is being fenced
 	fenced     []string
 	addresses  []address     // of the current round
-	tested     []string      // the services of a drill that has passed
+	results    drill.Results // of earlier drills, and of the rounds that have ended
 	tooSlow    string        // a warning about the fence device
 	retreatsTo string        // after a failed step, only failures on this node count
 	longest    time.Duration // of the interruptions
@@ -50,11 +53,12 @@ func (c *Conductor) conduct(ctx context.Context, request Request, report func(Pr
 	if !reflect.DeepEqual(plan, request.Agreed) {
 		return refusal("the cluster has changed in the meantime; run the command again")
 	}
-	r := run{Conductor: c, report: report}
+	r := run{Conductor: c, plan: plan, report: report}
+	r.scope = scopeOf(r.status(), request, plan.Moves())
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
-	report(r.carryOut(ctx, plan))
+	report(r.carryOut(ctx))
 	return nil
 }
 
@@ -65,7 +69,8 @@ func (r *run) begin(ctx context.Context) error {
 		if drill.Last(root) == r.record { // only the answer to the last attempt was lost
 			return root, nil
 		}
-		return r.record.Into(root), refuseSecond(root)
+		r.results = drill.ResultsIn(status.Unpack(root, time.Now()))
+		return r.record.Into(root, r.results), refuseSecond(root)
 	})
 }
 
@@ -79,8 +84,8 @@ func (r *run) write(ctx context.Context, edit func(root *cib.Element) (*cib.Elem
 	})
 }
 
-func (r *run) carryOut(request context.Context, plan drill.Plan) Progress {
-	for _, step := range plan.Steps() {
+func (r *run) carryOut(request context.Context) Progress {
+	for _, step := range r.plan.Steps() {
 		ctx := request
 		if triesStandby(step) { // even if the command is killed, the services must not be left on a standby that cannot run them
 			ctx = context.WithoutCancel(request)
@@ -94,17 +99,19 @@ func (r *run) carryOut(request context.Context, plan drill.Plan) Progress {
 		}
 		if err != nil {
 			r.retreat(ctx, step)
+			r.results.Set(step.Home.IDs(), drill.Result{State: drill.Failed, Detail: step.Title})
 			r.finish(ctx, drill.Failed, step.Title) // if this fails, Conductor.Run cleans up
 			r.rest(ctx)
 			return Progress{Error: err.Error(), Detail: step.Home.Whereabouts(r.status())}
 		}
-	}
-	for _, round := range plan.Rounds {
-		for _, v := range round.Home {
-			r.tested = append(r.tested, v.ID)
+		if step.Action == drill.CheckHome {
+			r.results.Set(step.Home.IDs(), r.record.Pass())
 		}
 	}
 	summary := fmt.Sprintf("longest interruption %.1f s", r.longest.Seconds())
+	if r.plan.Service != "" {
+		summary = r.plan.Service + ", " + summary
+	}
 	if r.fenced != nil {
 		summary += ", fenced " + strings.Join(r.fenced, ", ")
 	}
@@ -139,8 +146,11 @@ func (r *run) finish(ctx context.Context, state drill.State, detail string) Prog
 	ended := r.record
 	ended.State = state
 	ended.Detail = detail
-	ended.Services = strings.Join(r.tested, " ")
-	if err := r.write(ctx, func(root *cib.Element) (*cib.Element, error) { return ended.Into(root), nil }); err != nil {
+	if state == drill.Passed {
+		ended.Services = strings.Join(r.plan.Moves(), " ")
+	}
+	record := func(root *cib.Element) (*cib.Element, error) { return ended.Into(root, r.results), nil }
+	if err := r.write(ctx, record); err != nil {
 		return Progress{Error: "its result cannot be recorded: " + err.Error()}
 	}
 	r.Remember(ctx, command.Told{Kind: string(api.EventChange), Time: time.Now(), Warning: state != drill.Passed,

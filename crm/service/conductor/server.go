@@ -19,7 +19,9 @@ const AdminPrefix = api.PathCluster + "drill/"
 
 // Request asks for a plan, or for a drill.
 type Request struct {
-	Fence bool
+	// Service is the only one to move; empty for all.
+	Service string `json:",omitempty"`
+	Fence   bool
 	// Force starts the drill although the cluster has problems.
 	Force bool `json:",omitempty"`
 	// Agreed is the plan that the user has seen. No other is carried out.
@@ -53,6 +55,11 @@ func (c *Conductor) AdminHandler() http.Handler {
 // Plan has a running daemon check the cluster, and plan a drill.
 func Plan(ctx context.Context, c *api.Client, r Request) (p drill.Plan, err error) {
 	err = c.Do(ctx, http.MethodPost, AdminPrefix+"plan", r, &p)
+	rejected := api.ExitCode(err) == api.CodeUsage
+	ignored := err == nil && p.Service == ""
+	if r.Service != "" && (rejected || ignored) {
+		return drill.Plan{}, refusal(`this node's daemon is too old to drill one service; upgrade it, and run "systemctl reload systoled"`)
+	}
 	return p, err
 }
 

@@ -58,7 +58,7 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 // pin replaces the drill's constraints, if the services would run under the new ones.
 func (r *run) pin(ctx context.Context, services drill.Services) error {
 	return r.write(ctx, func(root *cib.Element) (*cib.Element, error) {
-		pinned := drill.Pinned(root, services)
+		pinned := drill.Moved(status.Unpack(root, time.Now()), services)
 		return pinned, drill.Try(pinned, time.Now(), services)
 	})
 }
@@ -159,7 +159,8 @@ func (r *run) obstacle(ctx context.Context, services drill.Services) error {
 	}
 	r.CatchUp(ctx)
 	grave := func(p problem.Problem) bool {
-		return p.Kind.Traits().Drill.Has(problem.DelaysReturn) || p.Severity == problem.Critical || p.ComingUp()
+		delays := p.Kind.Traits().Drill.Has(problem.DelaysReturn) || p.Severity == problem.Critical || p.ComingUp()
+		return delays && r.scope.Concerns(p)
 	}
 	if err := r.firstProblem(ctx, grave); err != nil {
 		return err

@@ -60,7 +60,7 @@ func (r *run) mishap(s *status.Status) error {
 	}
 	for _, f := range failures(s) {
 		counts := r.retreatsTo == "" || f.node == r.retreatsTo
-		if counts && !r.tolerated[f] {
+		if counts && !r.tolerated[f] && r.involves(s, f.resource) {
 			return fmt.Errorf("the %s of %s failed on %s: %s", f.action, f.resource, f.node, f.reason)
 		}
 	}
@@ -70,6 +70,11 @@ func (r *run) mishap(s *status.Status) error {
 		}
 	}
 	return nil
+}
+
+// involves is false for a resource of another service, unless a pin stands in the way of its recovery.
+func (r *run) involves(s *status.Status, primitive string) bool {
+	return r.scope.Covers(primitive) || drill.Holds(s, primitive)
 }
 
 func isOnline(s *status.Status, node string) bool {

@@ -80,7 +80,7 @@ func Find(f Facts) []problem.Problem {
 		c.failover()
 		c.sharedCable()
 		c.unexcused()
-		c.failedDrill()
+		c.failedDrills()
 		c.sites()
 		c.votes()
 		c.siteBackup()
@@ -98,6 +98,7 @@ type cluster struct {
 	Facts
 	s        *status.Status
 	services []*service
+	index    catalog.Index
 	placing  []catalog.Check
 	found    []problem.Problem
 	stranded map[int][]string     // the stopped services that wait for a fencing, by its place in found
@@ -110,6 +111,7 @@ type cluster struct {
 func newCluster(f Facts) *cluster {
 	return &cluster{
 		Facts: f, s: f.Status, services: servicesOf(f.Status), stranded: map[int][]string{}, ev: f.Status.Evaluator(),
+		index:  catalog.NewIndex(f.Status),
 		cutOff: f.waitsForPeer() || f.Unled != nil || !f.Status.Quorum,
 	}
 }

@@ -60,5 +60,5 @@ var forecastEffects = map[problem.ForecastEffect]string{
 	problem.RiskDegraded:        "of the resource",
 	problem.RiskMachine:         "to that node; those that need its tie-breaker",
 	problem.RiskUnfenced:        "all",
-	problem.RiskDrill:           "all",
+	problem.RiskDrill:           "those of that service",
 }

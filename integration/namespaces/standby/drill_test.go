@@ -103,6 +103,26 @@ func TestDrillUndoesItsFailure(t *testing.T) {
 	p.within(time.Minute, "a", "health", "OK")
 }
 
+func TestDrillOfOneService(t *testing.T) {
+	p := drilled(t, 2, `primitive mail ocf:systole:Dummy params fail_start_on=b
+primitive dns ocf:systole:Dummy
+location first vip 50: a
+location second mail 50: a
+location third dns 50: a
+`)
+	p.says("a", "cluster drill --yes male", `no service "male"`, "vip, mail, dns")
+	p.says("a", "cluster drill --yes", "Move vip back to a (", "the start of mail failed on b")
+	p.says("a", "health", "The last drill failed for mail", "crm cluster drill mail", "did not include dns.")
+	p.says("a", "cluster drill --yes mail", "the cluster is not ready")
+	p.says("a", "cluster drill --yes dns", "1. Move dns to b", "The drill passed: dns")
+	p.says("a", "health", "The last drill failed for mail")
+
+	p.says("a", "-w resource param mail delete fail_start_on")
+	p.says("a", "-w resource cleanup mail")
+	p.says("a", "cluster drill --yes mail", "The drill passed: mail")
+	p.within(time.Minute, "a", "health", "OK")
+}
+
 func TestKilledDrillStillChecksTheStandby(t *testing.T) {
 	p := drilled(t, 2, "location first vip 50: a\nrsc_defaults resource-stickiness=100\n")
 	p.must(p.Node("a").Signal(p.halfway("a"), syscall.SIGKILL))

@@ -28,7 +28,7 @@ func (s *setup) conclude(ctx context.Context, site template.Site, allPrepared bo
 	doubt := s.tryServer(ctx, site.Server)
 	var reports []standby.Report
 	if allPrepared {
-		reports = s.AskStandbys(ctx)
+		reports = s.askStandbysOf(ctx, site)
 	}
 	if site.Server.At.IsValid() {
 		doubt = cmp.Or(doubt, doubtOfStandby(reports, site.Names().ID(catalog.VIP)))

@@ -129,9 +129,10 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		if err := s.running(ctx, site); err != nil {
 			return err
 		}
-		if prepared || !s.warnOfStandby(s.AskStandbys(ctx)) {
+		if prepared || !s.warnOfStandby(s.askStandbysOf(ctx, site)) {
 			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
 		}
+		s.tellDrill(ctx, site)
 		return nil
 	}
 	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
@@ -142,6 +143,7 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	}
 	s.conclude(ctx, site, len(plan.Steps) == 0)
 	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
+	s.tellDrill(ctx, site)
 	return nil
 }
 

@@ -1,0 +1,60 @@
+package catalog
+
+import (
+	"slices"
+
+	"systole/crm/control/division"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file tells what concerns some services from what concerns only the others.
+
+// Scope is all that matters to some services. It leaves out only what is known to belong to unrelated ones, so it
+// covers nodes and fence devices. The zero value covers everything.
+type Scope struct {
+	index   Index
+	related map[string]bool // by the name of a service
+}
+
+// ScopeOf returns the scope of the services that have some resources. It includes the services that they need, and
+// those that would stop with them.
+func ScopeOf(s *status.Status, ids ...string) Scope {
+	scope := Scope{index: NewIndex(s), related: map[string]bool{}}
+	own := division.IDs{}
+	for _, id := range ids {
+		v, _ := scope.index.Of(id)
+		for _, r := range v.Primitives() {
+			own[r.BaseID] = true
+		}
+	}
+	needs := division.Read(s.Evaluator().View).Needs
+	for _, set := range []division.IDs{own, needs.From(own), needs.Reversed().From(own)} {
+		for id := range set {
+			scope.related[scope.index.NameOf(id)] = true
+		}
+	}
+	return scope
+}
+
+// Covers is false for a resource of an unrelated service.
+func (c Scope) Covers(id string) bool {
+	v, owned := c.index.Of(id)
+	return !owned || c.related[v.Name]
+}
+
+// Concerns is false for a problem that only unrelated services have.
+func (c Scope) Concerns(p problem.Problem) bool {
+	switch {
+	case p.Kind.Traits().Topics != problem.OfResources:
+		return true
+	case len(p.Resources) > 0:
+		return slices.ContainsFunc(p.Resources, c.Covers)
+	}
+	for _, v := range c.index.Services {
+		if v.Site.Name != "" && v.Site.Key() == p.Subject {
+			return c.related[v.Name]
+		}
+	}
+	return c.Covers(p.Subject)
+}

@@ -1,0 +1,118 @@
+package drill
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/control/catalog"
+	"systole/crm/status"
+)
+
+// This file keeps the last result of each service, which outlasts the drills of the others.
+
+// Result is how the last drill of one service has ended.
+type Result struct {
+	// State is Passed or Failed.
+	State State
+	// Detail is the date of a drill that has passed, or the step at which one has failed.
+	Detail string
+}
+
+// Results are by the ID of a [Service]. One that has never been drilled has none.
+type Results map[string]Result
+
+// resultName begins the name of the property that has a result.
+func resultName(state State) string { return "drill-" + string(state) + "-" }
+
+// ResultsIn reads the results of the services that are still configured.
+func ResultsIn(s *status.Status) Results {
+	values := recorded(s.Source)
+	all := Results{}
+	for name, detail := range values {
+		for _, state := range []State{Passed, Failed} {
+			if id, is := strings.CutPrefix(name, resultName(state)); is {
+				all[id] = Result{state, detail}
+			}
+		}
+	}
+	if len(all) == 0 {
+		all = Last(s.Source).implied(s)
+	}
+	maps.DeleteFunc(all, func(id string, _ Result) bool {
+		_, configured := s.Resource(id)
+		return !configured
+	})
+	return all
+}
+
+// implied returns the results of a record from release 1.2.0 or earlier. One that names no service counts for all.
+func (r Record) implied(s *status.Status) Results {
+	all := Results{}
+	if r.State != Passed && r.State != Failed {
+		return all
+	}
+	result, ids := r.Pass(), strings.Fields(r.Services)
+	if r.State == Failed {
+		result = Result{Failed, r.Detail}
+		words := strings.Fields(strings.ReplaceAll(r.Detail, ",", ""))
+		ids = partIDs(s, func(p catalog.Part) bool { return slices.Contains(words, p.ID) })
+	}
+	if len(ids) == 0 {
+		ids = partIDs(s, servesOnce)
+	}
+	all.Set(ids, result)
+	return all
+}
+
+func partIDs(s *status.Status, wanted func(catalog.Part) bool) (ids []string) {
+	for _, p := range catalog.Parts(s) {
+		if wanted(p) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// Pass is the result of a service that has passed this drill.
+func (r Record) Pass() Result { return Result{Passed, r.Began.Format(time.DateOnly)} }
+
+// Set replaces the results of some services.
+func (all Results) Set(ids []string, r Result) {
+	for _, id := range ids {
+		all[id] = r
+	}
+}
+
+func (all Results) properties() (pairs []*cib.Element) {
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		pairs = append(pairs, property(resultName(all[id].State)+id, all[id].Detail))
+	}
+	return pairs
+}
+
+// Basis says in a sentence what the forecast rests on that some services, given by their IDs, would fail over.
+func (all Results) Basis(names catalog.Index, ids []string) string {
+	var days, untested []string
+	for _, id := range ids {
+		if all[id].State == Passed {
+			days = append(days, all[id].Detail)
+		} else {
+			untested = append(untested, id)
+		}
+	}
+	if days == nil {
+		return `This rests on checks alone; "crm cluster drill" also tests a real start, the firewall and the network.`
+	}
+	drills := "the drill of "
+	if slices.Min(days) != slices.Max(days) {
+		drills = "the drills since "
+	}
+	text := "This rests on checks, and on " + drills + slices.Min(days)
+	if untested != nil {
+		text += ", which did not include " + strings.Join(names.NamesOf(untested), ", ")
+	}
+	return text + "."
+}

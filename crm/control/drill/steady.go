@@ -1,0 +1,64 @@
+package drill
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/control/catalog"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file keeps the other services where they are. Without stickiness, the scheduler would answer one move with
+// another, to balance the nodes.
+
+// steady adds pins to changed, a CIB that moves some services of s, if others would move with them and need not.
+func steady(s *status.Status, changed *cib.Element, moving Services) *cib.Element {
+	others := bystanders(s, moving)
+	if len(moving) == 0 || len(others) == 0 {
+		return changed
+	}
+	unhindered := Running(atRest(changed, s.Now))
+	if !slices.ContainsFunc(others, unhindered.hasElsewhere) {
+		return changed
+	}
+	stopsNothing := func(root *cib.Element) bool {
+		after := Running(atRest(root, s.Now))
+		return !slices.ContainsFunc(unhindered, func(v Service) bool { return !after.has(v) })
+	}
+	if held := alsoPinned(changed, others...); stopsNothing(held) {
+		return held
+	}
+	for _, v := range others {
+		if held := alsoPinned(changed, v); stopsNothing(held) {
+			changed = held
+		}
+	}
+	return changed
+}
+
+// bystanders leaves out what no pin may hold: unmanaged services, and clones that happen to run on one node.
+func bystanders(s *status.Status, moving Services) Services {
+	return slices.DeleteFunc(Running(s), func(v Service) bool {
+		part := v.part(s)
+		return slices.Contains(moving.IDs(), v.ID) || !isManaged(part) || !servesOnce(part)
+	})
+}
+
+func servesOnce(p catalog.Part) bool { return p.Clone == nil || p.Promotable }
+
+func alsoPinned(root *cib.Element, services ...Service) *cib.Element {
+	return replaceIn(root, "constraints", func(*cib.Element) bool { return false }, pins(services)...)
+}
+
+// Holds says whether a pin keeps a primitive from failing over.
+func Holds(s *status.Status, primitive string) bool {
+	for i := range s.Resources {
+		if r := &s.Resources[i]; r.BaseID == primitive {
+			id := model.DrillPinPrefix + s.Resources[s.Top(r.Index)].ID
+			isPin := func(e *cib.Element) bool { return e.ID() == id }
+			return s.Source.Path("configuration", "constraints").IndexFunc(isPin) >= 0
+		}
+	}
+	return false
+}
