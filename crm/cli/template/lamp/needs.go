@@ -35,6 +35,7 @@ var (
 	phpFile = siteFile{
 		name: "php-fpm.conf", path: "/etc/systole/site/php-fpm.conf", activate: "crm resource reload php",
 	}
+	cronFile = siteFile{name: "cron.php", path: "/etc/systole/site/cron.php"}
 )
 
 // stack is a web server with its way to run PHP.
@@ -73,7 +74,7 @@ var (
 
 // siteFiles are today's. A site of an earlier release gets those that it lacks with an update.
 func (v *Values) siteFiles() []siteFile {
-	all := slices.Concat([]siteFile{databaseFile}, stacks[v.Web].files)
+	all := slices.Concat([]siteFile{databaseFile}, stacks[v.Web].files, []siteFile{cronFile})
 	for _, task := range []string{"cron", "renew", "backup"} {
 		for _, unit := range []string{task + ".service", task + ".timer"} {
 			all = append(all, siteFile{name: unit, path: catalog.LampUnitDir + catalog.LampUnitPrefix + unit})

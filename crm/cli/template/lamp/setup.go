@@ -86,6 +86,18 @@ type Served struct {
 // ClosesInstaller says whether the web server refuses WordPress's installer.
 func (s Served) ClosesInstaller() bool { return strings.Contains(s.Rules, installerPattern) }
 
+// HasNetworkRules says whether the sites of a WordPress network find their files.
+func (s Served) HasNetworkRules() bool { return strings.Contains(s.Rules, sharedFilePattern) }
+
+// Names are the host names in the configuration, which may be wildcards.
+func (s Served) Names() (names []string) {
+	directive := regexp.MustCompile(`(?im)^\s*(?:server_?name|ServerAlias)\s+([^;\n]+)`)
+	for _, m := range directive.FindAllStringSubmatch(s.Rules, -1) {
+		names = append(names, strings.Fields(m[1])...)
+	}
+	return names
+}
+
 // ReadServed reads the web server's files.
 func (s Setup) ReadServed(read Reader) (Served, error) {
 	plain, err := read(s.virtualHost.Path)

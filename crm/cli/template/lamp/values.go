@@ -101,6 +101,8 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 var (
 	archiveKind = form.Matching[string]("a file or a URL",
 		`^(https?://[\w.:\[\]-]+/[\w.~/+%=&?-]*|/[\p{L}\p{N} ()@,._~/+-]+)$`, "/root/wordpress.tar.gz")
+	aliasKind = form.Matching[string]("a host name or an address",
+		`^((\*\.)?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-f:]+\])$`, "www.example.org")
 	subdirectory = form.Matching[string]("a subdirectory", `^(\.|\w[\w.-]*(/\w[\w.-]*)*)$`, "public")
 )
 
@@ -115,8 +117,8 @@ func (v *Values) appVariables(c template.Cluster) []form.Variable {
 		Meaning: "the host name or address in the site's URL",
 		Default: "{address.host}", Derive: func() string { return form.AsHost(v.Address) }, Update: form.Changeable,
 	}, {
-		Name: "aliases", Value: form.Bind(&v.Aliases, form.ZeroAs("none", form.List("host names", form.Host))),
-		Meaning: "the site's other host names",
+		Name: "aliases", Value: form.Bind(&v.Aliases, form.ZeroAs("none", form.List("host names", aliasKind))),
+		Meaning: "the site's other host names; *.example.org stands for all subdomains",
 		Default: "none", Asked: form.Never, Update: form.Changeable,
 	}, {
 		Name: appVariable, Value: form.Bind(&v.App, form.OneOf(Upstream, Packaged, Own)),

@@ -6,5 +6,5 @@ htaccess=$(readlink -m {{.WordPress}}/.htaccess)
 [ "$htaccess" = /srv/site/.htaccess ] || ln --symbolic --backup --suffix=.orig /srv/site/.htaccess "$htaccess"
 {{end -}}
 {{end -}}
-install -d -m 755 {{.Challenges}}
+install -d -m 755 {{.Challenges}} /etc/systole/site
 [ ! -d /run/systemd/system ] || systemctl --quiet enable --now systole-site-renew.timer systole-site-cron.timer{{if .HasBackups}} systole-site-backup.timer{{end}}
