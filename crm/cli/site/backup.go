@@ -18,9 +18,12 @@ import (
 
 // This file writes and reads backups. A backup is an ordinary tar archive of the site's files, with a dump among them.
 
+// databaseFiles are what a backup may have in place of the database server's directory.
+var databaseFiles = []string{dumpFile, othersFile, grantsFile, inPlaceFile}
+
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
 func contentOf(dir string) (names []string, err error) {
-	others := []string{databaseDir, dumpFile, othersFile, grantsFile, incomingDir, "sessions", compiledDir, "lost+found"}
+	others := append([]string{databaseDir, incomingDir, "sessions", compiledDir, "lost+found"}, databaseFiles...)
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {
@@ -30,11 +33,11 @@ func contentOf(dir string) (names []string, err error) {
 	return names, err
 }
 
-// Incomplete is the error of a backup that has been written, but that a restore would refuse.
+// Incomplete is the error of a backup that has been written, but whose database is not that of a working site.
 type Incomplete struct{ archive, gap string }
 
 func (e Incomplete) Error() string {
-	return e.archive + " is written, but a restore would refuse its database, because " + e.gap + "; repair the site's database, or restore an earlier backup"
+	return e.archive + " is written, but its database is incomplete, because " + e.gap + "; repair the site's database, or restore an earlier backup"
 }
 
 // Backup writes an archive while the site runs. The database comes first, so that each article in it finds its pictures.
@@ -70,7 +73,7 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 	if err != nil {
 		return err
 	}
-	dumps := slices.DeleteFunc([]string{dumpFile, othersFile, grantsFile}, func(name string) bool { return !exists(filepath.Join(work, name)) })
+	dumps := slices.DeleteFunc(slices.Clone(databaseFiles), func(name string) bool { return !exists(filepath.Join(work, name)) })
 	names, err := contentOf(s.Dir)
 	if err != nil {
 		return err
@@ -95,23 +98,33 @@ const tarSawChanges = 1
 
 // saveDatabases also returns the verdict of [Site.presentGap].
 func (s Site) saveDatabases(ctx context.Context, dir string) (gap string, _ error) {
-	a, err := s.accountIn(s.Dir)
-	if err != nil {
-		return "", err
-	}
-	if a.Database == "" {
-		return "", exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
-	}
 	db, err := s.connect(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer db.Close()
-	if err := s.dump(ctx, a.Database, filepath.Join(dir, dumpFile)); err != nil {
+	a, err := s.presentAccount(ctx, db)
+	if err != nil {
 		return "", err
 	}
-	gap, err = s.presentGap(ctx, db, a.Database)
-	return gap, errors.Join(err, s.saveOthers(ctx, db, a, dir))
+	if a.isKnown() {
+		if err := s.dump(ctx, a.Database, filepath.Join(dir, dumpFile)); err != nil {
+			return "", err
+		}
+	}
+	if err := s.saveOthers(ctx, db, a, dir); err != nil {
+		return "", err
+	}
+	switch {
+	case a.isKnown():
+		return s.presentGap(ctx, db, a.Database)
+	case s.wordpressDatabase(a) != "":
+		return s.presentGap(ctx, db, s.wordpressDatabase(a))
+	case s.hasOnlyPlaceholder() && !exists(filepath.Join(dir, othersFile)):
+		return "", exit.Errorf(exit.Unsatisfied,
+			"there is no site to back up yet; install one in %s, or bring one in with crm site import", s.path(ownDir))
+	}
+	return "", nil
 }
 
 // Restore replaces the site with a backup: an archive, an unpacked one, or what an earlier replacement has kept.
@@ -120,7 +133,7 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 	if err != nil {
 		return exit.With(exit.NoInput, err)
 	}
-	return s.replace(ctx, func(ctx context.Context, incoming string) error {
+	return s.replace(ctx, content{fill: func(ctx context.Context, incoming string) error {
 		if err := unpack(ctx, backup, incoming); err != nil {
 			return err
 		}
@@ -139,11 +152,15 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 			return s.checkExposure(tree)
 		}
 		return nil
-	})
+	}})
 }
 
 // dropAllButSite takes the other databases and the owner's directories out of an unpacked backup.
 func dropAllButSite(incoming string) error {
+	if isInPlaceBackup(incoming) {
+		return exit.Errorf(exit.Usage,
+			"this site was not imported, so the backup does not say which database is its own; leave out --only-site")
+	}
 	own := []string{dumpFile, accountFile, ownDir, contentDir, ".htaccess", "settings.php", tlsDir, certificatesDir, certbotDir}
 	entries, err := os.ReadDir(incoming)
 	for _, e := range entries {
@@ -155,7 +172,7 @@ func dropAllButSite(incoming string) error {
 }
 
 func unpack(ctx context.Context, backup, incoming string) error {
-	if exists(filepath.Join(backup, dumpFile)) {
+	if isBackup(backup) {
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
 	}
 	if err := run(exec.CommandContext(ctx, "tar", "--record-size=1M", "-xf", backup, "-C", incoming)); err != nil {

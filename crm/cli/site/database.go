@@ -49,10 +49,13 @@ func (a Account) check() error {
 	return nil
 }
 
-// accountIn returns the account of the site in a directory. It is zero if no own site has been imported yet.
+// accountIn returns the account of the site in a directory. It is zero for an own site that was not imported.
 func (s Site) accountIn(dir string) (a Account, err error) {
 	if !s.OwnApp {
 		return s.WordPress, nil
+	}
+	if isInPlaceBackup(dir) {
+		return Account{}, nil
 	}
 	text, err := nofollow.ReadFile(filepath.Join(dir, accountFile))
 	if errors.Is(err, fs.ErrNotExist) {

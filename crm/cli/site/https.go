@@ -27,6 +27,8 @@ import (
 const (
 	chainFile = "fullchain.pem"
 	keyFile   = "privkey.pem"
+	// keepHostFile, beside the certificate, tells Apache that each host name is a site of its own.
+	keepHostFile = "keep-host"
 	// minRSABits is what OpenSSL demands. Apache exits if a reload gives it less.
 	minRSABits = 2048
 	// clockSkew is how far an authority's clock may be ahead.
@@ -45,11 +47,16 @@ func (s Site) Certbot(ctx context.Context, options []string) error {
 	if s.Names[0] == s.Address {
 		return exit.Errorf(exit.Unsatisfied, "a certificate needs a host name; first run crm template lamp-pair --update host=NAME")
 	}
+	n, err := s.presentNetwork(ctx)
+	if err != nil {
+		return err
+	}
+	names := n.spellOut(s.Names)
 	args := []string{
-		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(s.Names, ","),
+		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(names, ","),
 		s.renewalOption(options), "--renew-with-new-domains", "--webroot", "--webroot-path", lamp.ChallengeDir, "--deploy-hook", "crm resource reload web",
 	}
-	s.Say("Asking for a certificate for " + strings.Join(s.Names, ", ") + ".")
+	s.Say("Asking for a certificate for " + strings.Join(names, ", ") + ".")
 	if err := run(exec.CommandContext(ctx, "certbot", append(args, options...)...)); err != nil {
 		return fmt.Errorf("no certificate was issued, and nothing was changed: %w", err)
 	}
@@ -92,7 +99,7 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(fill(dir), os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(s.nginxTLS()), 0o644)); err != nil {
+	if err := errors.Join(fill(dir), s.writeRedirect(ctx, dir)); err != nil {
 		return err
 	}
 	certificate, err := s.checkCertificate(dir)
@@ -171,11 +178,27 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 		return c, fmt.Errorf("its key has fewer than %d bits", minRSABits)
 	}
 	for _, alias := range s.Names[1:] {
-		if c.Leaf.VerifyHostname(alias) != nil {
+		switch {
+		case c.Leaf.VerifyHostname(alias) == nil:
+		case isWildcard(alias):
+			s.Say("The certificate does not cover all of " + alias + "; run crm site https again when you add a site.")
+		default:
 			s.Say("The certificate is not valid for the alias " + alias + ".")
 		}
 	}
 	return c, c.Leaf.VerifyHostname(s.Names[0])
+}
+
+// writeRedirect tells the web server where to send visitors who come without TLS: to the site's host name, or to the
+// name that they have asked for if that may be another site's.
+func (s Site) writeRedirect(ctx context.Context, dir string) error {
+	n, err := s.presentNetwork(ctx)
+	host := "set $secure_host $server_name;\n"
+	if n != nil || slices.ContainsFunc(s.Names, isWildcard) {
+		host += `if ($host ~ "\.[a-z][\w-]*$") { set $secure_host $host; }` + "\n" // a name, not an address
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, keepHostFile), nil, 0o644))
+	}
+	return errors.Join(err, os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(host+s.nginxTLS()), 0o644))
 }
 
 // nginxTLS is what nginx includes, since its configuration cannot test for a file as Apache's does.
@@ -186,7 +209,7 @@ func (s Site) nginxTLS() string {
 	}
 	return text + fmt.Sprintf(`ssl_certificate %s;
 ssl_certificate_key %s;
-if ($scheme = http) { rewrite ^/(?!\.well-known/acme-challenge/) https://$server_name$request_uri? permanent; }
+if ($scheme = http) { rewrite ^/(?!\.well-known/acme-challenge/) https://$secure_host$request_uri? permanent; }
 `, s.path(tlsDir, chainFile), s.path(tlsDir, keyFile))
 }
 

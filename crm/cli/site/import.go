@@ -60,7 +60,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	if err != nil {
 		return err
 	}
-	return s.replace(ctx, func(ctx context.Context, incoming string) error {
+	fill := func(ctx context.Context, incoming string) error {
 		docroot := filepath.Join(incoming, ownDir)
 		if err := os.WriteFile(filepath.Join(incoming, accountFile), account, 0o600); err != nil {
 			return err
@@ -77,7 +77,8 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 			}
 		}
 		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":", docroot))
-	})
+	}
+	return s.replace(ctx, content{fill: fill, admit: s.checkIncomingNetwork})
 }
 
 // plainUser is for a site that has logged in as the database server's administrator.

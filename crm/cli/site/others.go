@@ -44,6 +44,11 @@ func (s Site) saveOthers(ctx context.Context, db server, own Account, dir string
 			return fmt.Errorf("the other databases (%s) cannot be saved: %w; repair or drop what is broken", strings.Join(others, ", "), err)
 		}
 	}
+	if !own.isKnown() {
+		if err := os.WriteFile(filepath.Join(dir, inPlaceFile), []byte(inPlaceNote), 0o600); err != nil {
+			return err
+		}
+	}
 	return os.WriteFile(filepath.Join(dir, grantsFile), []byte(strings.Join(append(statements, ""), ";\n")), 0o600)
 }
 
@@ -157,7 +162,7 @@ func checkOthers(ctx context.Context, dir string) error {
 		return nil
 	})
 	if err != nil {
-		return exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w, or add --only-site", othersFile, err)
+		return exit.Errorf(exit.DataErr, "%s in the backup cannot be used: %w%s", othersFile, err, orOnlySite(dir))
 	}
 	const lastLines = 200
 	if _, err := file.Seek(-lastLines, io.SeekEnd); err != nil {
@@ -165,40 +170,62 @@ func checkOthers(ctx context.Context, dir string) error {
 	}
 	end, err := io.ReadAll(file)
 	if err == nil && !bytes.Contains(end, []byte("\n-- Dump completed")) {
-		return exit.Errorf(exit.DataErr, "%s in the backup is incomplete; use another backup, or add --only-site", othersFile)
+		return exit.Errorf(exit.DataErr, "%s in the backup is incomplete; use another backup%s", othersFile, orOnlySite(dir))
 	}
 	return err
 }
 
+// orOnlySite is a further remedy, for an unpacked backup that can do without its other databases.
+func orOnlySite(dir string) string {
+	if isInPlaceBackup(dir) || !exists(filepath.Join(dir, grantsFile)) {
+		return ""
+	}
+	return ", or add --only-site"
+}
+
 // loadOthers comes after the site's own database, and the accounts come last, because a right to a table needs that table.
-func (s Site) loadOthers(ctx context.Context, db server) error {
-	load := func(name string, execute func(io.Reader) error) error {
-		file, err := os.Open(s.path(incomingDir, name))
-		if errors.Is(err, os.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		if err := execute(file); err != nil {
-			return fmt.Errorf("the site is restored, but %s is not: %w; unpack that file from the backup, correct it, and load it as root", name, err)
-		}
+func (s Site) loadOthers(ctx context.Context, db server, own Account) error {
+	var databases error
+	if own.isKnown() { // otherwise, loadOwn has loaded them
+		databases = s.loadOtherDatabases(ctx, db)
+	}
+	accounts := s.loadIncoming(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) })
+	if err := errors.Join(databases, accounts); err != nil {
+		const remedy = "unpack that file from the backup, correct it, and load it as root"
+		return fmt.Errorf("the site is restored, but %w; %s", err, remedy)
+	}
+	return nil
+}
+
+func (s Site) loadOtherDatabases(ctx context.Context, db server) error {
+	return s.loadIncoming(othersFile, func(dump io.Reader) error { return s.execute(ctx, db, s.Root, dump) })
+}
+
+// loadIncoming executes a file, if the backup has it.
+func (s Site) loadIncoming(name string, execute func(io.Reader) error) error {
+	file, err := os.Open(s.path(incomingDir, name))
+	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(
-		load(othersFile, func(dump io.Reader) error { return s.execute(ctx, db, s.Root, dump) }),
-		load(grantsFile, func(statements io.Reader) error { return db.grant(ctx, statements) }))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := execute(file); err != nil {
+		return fmt.Errorf("%s is not loaded: %w", name, err)
+	}
+	return nil
 }
 
 // Errors for rights that have outlived their column, table or routine, and for those of a site's user who has another name now.
 var staleRights = []uint16{1054, 1146, 1305, 1133, 1410}
 
-// grant runs one statement from each line, and goes on after an error. It does not quote the server, which may repeat a password's hash.
+// grant runs each statement, and goes on after an error. It does not quote the server, which may repeat a password's hash.
 func (db server) grant(ctx context.Context, statements io.Reader) (first error) {
 	lines := bufio.NewScanner(statements)
-	for number := 1; lines.Scan(); number++ {
-		err := db.exec(ctx, strings.TrimSuffix(lines.Text(), ";"))
+	lines.Split(scanStatement)
+	for number := 1; lines.Scan(); number += strings.Count(lines.Text(), "\n") {
+		err := db.exec(ctx, strings.TrimRight(lines.Text(), ";\r\n"))
 		refusal, refused := errors.AsType[*driver.MySQLError](err)
 		switch {
 		case !refused:
@@ -208,4 +235,26 @@ func (db server) grant(ctx context.Context, statements io.Reader) (first error) 
 		}
 	}
 	return cmp.Or(first, lines.Err())
+}
+
+// scanStatement is a [bufio.SplitFunc] for lines with their ends, in which a quoted name may have newlines. A string
+// never reaches into the next statement, because MariaDB does not escape all that it shows.
+func scanStatement(data []byte, atEOF bool) (advance int, statement []byte, _ error) {
+	var quote byte
+	for i := 0; i < len(data); i++ {
+		switch c := data[i]; {
+		case c == '\n' && quote == 0, c == '\n' && quote == '\'' && data[i-1] == ';':
+			return i + 1, data[:i+1], nil
+		case c == '\\' && quote == '\'':
+			i++
+		case c == quote:
+			quote = 0
+		case quote == 0 && (c == '`' || c == '\''):
+			quote = c
+		}
+	}
+	if atEOF && len(data) > 0 {
+		return len(data), data, nil
+	}
+	return 0, nil, nil
 }

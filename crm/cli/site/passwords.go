@@ -21,6 +21,9 @@ import (
 // maxSettings is how much of a file is searched for the password.
 const maxSettings = 128 << 10
 
+// settingsPattern matches the names of the files that are searched.
+const settingsPattern = `(?i)\.(php|inc|ya?ml|ini|xml|json|toml|neon|env|cnf|conf|cfg|sh|bak|old)\b`
+
 // HidePasswords closes the running site's files that hold its database password, and dumps among them.
 func (s Site) HidePasswords(ctx context.Context) error { return s.hidePasswordsIn(ctx, s.Dir) }
 
@@ -34,7 +37,7 @@ func (s Site) hidePasswordsIn(ctx context.Context, dir string) error {
 		return err
 	}
 	secret := regexp.MustCompile(`(?i)^[.#]?wp-config([^.]*$|.*\.(php|bak|old|txt))|^\.env|\.sql(\.\w+)?$`)
-	settings := regexp.MustCompile(`(?i)\.(php|inc|ya?ml|ini|xml|json|toml|neon|env|cnf|conf|cfg|sh|bak|old)\b`)
+	settings := regexp.MustCompile(settingsPattern)
 	return filepath.WalkDir(filepath.Join(dir, ownDir)+"/", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case ctx.Err() != nil:

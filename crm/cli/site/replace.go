@@ -21,10 +21,15 @@ import (
 
 // This file replaces the site's files and database, in the steps of DESIGN.md. Visitors never see half of each.
 
-// filler puts the new content into an empty directory, as a backup has it.
-type filler func(ctx context.Context, incoming string) error
+// content is what replaces the site.
+type content struct {
+	// fill puts it into an empty directory, as a backup has it.
+	fill func(ctx context.Context, incoming string) error
+	// admit, unless it is nil, may refuse it while its dump is in the scratch database.
+	admit func(context.Context, server) error
+}
 
-func (s Site) replace(ctx context.Context, fill filler) error {
+func (s Site) replace(ctx context.Context, c content) error {
 	db, err := s.connect(ctx)
 	if err != nil {
 		return err
@@ -34,7 +39,7 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 
 	var account Account
 	err = s.whileSpaceLasts(ctx, func(ctx context.Context) (err error) {
-		account, err = s.prepare(ctx, db, fill)
+		account, err = s.prepare(ctx, db, c)
 		return err
 	})
 	if err != nil {
@@ -61,7 +66,8 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 	s.Say("What was replaced is in " + previous + "; delete it when you no longer need it.")
 	s.upgradeRestored(ctx)
 	s.checkWordPress(ctx, db, account)
-	others := s.loadOthers(ctx, db)
+	s.adviseOnNetwork(ctx)
+	others := s.loadOthers(ctx, db, account)
 	if err := errors.Join(others, s.Cluster.StartWeb(ctx)); err != nil {
 		return err
 	}
@@ -69,25 +75,34 @@ func (s Site) replace(ctx context.Context, fill filler) error {
 }
 
 // prepare fills the incoming directory, and tries what is in it.
-func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, error) {
+func (s Site) prepare(ctx context.Context, db server, c content) (_ Account, err error) {
 	incoming := s.path(incomingDir)
 	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700)); err != nil {
 		return Account{}, err
 	}
 	s.Say("Copying the files.")
-	if err := fill(ctx, incoming); err != nil {
+	if err := c.fill(ctx, incoming); err != nil {
 		return Account{}, err
 	}
 	if err := s.checkKind(ctx); err != nil {
 		return Account{}, err
+	}
+	if isInPlaceBackup(incoming) {
+		return Account{}, s.hidePasswordsIn(ctx, incoming)
 	}
 	account, err := s.accountIn(incoming)
 	if err := cmp.Or(err, account.check()); err != nil {
 		return Account{}, err
 	}
 	s.Say("Trying the dump in a scratch database.")
+	defer func() { err = errors.Join(err, db.dropScratch(context.WithoutCancel(ctx))) }()
 	if err := s.tryDump(ctx, db, account.Database); err != nil {
 		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
+	}
+	if c.admit != nil {
+		if err := c.admit(ctx, db); err != nil {
+			return Account{}, err
+		}
 	}
 	return account, s.hidePasswordsIn(ctx, incoming)
 }
@@ -95,13 +110,15 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 // checkKind refuses a backup that this site's web server would not serve, and adapts one that the template's WordPress has made.
 func (s Site) checkKind(ctx context.Context) error {
 	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
-	own := has(accountFile) && has(ownDir)
+	inPlace := has(inPlaceFile) && has(grantsFile) && has(ownDir)
+	own := inPlace || has(accountFile) && has(ownDir)
+	hasDatabases := inPlace || has(dumpFile)
 	hasFiles := own || has(contentDir)
 	switch {
-	case !has(dumpFile) || !hasFiles:
+	case !hasDatabases || !hasFiles:
 		return exit.Errorf(exit.DataErr, "this is not a backup that crm site backup has made; for a site from elsewhere, use crm site import")
 	case own && !s.OwnApp:
-		return exit.Errorf(exit.DataErr, "this is the backup of an imported site, or of upstream's WordPress; first run crm template lamp-pair --update app=own")
+		return exit.Errorf(exit.DataErr, "this is the backup of your own site, or of upstream's WordPress; first run crm template lamp-pair --update app=own")
 	case !s.OwnApp && exists(s.path(accountFile)):
 		return exit.Errorf(exit.Unsatisfied, "the site's conversion is not finished on this machine; first repeat crm template lamp-pair --update")
 	case !s.OwnApp:
@@ -114,7 +131,7 @@ func (s Site) checkKind(ctx context.Context) error {
 	return s.setAddressIn(s.path(incomingDir), s.addressAfterRestore())
 }
 
-func (s Site) tryDump(ctx context.Context, db server, database string) (err error) {
+func (s Site) tryDump(ctx context.Context, db server, database string) error {
 	path := s.path(incomingDir, dumpFile)
 	file, err := nofollow.Open(path)
 	if err != nil {
@@ -124,7 +141,6 @@ func (s Site) tryDump(ctx context.Context, db server, database string) (err erro
 	if err := adaptDump(cancellable{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, db.dropScratch(context.WithoutCancel(ctx))) }()
 	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path, database); err != nil {
 		return err
 	}
@@ -140,7 +156,7 @@ func (s Site) tryDump(ctx context.Context, db server, database string) (err erro
 
 // stopAndSave stops the web server, and then dumps the site's database, and any other that is about to be overwritten, into a new directory.
 func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (previous string, err error) {
-	current, err1 := s.accountIn(s.Dir)
+	current, err1 := s.presentAccount(ctx, db)
 	databases, err2 := db.column(ctx, "SHOW DATABASES")
 	if err := errors.Join(err1, err2); err != nil {
 		return "", err
@@ -164,9 +180,10 @@ func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (pre
 				os.RemoveAll(previous))
 		}
 	}
-	if exists(s.path(incomingDir, othersFile)) {
+	needsOthersToGoBack := !current.isKnown() && !s.OnlySite && !s.hasOnlyPlaceholder()
+	if needsOthersToGoBack || exists(s.path(incomingDir, othersFile)) {
 		if err := s.saveOthers(ctx, db, current, previous); err != nil {
-			return "", errors.Join(fmt.Errorf("%w, or add --only-site", err), os.RemoveAll(previous))
+			return "", errors.Join(fmt.Errorf("%w%s", err, orOnlySite(s.path(incomingDir))), os.RemoveAll(previous))
 		}
 	}
 	return previous, nil
@@ -177,6 +194,11 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	names, err := contentOf(s.path(incomingDir))
 	if err != nil {
 		return err
+	}
+	if !a.isKnown() && exists(s.path(accountFile)) {
+		if err := os.Rename(s.path(accountFile), filepath.Join(previous, accountFile)); err != nil {
+			return err
+		}
 	}
 	hadCertificate := s.HasCertificate()
 	for _, name := range names {
@@ -195,10 +217,7 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	if err := s.forgetCompiled(); err != nil {
 		return err
 	}
-	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
-	if converted > 0 {
-		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
-	}
+	err = s.loadOwn(ctx, db, a)
 	if err == nil && hadCertificate { // the content may be from before HTTPS
 		if err := s.relink(ctx, s.secureURL()); err != nil {
 			s.Say("The site's links could not be changed to HTTPS: " + err.Error() + ".")
@@ -206,6 +225,18 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	}
 	if err == nil && !hadCertificate && s.HasCertificate() {
 		return s.Cluster.SetURL(ctx, s.secureURL())
+	}
+	return err
+}
+
+// loadOwn loads the databases without which the site must not start.
+func (s Site) loadOwn(ctx context.Context, db server, a Account) error {
+	if !a.isKnown() {
+		return s.loadOtherDatabases(ctx, db)
+	}
+	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
+	if converted > 0 {
+		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
 	}
 	return err
 }

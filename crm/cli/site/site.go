@@ -35,6 +35,7 @@ const (
 	dumpFile        = "database.sql"
 	othersFile      = "other-databases.sql"
 	grantsFile      = "database-accounts.sql"
+	inPlaceFile     = "installed-in-place.txt"
 	tlsDir          = "tls"
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"

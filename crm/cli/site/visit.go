@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"path/filepath"
 	"time"
 
 	"systole/crm/exit"
@@ -46,7 +45,7 @@ func (s Site) tryReplaced(ctx context.Context, previous string) error {
 	switch {
 	case err == nil, mayAwaitCertificate:
 		return nil
-	case exists(filepath.Join(previous, dumpFile)):
+	case isBackup(previous):
 		return exit.Errorf(exit.Unsatisfied, "the site is in place, but visitors do not get it: %w\nfix that, or go back with crm site restore %s", err, previous)
 	}
 	return exit.Errorf(exit.Unsatisfied, "the site is in place, but visitors do not get it: %w", err)

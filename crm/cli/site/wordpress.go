@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -11,16 +12,25 @@ import (
 
 // This file has what is special about WordPress: it stores its own address, and paths of its server, in the database.
 
+// wordpressDatabase is the database that wp-config.php names, or else the account's.
+func (s Site) wordpressDatabase(a Account) string {
+	if !s.OwnApp {
+		return a.Database
+	}
+	return cmp.Or(s.settingsIn(s.path(ownDir))["DB_NAME"], a.Database)
+}
+
 // wordpressTable returns the quoted name of one of the site's tables, or "" if the site is not WordPress.
 func (s Site) wordpressTable(a Account, name string) string {
 	prefix, found := s.TablePrefix, true
 	if s.OwnApp {
 		prefix, found = s.settingsIn(s.path(ownDir))["table_prefix"]
 	}
-	if !found || a.Database == "" {
+	database := s.wordpressDatabase(a)
+	if !found || database == "" {
 		return ""
 	}
-	return quoted(a.Database) + "." + quoted(prefix+name)
+	return quoted(database) + "." + quoted(prefix+name)
 }
 
 // checkWordPress tells of what an imported site still expects of its old server.
@@ -66,15 +76,28 @@ func (s Site) relink(ctx context.Context, to string) error {
 		return err
 	}
 	defer db.Close()
-	scheme := "http://"
+	scheme, newScheme := "http://", "https://"
 	if strings.HasPrefix(to, scheme) {
-		scheme = "https://"
+		scheme, newScheme = newScheme, scheme
+	}
+	database := s.wordpressDatabase(a)
+	if tables, err := db.column(ctx, selectTables, database); tables == nil { // the installer has yet to run
+		return err
+	}
+	n, err := s.networkIn(ctx, db, s.Dir, database)
+	if n != nil {
+		return errors.Join(err, n.relink(ctx, db, database, scheme, newScheme))
 	}
 	for _, name := range append([]string{s.Address}, s.Names...) {
 		from := scheme + name
 		err = errors.Join(err,
-			db.exec(ctx, "UPDATE "+posts+" SET post_content = REPLACE(post_content, ?, ?) WHERE INSTR(post_content, ?)", from+"/", to+"/", from+"/"),
+			db.relinkPosts(ctx, posts, from, to),
 			db.exec(ctx, "UPDATE "+options+" SET option_value = ? WHERE option_name IN ('home', 'siteurl') AND option_value = ?", to, from))
 	}
 	return err
+}
+
+func (db server) relinkPosts(ctx context.Context, table, from, to string) error {
+	const change = " SET post_content = REPLACE(post_content, ?, ?) WHERE INSTR(post_content, ?)"
+	return db.exec(ctx, "UPDATE "+table+change, from+"/", to+"/", from+"/")
 }

@@ -23,6 +23,9 @@ const (
 	newSuffix = ".new"
 )
 
+// Placeholder is the front page of a site that has no application yet.
+const Placeholder = "This site is not set up yet.\n"
+
 // Layout adds what the directory of a site lacks besides the database. It keeps what is there.
 type Layout struct {
 	Dir     string // the mount point of the storage
@@ -134,7 +137,7 @@ func (l Layout) addPlaceholder(ctx context.Context, h Host) error {
 	}
 	return h.inOrder(ctx,
 		program(owner.runs("mkdir", "-p", l.Docroot)...),
-		owner.writes(filepath.Join(l.Docroot, "index.php"), "This site is not set up yet.\n", 0o644))
+		owner.writes(filepath.Join(l.Docroot, "index.php"), Placeholder, 0o644))
 }
 
 func (l Layout) copyContent(ctx context.Context, h Host) error {
