@@ -63,10 +63,21 @@ func writeSite(c *shell.Call, site template.Output, output string, force bool) e
 		if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 			return exit.With(exit.CantCreate, err)
 		}
-		if err := source.WriteFile(f.Path, []byte(f.Text)); err != nil {
+		if err := writeWithMode(f); err != nil {
 			return err
 		}
 		c.Info("wrote %s", f.Path)
+	}
+	return nil
+}
+
+// writeWithMode keeps a file private, except for a PHP script: PHP's user must be able to read a copy of that.
+func writeWithMode(f template.File) error {
+	if err := source.WriteFile(f.Path, []byte(f.Text)); err != nil {
+		return err
+	}
+	if strings.HasPrefix(f.Text, "<?php") {
+		return os.Chmod(f.Path, 0o644)
 	}
 	return nil
 }
