@@ -30,6 +30,7 @@ const (
 	NoFailover   Kind = "no-failover"
 	Versions     Kind = "versions"
 	NotReady     Kind = "not-ready"
+	LeftBehind   Kind = "left-behind"
 	Held         Kind = "held"
 	Files        Kind = "files"
 	Drill        Kind = "drill"
@@ -99,6 +100,8 @@ var table = []Traits{
 		"The nodes have different releases of a server."},
 	{NotReady, Warning, "standby not ready", OfResources, BarsDrill, DiscouragesMove, RiskStandbyOrDevice,
 		"A [standby check](../operating/standby.md) fails."},
+	{LeftBehind, Warning, "data left behind", OfResources, BarsDrill, DiscouragesMove, RiskLeftBehind,
+		"A service has [data that would not move](../service.md#data-that-would-stay-behind) with it."},
 	{Held, Warning, "cannot unmount", OfResources, BarsDrill, AllowsMove, RiskHeld,
 		"A container or another mount would keep a file system from being unmounted, " +
 			"so a [move](../operating/moves.md) would fail."},

@@ -89,4 +89,5 @@ const (
 	RiskMachine                        // those that go to the faulty machine, or need its tie-breaker
 	RiskUnfenced                       // all, because the subject has yet to be fenced
 	RiskDrill                          // those that involve the resources whose drill has failed
+	RiskLeftBehind                     // those that involve the subject, because some of its data is local
 )

@@ -121,6 +121,7 @@ const (
 
 	NotReady    Reason = "not-ready"   // the check of Subject fails on Node
 	Held        Reason = "held"        // the file system Subject cannot be unmounted on Node
+	LeftBehind  Reason = "left-behind" // some data of Subject is local
 	FilesDiffer Reason = "files"       // those of Subject
 	Degraded    Reason = "degraded"    // Subject
 	TieBreaker  Reason = "tie-breaker" // Node has no usable one
@@ -143,7 +144,7 @@ func (r Reason) Verdict() Verdict {
 		return Follows
 	case Unconfirmed:
 		return Manual
-	case NotReady, Held, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
+	case NotReady, Held, LeftBehind, FilesDiffer, Degraded, TieBreaker, NodeTrouble, Retried, DrillFailed:
 		return AtRisk
 	case TooLarge, Unchecked:
 		return Unknown

@@ -80,6 +80,8 @@ func (s Service) risk(p problem.Problem) Cause {
 		return causeIf(concerned && p.SeenBy == s.Node, Cause{Reason: Held, Subject: p.Subject, Node: s.Node})
 	case problem.RiskDegraded:
 		return causeIf(concerned, Cause{Reason: Degraded, Subject: p.Subject})
+	case problem.RiskLeftBehind:
+		return causeIf(concerned, Cause{Reason: LeftBehind, Subject: p.Subject})
 	case problem.RiskMachine:
 		return s.machineRisk(p)
 	case problem.RiskUnfenced:

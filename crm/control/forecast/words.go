@@ -49,6 +49,7 @@ var wordings = map[Reason]wording{
 	NoPlace:       {"no other node could run SUBJECT", "Check its constraints and the capacity of the nodes with COMMAND.", "crm explain SUBJECT"},
 	NotReady:      {clause: "SUBJECT fails its check on NODE"},
 	Held:          {clause: "NODE cannot release SUBJECT"},
+	LeftBehind:    {clause: "some data of SUBJECT would stay behind"},
 	FilesDiffer:   {clause: "the files of SUBJECT may differ"},
 	Degraded:      {clause: "SUBJECT is degraded"},
 	TieBreaker:    {clause: "NODE has no usable tie-breaker"},

@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ const (
 	Clients    = Check(problem.Unreachable) // whether a virtual IP answers as it did on the Peer
 	Reached    = Check(problem.Unanswered)  // whether a virtual IP of the Peer answers at all
 	Watched    = Check(problem.Unwatched)   // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
+	LeftBehind = Check(problem.LeftBehind)  // whether all data of a service would move with it
 	Enabled    = Check(problem.NotEnabled)  // whether the daemon starts at boot
 )
 
@@ -36,7 +38,7 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Reached, Watched, Enabled}, check)
+	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Reached, Watched, LeftBehind, Enabled}, check)
 }
 
 // Verdict is the outcome of a check.
@@ -50,6 +52,7 @@ const (
 	CannotFence  Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
 	Unreadable   Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
 	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
+	Twinned      Verdict = "twinned"      // a service has a directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
 	NotChecked   Verdict = "not-checked"  // a standby cannot find out
 	Unanswered   Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
@@ -68,6 +71,8 @@ type Finding struct {
 	Verdict   Verdict
 	// Detail is one line for people.
 	Detail string
+	// Remedy and Command are those of a fault of the kind [LeftBehind].
+	Remedy, Command string `json:",omitempty"`
 }
 
 // maxDetailRunes bounds what an agent can put into alerts and the log.
@@ -112,8 +117,16 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Peer)
 		p.Cause += " Clients discard such answers."
 		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
+	case f.Verdict == Twinned:
+		p.Summary = f.Resource + " keeps its data under the host name"
+		p.Cause = "It has both " + f.Detail + ", so each machine serves different data."
+		p.Resources, p.Remedy = []string{f.Resource}, f.Remedy
 	case f.Verdict != Faulty && f.Verdict != Lacking && f.Verdict != Hung:
 		return problem.Problem{}, false
+	case f.Check == LeftBehind:
+		p.Summary = f.Resource + " has data that would not fail over"
+		p.Cause = "It has written to " + p.Cause
+		p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
 	case f.Check == Held:
 		p.Summary = f.Node + " cannot release the file system " + f.Resource
 		p.Cause = "A move would end in a failed stop, because " + p.Cause

@@ -58,6 +58,7 @@ var forecastEffects = map[problem.ForecastEffect]string{
 	problem.RiskRetried:         "of the resource, to that node",
 	problem.RiskHeld:            "of the resource, from that node",
 	problem.RiskDegraded:        "of the resource",
+	problem.RiskLeftBehind:      "of the service",
 	problem.RiskMachine:         "to that node; those that need its tie-breaker",
 	problem.RiskUnfenced:        "all",
 	problem.RiskDrill:           "those of that service",

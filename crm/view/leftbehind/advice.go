@@ -1,0 +1,81 @@
+package leftbehind
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"systole/crm/control/catalog"
+	"systole/crm/view/readiness"
+)
+
+// This file tells the owner how to answer. A service's users choose the names of files, and root pastes these
+// commands, so only plain names get into them.
+
+var (
+	unusual    = regexp.MustCompile(`[^\w/.+@-]`)
+	unlistable = regexp.MustCompile(`[^\w/.+-]`)
+)
+
+// IsPlain says whether a path means only itself to a shell.
+func IsPlain(name string) bool { return !unusual.MatchString(name) }
+
+// FixName is the remedy for data under the host name.
+const FixName = `configure a name that is the same on all machines ("Data under the host name" in docs/service.md)`
+
+// Listable returns those of some traces whose directories the template can take.
+func Listable(traces []Trace) []Trace {
+	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Dir == "" || unlistable.MatchString(t.Dir) })
+}
+
+// DirsAnswer is the assignment that lets the traces move too; "" if none of them can.
+func DirsAnswer(listed []string, traces []Trace) string {
+	if traces = Listable(traces); len(traces) == 0 {
+		return ""
+	}
+	return "dirs=" + strings.Join(Dirs(traces, listed...), ",")
+}
+
+// ExceptAnswer is the assignment that adds some paths to the exceptions.
+func ExceptAnswer(excepted, paths []string) string {
+	return "except=" + strings.Join(withPatterns(excepted, paths), ",")
+}
+
+func withPatterns(patterns, paths []string) []string {
+	patterns = slices.Clone(patterns)
+	for _, p := range paths {
+		patterns = append(patterns, unusual.ReplaceAllString(p, "?"))
+	}
+	return patterns
+}
+
+// Judge says what a report means for a service that runs on a node.
+func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
+	f := readiness.Finding{Key: v.Key(), Node: node}
+	switch {
+	case len(r.Twins) > 0:
+		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
+			"directories. If each machine needs its own, %s.", FixName, toExcept(v, r.Twins[0][:]))
+		return f.With(readiness.Twinned, r.Twins[0].String())
+	case len(r.Traces) > 0:
+		f.Remedy = "Move those files to the service's storage."
+		if dirs := DirsAnswer(v.Listed, r.Traces); dirs != "" && v.Site != (catalog.Site{}) {
+			f.Command = v.Site.Command("--update") + " " + dirs
+			f.Remedy = fmt.Sprintf("Run %q on %s.", f.Command, node)
+		}
+		f.Remedy += fmt.Sprintf(" If they need not fail over, %s.", toExcept(v, Paths(r.Traces)))
+		return f.With(readiness.Faulty, Describe(r.Traces))
+	case r.Partial:
+		return f.With(readiness.NotChecked, "only the likeliest directories were searched for data that would not move")
+	}
+	return f.With(readiness.Passed, "")
+}
+
+func toExcept(v readiness.DataService, paths []string) string {
+	if v.Site != (catalog.Site{}) {
+		return fmt.Sprintf("run %q", v.Site.Command("--update")+" "+ExceptAnswer(v.Except, paths))
+	}
+	words := "except " + strings.Join(withPatterns(nil, paths), " ")
+	return fmt.Sprintf("add %q to the meta attribute %s of %s", words, readiness.SameFiles, v.Name)
+}

@@ -1,0 +1,115 @@
+package leftbehind
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"systole/crm/view/readiness"
+)
+
+// This file has the result of a search, and its words.
+
+// Report is what was found for one service.
+type Report struct {
+	Traces []Trace `json:"traces,omitempty"`
+	// HostNamed are the directories that move, and have this machine's name in theirs.
+	HostNamed []string `json:"host_named,omitempty"`
+	Twins     []Twin   `json:"twins,omitempty"`
+	// Config are the directories in /etc that have the name of a unit or of its account.
+	Config []string `json:"config,omitempty"`
+	// Partial says that the search has reached its limit.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Trace shows that a unit keeps data in a local directory.
+type Trace struct {
+	Unit string `json:"unit"`
+	Node string `json:"node"`
+	// Dir is "" for a file in a directory that all programs share.
+	Dir string `json:"dir"`
+	// File is the Dir itself if the unit declares that as its state directory.
+	File string `json:"file"`
+}
+
+// Twin is a pair of directories whose names differ only in the host name, in sorted order.
+type Twin [2]string
+
+// Outside returns the traces that none of some directories or patterns covers.
+func Outside(traces []Trace, patterns ...[]string) []Trace {
+	all := slices.Concat(patterns...)
+	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return readiness.Covers(all, t.File) })
+}
+
+// Dirs returns the fewest directories that have the traces and some listed directories. Beyond a few homes it names
+// /home, which also has the next user's.
+func Dirs(traces []Trace, listed ...string) (outermost []string) {
+	const homes, fewHomes = "/home", 3
+	dirs := slices.Clone(listed)
+	for _, t := range traces {
+		if t.Dir != "" && !slices.Contains(dirs, t.Dir) {
+			dirs = append(dirs, t.Dir)
+		}
+	}
+	slices.Sort(dirs[len(listed):])
+	users := map[string]bool{}
+	for _, dir := range dirs {
+		if rest, isHome := strings.CutPrefix(dir, homes+"/"); isHome {
+			user, _, _ := strings.Cut(rest, "/")
+			users[user] = true
+		}
+	}
+	if len(users) > fewHomes && Contains(homes, dirs[len(listed):]) {
+		dirs = append(dirs, homes)
+	}
+	for _, dir := range dirs {
+		if !readiness.Within(path.Dir(dir), dirs...) {
+			outermost = append(outermost, dir)
+		}
+	}
+	return outermost
+}
+
+// Paths returns the [Dirs] of the traces, and the files that have none.
+func Paths(traces []Trace) []string {
+	paths := Dirs(traces)
+	for _, t := range traces {
+		if !readiness.Within(t.File, paths...) {
+			paths = append(paths, t.File)
+		}
+	}
+	return paths
+}
+
+// Describe names the paths of some traces, each with its machine and one file: "/var/lib/bind on a (db.example)".
+func Describe(traces []Trace) string {
+	var parts []string
+	for _, p := range Paths(traces) {
+		t := traces[slices.IndexFunc(traces, func(t Trace) bool { return readiness.Within(t.File, p) })]
+		part := printable(p) + " on " + t.Node
+		if file, inside := strings.CutPrefix(t.File, p+"/"); inside && !mayBeToken(file) {
+			part += " (" + printable(file) + ")"
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// mayBeToken is true for a name that could be a secret, as that of a session's file is.
+func mayBeToken(file string) bool {
+	const shortestToken = 16
+	parts := strings.FieldsFunc(file, func(r rune) bool { return r == '/' || r == '.' })
+	return slices.ContainsFunc(parts, func(part string) bool { return len(part) >= shortestToken })
+}
+
+// printable quotes a name that a user of the service may have chosen to confuse a terminal.
+func printable(name string) string {
+	if IsPlain(name) {
+		return name
+	}
+	return fmt.Sprintf("%q", name)
+}
+
+// String names both directories.
+func (t Twin) String() string { return printable(t[0]) + " and " + printable(t[1]) }

@@ -1,0 +1,200 @@
+// Package leftbehind decides which files a service has written, and so which of its data a failover would leave behind.
+//
+// It is pure: crm/service/datasearch reads the machine. It only advises, and nothing may start or stop because of it.
+// See DESIGN.md.
+package leftbehind
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/view/readiness"
+)
+
+// UID is the number of an account.
+type UID uint32
+
+// Root is the superuser.
+const Root UID = 0
+
+// Role says what an account is for.
+type Role int
+
+// The roles.
+const (
+	Daemon        Role = iota
+	Person             // has mail or files here
+	Administrator      // also works in a shell here
+)
+
+// Account is a user of the machine.
+type Account struct {
+	Home string // "" if it has none of its own
+	Role Role
+}
+
+// File is a regular file.
+type File struct {
+	Path     string
+	Owner    UID
+	Mode     fs.FileMode
+	Size     int64
+	Modified time.Time
+}
+
+// Unit is what is known about a unit of systemd.
+type Unit struct {
+	Name string
+	// Started is zero if it has not run since the boot.
+	Started time.Time
+	// RunsAs are the accounts of its processes. Serves are those to which it may switch.
+	RunsAs, Serves []UID
+	// Open are the files that it has open for writing.
+	Open []string
+	// State are the directories that systemd makes for its data, and those in /var that have its name.
+	State []string
+	// Places are the paths that it names, and HomePlaces those that are relative to each user's home.
+	Places, HomePlaces []string
+}
+
+// Writer is a unit on its machine. Ask [Writer.Wrote] about each file, and [Writer.DirOf] about those that it wrote.
+type Writer struct {
+	Unit
+	// Neighbours are the running units of other services.
+	Neighbours []Unit
+	Account    func(UID) Account
+}
+
+// Wrote says whether a file is data of the unit.
+func (w Writer) Wrote(f File) bool {
+	if slices.Contains(w.Open, f.Path) {
+		return MayBeData(f.Path)
+	}
+	return w.hasEvidence(f) && MayBeData(f.Path) && !w.isNeighbours(f)
+}
+
+func (w Writer) hasEvidence(f File) bool {
+	recent := w.Since(f.Modified)
+	inHome, isInHome := w.inHome(f)
+	switch {
+	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
+		return recent || f.Size > 0
+	case isInHome && isDotfile(inHome):
+		return false
+	case w.owns(f) && readiness.Within(f.Path, w.State...):
+		return recent || f.Size > 0
+	case !recent, f.Owner == Root && isInstalled(f):
+		return false
+	case w.closest(f.Path) != "":
+		forPerson := w.mayActAs(f.Owner) && w.Account(f.Owner).Role == Person
+		return w.owns(f) || forPerson || f.Mode&othersWrite != 0
+	}
+	return f.Owner != Root && w.ownerSuffices(f)
+}
+
+const othersWrite fs.FileMode = 0o002
+
+// Since says whether something happened after the unit's start.
+func (u Unit) Since(t time.Time) bool { return !u.Started.IsZero() && t.After(u.Started) }
+
+// Uses says whether the unit runs as an account other than root, or serves it.
+func (u Unit) Uses(id UID) bool {
+	return id != Root && (slices.Contains(u.RunsAs, id) || slices.Contains(u.Serves, id))
+}
+
+// Privileged says whether the unit has a process of root.
+func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
+
+func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
+
+// owns counts root's files only for a unit that has no other account to work with.
+func (u Unit) owns(f File) bool {
+	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
+}
+
+// ownerSuffices judges a recent file in a place that the unit does not name.
+func (w Writer) ownerSuffices(f File) bool {
+	if !w.Uses(f.Owner) {
+		return false
+	}
+	inHome, isInHome := w.inHome(f)
+	switch role := w.Account(f.Owner).Role; {
+	case role == Administrator:
+		return !isInHome && !w.Privileged()
+	case role == Person && !slices.Contains(w.RunsAs, f.Owner):
+		return isInHome && strings.Contains(inHome, "/") && !strings.HasPrefix(inHome, ".")
+	}
+	return true
+}
+
+// inHome returns the path of a file in its owner's home.
+func (w Writer) inHome(f File) (relative string, ok bool) {
+	home := w.Account(f.Owner).Home
+	if home == "" {
+		return "", false
+	}
+	return strings.CutPrefix(f.Path, home+"/")
+}
+
+func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(relative) == "." }
+
+func (w Writer) isNeighbours(f File) bool {
+	ours := w.closest(f.Path)
+	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
+		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.closest(f.Path)) > len(ours)
+		return isCloser || slices.Contains(n.Open, f.Path)
+	})
+}
+
+// closest returns the innermost of the unit's places that has a path; "" if none has.
+func (u Unit) closest(name string) (place string) {
+	for _, p := range slices.Concat(u.State, u.Places) {
+		if len(p) > len(place) && readiness.Within(name, p) {
+			place = p
+		}
+	}
+	return place
+}
+
+// Dir is what [Writer.DirOf] must know about a directory.
+type Dir struct {
+	Owner UID
+	Mode  fs.FileMode
+	// Divided says that it cannot move as a whole: it is or contains a mount point, or a path that is listed already.
+	Divided bool
+}
+
+// DirOf returns the outermost directory around a file that still is the unit's own, so that its owner answers once.
+// It is "" for a file that has no such directory.
+func (w Writer) DirOf(f File, stat func(string) Dir) string {
+	dir := path.Dir(f.Path)
+	if IsCommon(dir) {
+		return ""
+	}
+	for {
+		parent := path.Dir(dir)
+		isPublic := stat(dir).Mode&othersWrite != 0 // what is around it has another purpose
+		if isPublic || IsCommon(parent) || !w.extendsTo(parent, stat(parent), f.Owner) {
+			return dir
+		}
+		dir = parent
+	}
+}
+
+func (w Writer) extendsTo(name string, dir Dir, owner UID) bool {
+	account := w.Account(owner)
+	isShared := slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
+		return slices.Contains(n.RunsAs, owner) && Contains(name, n.Places)
+	})
+	isNamed := w.closest(name) != ""
+	switch {
+	case dir.Divided, isShared, account.Role != Daemon && name == account.Home && !isNamed:
+		return false
+	case readiness.Within(name, w.State...), owner != Root && dir.Owner == owner:
+		return true
+	}
+	return isNamed && (owner == Root || account.Role == Person)
+}

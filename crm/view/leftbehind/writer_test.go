@@ -1,0 +1,105 @@
+package leftbehind
+
+import (
+	"io/fs"
+	"testing"
+	"time"
+)
+
+const (
+	www, bind, backup UID = 33, 101, 34
+	alice, bob, admin UID = 1001, 1002, 1000
+)
+
+var (
+	start       = time.Unix(1e9, 0)
+	old, recent = start.Add(-time.Hour), start.Add(time.Hour)
+
+	dns  = Unit{RunsAs: []UID{bind}, State: []string{"/var/lib/bind"}}
+	php  = Unit{RunsAs: []UID{Root, www}, State: []string{"/var/lib/php"}, Places: []string{"/var/www"}}
+	imap = Unit{RunsAs: []UID{Root, admin}, Serves: []UID{alice}, HomePlaces: []string{"mail"}, Places: []string{"/var/vmail"}}
+	shop = Unit{RunsAs: []UID{Root}, Places: []string{"/opt/shop", "/etc/shop"}, Open: []string{"/data/db", "/data/db.log"}}
+	own  = Unit{RunsAs: []UID{admin}, Places: []string{"/home/admin/app"}}
+)
+
+func writer(u Unit) Writer {
+	u.Started = start
+	accounts := map[UID]Account{
+		alice: {"/home/alice", Person}, bob: {"/home/bob", Person}, admin: {"/home/admin", Administrator},
+	}
+	wiki := Unit{RunsAs: []UID{www}, Places: []string{"/srv/web/wiki"}, Open: []string{"/opt/shop/feed"}}
+	return Writer{Unit: u, Neighbours: []Unit{wiki}, Account: func(id UID) Account { return accounts[id] }}
+}
+
+func TestWrote(t *testing.T) {
+	for _, c := range []struct {
+		why      string
+		unit     Unit
+		path     string
+		owner    UID
+		modified time.Time
+		want     bool
+	}{
+		{"open", shop, "/data/db", Root, old, true},
+		{"an open log", shop, "/data/db.log", Root, recent, false},
+		{"state from before the start", dns, "/var/lib/bind/zone", bind, old, true},
+		{"its account's, anywhere", dns, "/srv/zones/zone", bind, recent, true},
+		{"its account's, in /etc", dns, "/etc/bind/zone.jnl", bind, recent, true},
+		{"only installed for its account", dns, "/srv/zones/zone", bind, old, false},
+		{"a cache", dns, "/var/cache/bind/keys", bind, recent, false},
+		{"a cache of its own", dns, "/srv/zones/cache/x", bind, recent, false},
+		{"a rotated log", dns, "/srv/zones/query.log.2.gz", bind, recent, false},
+		{"not a log", dns, "/srv/zones/catalog", bind, recent, true},
+		{"a session", php, "/var/lib/php/sessions/s", www, recent, true},
+		{"its package's state", php, "/var/lib/php/modules/gd", Root, recent, false},
+		{"deployed by root", php, "/var/www/index.html", Root, recent, false},
+		{"deployed by an administrator", php, "/var/www/index.html", admin, recent, false},
+		{"another account's", php, "/srv/dumps/all", backup, recent, false},
+		{"a neighbour's with the same account", php, "/srv/web/wiki/page", www, recent, false},
+		{"a folder", imap, "/home/bob/mail/Sent", bob, old, true},
+		{"an administrator's folder", imap, "/home/admin/mail/Sent", admin, recent, true},
+		{"an administrator's work", imap, "/home/admin/notes/todo", admin, recent, false},
+		{"a served person's", imap, "/home/alice/folders/Sent", alice, recent, true},
+		{"a served person's settings", imap, "/home/alice/.config/x", alice, recent, false},
+		{"a stranger's", imap, "/home/bob/notes/todo", bob, recent, false},
+		{"a person's in a named place", imap, "/var/vmail/bob/1", bob, recent, true},
+		{"root's in a named place", shop, "/opt/shop/data/orders", Root, recent, true},
+		{"root's elsewhere", shop, "/srv/other/orders", Root, recent, false},
+		{"its program", shop, "/opt/shop/main.py", Root, recent, false},
+		{"its configuration", shop, "/etc/shop/prices", Root, recent, false},
+		{"open in a neighbour", shop, "/opt/shop/feed", Root, recent, false},
+		{"run from a home", own, "/home/admin/app/db", admin, recent, true},
+		{"beside that", own, "/home/admin/notes/todo", admin, recent, false},
+	} {
+		f := File{Path: c.path, Owner: c.owner, Mode: 0o644, Size: 1, Modified: c.modified}
+		if got := writer(c.unit).Wrote(f); got != c.want {
+			t.Errorf("%s (%s): got %v", c.why, c.path, got)
+		}
+	}
+}
+
+func TestDirOf(t *testing.T) {
+	dirs := map[string]Dir{
+		"/var/lib/php/sessions": {Mode: fs.ModeSticky | 0o733}, "/home/bob": {Owner: bob}, "/home/bob/mail": {Owner: bob},
+		"/srv/web": {Owner: www}, "/srv/web/shop": {Owner: www}, "/disk": {Owner: bind, Divided: true},
+	}
+	for _, c := range []struct {
+		unit       Unit
+		owner      UID
+		file, want string
+	}{
+		{dns, bind, "/var/lib/bind/dynamic/zone", "/var/lib/bind"},
+		{dns, bind, "/disk/zones/zone", "/disk/zones"},
+		{dns, bind, "/var/lib/zone", ""},
+		{php, www, "/var/lib/php/sessions/s", "/var/lib/php/sessions"},
+		{php, www, "/srv/web/shop/2027/picture", "/srv/web/shop"},
+		{php, www, "/var/www/uploads/picture", "/var/www/uploads"},
+		{imap, bob, "/home/bob/mail/lists/Sent", "/home/bob/mail"},
+		{imap, bob, "/var/vmail/bob/cur/1", "/var/vmail"},
+	} {
+		got := writer(c.unit).DirOf(File{Path: c.file, Owner: c.owner}, func(name string) Dir { return dirs[name] })
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.file, got, c.want)
+		}
+	}
+}
