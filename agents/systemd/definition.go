@@ -22,6 +22,11 @@ type Definition struct {
 	Places []string
 	// Made are the paths that its start may create.
 	Made []string
+	// State are its state directories, and User the account that it runs as, if that is not root.
+	State []string
+	User  string
+	// Started is when its last start began; zero if it has had none.
+	Started time.Time
 	// Changed is when it was last started or reloaded, if it runs.
 	Changed  time.Time
 	Disabled bool
@@ -46,6 +51,7 @@ func (c Config) Define(ctx context.Context, name string) (Definition, error) {
 }
 
 func (l launch) definition() (d Definition) {
+	d.State, d.User, d.Started = l.state, l.user, l.started
 	for _, f := range l.environmentFiles {
 		d.Settings = append(d.Settings, f.path)
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/godbus/dbus/v5"
 
@@ -28,6 +29,10 @@ type launch struct {
 	ownRoot           bool
 	// made are the directories that systemd makes for it.
 	made []string
+	// state, user and started are as in [Definition].
+	state   []string
+	user    string
+	started time.Time
 }
 
 type commandLine struct {
@@ -63,6 +68,13 @@ func readLaunch(p map[string]dbus.Variant) launch {
 		for _, name := range property[[]string](p, kind+"Directory") {
 			l.made = append(l.made, parent+name+"/")
 		}
+	}
+	for _, name := range property[[]string](p, "StateDirectory") {
+		l.state = append(l.state, "/var/lib/"+name)
+	}
+	l.user = property[string](p, "User")
+	if micros := property[uint64](p, "InactiveExitTimestamp"); micros != 0 {
+		l.started = time.UnixMicro(int64(micros))
 	}
 	return l
 }

@@ -39,6 +39,25 @@ func (u Units) MembersOfAny(chosen func(unit string) bool) []int {
 	})
 }
 
+// All returns the processes of each unit that has any, in ascending order.
+func (u Units) All() map[string][]int {
+	all := map[string][]int{}
+	tree, found := u.tree("/sys/fs/cgroup")
+	if u.root == "" || !found {
+		return all
+	}
+	_ = filepath.WalkDir(tree, func(dir string, e fs.DirEntry, err error) error { // a unit may end meanwhile
+		if err != nil || !e.IsDir() || dir == tree || strings.HasSuffix(dir, ".slice") {
+			return nil
+		}
+		if pids, _ := inGroup(dir); pids != nil && isUnit(e.Name()) {
+			all[e.Name()] = slices.Sorted(slices.Values(pids))
+		}
+		return fs.SkipDir
+	})
+	return all
+}
+
 // tree finds the directory of systemd's root slice. A container may have the host's hierarchy mounted, or only its own
 // part.
 func (u Units) tree(mounts string) (dir string, found bool) {

@@ -1,0 +1,103 @@
+package datasearch
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/view/leftbehind"
+)
+
+// This file tells daemons, persons and administrators apart. Package os/user would read the files again for each.
+
+// accounts are those of /etc/passwd.
+type accounts struct {
+	m       *machine
+	ids     map[string]leftbehind.UID
+	entries map[leftbehind.UID]passwdEntry
+	sudoers []string
+	judged  map[leftbehind.UID]leftbehind.Account
+}
+
+type passwdEntry struct{ name, home string }
+
+// The UIDs of persons (login.defs(5)). Those of a directory service come after nobody's.
+const firstPerson, lastPerson, nobody = 1000, 60000, 65534
+
+var (
+	sudoGroups = []string{"sudo", "wheel", "admin", "adm"}
+	// loginSigns are in a home only if somebody has used a shell there.
+	loginSigns = []string{".bash_history", ".zsh_history", ".ssh", ".sudo_as_admin_successful"}
+)
+
+func readAccounts(m *machine) *accounts {
+	passwd, _ := os.ReadFile(m.root + "/etc/passwd") // without it, all owners are only numbers
+	group, _ := os.ReadFile(m.root + "/etc/group")
+	a := parseAccounts(string(passwd), string(group))
+	a.m = m
+	return a
+}
+
+func parseAccounts(passwd, group string) *accounts {
+	a := &accounts{
+		ids: map[string]leftbehind.UID{}, entries: map[leftbehind.UID]passwdEntry{},
+		judged: map[leftbehind.UID]leftbehind.Account{},
+	}
+	for line := range strings.Lines(passwd) {
+		if f := strings.Split(line, ":"); len(f) == 7 {
+			if id, ok := a.lookUp(f[2]); ok {
+				a.ids[f[0]] = id
+				a.entries[id] = passwdEntry{f[0], path.Join("/", f[5])}
+			}
+		}
+	}
+	for line := range strings.Lines(group) {
+		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) == 4 && slices.Contains(sudoGroups, f[0]) {
+			a.sudoers = append(a.sudoers, strings.FieldsFunc(f[3], func(r rune) bool { return r == ',' })...)
+		}
+	}
+	return a
+}
+
+// lookUp takes a name or a number.
+func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
+	if n, err := strconv.ParseUint(name, 10, 32); err == nil {
+		return leftbehind.UID(n), true
+	}
+	id, known := a.ids[name]
+	return id, known
+}
+
+func (a *accounts) of(id leftbehind.UID) leftbehind.Account {
+	if _, done := a.judged[id]; !done {
+		a.judged[id] = a.judge(id)
+	}
+	return a.judged[id]
+}
+
+func (a *accounts) judge(id leftbehind.UID) (account leftbehind.Account) {
+	entry := a.entries[id]
+	if home, isLocal := a.m.resolve(entry.home); isLocal && !leftbehind.IsCommon(home) {
+		account.Home = home
+	}
+	isInHome := func(name string) bool {
+		_, exists := a.m.stat(path.Join(account.Home, name))
+		return exists
+	}
+	switch {
+	case id < firstPerson, id > lastPerson && id <= nobody:
+		account.Role = leftbehind.Daemon
+	case slices.Contains(a.sudoers, entry.name), account.Home != "" && slices.ContainsFunc(loginSigns, isInHome):
+		account.Role = leftbehind.Administrator
+	default:
+		account.Role = leftbehind.Person
+	}
+	return account
+}
+
+// isAdministratorsHome is true for a directory that a unit may name, as $HOME, without using all of it.
+func (a *accounts) isAdministratorsHome(dir leftbehind.File) bool {
+	return a.of(dir.Owner) == leftbehind.Account{Home: dir.Path, Role: leftbehind.Administrator}
+}

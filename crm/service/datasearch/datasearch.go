@@ -1,0 +1,132 @@
+// Package datasearch searches this machine for data that a service would leave behind.
+//
+// A [Searcher] starts a child for each search, and remembers what it has found. It changes no file but its own record.
+// crm/view/leftbehind has the rules, and the DESIGN.md.
+package datasearch
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"runtime"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/process"
+	"systole/crm/cib"
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// ChildName is the value of SYSTOLE_CHILD with which the daemon's program must call [RunChild].
+const ChildName = "data-search"
+
+// answerWithin ends a child that hangs. Any other stops by itself much sooner.
+const answerWithin = 15 * time.Second
+
+// Service is what to search for.
+type Service struct {
+	Units []string `json:"units"`
+	// Listed are the directories that move with it.
+	Listed []string `json:"listed"`
+	// Except are patterns, in addition to those of the cluster.
+	Except []string `json:"except,omitempty"`
+}
+
+// Searcher searches for the daemon of one node. It is safe for concurrent use.
+type Searcher struct {
+	Node string
+	CIB  func() *cib.CIB
+	// Dir is where it keeps its record.
+	Dir string
+
+	changing sync.Mutex // the record
+}
+
+// order is the input of a child. Its output is a report for each service.
+type order struct {
+	Node     string
+	Services []Service
+	// Known are the findings of earlier searches, which hold while their files exist.
+	Known leftbehind.Report
+	// Peers are the names of the other machines.
+	Peers               []string
+	MountPoints, Except []string
+	// RootOnly says that any other file system may be one that moves.
+	RootOnly bool
+}
+
+// Search returns a report for each service, with what the other machines know.
+func (s *Searcher) Search(ctx context.Context, services []Service, peers []Memory) ([]leftbehind.Report, error) {
+	c := readiness.Read(s.CIB().Root(), time.Now())
+	o := order{
+		Node: s.Node, Services: services, Known: s.recorded(),
+		MountPoints: c.MountPoints(), Except: c.Exceptions(), RootOnly: c.MountsElsewhere(s.Node),
+	}
+	for _, peer := range peers {
+		o.Peers = append(o.Peers, peer.Names...)
+		o.Known.Twins = append(o.Known.Twins, peer.Twins...)
+	}
+	reports, err := o.give(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("search for data that would not move: %w", err)
+	}
+	for i, v := range services {
+		for _, peer := range peers {
+			reports[i].Traces = append(reports[i].Traces, v.own(peer.Traces, o.Except)...)
+		}
+	}
+	return reports, nil
+}
+
+func (o order) give(ctx context.Context) (reports []leftbehind.Report, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	input, err := json.Marshal(o)
+	if err != nil {
+		return nil, err
+	}
+	child := process.Command{Path: "/proc/self/exe", Env: append(os.Environ(), "SYSTOLE_CHILD="+ChildName), Stdin: input}
+	switch exit, err := process.Run(ctx, child); {
+	case err != nil:
+		return nil, err
+	case exit.Killed:
+		return nil, fmt.Errorf("no result within %v", answerWithin)
+	case exit.Code != 0:
+		return nil, fmt.Errorf("exit status %d: %s", exit.Code, exit.Complaint())
+	default:
+		err = json.Unmarshal(exit.Stdout, &reports)
+		return reports, err
+	}
+}
+
+// RunChild carries out the order on standard input, and returns the exit status.
+func RunChild() int {
+	const niceness = 5
+	runtime.LockOSThread()                               // a priority belongs to a thread
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, niceness) // the search is bounded anyway
+	if err := answer(context.Background()); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}
+
+func answer(ctx context.Context) error {
+	var o order
+	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
+		return err
+	}
+	m, err := openMachine(o)
+	if err != nil {
+		return err
+	}
+	subjects, err := m.subjects(ctx)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(m.search(subjects))
+}

@@ -1,0 +1,113 @@
+package datasearch
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"systole/agents/footprint"
+	"systole/crm/service/samefiles"
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// This file is the child's access to the file systems.
+
+// machine is the state of one child.
+type machine struct {
+	order
+	// root is put before each path. Only tests have one.
+	root     string
+	hostname string
+	accounts *accounts
+	// disks are the mount points of local file systems. Those in closed are never searched.
+	disks, closed []string
+}
+
+// localTypes are the file systems that no other machine sees.
+var localTypes = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "jfs", "reiserfs", "tmpfs", "xfs", "zfs"}
+
+func openMachine(o order) (*machine, error) {
+	mounted, err := footprint.Mounts()
+	if err != nil {
+		return nil, err
+	}
+	m := &machine{order: o, closed: slices.Clone(o.MountPoints)}
+	moving := map[string]bool{} // by device
+	for _, mount := range mounted {
+		moving[mount.Device] = moving[mount.Device] || mount.Whole && slices.Contains(o.MountPoints, mount.Point)
+	}
+	for _, mount := range mounted {
+		isLocal := slices.Contains(localTypes, mount.Type) && !moving[mount.Device] && !o.RootOnly
+		if isLocal || mount.Point == "/" {
+			m.disks = append(m.disks, mount.Point)
+		} else {
+			m.closed = append(m.closed, mount.Point)
+		}
+	}
+	for _, dir := range o.MountPoints { // the way there may have a link
+		if real, ok := m.resolve(filepath.Dir(dir)); ok {
+			m.closed = append(m.closed, filepath.Join(real, filepath.Base(dir)))
+		}
+	}
+	m.accounts = readAccounts(m)
+	m.hostname, err = os.Hostname()
+	return m, err
+}
+
+// resolve follows symbolic links; false if they lead into a file system that is closed.
+func (m *machine) resolve(name string) (string, bool) {
+	return samefiles.ResolveOutside(name, m.closed)
+}
+
+// isLocal says whether a path without symbolic links may be searched.
+func (m *machine) isLocal(name string) bool {
+	return !readiness.Within(name, m.closed...) && !readiness.Covers(m.Except, name)
+}
+
+// stat does not follow a symbolic link. Despite its type, the result may be any kind of file.
+func (m *machine) stat(name string) (f leftbehind.File, exists bool) {
+	info, err := os.Lstat(m.root + name)
+	if err != nil {
+		return f, false
+	}
+	owner := leftbehind.UID(info.Sys().(*syscall.Stat_t).Uid)
+	return leftbehind.File{Path: name, Owner: owner, Mode: info.Mode(), Size: info.Size(), Modified: info.ModTime()}, true
+}
+
+// list returns the first entries of a directory. Services remove theirs at any time, so an error only means fewer.
+func (m *machine) list(dir string, most int) []fs.DirEntry {
+	f, err := os.OpenFile(m.root+dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	entries, _ := f.ReadDir(most)
+	return entries
+}
+
+// descend visits a tree level by level, until it has seen a number of entries. visit returns the names to enter.
+func (m *machine) descend(top string, most int, visit func(dir string, entries []fs.DirEntry) []string) {
+	share := most / 4 // so that one large directory leaves something for the others
+	for queue := []string{top}; len(queue) > 0 && most > 0; queue = queue[1:] {
+		entries := m.list(queue[0], share)
+		most -= len(entries) + 1
+		for _, name := range visit(queue[0], entries) {
+			if dir := filepath.Join(queue[0], name); !slices.Contains(m.closed, dir) {
+				queue = append(queue, dir)
+			}
+		}
+	}
+}
+
+func subdirectories(entries []fs.DirEntry) (names []string) {
+	for _, e := range entries {
+		if e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	slices.Sort(names)
+	return names
+}

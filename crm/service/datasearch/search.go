@@ -1,0 +1,107 @@
+package datasearch
+
+import (
+	"slices"
+
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// This file turns files into the traces of services.
+
+// mostTraces bounds the report of one service.
+const mostTraces = 32
+
+// subject is a service during a search.
+type subject struct {
+	Service
+	writers []leftbehind.Writer
+	// declared are the state directories of its units.
+	declared []leftbehind.Trace
+	report   leftbehind.Report
+}
+
+// search begins with what costs nothing, so that this is found on any machine.
+func (m *machine) search(subjects []*subject) (reports []leftbehind.Report) {
+	for _, s := range subjects {
+		m.noteDeclared(s)
+		m.noteKnown(s)
+		m.noteOpen(s)
+		m.noteHostNames(s)
+	}
+	complete := m.walk(subjects, mostEntries)
+	for _, s := range subjects {
+		s.report.Partial = !complete
+		reports = append(reports, s.report)
+	}
+	return reports
+}
+
+func (m *machine) noteDeclared(s *subject) {
+	for _, t := range s.declared {
+		if m.isLocal(t.Dir) && s.wants(t.Dir) && !m.isDivided(s, t.Dir) {
+			s.report.Traces = append(s.report.Traces, t)
+		}
+	}
+}
+
+func (m *machine) noteKnown(s *subject) {
+	for _, w := range s.writers {
+		for _, t := range m.Known.Traces {
+			if f, ok := m.localFile(t.File); ok && t.Unit == w.Name {
+				m.note(s, w, f)
+			}
+		}
+	}
+}
+
+func (m *machine) noteOpen(s *subject) {
+	for _, w := range s.writers {
+		for _, name := range w.Open {
+			if f, ok := m.localFile(name); ok {
+				m.judge(s, f)
+			}
+		}
+	}
+}
+
+func (m *machine) localFile(name string) (leftbehind.File, bool) {
+	if !m.isLocal(name) {
+		return leftbehind.File{}, false
+	}
+	f, exists := m.stat(name)
+	return f, exists && f.Mode.IsRegular()
+}
+
+func (m *machine) judge(s *subject, f leftbehind.File) {
+	for _, w := range s.writers {
+		if w.Wrote(f) {
+			m.note(s, w, f)
+		}
+	}
+}
+
+func (m *machine) note(s *subject, w leftbehind.Writer, f leftbehind.File) {
+	if !s.wants(f.Path) {
+		return
+	}
+	t := leftbehind.Trace{Unit: w.Name, Node: m.Node, File: f.Path}
+	t.Dir = w.DirOf(f, func(name string) leftbehind.Dir {
+		dir, _ := m.stat(name)
+		return leftbehind.Dir{Owner: dir.Owner, Mode: dir.Mode, Divided: m.isDivided(s, name)}
+	})
+	s.report.Traces = append(s.report.Traces, t)
+}
+
+func (m *machine) isDivided(s *subject, dir string) bool {
+	return leftbehind.Contains(dir, slices.Concat(s.Listed, s.Except, m.Except, m.disks, m.closed))
+}
+
+// wants is false for a path that moves, is excepted, or has been named already.
+func (s *subject) wants(name string) bool {
+	isNamed := slices.ContainsFunc(s.report.Traces, func(t leftbehind.Trace) bool {
+		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)
+	})
+	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
+	return !isNamed && !isAnswered && len(s.report.Traces) < mostTraces
+}

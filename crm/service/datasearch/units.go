@@ -1,0 +1,197 @@
+package datasearch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/footprint"
+	"systole/agents/systemd"
+	"systole/crm/service/samefiles"
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// This file collects the evidence about units: from systemd, from their processes and from their configuration.
+
+const (
+	// How many processes of a unit are read in full. Those of a server's workers are much alike.
+	ownProcesses, neighbourProcesses = 64, 3
+	// clockTick is how far the time of a file may lag behind systemd's clock.
+	clockTick = 10 * time.Millisecond
+)
+
+var (
+	stateParents = []string{"/var/lib", "/var/spool"}
+	placeParents = []string{"/opt", "/srv", "/var", "/var/opt", "/var/local", "/usr/local"}
+)
+
+// subjects describes the services of the order.
+func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
+	processes := footprint.UnitProcesses()
+	var running []leftbehind.Unit
+	for name, pids := range processes {
+		isLogin := strings.HasPrefix(name, "session-") || strings.HasPrefix(name, "user@")
+		if !isLogin && name != "init.scope" {
+			running = append(running, m.neighbour(name, pids))
+		}
+	}
+	for _, v := range m.Services {
+		definitions, err := define(ctx, v.Units)
+		if err != nil {
+			return nil, err
+		}
+		neighbours := slices.DeleteFunc(slices.Clone(running), func(u leftbehind.Unit) bool {
+			return slices.ContainsFunc(definitions, func(d systemd.Definition) bool { return d.Unit == u.Name })
+		})
+		s := &subject{Service: v}
+		for i, d := range definitions {
+			w := leftbehind.Writer{Neighbours: neighbours, Account: m.accounts.of}
+			w.Unit = m.member(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
+			w.Name = v.Units[i]
+			w.Serves = slices.DeleteFunc(w.Serves, func(id leftbehind.UID) bool { return anyUses(neighbours, id) })
+			s.writers = append(s.writers, w)
+			s.report.Config = sorted(append(s.report.Config, m.configDirs(m.namesOf(d.Unit, w.Unit))...))
+			for _, dir := range m.stateDirectories(d) {
+				s.declared = append(s.declared, leftbehind.Trace{Unit: w.Name, Node: m.Node, Dir: dir, File: dir})
+			}
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+func anyUses(units []leftbehind.Unit, id leftbehind.UID) bool {
+	return slices.ContainsFunc(units, func(u leftbehind.Unit) bool { return u.Uses(id) })
+}
+
+// define returns nothing on a machine without systemd.
+func define(ctx context.Context, units []string) (all []systemd.Definition, _ error) {
+	for _, unit := range units {
+		d, err := systemd.Config{}.Define(ctx, unit)
+		if errors.Is(err, systemd.ErrNoSystemd) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+func (m *machine) neighbour(name string, pids []int) leftbehind.Unit {
+	activity := footprint.ActivityOf(pids, neighbourProcesses)
+	paths := append(mentionsOf(activity).Paths, leftbehind.Namesakes(name, slices.Concat(stateParents, placeParents)...)...)
+	for _, file := range activity.Writing {
+		paths = append(paths, filepath.Dir(file))
+	}
+	return leftbehind.Unit{Name: name, RunsAs: usersOf(activity), Open: activity.Writing, Places: m.places(paths)}
+}
+
+func (m *machine) member(v Service, d systemd.Definition, activity footprint.Activity) leftbehind.Unit {
+	u := leftbehind.Unit{RunsAs: usersOf(activity), Open: activity.Writing}
+	if id, known := m.accounts.lookUp(cmp.Or(d.User, "0")); known && u.RunsAs == nil {
+		u.RunsAs = []leftbehind.UID{id}
+	}
+	if !d.Started.IsZero() {
+		u.Started = d.Started.Add(-clockTick)
+	}
+	names := m.namesOf(d.Unit, u)
+	said := mentionsOf(activity)
+	said.Add(d.Commands)
+	m.readConfiguration(&said, v, slices.Concat(said.Paths, d.Settings), names)
+	var state []string
+	for _, name := range names {
+		state = append(state, leftbehind.Namesakes(name, stateParents...)...)
+		said.Add(leftbehind.Namesakes(name, placeParents...))
+	}
+	u.State = m.places(state)
+	u.Places = m.places(slices.Concat(said.Paths, d.Places))
+	u.HomePlaces = sorted(said.HomePaths)
+	if u.Privileged() {
+		u.Serves = m.served(v, said.Accounts)
+	}
+	return u
+}
+
+// namesOf returns the name of a unit, and those of the daemons' accounts that it runs as.
+func (m *machine) namesOf(unit string, u leftbehind.Unit) []string {
+	names := []string{unit}
+	for _, id := range u.RunsAs {
+		if u.Uses(id) && m.accounts.of(id).Role == leftbehind.Daemon {
+			names = append(names, m.accounts.entries[id].name)
+		}
+	}
+	return names
+}
+
+func usersOf(activity footprint.Activity) (ids []leftbehind.UID) {
+	for _, id := range activity.Users {
+		ids = append(ids, leftbehind.UID(id))
+	}
+	return ids
+}
+
+func mentionsOf(activity footprint.Activity) (said leftbehind.Mentions) {
+	said.Add(activity.Dirs)
+	for _, command := range activity.Commands {
+		said.Add(samefiles.Words([]byte(command)))
+	}
+	return said
+}
+
+// stateDirectories are those of StateDirectory=, whether or not they exist yet.
+func (m *machine) stateDirectories(d systemd.Definition) (dirs []string) {
+	for _, dir := range d.State {
+		if real, isLocal := m.resolve(dir); isLocal {
+			dirs = append(dirs, real)
+		}
+	}
+	return dirs
+}
+
+// places returns where some paths lead, as far as they exist here and are any program's own.
+func (m *machine) places(paths []string) (places []string) {
+	for _, name := range sorted(paths) {
+		real, isLocal := m.resolve(name)
+		if !isLocal || leftbehind.IsCommon(real) || !leftbehind.MayHoldData(real) {
+			continue
+		}
+		if f, exists := m.stat(real); exists && !m.accounts.isAdministratorsHome(f) {
+			places = append(places, real)
+		}
+	}
+	return sorted(places)
+}
+
+// served are the accounts that a configuration names, and the persons who have files in a service's directories.
+func (m *machine) served(v Service, named []string) (ids []leftbehind.UID) {
+	const mostEntries = 2000
+	for _, name := range named {
+		if id, known := m.accounts.lookUp(name); known {
+			ids = append(ids, id)
+		}
+	}
+	for _, top := range v.Listed {
+		if readiness.Within(top, "/etc") {
+			continue
+		}
+		m.descend(top, mostEntries, func(dir string, entries []fs.DirEntry) []string {
+			for _, e := range entries {
+				if f, _ := m.stat(filepath.Join(dir, e.Name())); m.accounts.of(f.Owner).Role == leftbehind.Person {
+					ids = append(ids, f.Owner)
+				}
+			}
+			return subdirectories(entries)
+		})
+	}
+	return sorted(ids)
+}
+
+func sorted[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }

@@ -1,0 +1,145 @@
+package datasearch
+
+import (
+	"cmp"
+	"io/fs"
+	"math"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// This file walks the local file systems, the likeliest directories first.
+
+const (
+	// A walk ends at the first of these limits. A plain server has a fifth of those entries outside /usr.
+	mostEntries = 100_000
+	walkWithin  = 3 * time.Second
+	// Of one directory, so many names are read, and so many files are judged.
+	mostNames, mostFiles = 10_000, 500
+	// ranks is how many degrees of likelihood there are. Each is half as likely as the one before.
+	ranks = 48
+)
+
+// programTrees belong to the packages. Only the places in them that a unit owns are searched.
+var programTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib64"}
+
+// walker is one walk.
+type walker struct {
+	*machine
+	subjects []*subject
+	writers  []leftbehind.Writer
+	queues   [ranks][]string // directories to read, by rank
+	queued   map[string]bool
+	left     int // entries
+	// sampled says that a directory was too large to read in full.
+	sampled bool
+}
+
+// walk says whether it has seen every file.
+func (m *machine) walk(subjects []*subject, limit int) (complete bool) {
+	w := walker{machine: m, subjects: subjects, queued: map[string]bool{}, left: limit}
+	for _, s := range subjects {
+		w.writers = append(w.writers, s.writers...)
+	}
+	if w.writers == nil {
+		return true
+	}
+	for _, name := range w.starts() {
+		w.start(name)
+	}
+	for end := time.Now().Add(walkWithin); w.left > 0 && time.Now().Before(end); {
+		rank := slices.IndexFunc(w.queues[:], func(queue []string) bool { return len(queue) > 0 })
+		if rank < 0 {
+			return !w.sampled
+		}
+		dir := w.queues[rank][0]
+		w.queues[rank] = w.queues[rank][1:]
+		w.read(dir, rank)
+	}
+	return false
+}
+
+func (w *walker) starts() (paths []string) {
+	for _, u := range w.writers {
+		paths = slices.Concat(paths, u.State, u.Places)
+		for _, id := range u.RunsAs {
+			paths = append(paths, cmp.Or(w.accounts.of(id).Home, "/"))
+		}
+	}
+	return slices.Concat(paths, stateParents, placeParents, []string{"/home", "/"})
+}
+
+func (w *walker) start(name string) {
+	if !w.isLocal(name) {
+		return
+	}
+	f, exists := w.stat(name)
+	isPackaged := readiness.Within(name, programTrees...) && !readiness.Within(name, "/usr/local")
+	switch {
+	case !exists, isPackaged && f.Owner == leftbehind.Root:
+	case f.Mode.IsDir():
+		w.enqueue(name, 0)
+	default:
+		w.judgeFile(name)
+	}
+}
+
+func (w *walker) enqueue(dir string, rank int) {
+	if !w.queued[dir] && leftbehind.MayHoldData(dir) && !slices.Contains(programTrees, dir) {
+		rank = min(rank, ranks-1)
+		w.queued[dir] = true
+		w.queues[rank] = append(w.queues[rank], dir)
+	}
+}
+
+func (w *walker) read(dir string, rank int) {
+	if !slices.ContainsFunc(w.subjects, func(s *subject) bool { return s.wants(dir) }) {
+		return
+	}
+	entries := w.list(dir, mostNames)
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "CACHEDIR.TAG" }) {
+		return
+	}
+	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
+	below := subdirectories(entries)
+	lower := rank + int(math.Ceil(math.Log2(float64(len(below)+1))))
+	parent, _ := w.stat(dir)
+	files := 0
+	for _, e := range entries {
+		name := filepath.Join(dir, e.Name())
+		switch {
+		case e.IsDir() && w.isLocal(name):
+			w.enqueue(name, w.rankOf(name, parent, lower))
+		case e.Type().IsRegular():
+			if files++; files <= mostFiles {
+				w.judgeFile(name)
+			}
+		}
+	}
+	w.left -= 1 + len(below) + min(files, mostFiles)
+	w.sampled = w.sampled || files > mostFiles || len(entries) == mostNames
+}
+
+// rankOf favours a directory in which the files of a unit's account begin, or to which more accounts may write.
+func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
+	dir, _ := w.stat(name)
+	isOurs := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.Uses(dir.Owner) })
+	const sharedWrite = 0o022
+	if isOurs && dir.Owner != parent.Owner || dir.Mode&^parent.Mode&sharedWrite != 0 {
+		return usual / 4
+	}
+	return usual
+}
+
+func (w *walker) judgeFile(name string) {
+	if f, ok := w.localFile(name); ok {
+		for _, s := range w.subjects {
+			w.judge(s, f)
+		}
+	}
+}
