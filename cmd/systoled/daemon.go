@@ -45,6 +45,7 @@ import (
 	"systole/crm/service/cluster"
 	"systole/crm/service/conductor"
 	"systole/crm/service/database"
+	"systole/crm/service/datasearch"
 	"systole/crm/service/dlm"
 	"systole/crm/service/events"
 	"systole/crm/service/fencesetup"
@@ -299,17 +300,20 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
 		Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
-	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks}}, Members: d.members, Peers: d.peerClient()}
+	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
+	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks}, Data: data}
+	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	databases := database.Server{Node: d.id.Node, CIB: d.node.CIB, Agent: d.agents.Database(), Native: d.native, Lend: d.secrets.Lend}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Data: data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
-		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, Peers: d.peerClient(), Log: d.log.With("part", "drill")}
+		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,
+		Peers: d.peerClient(), Log: d.log.With("part", "drill")}
 	setup := &fencesetup.Server{Node: d.id.Node, CIB: d.node.CIB, Fence: c.Fencer.Fence, Peers: d.peerClient(), Log: d.log.With("part", "fencing")}
 	setupAdmin, setupPeers := setup.Handlers()
 	moveAdmin, movePeers := d.standby.MoveHandlers()

@@ -26,14 +26,18 @@ import (
 	"systole/crm/consensus/store"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
+	"systole/crm/service/datasearch"
 )
 
 func main() {
 	if ran, code := agents.RunChild(); ran { // one of the small processes of native agents
 		os.Exit(code)
 	}
-	if os.Getenv(childEnv) == deputyName {
+	switch os.Getenv(childEnv) {
+	case deputyName:
 		os.Exit(standIn())
+	case datasearch.ChildName:
+		os.Exit(datasearch.RunChild())
 	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -43,9 +43,12 @@ func (t *Template) Own(ids []string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), foreign)
 }
 
+// Look inspects the machines.
+type Look func(inspect.Questions) (Cluster, error)
+
 // For returns the template for the one site that is meant. If that is another than t, the machines must be asked its
 // [Template.Questions]. What a person answers is added to answers.
-func (t *Template) For(answers form.Answers, c Cluster, question form.Question) (*Template, error) {
+func (t *Template) For(answers form.Answers, c Cluster, question form.Question, look Look) (*Template, error) {
 	if !t.repeats() || c.Machines == nil {
 		return t, nil
 	}
@@ -65,9 +68,28 @@ func (t *Template) For(answers form.Answers, c Cluster, question form.Question) 
 			return nil, olderRelease(m)
 		}
 	}
+	if c, err = one.lookForGuess(answers, c.About(one.Names()), question, look); err != nil {
+		return nil, err
+	}
 	leads := func(v form.Variable) bool { return v.Leads }
-	one.subject, err = one.leading(leads, answers, c.About(one.Names()), question)
+	one.subject, err = one.leading(leads, answers, c, question)
 	return one, err
+}
+
+// lookForGuess inspects the machines for a variable that has no answer yet, and can suggest one.
+func (t *Template) lookForGuess(answers form.Answers, c Cluster, question form.Question, look Look) (Cluster, error) {
+	all := t.Variables()
+	i := slices.IndexFunc(all, func(v form.Variable) bool { return v.Suggest != nil })
+	if i < 0 || answers[all[i].Name] != "" || t.Latest(c)[all[i].Name] != "" {
+		return c, nil
+	}
+	before := form.Names(all[:i], func(v form.Variable) bool { return v.Leads })
+	var err error
+	t.subject, err = t.leading(func(v form.Variable) bool { return slices.Contains(before, v.Name) }, answers, c, question)
+	if err != nil {
+		return c, err
+	}
+	return look(t.Questions())
 }
 
 func olderRelease(m inspect.Machine) error {

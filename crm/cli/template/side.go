@@ -1,10 +1,13 @@
 package template
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
 	"systole/crm/cli/template/datastep"
+	"systole/crm/cli/template/form"
 	"systole/crm/service/inspect"
 )
 
@@ -90,6 +93,9 @@ func (p *Planner) MayFormat(s Side) bool {
 	switch {
 	case s.Disk.Path == "":
 		p.Refuse("%s has no disk %s; %s", s.Node, name, remedy)
+	case s.Disk.Use != "" && p.otherSiteOn(s) != "":
+		p.Refuse("%s on %s has the data of %s, and each service needs a disk of its own; %s",
+			name, s.Node, p.otherSiteOn(s), remedy)
 	case s.Disk.Use != "":
 		p.Refuse("%s on %s %s; %s", name, s.Node, s.Disk.Use, remedy)
 	case s.Disk.Size < p.SmallestDisk:
@@ -107,4 +113,17 @@ func (p *Planner) MayFormat(s Side) bool {
 		return true
 	}
 	return false
+}
+
+// otherSiteOn returns the name of another site that was set up on the disk of a side; "" if there is none.
+func (p *Planner) otherSiteOn(s Side) string {
+	isThisDisk := func(name string) bool { return name == s.Storage.Source || name == s.Disk.Path || name == s.Disk.Name }
+	for _, key := range slices.Sorted(maps.Keys(s.Sites)) {
+		saved := form.Read(s.Sites[key].Text)
+		disks := strings.Split(strings.TrimPrefix(saved["storage"], "shared:"), ",")
+		if key != p.Names().Key() && saved["storage"] != "" && slices.ContainsFunc(disks, isThisDisk) {
+			return cmp.Or(saved[NameVariable], key)
+		}
+	}
+	return ""
 }

@@ -35,6 +35,8 @@ type Conductor struct {
 	// Check runs the standby checks of all nodes.
 	Check   func(context.Context) []standby.Report
 	Clients Clients
+	// SameData returns an error if some primitives have begun a second set of data on a node.
+	SameData func(ctx context.Context, node string, resources []string) error
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers *http.Client
 	Log   *slog.Logger

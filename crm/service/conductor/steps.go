@@ -35,7 +35,10 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 		r.survey(ctx, s.Round)
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
-		return r.checkServed(ctx, s.Away, s.Home)
+		detail, err = r.checkServed(ctx, s.Away, s.Home)
+		if err == nil {
+			err = r.checkData(ctx, s.Away)
+		}
 	case drill.Empty:
 		err = r.empty(ctx, s.Round)
 	case drill.Fence:
@@ -130,6 +133,16 @@ func (r *run) check(ctx context.Context, services drill.Services) error {
 		}
 		return complaint == nil && time.Since(began) >= watchFor, nil
 	})
+}
+
+// checkData follows the clients' visit, for a server that makes its directories only when it is used.
+func (r *run) checkData(ctx context.Context, services drill.Services) error {
+	for _, v := range services {
+		if err := r.SameData(ctx, v.Node, v.Members); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) bool) error {

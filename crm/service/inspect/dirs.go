@@ -94,7 +94,8 @@ func (s *dirSurvey) visit(path string, entry fs.DirEntry, err error) error {
 	case path == s.top && mounted:
 		s.Obstacle = "is a mount point; specify the directories in it"
 	case mounted:
-		return errors.New("contains the mount point " + path + "; unmount that, or specify the directories beside it")
+		return errors.New("contains the mount point " + path + "; stop the container or unmount the file system that is " +
+			"there, or specify the directories beside it")
 	case time.Now().After(s.end):
 		s.Partial = true
 		return filepath.SkipAll

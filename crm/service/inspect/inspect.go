@@ -26,6 +26,7 @@ import (
 	"systole/agents/realserver/survey"
 	"systole/conf/release"
 	"systole/crm/api"
+	"systole/crm/service/datasearch"
 )
 
 const (
@@ -51,7 +52,8 @@ type Questions struct {
 	Services []string `json:"services,omitempty"` // units, to be described with those behind them
 	Volumes  []string `json:"volumes,omitempty"`  // disks
 
-	Trials []Trial `json:"trials,omitempty"`
+	Trials []Trial         `json:"trials,omitempty"`
+	Writes *WritesQuestion `json:"writes,omitempty"`
 }
 
 // Machine is what one machine answers. What it does not have is missing from the maps.
@@ -95,8 +97,9 @@ type Machine struct {
 	Mirrors  Mirrors              `json:"mirrors"`
 	Exports  []string             `json:"exports"`
 
-	// Trials are missing from the answers of releases up to 1.2.0.
+	// Trials and Writes are missing from the answers of releases up to 1.2.0.
 	Trials []Tried `json:"trials,omitempty"`
+	Writes Writes  `json:"writes,omitzero"`
 }
 
 // Saved are the answers with which a machine was prepared for a site.
@@ -139,6 +142,7 @@ type Local struct {
 	Node     string
 	Watchdog bool
 	Wire     Wire
+	Data     *datasearch.Searcher
 }
 
 // Look inspects this machine.
@@ -162,6 +166,7 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.DRBD, _ = output(ctx, "/sbin/modinfo", "--field", "version", "drbd") // most machines have none
 	m.Services, errs[4] = services(ctx, q.Services)
 	m.Dirs = dirs(q.Dirs)
+	m.Writes = l.writes(ctx, q, m.Services)
 	m.Volumes = volumes(q.Volumes)
 	m.Mirrors = mirrors(ctx)
 	m.Exports = exports()

@@ -20,7 +20,6 @@ type Service struct {
 	Umbrella string           `json:"umbrella,omitempty"` // the unit behind which it was found
 	Users    []string         `json:"users"`
 	Groups   []string         `json:"groups"`
-	State    []string         `json:"state"`   // the directories of its StateDirectory=
 	Listens  []netip.AddrPort `json:"listens"` // where its processes do, the main one first
 	// FollowsAddresses says that it notices when the machine gets another address.
 	FollowsAddresses bool `json:"follows_addresses,omitempty"`
@@ -71,7 +70,7 @@ func inStartOrder(left []Service) (ordered []Service) {
 }
 
 func describe(ctx context.Context, s Service) (withSockets []Service, err error) {
-	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,StateDirectory,DynamicUser,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
+	shown, err := output(ctx, "/bin/systemctl", "show", "--property=Id,User,Group,SupplementaryGroups,MainPID,TriggeredBy,Triggers,After", "--", s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -83,13 +82,6 @@ func describe(ctx context.Context, s Service) (withSockets []Service, err error)
 	s.after = list("After")
 	s.Users = list("User")
 	s.Groups = append(list("Group"), list("SupplementaryGroups")...)
-	states := "/var/lib"
-	if lastValue(shown, "DynamicUser") == "yes" {
-		states = "/var/lib/private"
-	}
-	for _, dir := range list("StateDirectory") {
-		s.State = append(s.State, path.Join(states, dir))
-	}
 	pid, _ := strconv.Atoi(lastValue(shown, "MainPID"))
 	sockets := footprint.SocketsOfUnit(lastValue(shown, "Id"), pid)
 	s.Listens, s.FollowsAddresses = sockets.Listens, sockets.FollowsAddresses

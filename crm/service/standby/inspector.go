@@ -72,6 +72,8 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 		return in.lookForStray(ctx, d)
 	case d.Check == readiness.Held:
 		return in.lookForHolders(ctx, d)
+	case d.Check == readiness.LeftBehind:
+		return in.lookForData(ctx, d)
 	case d.Check == readiness.Versions:
 		return in.compareVersions(ctx, d)
 	case d.Check == readiness.Clients:

@@ -29,6 +29,8 @@ const (
 
 	udpPortsPath = QuestionsPrefix + "udp-ports"
 	visitorsPath = QuestionsPrefix + "visitors"
+	memoryPath   = QuestionsPrefix + "traces"
+	dataPath     = QuestionsPrefix + "data"
 )
 
 // answerWithin bounds the wait for a node's round, which goes on afterwards.
@@ -77,6 +79,8 @@ func (c *Checker) QuestionsHandler() http.Handler {
 	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
 	mux.Handle("POST "+udpPortsPath, api.Endpoint(api.MaxBody, c.udpPorts))
 	mux.Handle("POST "+visitorsPath, api.Endpoint(api.MaxBody, c.getsVisitors))
+	mux.Handle("POST "+memoryPath, api.Endpoint(api.MaxBody, c.recall))
+	mux.Handle("POST "+dataPath, api.Endpoint(api.MaxBody, c.dataNow))
 	return mux
 }
 

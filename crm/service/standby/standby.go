@@ -18,6 +18,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
+	"systole/crm/service/datasearch"
 	"systole/crm/service/samefiles"
 	"systole/crm/service/usage"
 	"systole/crm/view/readiness"
@@ -54,6 +55,7 @@ type Config struct {
 	Native  func(resources.AgentID) bool
 	Gate    *Gate
 	Compare func(ctx context.Context, from, to string, scope samefiles.Scope) (samefiles.Comparison, error)
+	Data    *datasearch.Searcher
 	// Strays returns the units of a resource that run here without the cluster's knowledge.
 	Strays func(ctx context.Context, resource string) ([]string, error)
 	// Reload is "crm resource reload" on this node.
@@ -87,7 +89,9 @@ type Checker struct {
 	reached  map[string]reached
 	// inspected is the CIB with which the last round began. Only Run uses it.
 	inspected *cib.CIB
-	cache     usage.Cache
+	// searched is the last search for data that would not move. Only Run uses it.
+	searched dataSearch
+	cache    usage.Cache
 }
 
 // request asks for a whole round now.
@@ -156,6 +160,7 @@ func (c *Checker) loop(ctx context.Context) {
 
 func (c *Checker) wholeRound(ctx context.Context, minAge time.Duration) []readiness.Finding {
 	c.devicesAsked = time.Time{}
+	c.searched = dataSearch{}
 	return c.round(ctx, func(readiness.Key) bool { return true }, minAge)
 }
 
@@ -179,7 +184,9 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAg
 	if minAge == 0 {
 		in.purpose = fencing.AskedCheck
 	}
-	for _, d := range slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties(), in.cluster.Visits(in.Node)) {
+	duties := slices.Concat(in.duties, in.deviceDuties(), in.watchDuties(), in.arrivalDuties(),
+		in.cluster.Visits(in.Node), in.dataDuties())
+	for _, d := range duties {
 		if due(d.Key) && ctx.Err() == nil {
 			findings = append(findings, in.check(ctx, d))
 		}

@@ -62,7 +62,11 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 			return nil, err
 		}
 	}
-	if s.template, err = t.For(answers, s.Cluster, asker(ctx, c)); err != nil || s.template == t {
+	look := func(q inspect.Questions) (template.Cluster, error) {
+		err := s.look(ctx, q)
+		return s.Cluster, err
+	}
+	if s.template, err = t.For(answers, s.Cluster, asker(ctx, c), look); err != nil || s.template == t {
 		return s, err
 	}
 	return s, s.look(ctx, s.template.Questions())

@@ -51,7 +51,8 @@ func (s *story) command(node, name string, args []string) error {
 			return err
 		}
 	}
-	if t, err = t.For(answers, c, question); err != nil {
+	look := func(q inspect.Questions) (Cluster, error) { return s.look(node, q), nil }
+	if t, err = t.For(answers, c, question, look); err != nil {
 		return err
 	}
 	c = s.look(node, t.Questions())

@@ -69,7 +69,7 @@ func planned(c *Cluster, command string) (Site, Plan, error) {
 	answers, err := parse(t, words[1:])
 	c.Displaced = lamp.Displaced(*c)
 	if err == nil {
-		t, err = t.For(answers, *c, nil)
+		t, err = t.For(answers, *c, nil, func(inspect.Questions) (Cluster, error) { return *c, nil })
 	}
 	if err == nil {
 		_, err = t.Choose(answers, *c, nil)

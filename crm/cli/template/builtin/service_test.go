@@ -11,6 +11,7 @@ import (
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/datastep"
 	"systole/crm/service/inspect"
+	"systole/crm/view/leftbehind"
 )
 
 const (
@@ -178,11 +179,45 @@ func TestServiceWarnings(t *testing.T) {
 	c := postgresPair()
 	c.Machines[0].Services["postgresql"][0].Listens[0] = netip.MustParseAddrPort("127.0.0.1:5432")
 	c.Machines[0].Dirs["/etc/postgresql"] = inspect.Dir{Links: map[string]string{"/etc/postgresql/keys": "/srv/keys"}}
+	c.Machines[0].Writes.Traces = []leftbehind.Trace{{Unit: pgUnit, Node: "a", Dir: pgData, File: pgData + "/base"}}
+	c.Machines[0].Writes.HostNamed = []string{"/etc/postgresql/node@a"}
 	site, _, err := planned(c, pg+" dirs=/etc/postgresql/")
-	for _, want := range []string{"usually keeps data in " + pgData, "listens on 127.0.0.1:5432", "leads to /srv/keys"} {
+	for _, want := range []string{
+		"specify dirs=/etc/postgresql," + pgData, "specify except=" + pgData, `node@a" has the host name`,
+		"listens on 127.0.0.1:5432", "leads to /srv/keys",
+	} {
 		if got := fmt.Sprint(site.Warnings(*c)); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v: want %q in %s", err, want, got)
 		}
+	}
+}
+
+func TestServiceExcepts(t *testing.T) {
+	c := postgresPair()
+	c.Machines[0].Writes.Traces = []leftbehind.Trace{{Unit: pgUnit, Node: "a", Dir: "/srv/dumps", File: "/srv/dumps/all"}}
+	site, _, err := planned(c, pg+" except=/srv/dump*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(site.Warnings(*c)); strings.Contains(got, "dumps") {
+		t.Errorf("an excepted directory gets a warning: %s", got)
+	}
+	if !strings.Contains(site.Script(), `same-files="except /srv/dump*"`) {
+		t.Errorf("the standby check would not know the exception:\n%s", site.Script())
+	}
+}
+
+func TestServiceFindsDirs(t *testing.T) {
+	c := postgresPair()
+	c.Machines[0].Files["/etc/postgresql"] = inspect.File{Path: "/etc/postgresql"}
+	site, _, err := planned(c, pg)
+	if err != nil || !strings.Contains(site.Answers.Text, "dirs=/etc/postgresql,"+pgData+"\n") {
+		t.Errorf("a database: %v\n%s", err, site.Answers.Text)
+	}
+	c.Machines[0].Writes.Config = []string{"/etc/app"}
+	c.Machines[0].Writes.Traces = []leftbehind.Trace{{Unit: "app", Node: "a", Dir: "/srv/app", File: "/srv/app/db"}}
+	if _, _, err = planned(c, "service name=app units=app"); !strings.Contains(fmt.Sprint(err), "dirs=/etc/app,/srv/app ") {
+		t.Errorf("an application: %v", err)
 	}
 }
 
@@ -219,7 +254,7 @@ func TestDataKeepsWaitingWhenAThirdNodeJoins(t *testing.T) {
 }
 
 func namedService(t *testing.T, c *Cluster) *Template {
-	tmpl, err := find("service").For(map[string]string{"name": "pg"}, *c, nil)
+	tmpl, err := find("service").For(map[string]string{"name": "pg"}, *c, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

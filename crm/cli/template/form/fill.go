@@ -73,14 +73,21 @@ func Choose(variables []Variable, answers Answers, from Sources) (choices []Choi
 		if from.Cluster && v.Example() {
 			def = ""
 		}
+		guess := ""
+		if from.Cluster && v.Suggest != nil {
+			guess = v.Suggest()
+		}
 		keptDefault := len(from.Saved) > 0 && v.Implicit
 		switch {
 		case known:
 		case from.Person != nil && v.Asked != Never && !keptDefault:
 			choice.Origin = FromPerson
-			if choice.Value, err = f.ask(v, def, from.Person); err != nil {
+			if choice.Value, err = f.ask(v, cmp.Or(guess, def), from.Person); err != nil {
 				return nil, err
 			}
+		case guess != "":
+			const missing = "%s is missing: %s; specify %[1]s=%[3]s (as found on this machine), and add any others"
+			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, guess)
 		case def == "":
 			const missing = "%s is missing: %s; specify %[1]s=VALUE (%[3]s)"
 			return nil, exit.Errorf(exit.Usage, missing, v.Name, v.Meaning, v.Kind())

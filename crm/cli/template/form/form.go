@@ -38,7 +38,10 @@ type Variable struct {
 	// Find looks for the value in a cluster. It returns "" rather than a guess, and only then may a person be asked.
 	Find  func() string
 	Found string // where Find takes the value from, for people
-	Asked Asking
+	// Suggest returns a guess, or "". A person may take it, but a script must give the value. The machines are inspected
+	// for it once the variables before it are known.
+	Suggest func() string
+	Asked   Asking
 	// Follows names the variable from which it is found. When that is corrected, the saved value no longer counts.
 	Follows string
 

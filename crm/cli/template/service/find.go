@@ -1,14 +1,11 @@
 package service
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"systole/crm/cli/template"
 	"systole/crm/service/inspect"
-	"systole/resources/servers"
 )
 
 // This file reads a service from the machine that has it now: its real units, its accounts and its data.
@@ -16,21 +13,15 @@ import (
 // Questions implements [template.Values].
 func (v *Values) Questions(c template.Cluster) inspect.Questions {
 	q := inspect.Questions{Services: v.Units, Dirs: v.Mounted(), Units: v.Taken()}
-	q.Files = append(usualData(), v.activeSign(), v.fstabMark())
+	q.Files = append(usualDirs(), v.activeSign(), v.fstabMark())
+	if v.Units != nil {
+		q.Writes = &inspect.WritesQuestion{Except: v.Except, Source: v.sourceIn(c).Node}
+	}
 	q.Users, q.Groups = v.accounts(c)
 	if v.Storage.OnDisks() {
 		q.Volumes = v.Storage.Disks.List()
 	}
 	return q
-}
-
-// usualData are the directories in which well-known databases keep their data.
-func usualData() (dirs []string) {
-	for _, unit := range servers.Units(servers.Database) {
-		server, _ := servers.Lookup(unit)
-		dirs = append(dirs, server.Data...)
-	}
-	return template.Union(dirs)
 }
 
 // sourceIn is the machine that has the data.
@@ -85,23 +76,6 @@ func (f finder) noUnits() string {
 		return "none"
 	}
 	return ""
-}
-
-// dirs knows only databases. Other servers, such as Samba, also serve directories that their owner has chosen.
-func (f finder) dirs() string {
-	exists := func(dir string) bool {
-		return f.c.Any(func(m inspect.Machine) bool { return template.HasFile(m, dir) })
-	}
-	var dirs []string
-	for _, unit := range f.Units {
-		server, _ := servers.Lookup(unit)
-		dir := template.Single(server.Data, exists)
-		if dir == "" || server.Kind != servers.Database {
-			return ""
-		}
-		dirs = append(dirs, dir)
-	}
-	return cmp.Or(strings.Join(template.Union(dirs), ","), "none")
 }
 
 // source takes the machine on which the command was typed, unless the other has more data.

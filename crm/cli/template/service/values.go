@@ -16,6 +16,7 @@ type Values struct {
 	Exports []string
 	Units   []string // as the owner has named them
 	Dirs    []string
+	Except  []string // patterns for what the units write, but need not take along
 	From    string   // the machine whose data the service keeps
 	Members []Member // the real units behind Units
 
@@ -47,6 +48,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 
 var (
 	directories = form.Or("none", form.List("directories", form.Directory))
+	pattern     = form.Matching[string]("an absolute path or pattern", `^(/\.?[\w+@*?-][\w.+@*?-]*)+/?$`, "/var/lib/app")
 	nodeName    = form.Matching[string]("a node", `^\w[\w.-]*$`, "a")
 	client      = form.Matching[string]("a network, an address or a host name", `^[\w*@:][\w.*:/-]*$`, "192.0.2.0/24")
 )
@@ -70,7 +72,11 @@ func (v *Values) subjectVariables(f finder) []form.Variable {
 		Name: dirsVariable, Value: form.Bind(&v.Dirs, directories),
 		Meaning: "the directories that fail over with the units",
 		Default: "/var/lib/app", Asked: form.Required, Leads: true, Update: form.Changeable,
-		Find: f.dirs, Found: "detected: where such units keep their data",
+		Find: f.dirs, Found: "detected: where such units keep their data and configuration", Suggest: f.writtenDirs,
+	}, {
+		Name: "except", Value: form.Bind(&v.Except, form.Or("none", form.List("paths or patterns", pattern))),
+		Meaning: "what the units write on each machine, and need not take along",
+		Default: "none", Asked: form.Never, Leads: true, Update: form.Changeable,
 	}}
 }
 

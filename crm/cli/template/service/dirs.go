@@ -1,0 +1,84 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"systole/crm/cli/template"
+	"systole/crm/service/inspect"
+	"systole/crm/view/leftbehind"
+	"systole/resources/servers"
+)
+
+// This file helps the owner to list all of a service's directories.
+
+// usualDirs are those in which well-known databases keep their data and their configuration.
+func usualDirs() (dirs []string) {
+	for _, unit := range servers.Units(servers.Database) {
+		server, _ := servers.Lookup(unit)
+		dirs = template.Union(dirs, server.Data, configDirs(server))
+	}
+	return dirs
+}
+
+// configDirs leaves out the single files in /etc, which cannot be mounted.
+func configDirs(server servers.Server) (dirs []string) {
+	for _, pattern := range server.Config {
+		name, _, _ := strings.Cut(strings.TrimPrefix(pattern, "/etc/"), "/")
+		if slices.Contains([]string{"", ".d"}, path.Ext(name)) {
+			dirs = append(dirs, "/etc/"+name)
+		}
+	}
+	return dirs
+}
+
+// dirs knows only databases. Other servers, such as Samba, also serve directories that they have not written to yet.
+func (f finder) dirs() string {
+	exists := func(dir string) bool {
+		return f.c.Any(func(m inspect.Machine) bool { return template.HasFile(m, dir) })
+	}
+	isMissingOrLink := func(dir string) bool {
+		return f.c.Any(func(m inspect.Machine) bool { return m.Node == f.c.Here && m.Files[dir].Path != dir })
+	}
+	var dirs []string
+	for _, unit := range f.Units {
+		server, _ := servers.Lookup(unit)
+		dir := template.Single(server.Data, exists)
+		if dir == "" || server.Kind != servers.Database {
+			return ""
+		}
+		dirs = template.Union(dirs, []string{dir}, slices.DeleteFunc(configDirs(server), isMissingOrLink))
+	}
+	return cmp.Or(strings.Join(dirs, ","), "none")
+}
+
+// writtenDirs are those that the units write to on this machine, with their configuration.
+func (f finder) writtenDirs() string {
+	found := f.c.Machine(f.c.Here).Writes
+	return strings.Join(leftbehind.Dirs(leftbehind.Listable(found.Traces), found.Config...), ",")
+}
+
+// dataWarnings name what the service would lack on the other machine.
+func (v *Values) dataWarnings(source inspect.Machine) (warnings []string) {
+	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	found := source.Writes
+	if found.Error != "" {
+		warn("%s could not %s; check that dirs= is complete", source.Node, found.Error)
+	}
+	if traces := leftbehind.Outside(found.Traces, v.Mounted(), v.Except); len(traces) > 0 {
+		remedy := "put that data in one of the dirs"
+		if dirs := leftbehind.DirsAnswer(v.Dirs, traces); dirs != "" {
+			remedy = "specify " + dirs
+		}
+		warn("%s writes to %s, which would not fail over; %s, or, if the other machine does not need it, specify %s",
+			v.Name, leftbehind.Describe(traces), remedy, leftbehind.ExceptAnswer(v.Except, leftbehind.Paths(traces)))
+	}
+	if found.HostNamed != nil {
+		warn("%s may start without its data on %s, because %q has the host name in its name; if that is no coincidence, %s",
+			v.Name, v.PeerOf(source.Node), found.HostNamed[0], leftbehind.FixName)
+	}
+	return warnings
+}

@@ -1,0 +1,46 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+
+	"systole/crm/service/datasearch"
+	"systole/crm/view/leftbehind"
+)
+
+// This file finds where the units in [Questions.Services] write, outside of [Questions.Dirs].
+
+// WritesQuestion asks for that search.
+type WritesQuestion struct {
+	Except []string `json:"except,omitempty"`
+	// Source is the machine that has the service's data, if that is known. Then it alone searches, and it remembers the
+	// result for the standby check.
+	Source string `json:"source,omitempty"`
+}
+
+// Writes is the answer.
+type Writes struct {
+	leftbehind.Report
+	Error string `json:"error,omitempty"`
+}
+
+func (l Local) writes(ctx context.Context, q Questions, services map[string][]Service) (w Writes) {
+	if q.Writes == nil || len(services) == 0 || !slices.Contains([]string{"", l.Node}, q.Writes.Source) {
+		return w
+	}
+	wanted := datasearch.Service{Listed: q.Dirs, Except: q.Writes.Except}
+	for _, name := range q.Services {
+		for _, s := range services[name] {
+			wanted.Units = append(wanted.Units, s.Name)
+		}
+	}
+	reports, err := l.Data.Search(ctx, []datasearch.Service{wanted}, nil)
+	if err != nil {
+		return Writes{Error: err.Error()}
+	}
+	w.Report = reports[0]
+	if q.Writes.Source == l.Node {
+		_ = l.Data.Add(w.Traces) // the plan names them anyway
+	}
+	return w
+}

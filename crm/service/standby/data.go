@@ -1,0 +1,130 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/service/datasearch"
+	"systole/crm/view/leftbehind"
+	"systole/crm/view/readiness"
+)
+
+// This file checks that the services of this node would take all their data along.
+
+// recallWithin bounds the wait for what the other nodes remember.
+const recallWithin = 5 * time.Second
+
+// dataSearch is one search for all services of this node.
+type dataSearch struct {
+	services []readiness.DataService
+	except   []string
+	ended    time.Time
+	findings []readiness.Finding // one for each service
+}
+
+func (in *inspector) dataDuties() (duties []readiness.Duty) {
+	for _, v := range in.cluster.DataServices(in.Node) {
+		duties = append(duties, readiness.Duty{Key: v.Key()})
+	}
+	return duties
+}
+
+// lookForData searches once in a whole round. In between, it does so only after a change, or to confirm a fault.
+func (in *inspector) lookForData(ctx context.Context, d readiness.Duty) readiness.Finding {
+	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
+	last := &in.checker.searched
+	unchanged := reflect.DeepEqual(services, last.services) && slices.Equal(except, last.except)
+	if !unchanged || time.Since(last.ended) >= confirmAfter {
+		findings := in.checker.searchData(ctx, in.cluster, services)
+		*last = dataSearch{services, except, time.Now(), findings}
+	}
+	if i := slices.IndexFunc(last.findings, func(f readiness.Finding) bool { return f.Key == d.Key }); i >= 0 {
+		return last.findings[i]
+	}
+	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
+}
+
+func (c *Checker) searchData(ctx context.Context, in *readiness.Cluster, services []readiness.DataService) []readiness.Finding {
+	if len(services) == 0 {
+		return nil
+	}
+	var wanted []datasearch.Service
+	for _, v := range services {
+		wanted = append(wanted, datasearch.Service{Units: v.Units, Listed: v.Listed})
+	}
+	reports, err := c.cfg.Data.Search(ctx, wanted, c.memories(ctx, in))
+	findings := make([]readiness.Finding, len(services))
+	for i, v := range services {
+		if err != nil {
+			findings[i] = readiness.Finding{Key: v.Key(), Node: c.cfg.Node}.With(readiness.Unanswered, err.Error())
+			continue
+		}
+		findings[i] = leftbehind.Judge(v, c.cfg.Node, reports[i])
+		if err := c.cfg.Data.Remember(wanted[i], reports[i]); err != nil {
+			c.cfg.Log.Warn("cannot record which data would not move", "rsc", v.Name, "err", err)
+		}
+	}
+	return findings
+}
+
+// memories asks the other nodes. Of one that is down or has an earlier release, only the name is known.
+func (c *Checker) memories(ctx context.Context, in *readiness.Cluster) []datasearch.Memory {
+	ctx, cancel := context.WithTimeout(ctx, recallWithin)
+	defer cancel()
+	peers := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return node == c.cfg.Node })
+	return api.FromAll(peers, func(node string) datasearch.Memory {
+		if in.Online(node) {
+			if m, err := ask(ctx, c, node, memoryPath, c.recall, struct{}{}); err == nil {
+				return m
+			}
+		}
+		return datasearch.Memory{Names: []string{node}}
+	})
+}
+
+func (c *Checker) recall(context.Context, struct{}) (datasearch.Memory, error) {
+	return c.cfg.Data.Recall(), nil
+}
+
+// SameData returns an error if a service that has moved to a node has begun a second set of data there.
+// resources are its primitives. A node of an earlier release cannot tell.
+func (c *Checker) SameData(ctx context.Context, node string, resources []string) error {
+	findings, err := ask(ctx, c, node, dataPath, c.dataNow, resources)
+	if api.ExitCode(err) == api.CodeProtocol {
+		return nil
+	}
+	for _, f := range findings {
+		switch p, _ := f.Problem(); f.Verdict {
+		case readiness.Twinned:
+			return errors.New(p.Summary + ": it has both " + f.Detail)
+		case readiness.Unanswered:
+			return errors.New("cannot check " + f.String())
+		}
+	}
+	return err
+}
+
+func (c *Checker) dataNow(ctx context.Context, resources []string) ([]readiness.Finding, error) {
+	c.cfg.CatchUp(ctx)
+	in := readiness.Read(c.cfg.CIB().Root(), time.Now())
+	moved := slices.DeleteFunc(in.DataServices(c.cfg.Node), func(v readiness.DataService) bool {
+		return !v.HasAny(resources)
+	})
+	return c.searchData(ctx, in, moved), nil
+}
+
+// dataObstacles warns before a planned move. It goes by the last search, because the move may be urgent.
+func (in *inspector) dataObstacles(m readiness.Move) (all []readiness.Obstacle) {
+	for _, v := range in.cluster.DataServices(in.Node) {
+		for _, p := range in.checker.Problems() {
+			if key, _ := readiness.KeyOf(p); key == v.Key() && v.HasAny(m.Stops[in.Node]) {
+				all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
+			}
+		}
+	}
+	return all
+}
