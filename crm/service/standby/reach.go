@@ -257,30 +257,6 @@ func (in *inspector) askPort(ctx context.Context, f readiness.Front, port uint16
 	return r
 }
 
-// udpPorts are those of the servers behind a virtual IP of this node, and DNS whoever serves it.
-func (c *Checker) udpPorts(_ context.Context, resource string) (ports []uint16, _ error) {
-	in := c.passing()
-	f, err := in.front(resource)
-	if err != nil {
-		return nil, err
-	}
-	tenants := in.cluster.Tenants(in.Node)
-	for _, l := range footprint.UDPListeners() {
-		s := socketOf(l, f, tenants)
-		listed := f.Ports == nil || slices.Contains(f.Ports, s.Number)
-		served := s.owner == behindAddress && isTenant(l, tenants) || s.Number == dnsPort && s.owner != somethingElse
-		if listed && served && l.Blocks(netip.AddrPortFrom(f.Address, s.Number)) {
-			ports = append(ports, s.Number)
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(ports))), nil
-}
-
-// isTenant is false for a time server, for example, which binds each address of the machine.
-func isTenant(l footprint.Listener, tenants []readiness.Tenant) bool {
-	return slices.ContainsFunc(tenants, func(t readiness.Tenant) bool { return l.Of(t.Resource, t.Agent) })
-}
-
 // visitorsWithin is how long the holder of a virtual IP waits for a new client.
 const visitorsWithin = 3 * time.Second
 
