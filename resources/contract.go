@@ -204,6 +204,9 @@ type Advice string
 // AdviceRebuild says that an instance cannot run until its data is replaced with a copy of the primary's.
 const AdviceRebuild Advice = "rebuild"
 
+// AdviceWait says that the agent will end an outage by itself.
+const AdviceWait Advice = "wait"
+
 // Impact is what a degraded state means for clients. With "", they are served, but a failover may not work.
 type Impact string
 

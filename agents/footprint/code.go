@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -41,7 +40,8 @@ func CodeOf(resource string, agent resources.AgentID) (c Code) {
 				c.Users = append(c.Users, st.Uid)
 			}
 		}
-		if began := startOf(p.PID); began.After(c.Newest) {
+		birth, alive := proc.BirthOf(p.PID)
+		if began := time.Now().Add(-birth.Age()); alive && began.After(c.Newest) {
 			c.Newest = began
 		}
 	}
@@ -79,17 +79,4 @@ func modulesOf(pid int) (files []string) {
 		}
 	}
 	return files
-}
-
-// startOf is zero for a process that has gone. The time is rounded up.
-func startOf(pid int) time.Time {
-	const afterName, tick = 19, 10 * time.Millisecond // starttime in proc_pid_stat(5)
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	var up unix.Timespec
-	if len(fields) <= afterName || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
-		return time.Time{}
-	}
-	ticks, _ := strconv.Atoi(fields[afterName])
-	return time.Now().Add(time.Duration(ticks+1)*tick - time.Duration(up.Nano()))
 }

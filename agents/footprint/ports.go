@@ -3,7 +3,6 @@ package footprint
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
-	"systole/agents/internal/sockdiag"
 	"systole/resources"
 )
 
@@ -28,20 +26,7 @@ type Listener struct {
 func Listeners() []Listener { return tcpHolders.listeners(daemon.TCPSockets()) }
 
 // UDPListeners is [Listeners] for UDP. It leaves out the ports that the kernel has chosen, which come and go.
-func UDPListeners() []Listener { return udpHolders.listeners(udpSockets()) }
-
-// firstEphemeral is where Linux begins to choose ports.
-const firstEphemeral = 32768
-
-func udpSockets() map[string]netip.AddrPort {
-	sockets := map[string]netip.AddrPort{}
-	_ = sockdiag.UDPServers(func(s sockdiag.Socket) { // a kernel without udp_diag shows none
-		if s.Local.Port() < firstEphemeral && s.Inode != 0 {
-			sockets[fmt.Sprintf("socket:[%d]", s.Inode)] = s.Local
-		}
-	})
-	return sockets
-}
+func UDPListeners() []Listener { return udpHolders.listeners(daemon.UDPSockets()) }
 
 // holders are the processes that the last search has found.
 type holders struct{ last atomic.Pointer[[]int] }

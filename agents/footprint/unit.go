@@ -39,7 +39,7 @@ func SocketsOfUnit(unit string, main int) (s UnitSockets) {
 		follows := false
 		for _, file := range proc.Files(pid) {
 			follows = follows || subscribed[file]
-			if at, listens := listening[file]; listens && (pid == main || at.Port() < firstEphemeral) {
+			if at, listens := listening[file]; listens && (pid == main || at.Port() < daemon.FirstEphemeral) {
 				held[pid] = append(held[pid], at)
 			}
 		}
@@ -93,17 +93,4 @@ func parseAddressSubscribers(table string) map[string]bool {
 		}
 	}
 	return sockets
-}
-
-// AnyListens says whether one of some processes has a TCP or UDP port open for clients.
-func AnyListens(pids []int) bool {
-	var held []string
-	for _, pid := range pids {
-		held = append(held, proc.EarlySockets(pid)...)
-	}
-	if held == nil {
-		return false
-	}
-	tcp, udp := daemon.TCPSockets(), udpSockets()
-	return slices.ContainsFunc(held, func(name string) bool { return tcp[name].IsValid() || udp[name].IsValid() })
 }

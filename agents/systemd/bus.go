@@ -141,6 +141,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		return State{}, fmt.Errorf("the state of unit %s is missing from systemd's reply", unit)
 	}
 	st.fragment = property[string](p, "FragmentPath")
+	st.source = property[string](p, "SourcePath")
 	st.launch = readLaunch(p)
 	st.activation = activation{time.UnixMicro(int64(property[uint64](p, "StateChangeTimestamp"))), property[uint64](p, "TimeoutStartUSec")}
 	st.ID = property[string](p, "Id")

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,7 +15,9 @@ import (
 type Definition struct {
 	// Unit is its own name, and File its unit file.
 	Unit, File string
-	// Settings are read only at a start: the unit file, its drop-ins and its environment files.
+	// Script is the init script behind it; "" if there is none.
+	Script string
+	// Settings are read only at a start: the unit file, its drop-ins, its environment files, and the script with its own.
 	Settings []string
 	// Commands are the programs and the paths on its command lines.
 	Commands []string
@@ -46,6 +49,11 @@ func (c Config) Define(ctx context.Context, name string) (Definition, error) {
 	d := st.launch.unshared(ctx).definition()
 	d.Unit, d.File, d.Changed = st.ID, st.fragment, st.activation.since
 	d.Settings = append(d.Settings, absolute(append([]string{st.fragment}, st.DropIns...))...)
+	if script := st.initScript(); script != "" && !anyShared(ctx, script) {
+		text, _ := os.ReadFile(script) // the validation reports a missing program
+		d.Script = script
+		d.Settings = slices.Concat(d.Settings, []string{script}, scriptSettings(script, text))
+	}
 	d.Disabled = slices.Contains([]string{"disabled", "masked", "enabled-runtime"}, st.File)
 	return d, nil
 }

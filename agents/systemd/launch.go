@@ -23,7 +23,8 @@ type launch struct {
 	environment      []string
 	environmentFiles []environmentFile
 	directory        string
-	oneshot          bool
+	oneshot, forking bool // Type
+	remains          bool // RemainAfterExit
 	// ownFiles says that the service sees other files than the daemon does, ownUser that it does not run as root.
 	ownFiles, ownUser bool
 	ownRoot           bool
@@ -52,6 +53,8 @@ func readLaunch(p map[string]dbus.Variant) launch {
 		l.environmentFiles = append(l.environmentFiles, environmentFile{field[string](f, 0), field[bool](f, 1)})
 	}
 	l.oneshot = property[string](p, "Type") == "oneshot"
+	l.forking = property[string](p, "Type") == "forking"
+	l.remains = property[bool](p, "RemainAfterExit")
 	l.directory = strings.TrimLeft(property[string](p, "WorkingDirectory"), "!-~")
 	l.ownUser = !slices.Contains([]string{"", "root", "0"}, property[string](p, "User")) || property[bool](p, "DynamicUser")
 	l.ownRoot = property[string](p, "RootDirectory")+property[string](p, "RootImage") != ""

@@ -1,13 +1,9 @@
 package systemd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"systole/resources"
 )
@@ -35,7 +31,6 @@ func expectsRunning(op resources.Op) bool { return op.Interval > 0 && op.Meta["r
 // settled waits while the unit is between two states, or has been stopped by somebody who is likely to start it again.
 func (a *Agent) settled(ctx context.Context, bus Bus, op resources.Op) (st State, err error) {
 	var startBy time.Time
-	upgradeBy := share(ctx, time.Minute)
 	for range polls(ctx) {
 		st, err = bus.State(ctx, a.unit)
 		switch {
@@ -51,9 +46,7 @@ func (a *Agent) settled(ctx context.Context, bus Bus, op resources.Op) (st State
 		case startBy.IsZero():
 			startBy = share(ctx, startFollowsWithin)
 		}
-		// The clients of a clone are better off with another instance than with waiting.
-		upgrading := op.Meta["clone"] == "" && time.Now().Before(upgradeBy) && a.cfg.installing()
-		if !upgrading && time.Now().After(startBy) {
+		if time.Now().After(startBy) {
 			return st, nil
 		}
 	}
@@ -87,16 +80,4 @@ func (c Config) AwaitJob(ctx context.Context, name string) {
 	}
 	defer bus.Close()
 	(&Agent{c, unitName(name)}).giveWay(ctx, bus)
-}
-
-// installing tells whether dpkg is at work. RPM packages restart their units in one job.
-func (c Config) installing() bool {
-	f, err := os.Open(cmp.Or(c.PackageLock, "/var/lib/dpkg/lock-frontend"))
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	lock := unix.Flock_t{Type: unix.F_RDLCK}
-	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock)
-	return err == nil && lock.Type != unix.F_UNLCK
 }

@@ -5,12 +5,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"systole/resources"
 )
@@ -34,30 +31,18 @@ func TestRestartIsNoFailure(t *testing.T) {
 	for name, c := range map[string]struct {
 		active string
 		job    uint32
-		dpkg   bool
 		back   time.Duration
 		want   resources.Code
 	}{
-		"queued job":       {"inactive", 7, false, time.Minute, resources.OK},
-		"after a bad stop": {"failed", 7, false, time.Minute, resources.OK},
-		"job hangs":        {"inactive", 7, false, time.Hour, resources.ErrGeneric},
-		"stop and start":   {"inactive", 0, false, time.Second / 2, resources.OK},
-		"stop":             {"inactive", 0, false, 2 * time.Second, resources.NotRunning},
-		"upgrade":          {"inactive", 0, true, 20 * time.Second, resources.OK},
-		"endless upgrade":  {"inactive", 0, true, time.Hour, resources.NotRunning},
-		"crash":            {"failed", 0, true, time.Millisecond, resources.NotRunning},
+		"queued job":       {"inactive", 7, time.Minute, resources.OK},
+		"after a bad stop": {"failed", 7, time.Minute, resources.OK},
+		"job hangs":        {"inactive", 7, time.Hour, resources.ErrGeneric},
+		"stop and start":   {"inactive", 0, time.Second / 2, resources.OK},
+		"stop":             {"inactive", 0, 2 * time.Second, resources.NotRunning},
+		"crash":            {"failed", 0, time.Millisecond, resources.NotRunning},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, cfg := rig(t)
-			cfg.PackageLock = t.TempDir() + "/lock"
-			lock, err := os.Create(cfg.PackageLock)
-			if err == nil && c.dpkg {
-				err = unix.FcntlFlock(lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer lock.Close()
 			*f.units["web.service"] = State{Load: "loaded", Active: c.active, Job: c.job}
 			f.after(c.back, State{Load: "loaded", Active: "active"})
 			if res := recurring(t, cfg, nil); res.Code != c.want {

@@ -3,11 +3,8 @@ package systemd
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"strings"
 	"time"
-
-	"systole/agents/process"
 )
 
 // State is what systemd says of a unit.
@@ -36,6 +33,7 @@ type State struct {
 	ReloadResult string // of a service's last reload, with the values of Result
 
 	fragment   string // the unit file
+	source     string // the file from which that was generated
 	launch     launch
 	ties       ties
 	activation activation
@@ -88,15 +86,13 @@ const journalPatience = time.Second
 
 // lastWords returns the end of what the programs of a unit's last run have logged, or "".
 func (st State) lastWords(ctx context.Context) string {
-	journalctl, err := exec.LookPath("journalctl")
-	if err != nil || st.Invocation == "" {
+	if st.Invocation == "" {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalPatience)
 	defer cancel()
-	_, _ = process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--sync"}}) // without it the last lines may be missing
-	exit, _ := process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--quiet", "--lines=3", "--output=cat", "_SYSTEMD_INVOCATION_ID=" + st.Invocation}})
-	return strings.ReplaceAll(strings.TrimSpace(strings.ToValidUTF8(string(exit.Stdout), "?")), "\n", "; ")
+	words := journal(ctx, "--lines=3", "--output=cat", "_SYSTEMD_INVOCATION_ID="+st.Invocation)
+	return strings.ReplaceAll(strings.TrimSpace(strings.ToValidUTF8(string(words), "?")), "\n", "; ")
 }
 
 // withLastWords adds them to a message, if there are any.

@@ -3,7 +3,7 @@
 // A unit that is a resource gets a drop-in below /run/systemd/system while it
 // is active: systemd must not restart it by itself, and at shutdown it must
 // leave it to the cluster daemon, which stops it in its own order. Apart from that, the [Guards]
-// and notes on a silent server, nothing is kept; the state of the unit is the state of the resource. A systemd that
+// and notes on a silent server, a daemon that systemd does not watch and a package upgrade, nothing is kept. A systemd that
 // does not answer is asked again until the operation's time is over.
 package systemd
 
@@ -18,7 +18,6 @@ import (
 
 	"systole/agents/internal/headway"
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
 	"systole/agents/internal/upkeep"
 	"systole/resources"
 )
@@ -50,14 +49,16 @@ type Config struct {
 	GuardDir string
 	// Daemon is the unit that must stop before any resource; default systoled.service.
 	Daemon string
-	// PackageLock is locked while packages are installed; default /var/lib/dpkg/lock-frontend.
+	// PackageLock is locked while packages are installed; by default, the locks of dpkg and rpm count.
 	PackageLock string
 	// WriteDisk returns when a write has reached the disk with the cluster's state. Nil means that stalls go unnoticed.
 	WriteDisk func() error
-	// StateDir is where monitors remember a server's silence until the next boot; with "" they do not.
+	// StateDir is where monitors keep their notes until the next boot; with "" they do not.
 	StateDir string
 	// Copies may be nil: then a hung instance of a clone fails even if it is the last one.
 	Copies Copies
+
+	members func() []int // stands in for the control group in tests
 }
 
 // Agent is one unit. It has no state and is safe for concurrent use.
@@ -157,8 +158,10 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	defer bus.Close()
 	switch op.Action {
 	case resources.ActionStart:
+		a.upgrade().remove()
 		err = a.start(ctx, bus)
 	case resources.ActionStop:
+		a.upgrade().remove()
 		a.endIfHung(ctx, bus, op)
 		err = a.stop(ctx, bus)
 	case resources.ActionMonitor, "status":
@@ -220,12 +223,21 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if st.missing() {
 		return a.notInstalled()
 	}
+	if a.deserted(st) { // systemd ignores the start of an active unit
+		if st, err = a.carryOut(ctx, bus, Stop); err != nil {
+			return err
+		}
+	}
 	if err := a.claim(ctx, bus, st); err != nil {
 		return err
 	}
 	defer headway.Watch(ctx, st.members)()
-	if st, err = a.carryOut(ctx, bus, Start); err != nil || st.phase() == running {
+	if st, err = a.carryOut(ctx, bus, Start); err != nil {
 		return err
+	}
+	if st.phase() == running {
+		_ = a.deserted(st) // for the first monitor, which may come too late to see the daemon
+		return nil
 	}
 	if st.Unmet != "" {
 		return fmt.Errorf("unit %s did not start, because %s is not met", a.unit, st.Unmet)
@@ -285,6 +297,9 @@ func (a *Agent) Kill(ctx context.Context) error {
 }
 
 func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources.Result {
+	if res, waits := a.followUpgrade(ctx, bus, op); waits {
+		return res
+	}
 	st, complaint, err := a.examine(ctx, bus, op)
 	switch {
 	case err != nil:
@@ -293,6 +308,8 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 			res.Status = resources.StatusError
 		}
 		return res
+	case st.phase() == stopped && a.beginUpgrade(ctx, op, st):
+		return a.upgrading(op)
 	case st.missing():
 		return failure(ctx, a.notInstalled())
 	case st.phase() == stopped:
@@ -312,14 +329,16 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 	return ocferr.Warn(op, resources.Result{}, ocferr.Warnings(complaint, a.outdated(st)))
 }
 
-// examine returns the unit's state once it is steady, and what is wrong with the answers of its server.
+// examine returns the unit's state once it is steady, and what is wrong with its server.
 func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State, complaint, err error) {
 	for range polls(ctx) {
 		st, err = a.settled(ctx, bus, op)
 		if err != nil || st.phase() != running {
 			return st, nil, err
 		}
-		complaint = a.answers(ctx, bus, op, st)
+		if complaint = a.lives(ctx, bus, st); complaint == nil {
+			complaint = a.answers(ctx, bus, op, st)
+		}
 		if !errors.Is(complaint, errChanged) {
 			return st, complaint, nil
 		}
@@ -334,28 +353,4 @@ func (a *Agent) outdated(st State) error {
 		return nil
 	}
 	return ocferr.Lastingf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
-}
-
-// Watch notices the end of a service's main process.
-func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
-	bus, err := a.cfg.dial(ctx)
-	if err != nil {
-		<-ctx.Done()
-		return false
-	}
-	st, err := bus.State(ctx, a.unit)
-	bus.Close()
-	if err == nil && st.phase() != running {
-		return ctx.Err() == nil
-	}
-	if err != nil || st.MainPID == 0 {
-		<-ctx.Done()
-		return false
-	}
-	h, err := proc.Open(st.MainPID)
-	if err != nil {
-		return ctx.Err() == nil
-	}
-	defer h.Close()
-	return h.Wait(ctx)
 }

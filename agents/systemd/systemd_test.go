@@ -98,6 +98,7 @@ func rig(t *testing.T) (*fake, Config) {
 	t.Helper()
 	f := &fake{units: map[string]*State{"web.service": {Load: "loaded", Active: "inactive", Description: "The <web>"}}}
 	cfg := Config{Dial: func(context.Context) (Bus, error) { return f, nil }, RunDir: t.TempDir()}
+	cfg.PackageLock = t.TempDir() + "/lock"
 	f.dropIns = func() []string {
 		files, _ := filepath.Glob(cfg.RunDir + "/*/*")
 		return files

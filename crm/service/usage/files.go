@@ -2,6 +2,7 @@ package usage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -36,12 +37,13 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 			candidates = append(candidates, path)
 		}
 	}
-	if s.Server.Title == "" && isVendors(s.unit.File) {
-		packages, err := s.Cache.packages.Of(ctx, s.unit.File)
+	if s.Server.Title == "" && (isVendors(s.unit.File) || s.unit.Script != "") {
+		packaged := cmp.Or(s.unit.Script, s.unit.File)
+		packages, err := s.Cache.packages.Of(ctx, packaged)
 		if err != nil {
 			return nil, err
 		}
-		candidates = append(candidates, packages[s.unit.File].Config...)
+		candidates = append(candidates, packages[packaged].Config...)
 	}
 	for _, path := range slices.DeleteFunc(candidates, func(path string) bool { return !s.knowable(path) || isVendors(path) }) {
 		patterns = append(patterns, path)
@@ -50,7 +52,8 @@ func (s Server) Files(ctx context.Context) (patterns []string, _ error) {
 		}
 	}
 	return slices.DeleteFunc(sorted(patterns), func(path string) bool {
-		return isNoPattern(path) || isVendors(path) || readiness.Covers(housekeeping, path) || readiness.Covers(personal, path)
+		unread := readiness.Covers(housekeeping, path) && path != s.unit.Script
+		return isNoPattern(path) || isVendors(path) || unread || readiness.Covers(personal, path)
 	}), nil
 }
 

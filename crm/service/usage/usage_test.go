@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -66,5 +67,14 @@ func TestAccess(t *testing.T) {
 	}
 	if lacks := missingMemberships("a", Usage{Groups: map[string][]string{"root": {"root", "absent"}}}); len(lacks) != 1 {
 		t.Errorf("got %q", lacks)
+	}
+}
+
+func TestOwnInitScriptIsCompared(t *testing.T) {
+	files := []string{"/etc/default/app", "/etc/init.d/app", "/etc/init.d/other"}
+	s := Server{unit: systemd.Definition{Script: files[1], Settings: files}}
+	s.Server.Title = "a known server" // its package is not looked up
+	if got, err := s.Files(t.Context()); err != nil || !slices.Equal(got, files[:2]) {
+		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -14,6 +14,8 @@ func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 	return func(op command.Operation) bool { return op.Busy() == "" && slices.Contains(impacts, op.Impact()) }
 }
 
+func endsByItself(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
+
 // servesNobody says whether all running instances of a service report an outage. While one of them serves, it is only degraded.
 func (c *cluster) servesNobody(v *service) bool {
 	nodes, _, _ := c.complaints(v, withImpact(resources.ImpactOutage))
@@ -27,10 +29,14 @@ func (c *cluster) unserved() {
 			continue
 		}
 		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactOutage))
-		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
+		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
 			Summary: v.title() + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
 			Command: "crm history events --resource " + v.name,
-			Remedy:  "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."})
+			Remedy:  "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."}
+		if waiting, _, _ := c.complaints(v, endsByItself); len(waiting) == len(nodes) {
+			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
+		}
+		c.add(p)
 	}
 }
 

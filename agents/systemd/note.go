@@ -1,0 +1,39 @@
+package systemd
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+)
+
+// This file carries what one operation has seen of a unit to the next, also across a restart of the cluster daemon.
+
+// note is a file in [Config.StateDir]. Without that directory, it remembers nothing.
+type note[T any] struct{ dir, name string }
+
+func (n note[T]) path() string { return filepath.Join(n.dir, n.name) }
+
+func (n note[T]) read() (value T, found bool) {
+	if n.dir == "" {
+		return value, false
+	}
+	text, err := os.ReadFile(n.path())
+	found = err == nil && json.Unmarshal(text, &value) == nil
+	return value, found
+}
+
+func (n note[T]) write(value T) (kept bool) {
+	text, err := json.Marshal(value)
+	if err != nil || n.dir == "" || os.MkdirAll(n.dir, 0o755) != nil {
+		return false
+	}
+	return renameio.WriteFile(n.path(), text, 0o600, renameio.WithTempDir(n.dir)) == nil
+}
+
+func (n note[T]) remove() {
+	if n.dir != "" {
+		_ = os.Remove(n.path()) // mostly there is none
+	}
+}

@@ -1,0 +1,151 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/daemon"
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+)
+
+// This file notices the death of a daemon whose unit stays active (RemainAfterExit=yes, as for an init script).
+// A unit that has never been seen with a daemon is left alone.
+
+const (
+	// A process without a port counts as a daemon at these ages. Type=forking announces one, so it takes less.
+	forkedDaemonAge = 5 * time.Second
+	daemonAge       = 30 * time.Second
+	// successorWithin is how long a daemon that replaces itself may leave the unit empty.
+	successorWithin = time.Second
+	// recoveryWithin is how soon after a server's death a new run of the unit counts as its recovery.
+	recoveryWithin = time.Minute
+)
+
+// occupant is what a run of a unit is known to have left running.
+type occupant string
+
+const (
+	undecided     occupant = ""       // at most a process that may soon end
+	nobody        occupant = "nobody" // long after the start, there was no process
+	lastingDaemon occupant = "daemon"
+	portServer    occupant = "server" // a daemon with a port
+)
+
+func (o occupant) mustLive() bool { return o == lastingDaemon || o == portServer }
+
+// occupancy is what is remembered of one run of a unit.
+type occupancy struct {
+	Invocation string
+	Occupant   occupant
+	// Oldest is followed even if it leaves the control group.
+	Oldest proc.Birth
+	// Died is when the daemon was found dead; zero while it lives.
+	Died time.Time
+}
+
+// of returns what holds for the present run. A recovery must bring the server back, whatever the init script says.
+func (o occupancy) of(st State) occupancy {
+	switch {
+	case o.Invocation == st.Invocation:
+		return o
+	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWithin:
+		return occupancy{Invocation: st.Invocation, Occupant: portServer}
+	}
+	return occupancy{Invocation: st.Invocation}
+}
+
+// occupant judges the processes of a unit by the age of the oldest, and by whether any has a port.
+func (st State) occupant(age time.Duration, listens bool) occupant {
+	switch {
+	case listens:
+		return portServer
+	case st.MainPID != 0 && !st.launch.forking: // Type=simple also serves for a long job
+		return undecided
+	case age >= daemonAge, st.launch.forking && age >= forkedDaemonAge:
+		return lastingDaemon
+	}
+	return undecided
+}
+
+// hidesDeath says that systemd would keep the unit active without a process.
+func (st State) hidesDeath() bool { return st.Active == "active" && st.launch.remains }
+
+func (a *Agent) occupancy() note[occupancy] {
+	return note[occupancy]{a.cfg.StateDir, "occupancy-" + a.unit}
+}
+
+// deserted notes what an active unit has running, and says whether it has lost its daemon.
+func (a *Agent) deserted(st State) bool {
+	if !st.hidesDeath() {
+		return false
+	}
+	past, _ := a.occupancy().read()
+	now := past.of(st)
+	pids := a.processes(st, now)
+	switch oldest, found := oldestOf(pids); {
+	case found:
+		now.Oldest, now.Died = oldest, time.Time{}
+		if !now.Occupant.mustLive() {
+			now.Occupant = st.occupant(oldest.Age(), daemon.AnyListens(pids))
+		}
+	case len(pids) > 0: // they have just ended, and may have left others
+	case now.Occupant.mustLive() && now.Died.IsZero():
+		now.Died = time.Now()
+	case now.Occupant == undecided && time.Since(st.Since) > daemonAge:
+		now.Occupant = nobody
+	}
+	if now != past {
+		a.occupancy().write(now)
+	}
+	return !now.Died.IsZero()
+}
+
+// processes are those of the control group or, failing that, those that have left it. su(1) moves its command
+// to a login session, where only the environment shows which unit has started it.
+func (a *Agent) processes(st State, known occupancy) []int {
+	if pids := a.members(st); len(pids) > 0 || known.Occupant == nobody {
+		return pids
+	}
+	if known.Oldest.Lives() {
+		return []int{known.Oldest.PID}
+	}
+	units, _ := proc.Systemd()
+	inSessions := units.MembersOfAny(func(unit string) bool { return strings.HasPrefix(unit, "session-") })
+	return slices.DeleteFunc(inSessions, func(pid int) bool { return !proc.Began(pid, "INVOCATION_ID="+st.Invocation) })
+}
+
+func (a *Agent) members(st State) []int {
+	if a.cfg.members != nil {
+		return a.cfg.members()
+	}
+	return st.members()
+}
+
+func oldestOf(pids []int) (oldest proc.Birth, found bool) {
+	for _, pid := range pids {
+		if birth, alive := proc.BirthOf(pid); alive && (!found || birth.SinceBoot < oldest.SinceBoot) {
+			oldest, found = birth, true
+		}
+	}
+	return oldest, found
+}
+
+// lives returns nil, errChanged, or that the daemon of an active unit has died.
+func (a *Agent) lives(ctx context.Context, bus Bus, st State) error {
+	if !a.deserted(st) {
+		return nil
+	}
+	retry.Sleep(ctx, time.Until(share(ctx, successorWithin)))
+	now, err := bus.State(ctx, a.unit)
+	switch {
+	case err != nil:
+		return err
+	case now.Invocation != st.Invocation || !a.deserted(now):
+		return errChanged
+	}
+	return fmt.Errorf("unit %s is active, but %s", a.unit, now.withLastWords(ctx, "all its processes have ended"))
+}

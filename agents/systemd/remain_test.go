@@ -1,0 +1,113 @@
+package systemd
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/resources"
+)
+
+// remaining is an active one-shot unit with one process, which has a port if it is a server.
+func remaining(t *testing.T, isServer bool) (f *fake, cfg Config, kill func()) {
+	child := exec.Command("sleep", "60")
+	if isServer {
+		socket, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer socket.Close()
+		file, err := socket.File()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		child.ExtraFiles = []*os.File{file}
+	}
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	pids := []int{child.Process.Pid}
+	kill = func() {
+		_ = child.Process.Kill()
+		_ = child.Wait()
+		pids = nil
+	}
+	t.Cleanup(kill)
+	f, cfg = rig(t)
+	cfg.StateDir, cfg.members = t.TempDir(), func() []int { return pids }
+	*f.units["web.service"] = State{Load: "loaded", Active: "active", launch: launch{oneshot: true, remains: true}}
+	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+	return f, cfg, kill
+}
+
+func TestDeadDaemonInActiveUnit(t *testing.T) {
+	f, cfg, kill := remaining(t, true)
+	kill()
+	synctest.Test(t, func(t *testing.T) {
+		run(t, cfg, "web", resources.ActionMonitor, resources.ErrGeneric)
+		run(t, cfg, "web", resources.ActionStart, resources.OK)
+		if !slices.Contains(f.calls, "stop web.service replace") {
+			t.Errorf("the unit was not restarted: %q", f.calls)
+		}
+	})
+}
+
+func TestStragglerIsNoDaemon(t *testing.T) {
+	_, cfg, kill := remaining(t, false)
+	kill()
+	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+}
+
+func TestDaemonLeavesItsGroup(t *testing.T) {
+	_, cfg, _ := remaining(t, true)
+	cfg.members = func() []int { return nil }
+	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+}
+
+func TestDaemonReplacesItself(t *testing.T) {
+	_, cfg, kill := remaining(t, true)
+	kill()
+	synctest.Test(t, func(t *testing.T) {
+		back := time.Now().Add(successorWithin / 2)
+		cfg.members = func() []int {
+			if time.Now().Before(back) {
+				return nil
+			}
+			return []int{os.Getpid()}
+		}
+		run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+	})
+}
+
+func TestDaemonWithoutPort(t *testing.T) {
+	forking := State{launch: launch{forking: true}}
+	for name, c := range map[string]struct {
+		st   State
+		age  time.Duration
+		want occupant
+	}{
+		"young fork": {forking, 2 * time.Second, undecided},
+		"fork":       {forking, 10 * time.Second, lastingDaemon},
+		"straggler":  {State{}, 10 * time.Second, undecided},
+		"one-shot":   {State{}, time.Minute, lastingDaemon},
+		"long job":   {State{MainPID: 9}, time.Hour, undecided},
+	} {
+		if got := c.st.occupant(c.age, false); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestRecoveryMustBringTheServerBack(t *testing.T) {
+	dead := occupancy{Invocation: "1", Occupant: portServer, Died: time.Now()}
+	for later, want := range map[time.Duration]occupant{time.Second: portServer, time.Hour: undecided} {
+		if got := dead.of(State{Invocation: "2", Since: dead.Died.Add(later)}); got.Occupant != want {
+			t.Errorf("a start after %v: %+v", later, got)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+// This file starts a unit that a package upgrade has stopped: packages do not start a unit that is disabled.
+// Meanwhile, each monitor reports an outage and returns, so that it neither times out nor holds up a stop.
+
+// upgradeWithin bounds the wait for the package manager, which may be waiting for an answer, and then for the start.
+const upgradeWithin = 10 * time.Minute
+
+// upgrade is the wait of one unit. It ends when the unit runs or has failed, and with the cluster's own start or stop.
+type upgrade struct {
+	Awaits awaited
+	Since  time.Time
+}
+
+type awaited string
+
+const (
+	packageManager awaited = "the package manager"
+	unitStart      awaited = "the start"
+)
+
+func (a *Agent) upgrade() note[upgrade] { return note[upgrade]{a.cfg.StateDir, "upgrade-" + a.unit} }
+
+func (a *Agent) mayStart(op resources.Op) bool {
+	return a.cfg.Copies == nil || a.cfg.Copies.Managed(op)
+}
+
+// beginUpgrade begins the wait if the package manager has stopped the unit. The clients of a clone are better off
+// with another instance.
+func (a *Agent) beginUpgrade(ctx context.Context, op resources.Op, st State) (begun bool) {
+	mayWait := expectsRunning(op) && op.Meta["clone"] == "" && a.mayStart(op)
+	return mayWait && a.stoppedByPackage(ctx, op, st) && a.upgrade().write(upgrade{packageManager, time.Now()})
+}
+
+// stoppedByPackage tells that from a crash during the upgrade of something else. Even a crash may leave a unit
+// "inactive", and even a stop may leave it "failed".
+func (a *Agent) stoppedByPackage(ctx context.Context, op resources.Op, st State) bool {
+	installing, installed := a.cfg.installing(), a.cfg.lastInstalled()
+	if !installing && time.Since(installed) > op.Interval+time.Minute {
+		return false
+	}
+	end := lastEnding(ctx, cmp.Or(st.ID, a.unit))
+	switch {
+	case end.cause == stopJob:
+		return installing || installed.After(end.at)
+	case !installing || st.Active == "failed":
+		return false
+	}
+	return end.cause == unrecorded || isHalfInstalled(ctx, cmp.Or(st.initScript(), st.fragment))
+}
+
+// followUpgrade is the monitor of a unit that waits. It is false if the ordinary monitor is to judge the unit.
+func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (resources.Result, bool) {
+	wait, waits := a.upgrade().read()
+	if !waits {
+		return resources.Result{}, false
+	}
+	finished := wait.Awaits == packageManager && a.cfg.staysIdle(ctx)
+	st, err := bus.State(ctx, a.unit)
+	switch {
+	case err != nil:
+		return resources.Result{}, false
+	case st.phase() == running, !a.mayStart(op), op.Meta["role"] == "Stopped":
+		a.upgrade().remove()
+		return resources.Result{}, false
+	case time.Since(wait.Since).Abs() > upgradeWithin:
+		return a.abandonUpgrade(st, fmt.Sprintf("%s took over %g minutes", wait.Awaits, upgradeWithin.Minutes())), true
+	case wait.Awaits == unitStart && st.phase() == stopped:
+		return a.abandonUpgrade(st, st.withLastWords(ctx, "it did not start")), true
+	case finished && expectsRunning(op):
+		if err := bus.Queue(ctx, Start, a.unit, InTurn); err != nil {
+			return a.abandonUpgrade(st, err.Error()), true
+		}
+		a.upgrade().write(upgrade{unitStart, time.Now()})
+	}
+	return a.upgrading(op), true
+}
+
+// staysIdle says that no package manager is at work, and that none follows at once, as in a script.
+func (c Config) staysIdle(ctx context.Context) bool {
+	return !c.installing() && retry.Sleep(ctx, time.Until(share(ctx, startFollowsWithin))) && !c.installing()
+}
+
+// upgrading is the result during the wait. A probe finds the unit running, or the cluster would start it too early.
+func (a *Agent) upgrading(op resources.Op) resources.Result {
+	outage := fmt.Errorf("a package upgrade has stopped unit %s; the cluster starts it after the upgrade", a.unit)
+	return ocferr.Warn(op, resources.Result{Advice: resources.AdviceWait}, ocferr.Outage(outage))
+}
+
+func (a *Agent) abandonUpgrade(st State, why string) resources.Result {
+	a.upgrade().remove()
+	reason := fmt.Sprintf("unit %s is %s after a package upgrade: %s", a.unit, st, why)
+	if st.phase() != stopped {
+		return resources.Result{Code: resources.ErrGeneric, Reason: reason}
+	}
+	return resources.Result{Code: resources.NotRunning, Reason: reason}
+}

@@ -1,0 +1,60 @@
+package systemd
+
+import (
+	"context"
+	"time"
+
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+// This file has a monitor run before its time.
+
+// lookAgainAfter is the pace of the monitors while it is open whether a unit's process is a daemon.
+const lookAgainAfter = 2 * time.Second
+
+// Watch notices the end of a service's main process, or of its oldest if systemd knows no main one.
+func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
+	st, err := a.state(ctx)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	if _, waits := a.upgrade().read(); waits || st.Active == "reloading" && st.MainPID == 0 {
+		return retry.Sleep(ctx, askEvery)
+	}
+	if st.phase() != running {
+		return ctx.Err() == nil
+	}
+	past, _ := a.occupancy().read()
+	known := past.of(st)
+	pid := st.MainPID
+	if pid == 0 {
+		oldest, _ := oldestOf(a.processes(st, known))
+		pid = oldest.PID
+	}
+	isYoung := time.Since(st.Since) < daemonAge+lookAgainAfter
+	switch {
+	case pid == 0:
+		<-ctx.Done()
+		return false
+	case isYoung && st.hidesDeath() && !known.Occupant.mustLive():
+		return retry.Sleep(ctx, lookAgainAfter)
+	}
+	h, err := proc.Open(pid)
+	if err != nil {
+		return ctx.Err() == nil
+	}
+	defer h.Close()
+	return h.Wait(ctx)
+}
+
+func (a *Agent) state(ctx context.Context) (State, error) {
+	bus, err := a.cfg.dial(ctx)
+	if err != nil {
+		return State{}, err
+	}
+	defer bus.Close()
+	return bus.State(ctx, a.unit)
+}
