@@ -205,7 +205,7 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	if rest, weighed := strings.CutPrefix(reason, "[impact "); weighed {
 		r.Extra[command.AttrImpact], r.Reason, _ = strings.Cut(rest, "] ")
 	}
-	if rest, advised := strings.CutPrefix(reason, "[advice "); advised {
+	if rest, advised := strings.CutPrefix(r.Reason, "[advice "); advised {
 		r.Extra[command.AttrAdvice], r.Reason, _ = strings.Cut(rest, "] ")
 	}
 	switch {
