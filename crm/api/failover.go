@@ -50,7 +50,7 @@ func (l limited) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 			v.Fencing = slices.DeleteFunc(slices.Clone(v.Fencing), func(w forecast.Way) bool {
 				return slices.ContainsFunc(w.Devices, func(d forecast.Device) bool { return secret(d.ID) || slices.ContainsFunc(d.Nodes, secret) })
 			})
-			names := slices.Concat([]string{v.Name, v.Node, v.To, v.Cause.Subject, v.Cause.Node}, v.Resources, v.Needs)
+			names := slices.Concat([]string{v.Name, v.PartOf, v.Node, v.To, v.Cause.Subject, v.Cause.Node}, v.Resources, v.Needs)
 			if !slices.ContainsFunc(names, secret) {
 				seen.Services = append(seen.Services, v)
 			}

@@ -4,12 +4,16 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"systole/crm/acl"
 	"systole/crm/cib"
+	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/redact"
+	"systole/crm/status"
 )
 
 // This file serves the list of problems.
@@ -33,7 +37,7 @@ func (l limited) Problems(ctx context.Context) ([]problem.Problem, error) {
 	})
 }
 
-// hiddenResources returns the ids of the resources that a user may not read.
+// hiddenResources returns the ids of the resources that a user may not read, and the names of their services and units.
 func hiddenResources(s *acl.Sight) map[string]bool {
 	shown, hidden := subjects(s.Shown().Child("configuration")), map[string]bool{}
 	for e := range cib.All(s.Whole().Path("configuration", "resources")) {
@@ -42,7 +46,32 @@ func hiddenResources(s *acl.Sight) map[string]bool {
 			hidden[e.ID()] = true
 		}
 	}
+	if len(hidden) == 0 {
+		return hidden
+	}
+	known := serviceWords(s.Shown())
+	for word := range serviceWords(s.Whole()) {
+		if !known[word] {
+			hidden[word] = true
+		}
+	}
 	return hidden
+}
+
+// serviceWords returns the words by which a problem may name the resources and nodes of a CIB.
+func serviceWords(root *cib.Element) map[string]bool {
+	s := status.Unpack(root, time.Now())
+	names, words := catalog.NewIndex(s).Names(), map[string]bool{}
+	for i := range s.Nodes {
+		names = append(names, s.Nodes[i].Name)
+	}
+	for i := range s.Resources {
+		names = append(names, s.Resources[i].BaseID, catalog.Unit(&s.Resources[i]))
+	}
+	for _, word := range identifier().FindAllString(strings.Join(names, " "), -1) {
+		words[word] = true
+	}
+	return words
 }
 
 // identifier matches what may be an id in a sentence.

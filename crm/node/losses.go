@@ -6,6 +6,8 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
+	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )
@@ -21,7 +23,8 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 	var out []string
 	for r := range command.Records(c) {
 		if r.Unproven && len(r.MayRun()) > 0 {
-			out = append(out, waitSentence(r.Name, plaintext.Some(r.MayRun(), namesShown), r.ProofBy))
+			services := catalog.NewIndex(status.Unpack(c.Root().WithChildren(c.Configuration()), now)).NamesOf(r.MayRun())
+			out = append(out, waitSentence(r.Name, plaintext.Some(services, namesShown), r.ProofBy))
 		}
 		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
 			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s This notice disappears automatically %.0f hours after the fencing.",

@@ -11,7 +11,6 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/consensus/wake"
-	"systole/crm/control/risk"
 	"systole/crm/problem"
 	"systole/crm/service/lvs"
 	"systole/crm/status"
@@ -72,7 +71,7 @@ func (s *Server) picture(ctx context.Context) (Picture, error) {
 
 func paint(seen sight, now time.Time) Picture {
 	c := seen.cib
-	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: risk.Look(c.Configuration(), now).Sentence()}
+	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: display.Danger(c.Configuration(), now)}
 	p := draw(v.Board(), health.Calm(v.Status), seen.of, seen.problems)
 	p.Failover = seen.failover
 	p.Farm = lvs.FarmText(v.Status)

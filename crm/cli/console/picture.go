@@ -104,9 +104,10 @@ type Node struct {
 // Row is a resource. A group or clone comes before its members.
 type Row struct {
 	ID    string `json:"id"`
+	Name  string `json:"name"` // for people
 	Kind  string `json:"kind"`
 	Agent string `json:"agent,omitempty"`
-	Label string `json:"label,omitempty"` // its address or unit
+	Label string `json:"label,omitempty"` // its addresses and units
 	In    string `json:"in,omitempty"`    // the row of which it is a member
 	// Parts are the primitives of which it consists.
 	Parts []string `json:"parts"`

@@ -51,7 +51,6 @@ func (t *table) rows(r *display.ResourceState, in string) []Row {
 	row, members := t.row(r, in), t.below[r.ID]
 	if r.Kind == "clone" && len(members) == 1 { // the primitive or group in it would say the same
 		row.Agent = members[0].Agent
-		row.Label = members[0].Label
 		members = t.below[members[0].ID]
 	}
 	rows := []Row{row}
@@ -75,7 +74,8 @@ func (t *table) primitives(r *display.ResourceState) []*display.ResourceState {
 
 func (t *table) row(r *display.ResourceState, in string) Row {
 	parts := t.primitives(r)
-	out := Row{ID: r.ID, Kind: r.Kind, Agent: r.Agent, Label: r.Label, In: in, Parts: []string{}, Level: Fine, Stopped: len(parts) > 0, Unmanaged: !r.Managed}
+	out := Row{ID: r.ID, Kind: r.Kind, Agent: r.Agent, In: in, Parts: []string{}, Level: Fine, Stopped: len(parts) > 0, Unmanaged: !r.Managed}
+	out.Name, out.Label = r.Heading()
 	for _, x := range parts {
 		out.Parts, out.Stopped, out.Failed = append(out.Parts, x.ID), out.Stopped && x.Disabled, out.Failed || t.failed[x.ID]
 	}

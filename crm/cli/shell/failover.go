@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,7 +18,8 @@ import (
 const failoverRows = 40
 
 // failoverTable has a row for each service, the worst first.
-func failoverTable(services []forecast.Service) string {
+func failoverTable(parts []forecast.Service, captions map[string]string) string {
+	services := forecast.Wholes(parts)
 	if len(services) == 0 {
 		return ""
 	}
@@ -25,7 +27,7 @@ func failoverTable(services []forecast.Service) string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nSERVICE\tNODE\tFAILOVER")
 	for _, s := range slices.SortedStableFunc(slices.Values(services), forecast.Compare)[:min(len(services), failoverRows)] {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", s.Name, s.Node, s.Outlook())
+		fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(captions[s.Whole()], s.Whole()), s.Node, s.Outlook())
 	}
 	w.Flush()
 	if len(services) > failoverRows {

@@ -35,6 +35,8 @@ type healthAnswer struct {
 	Basis string `json:"basis,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
+
+	captions map[string]string // by the name of a service
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
@@ -58,7 +60,7 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 		outlook, err = c.Source.Failover(ctx, all)
 	}
 	a := judgeHealth(all, outlook, reports)
-	a.Basis = c.basisOf(ctx, forecast.Forecast{Services: a.Failover})
+	c.describeFailover(ctx, &a)
 	switch {
 	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
 		a.State, a.Summary = "CRITICAL", err.Error()
@@ -91,21 +93,28 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	return a
 }
 
-// basisOf is "" if no failover is promised, and for a file, which nobody checks.
-func (c *Call) basisOf(ctx context.Context, outlook forecast.Forecast) string {
-	var promised []string
-	for _, s := range outlook.With(forecast.Ready, forecast.Manual) {
-		promised = append(promised, s.Name)
-	}
-	if promised == nil || !c.Source.Live() {
-		return ""
+// describeFailover adds the captions and the basis. There is no basis without a promise, or for a file, which nobody checks.
+func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
+	if len(a.Failover) == 0 {
+		return
 	}
 	doc, err := c.Source.Read(ctx)
 	if err != nil {
-		return ""
+		return
 	}
 	s := status.Unpack(doc.Root(), c.Now())
-	return drill.ResultsIn(s).Basis(catalog.NewIndex(s), promised)
+	index, ev := catalog.NewIndex(s), s.Evaluator()
+	a.captions = map[string]string{}
+	for _, v := range index.Services {
+		a.captions[v.Name] = v.Caption(ev)
+	}
+	var promised []string
+	for _, part := range (forecast.Forecast{Services: a.Failover}).With(forecast.Ready, forecast.Manual) {
+		promised = append(promised, part.Name)
+	}
+	if promised != nil && c.Source.Live() {
+		a.Basis = drill.ResultsIn(s).Basis(index, promised)
+	}
 }
 
 // checkStandbys has the nodes run their checks, if --check asks for that.
@@ -137,7 +146,7 @@ func tellHealth(c *Call, a healthAnswer) error {
 	for _, p := range a.Problems {
 		text += "\n" + c.describeProblem(p)
 	}
-	text += failoverTable(a.Failover)
+	text += failoverTable(a.Failover, a.captions)
 	if a.Basis != "" {
 		text += "\n" + a.Basis + "\n"
 	}

@@ -9,17 +9,17 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/verify"
-	"systole/crm/control/risk"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/service/validate"
+	"systole/crm/view/display"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
 
 // WarnIfUnfenced warns of data that two nodes may write at once.
 func (sh *Shell) WarnIfUnfenced(conf *cib.Element) {
-	if danger := risk.Look(conf, sh.Now()).Sentence(); danger != "" {
+	if danger := display.Danger(conf, sh.Now()); danger != "" {
 		sh.Warn("%s", danger)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/options"
+	"systole/crm/view/display"
 	"systole/resources"
 )
 
@@ -79,7 +80,7 @@ func (c *checker) unfenced() {
 		}
 	}
 	if u.Accepted != "" {
-		c.add(cib.Warning, "property", "%s", u.Sentence())
+		c.add(cib.Warning, "property", "%s", display.Danger(c.conf, time.Now()))
 	}
 	if c.takesOnlyAddresses() { // they stay behind instead
 		u.Unknown = nil

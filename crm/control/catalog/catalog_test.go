@@ -11,6 +11,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/problem"
 	"systole/crm/scheduler/placement"
 	"systole/crm/status"
 )
@@ -66,11 +67,57 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-func TestByGroups(t *testing.T) {
-	s := cluster(t, "primitive p ocf:x:y\nprimitive q ocf:x:y\ngroup g p q\nprimitive r ocf:x:y\nclone rs r")
-	for primitives, want := range map[string]string{"r q p": "g r", "q r": "q r"} {
-		if got := strings.Join(ByGroups(s, strings.Fields(primitives)), " "); got != want {
-			t.Errorf("%s: got %q, want %q", primitives, got, want)
+const office = `node 1: a attributes service-mail=origin
+primitive mail-data ocf:systole:Filesystem
+primitive mail-unit-postfix systemd:postfix.service
+primitive mail-vip ocf:systole:IPaddr2 params ip=192.0.2.25
+group mail mail-data mail-unit-postfix mail-vip
+primitive mail-disk ocf:systole:drbd
+clone mail-disks mail-disk meta promotable=true
+primitive p systemd:named
+primitive q ocf:x:y
+group dns p q
+primitive lone systemd:cron
+primitive list ocf:x:y
+order needs Mandatory: mail list
+primitive bmc stonith:fence_ipmilan`
+
+func TestWordsForPeople(t *testing.T) {
+	s := cluster(t, office)
+	x := NewIndex(s)
+	for id, want := range map[string]string{
+		"mail": "mail", "mail-unit-postfix": "mail (postfix)", "mail-vip": "mail (192.0.2.25)", "mail-data": "mail (data)",
+		"mail-disks": "mail (disk)", "p": "dns (named)", "q": "dns (q)", "lone": "lone", "bmc": "bmc", "gone": "gone",
+	} {
+		if got := x.Title(id); got != want {
+			t.Errorf("%s: got %q, want %q", id, got, want)
+		}
+	}
+	if got := x.NamesOf(strings.Fields("q mail-disk p bmc mail-vip")); !slices.Equal(got, []string{"dns", "mail", "bmc"}) {
+		t.Errorf("names: got %v", got)
+	}
+	if got := x.Services[0].Caption(s.Evaluator()); got != "mail (192.0.2.25, postfix)" {
+		t.Errorf("caption: got %q", got)
+	}
+}
+
+func TestScope(t *testing.T) {
+	s := cluster(t, office)
+	for _, row := range []struct {
+		p    problem.Problem
+		want string
+	}{
+		{problem.Problem{Kind: problem.Files, Subject: "dns"}, "dns"},
+		{problem.Problem{Kind: problem.Degraded, Resources: []string{"mail-disk"}}, "mail list"},
+		{problem.Problem{Kind: problem.NotReady, Subject: "service-mail"}, "mail list"},
+		{problem.Problem{Kind: problem.NotReady, Subject: "list"}, "mail list"},
+		{problem.Problem{Kind: problem.NotReady, Subject: "bmc"}, "mail dns list"},
+		{problem.Problem{Kind: problem.NodeOffline, Subject: "dns"}, "mail dns list"},
+		{problem.Problem{Kind: problem.Maintenance}, "mail dns list"},
+	} {
+		unconcerned := func(name string) bool { return !ScopeOf(s, name).Concerns(row.p) }
+		if got := strings.Join(slices.DeleteFunc([]string{"mail", "dns", "list"}, unconcerned), " "); got != row.want {
+			t.Errorf("%s concerns %q, want %q", row.p.ID(), got, row.want)
 		}
 	}
 }

@@ -79,29 +79,6 @@ func Candidates(s *status.Status, eligible placement.Eligibility, r status.ResID
 	return nodes
 }
 
-// ByGroups names some primitives for people: a group stands for its members if all of them are among these. The result
-// is in the order of the configuration.
-func ByGroups(s *status.Status, primitives []string) (names []string) {
-	unlisted := func(member status.ResID) bool { return !slices.Contains(primitives, s.Resources[member].BaseID) }
-	seen := map[string]bool{}
-	for i := range s.Resources {
-		r := &s.Resources[i]
-		gone := r.Orphan && !r.IsActive()
-		if r.Kind != model.Primitive || gone || seen[r.BaseID] || unlisted(r.Index) {
-			continue
-		}
-		seen[r.BaseID] = true
-		if r.Parent != status.NoRes {
-			parent := &s.Resources[r.Parent]
-			if parent.Kind == model.Group && !slices.ContainsFunc(parent.Children, unlisted) {
-				r = parent
-			}
-		}
-		names = append(names, r.BaseID)
-	}
-	return slices.Compact(names)
-}
-
 // Address is a virtual IP, and the primitive that has it.
 type Address struct {
 	Resource *status.Resource

@@ -103,7 +103,11 @@ func has(s *status.Status, site Site, r Resource) bool {
 
 func constraintIDs(s *status.Status) map[string]bool {
 	ids := map[string]bool{}
-	for _, e := range s.Source.Path("configuration", "constraints").Children() {
+	section := s.Source.Path("configuration", "constraints")
+	if section == nil {
+		return ids
+	}
+	for _, e := range section.Children() {
 		ids[e.ID()] = true
 	}
 	return ids

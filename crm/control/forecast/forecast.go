@@ -4,6 +4,7 @@
 package forecast
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -22,6 +23,8 @@ type Forecast struct {
 // Service is the forecast for a primitive, a group or a clone that only one node provides.
 type Service struct {
 	Name string `json:"name"`
+	// PartOf is the name of the whole service, if that is not Name. A mirror is part of the service that uses it.
+	PartOf string `json:"part_of,omitempty"`
 	// Node is where the service runs, or is promoted.
 	Node string `json:"node"`
 	// Resources are the IDs of its primitives.
@@ -42,6 +45,25 @@ type Service struct {
 	Needs []string `json:"needs,omitempty"`
 	// Fencing are the ways to fence the node, if the takeover waits for a fence device. One of them must work.
 	Fencing []Way `json:"fencing,omitempty"`
+}
+
+// Whole is the name of the service that this is, or is part of.
+func (s Service) Whole() string { return cmp.Or(s.PartOf, s.Name) }
+
+// Wholes has one forecast for each whole service on a node: that of its worst part, and of those the slowest.
+func Wholes(parts []Service) (all []Service) {
+	type key struct{ name, node string }
+	index := map[key]int{}
+	for _, s := range parts {
+		k := key{s.Whole(), s.Node}
+		if at, listed := index[k]; !listed {
+			index[k] = len(all)
+			all = append(all, s)
+		} else if cmp.Or(Compare(s, all[at]), cmp.Compare(all[at].WaitMS, s.WaitMS)) < 0 {
+			all[at] = s
+		}
+	}
+	return all
 }
 
 // Wait is WaitMS as a duration.

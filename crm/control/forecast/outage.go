@@ -44,7 +44,9 @@ func (f Forecast) Losses(names ...string) string {
 		if stopped[s.Node] == nil {
 			nodes = append(nodes, s.Node)
 		}
-		stopped[s.Node] = append(stopped[s.Node], s.Name)
+		if !slices.Contains(stopped[s.Node], s.Whole()) {
+			stopped[s.Node] = append(stopped[s.Node], s.Whole())
+		}
 	}
 	for _, node := range nodes {
 		sentences = append(sentences, "Losing "+node+" would now stop "+Some(stopped[node])+".")

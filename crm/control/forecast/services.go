@@ -35,9 +35,13 @@ func Make(f Facts) Forecast {
 		return Forecast{Vital: vital}
 	}
 	search := newSearch(c)
+	names := catalog.NewIndex(f.Status)
 	losses := map[string]*loss{}
 	for i := range all {
 		s := &all[i]
+		if whole := names.NameOf(s.Name); whole != s.Name {
+			s.PartOf = whole
+		}
 		if losses[s.Node] == nil {
 			losses[s.Node] = search.lose(s.Node)
 		}

@@ -138,6 +138,7 @@ func Compare(a, b Service) int {
 
 // Summary is one short line, the worst first; "" if no service runs.
 func (f Forecast) Summary() string {
+	f.Services = Wholes(f.Services)
 	var parts []string
 	for _, verdict := range worstFirst {
 		services := f.With(verdict)
@@ -148,7 +149,7 @@ func (f Forecast) Summary() string {
 		switch {
 		case len(services) == len(f.Services):
 		case len(services) == 1:
-			text += " for " + services[0].Name
+			text += " for " + services[0].Whole()
 		default:
 			text += fmt.Sprintf(" for %d services", len(services))
 		}

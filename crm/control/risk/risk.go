@@ -13,6 +13,7 @@ import (
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/resources"
+	"systole/resources/plaintext"
 	"systole/resources/servers"
 )
 
@@ -183,15 +184,17 @@ func shared(v *effective.View, r effective.Resource, nodes []effective.Attribute
 
 // Sentence says what can happen to the data, and the remedy; "" when nothing can.
 func (u Unfenced) Sentence() string {
+	const shown = 10
+	owners := plaintext.Some(u.Data, shown)
 	switch {
 	case len(u.Data) == 0:
 		return ""
 	case u.Accepted != "" && u.Waits:
-		return u.Cause() + ", so after a crash you must confirm that the node is off; a false confirmation can destroy the data of " + strings.Join(u.Data, ", ")
+		return u.Cause() + ", so after a crash you must confirm that the node is off; a false confirmation can destroy the data of " + owners
 	case u.Accepted != "":
-		return u.Cause() + ", so two nodes could write to the data of " + strings.Join(u.Data, ", ") + " at the same time; this risk was accepted on " + u.Accepted
+		return u.Cause() + ", so two nodes could write to the data of " + owners + " at the same time; this risk was accepted on " + u.Accepted
 	}
-	return u.Cause() + ", so two nodes could write to the data of " + strings.Join(u.Data, ", ") + " at the same time: " + u.Remedy()
+	return u.Cause() + ", so two nodes could write to the data of " + owners + " at the same time: " + u.Remedy()
 }
 
 // Cause says why two nodes may run a resource at once.

@@ -21,6 +21,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
 	"systole/crm/redact"
@@ -69,6 +70,8 @@ type Event struct {
 	// Automatic says that nobody has asked for a fencing.
 	Automatic bool
 
+	// Title is what people call the Resource, if that is known.
+	Title          string
 	Resource       string
 	Interval, Took time.Duration
 	TargetRC       int
@@ -108,6 +111,15 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 		}
 	}
 	return events
+}
+
+// entitle gives the events of resources their titles.
+func entitle(events []Event, services func() catalog.Index) {
+	for i, e := range events {
+		if e.Kind == Resource && !e.Routine() {
+			events[i].Title = services().Title(e.Resource)
+		}
+	}
 }
 
 // membership reports a node that takes orders now, or no longer.
@@ -276,7 +288,7 @@ func (e Event) Text() string {
 			text = fmt.Sprintf("Node %s could not be fenced (%s)", e.Node, e.Task)
 		}
 	case Resource:
-		text = fmt.Sprintf("%s of %s on %s: %s", e.Task, e.Resource, e.Node, e.Desc)
+		text = fmt.Sprintf("%s of %s on %s: %s", e.Task, cmp.Or(e.Title, e.Resource), e.Node, e.Desc)
 	case Attribute:
 		text = fmt.Sprintf("Attribute %s of node %s is now %q", e.Attribute, e.Node, e.Value)
 		if e.Desc == "deleted" {

@@ -9,7 +9,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
+	"systole/crm/control/catalog"
 	"systole/crm/problem"
+	"systole/crm/status"
 )
 
 // Call is one event for one target.
@@ -63,11 +65,13 @@ type Teller struct {
 	more    chan struct{}
 	failing map[string]error // of the last attempt, by target
 
-	last   *cib.CIB // that was looked at; nil before the cluster knows this run
-	held   []Event
-	number uint64
-	lines  map[string]*line // by target
-	wait   sync.WaitGroup
+	last    *cib.CIB // that was looked at; nil before the cluster knows this run
+	index   catalog.Index
+	indexed *cib.Element // the configuration from which index was read
+	held    []Event
+	number  uint64
+	lines   map[string]*line // by target
+	wait    sync.WaitGroup
 }
 
 // news is a state of the CIB, or events that the CIB does not have.
@@ -161,6 +165,7 @@ func (t *Teller) hear(n news, now time.Time) {
 			return
 		}
 		events = Between(before, n.cib, now)
+		entitle(events, t.services)
 	}
 	if t.last == nil {
 		for _, e := range events {
@@ -196,6 +201,15 @@ func (t *Teller) hear(n news, now time.Time) {
 			t.held = append(t.held, e)
 		}
 	}
+}
+
+// services reads those of the last CIB, once for each configuration.
+func (t *Teller) services() catalog.Index {
+	if conf := t.last.Configuration(); conf != t.indexed {
+		t.indexed = conf
+		t.index = catalog.NewIndex(status.Unpack(t.last.Root().WithChildren(conf), time.Now()))
+	}
+	return t.index
 }
 
 // once says that one node tells it for the whole cluster.

@@ -16,6 +16,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/catalog"
 	"systole/crm/control/fencing"
 	"systole/crm/problem"
 	"systole/crm/service/datasearch"
@@ -194,7 +195,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAg
 	if ctx.Err() != nil {
 		return append(findings, unfinished(c.cfg.Node, "its daemon is stopping"))
 	}
-	c.note(findings, minAge)
+	c.note(findings, in.cluster.Catalog(), minAge)
 	if due(readiness.Key{Check: readiness.Clients}) { // only in a whole round
 		c.learn(ctx, in)
 	}
@@ -205,7 +206,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, minAg
 }
 
 // note takes the findings of a round. Each round has all suspects, so one without a finding is no longer this node's duty.
-func (c *Checker) note(findings []readiness.Finding, minAge time.Duration) {
+func (c *Checker) note(findings []readiness.Finding, services catalog.Index, minAge time.Duration) {
 	before := map[readiness.Key]problem.Problem{}
 	for _, p := range c.Problems() {
 		key, _ := readiness.KeyOf(p)
@@ -214,7 +215,7 @@ func (c *Checker) note(findings []readiness.Finding, minAge time.Duration) {
 	open := map[readiness.Key]problem.Problem{}
 	failingSince := map[readiness.Key]time.Time{}
 	for _, f := range findings {
-		p, faulty := f.Problem()
+		p, faulty := f.ProblemIn(services)
 		old, wasOpen := before[f.Key]
 		undecided := f.Verdict == readiness.Unanswered && (wasOpen || c.failing(f.Key))
 		if !faulty && !undecided {

@@ -1,10 +1,13 @@
 package display
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"systole/crm/control/catalog"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -80,6 +83,10 @@ type ResourceState struct {
 	Agent string `json:"agent,omitempty"`
 	// Label is the address of a virtual IP, or the name of a systemd unit or an init script.
 	Label string `json:"label,omitempty"`
+	// Title names a top-level resource by its service, such as "mail (disk)". It is absent if that is the ID.
+	Title string `json:"title,omitempty"`
+	// Labels lists the first few addresses and units in a top-level group, clone or bundle, for people.
+	Labels string `json:"labels,omitempty"`
 	// Disabled is true if the resource's target-role keeps it stopped.
 	Disabled bool `json:"disabled"`
 	// Managed is false if the resource is unmanaged, so that the cluster does not start or stop it.
@@ -91,6 +98,15 @@ type ResourceState struct {
 	Instances []InstanceState `json:"instances"`
 	// Spare is true for a primitive of a farm that no machine needs now.
 	Spare bool `json:"-"`
+}
+
+// Heading returns what a screen calls the resource, and the addresses and units that this name leaves unsaid.
+func (r ResourceState) Heading() (name, labels string) {
+	name, labels = cmp.Or(r.Title, r.ID), cmp.Or(r.Label, r.Labels)
+	if strings.HasSuffix(name, "("+labels+")") {
+		return name, ""
+	}
+	return name, labels
 }
 
 // InstanceState is the state of one instance of a primitive.
@@ -239,6 +255,7 @@ func (v *View) boardResources() []ResourceState {
 	at := map[string]int{}
 	ev := v.Status.Evaluator()
 	farm := v.farm()
+	services := catalog.NewIndex(v.Status)
 	var walk func(id status.ResID, in string)
 	walk = func(id status.ResID, in string) {
 		r := &v.Status.Resources[id]
@@ -250,7 +267,7 @@ func (v *View) boardResources() []ResourceState {
 		}
 		if r.Kind == model.Primitive {
 			all[i].Agent = agent(r)
-			all[i].Label = Label(ev, r)
+			all[i].Label = catalog.Label(ev, r)
 			all[i].Spare = farm.IsSpare(r)
 			all[i].Instances = append(all[i].Instances, v.boardInstances(r)...)
 		}
@@ -265,6 +282,13 @@ func (v *View) boardResources() []ResourceState {
 	for _, id := range v.Status.Listing {
 		if r := &v.Status.Resources[id]; v.wantsResource(r) && (!r.Orphan || r.IsActive()) {
 			walk(id, "")
+			top := &all[at[r.BaseID]]
+			if title := services.Title(r.ID); title != r.ID {
+				top.Title = title
+			}
+			if r.Kind != model.Primitive {
+				top.Labels = catalog.Labels(ev, catalog.PartOf(v.Status, id).Primitives)
+			}
 		}
 	}
 	return all

@@ -6,7 +6,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/control/catalog"
 	"systole/crm/control/division"
 	"systole/crm/control/pair"
 	"systole/crm/problem"
@@ -45,7 +44,7 @@ func (c *cluster) ownOutages() {
 		}
 		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = v.title() + " is down on " + some(p.Nodes) + ": " + whatFailed(failed[0])
+		p.Summary = c.titleOf(v) + " is down on " + some(p.Nodes) + ": " + whatFailed(failed[0])
 		switch {
 		case !c.waitsForPeer(): // nothing is tried without quorum
 		case bans != nil:
@@ -105,7 +104,7 @@ func (c *cluster) noQuorum() {
 	}
 	here := c.Node + " has stopped everything, and will not start anything"
 	if runs != nil {
-		here = c.Node + " is still running " + some(runs) + ", but will not start anything"
+		here = c.Node + " is still running " + some(c.index.NamesOf(runs)) + ", but will not start anything"
 	}
 	p.Summary, p.Nodes = "Node "+c.Node+" has no quorum", append([]string{c.Node}, c.Silent...)
 	p.Cause = sentences(why, here, "Resources on other nodes are shown in their last known state")
@@ -137,7 +136,7 @@ func (c *cluster) pairWaits() {
 	}
 	if p.Resources != nil {
 		p.Severity = problem.Critical
-		p.Summary = some(catalog.ByGroups(c.s, p.Resources)) + " may be down: " + p.Summary
+		p.Summary = some(c.index.NamesOf(p.Resources)) + " may be down: " + p.Summary
 	}
 	if silent := slices.DeleteFunc(slices.Clone(c.Silent), func(n string) bool { return n == r.Peer }); len(silent) > 0 {
 		p.Cause = sentences(p.Cause, subject(silent, "is", "are")+" not responding either")

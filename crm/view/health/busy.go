@@ -16,13 +16,13 @@ func (c *cluster) busy() {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Busy, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: v.title() + " is busy on " + some(nodes), Nodes: nodes, Cause: sentences(reasons...),
+			Summary: c.titleOf(v) + " is busy on " + some(nodes), Nodes: nodes, Cause: sentences(reasons...),
 			Command: "crm history events --resource " + v.name,
 			Remedy:  "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
 		if stalled, _, _ := c.complaints(v, busyAs(resources.BusyStalled)); stalled != nil {
 			p.Severity = problem.Critical
 			p.Handling = problem.NeedsPerson
-			p.Summary = v.title() + " is busy and serves nobody on " + some(stalled)
+			p.Summary = c.titleOf(v) + " is busy and serves nobody on " + some(stalled)
 			p.Remedy = "Find out what holds up the server, such as a locked table or slow storage; %s shows when it began."
 		}
 		c.add(p)

@@ -36,7 +36,7 @@ func (c *cluster) sharedCable() {
 	}
 	c.add(problem.Problem{
 		Kind: problem.NoFailover, Subject: "cluster link", Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: e.Lost + " would not fail over if its cable failed",
+		Summary: c.index.Title(e.Lost) + " would not fail over if its cable failed",
 		Cause: fmt.Sprintf("On %s, %s carries both this address and all cluster links. "+
 			"Without a link %s would not take over, because %s", r.Node, e.Cable, r.Peer, why),
 		Command: "crm cluster link add " + ends[0] + " " + ends[1], Remedy: remedy,

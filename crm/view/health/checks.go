@@ -47,7 +47,7 @@ func (c *cluster) primaryCheck(k catalog.Check) {
 		c.add(problem.Problem{
 			Kind: problem.Primaries, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Resources: slices.Clone(k.Placed), Nodes: passing,
-			Summary: name + " follows a primary, but its check passes on " + some(passing),
+			Summary: c.index.Title(name) + " follows a primary, but its check passes on " + some(passing),
 			Cause:   "The address stays where it is for as long as the check passes there",
 			Remedy:  "Make sure that only one server is the primary, and that the check fails on the others.",
 		})
@@ -59,7 +59,7 @@ func (c *cluster) primaryCheck(k catalog.Check) {
 		c.add(problem.Problem{
 			Kind: problem.NoPrimary, Subject: name, Severity: problem.Critical, Handling: handling,
 			Resources: slices.Clone(k.Placed), Nodes: failing,
-			Summary: name + " has no primary to follow: its check passes on no node",
+			Summary: c.index.Title(name) + " has no primary to follow: its check passes on no node",
 			Cause: sentences("The check fails on "+some(failing), c.uncheckedPrimary(),
 				"The cluster does not choose the primary"),
 			Command: "journalctl -u systoled -g 'check result'",
@@ -92,18 +92,18 @@ func (c *cluster) ordinaryCheck(k catalog.Check) {
 	p := problem.Problem{
 		Kind: problem.NotReady, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Resources: slices.Clone(k.Placed), Nodes: faulty, Cause: sentences(answers...),
-		Summary: "The server behind " + name + " fails its check on " + some(faulty),
+		Summary: "The server behind " + c.index.Title(name) + " fails its check on " + some(faulty),
 		Remedy:  "Repair or start the server there; the cluster only checks it.",
 	}
 	switch {
 	case k.Nodes(resources.Passing) != nil:
 	case k.Nodes(resources.Silent) != nil:
 		p.Kind, p.Severity = problem.Busy, problem.Critical
-		p.Summary = "The server behind " + name + " answers its check on no node"
+		p.Summary = "The server behind " + c.index.Title(name) + " answers its check on no node"
 		p.Cause = sentences(p.Cause, "A silent server may only be busy, so it keeps the address")
 	default:
 		p.Kind, p.Severity = problem.Down, problem.Critical
-		p.Summary = name + " is down: its server fails the check on " + some(faulty)
+		p.Summary = c.index.Title(name) + " is down: its server fails the check on " + some(faulty)
 	}
 	c.add(p)
 }

@@ -24,7 +24,7 @@ func (c *cluster) degraded() {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: v.title() + " is degraded on " + some(nodes), Nodes: nodes,
+			Summary: c.titleOf(v) + " is degraded on " + some(nodes), Nodes: nodes,
 			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the problem that the resource agent reports; %s shows what led to it."}
 		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
 		alone := c.replicated(v) && len(c.places(v)) == 1
@@ -35,7 +35,7 @@ func (c *cluster) degraded() {
 		why := ""
 		switch {
 		case starting != nil && (nodes == nil || alone):
-			p.Summary, p.Nodes = v.name+" has not started on "+some(starting)+" yet", append(nodes, starting...)
+			p.Summary, p.Nodes = c.titleOf(v)+" has not started on "+some(starting)+" yet", append(nodes, starting...)
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		case alone && hasFailed && len(failed.Nodes) > 0:
 			why = "There is no replica, because " + v.name + " has failed on " + some(failed.Nodes)

@@ -89,7 +89,7 @@ func (c *cluster) promotedTooOften() {
 		}
 		if clone := c.s.Resources[c.s.Top(first.Index)].Clone; clone != nil && len(nodes) > clone.PromotedMax {
 			c.add(problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-				Summary: v.title() + " may be promoted on " + some(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
+				Summary: c.titleOf(v) + " may be promoted on " + some(nodes), Cause: "The cluster does not demote it, because of on-fail=ignore",
 				Resources: []string{v.name}, Nodes: nodes, Fix: cleanup(v.name), Remedy: "Demote the surplus instance by hand, then run %s."})
 		}
 	}
@@ -112,7 +112,7 @@ func (c *cluster) unexcused() {
 		}
 		p := problem.Problem{Kind: problem.NoFailover, Subject: controller.NeedsFencing + "/" + n.Name,
 			Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{n.Name}, Resources: names}
-		p.Summary = "Node " + n.Name + " would need fencing despite needs-fencing=false, because it may run " + some(names)
+		p.Summary = "Node " + n.Name + " would need fencing despite needs-fencing=false, because it may run " + some(c.index.NamesOf(names))
 		p.Cause = "If " + n.Name + " fails, " + some(names) + " cannot start elsewhere until the node is known to be off"
 		if c.s.Options.Fencing {
 			p.Cause = sentences(p.Cause, "No other resource that requires fencing is recovered before that either")

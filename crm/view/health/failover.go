@@ -21,7 +21,8 @@ func (c *cluster) failover() {
 		cause := g.Cause
 		parts := slices.DeleteFunc([]string{string(cause.Reason), cause.Subject, cause.Node}, func(s string) bool { return s == "" })
 		p := problem.Problem{Kind: problem.NoFailover, Subject: strings.Join(parts, "/"), Severity: problem.Warning, Handling: c.handlingOf(cause),
-			Summary: some(g.Names) + " would not fail over: " + cause.String(), Remedy: cause.Remedy(), Command: cause.Command(), Resources: g.Stuck}
+			Summary: some(c.index.NamesOf(g.Names)) + " would not fail over: " + cause.String(),
+			Remedy:  cause.Remedy(), Command: cause.Command(), Resources: g.Stuck}
 		p.Cause = c.Forecast.Losses(g.Names...)
 		if cause.Node != "" {
 			p.Nodes = []string{cause.Node}

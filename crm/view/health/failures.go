@@ -44,7 +44,7 @@ func (c *cluster) blocked() {
 		for _, n := range v.instances[i].Active {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
-		p.Summary = v.title() + " is blocked on " + some(p.Nodes)
+		p.Summary = c.titleOf(v) + " is blocked on " + some(p.Nodes)
 		effect := v.name + " may still be active on " + some(p.Nodes) + ", so the cluster does not start it elsewhere"
 		if promoted := c.mayBePromoted(v.name, p.Nodes); promoted != nil {
 			effect = v.name + " may still be promoted on " + some(promoted) + ", so the cluster promotes no other instance"
@@ -94,7 +94,7 @@ func (c *cluster) loops() {
 			continue
 		}
 		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
-			Summary: v.title() + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
+			Summary: c.titleOf(v) + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Fix: cleanup(v.name), Remedy: fixAndClean})
 	}
 }
@@ -125,28 +125,28 @@ func (c *cluster) failures() {
 		}
 		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
-		p.Summary = v.title() + " has failed on " + some(p.Nodes)
+		p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes)
 		wanted := slices.ContainsFunc(v.instances, c.wanted)
 		action, unproven := c.failedTakeover(v, failed)
 		switch bans := c.bans(failed); {
 		case !c.nextRetry(bans).IsZero():
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = v.title() + " has failed on " + some(p.Nodes)
+			p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes)
 			c.outlook(&p, bans)
 		case bans != nil:
 			p.Nodes = c.nodesOf(bans)
-			p.Summary = v.title() + " has failed on " + some(p.Nodes) + " and cannot run there"
+			p.Summary = c.titleOf(v) + " has failed on " + some(p.Nodes) + " and cannot run there"
 			p.Cause = sentences(p.Cause, c.describeBans(bans))
 			c.allowForExpiry(&p, bans)
 			if c.adviseRebuild(&p, bans) {
 				p.Cause = c.describeAll(bans)
 			}
 		case c.recentFailures(failed) >= recurringCount:
-			p.Summary = v.title() + " keeps failing on " + some(p.Nodes)
+			p.Summary = c.titleOf(v) + " keeps failing on " + some(p.Nodes)
 			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", v.name, c.recentFailures(failed)))
 		case unproven != nil:
 			p.Nodes = c.nodesOf(unproven)
-			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", v.title(), action, some(p.Nodes))
+			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, some(p.Nodes))
 			c.allowForExpiry(&p, unproven)
 		case !c.unrecovered(failed):
 			continue

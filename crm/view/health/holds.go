@@ -29,10 +29,10 @@ func (c *cluster) holds() {
 		}
 		moved = append(moved, l.Resource)
 		p := problem.Problem{Kind: problem.Moved, Subject: l.Resource, Severity: problem.Warning, Handling: problem.Deliberate, Nodes: []string{l.Node},
-			Summary: "The move of " + l.Resource + " has not been cleared", Cause: "The constraint " + l.ID + " moves the resource back to the chosen node whenever that node returns",
+			Summary: "The move of " + c.index.Title(l.Resource) + " has not been cleared", Cause: "The constraint " + l.ID + " moves the resource back to the chosen node whenever that node returns",
 			Fix: problem.Fix{Action: problem.Clear, Target: l.Resource}, Remedy: "Run %s to let the cluster choose the node again."}
 		if l.Score == "-INFINITY" {
-			p.Summary, p.Cause = "The ban on "+l.Resource+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
+			p.Summary, p.Cause = "The ban on "+c.index.Title(l.Resource)+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
 		}
 		if r, ok := c.s.Resource(l.Resource); ok {
 			for _, leaf := range c.leaves(r) {

@@ -30,7 +30,7 @@ func (c *cluster) unserved() {
 		}
 		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactOutage))
 		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: v.title() + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
+			Summary: c.titleOf(v) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
 			Command: "crm history events --resource " + v.name,
 			Remedy:  "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."}
 		if waiting, _, _ := c.complaints(v, endsByItself); len(waiting) == len(nodes) {
@@ -51,6 +51,6 @@ func (c *cluster) advisories() {
 		}
 		reported = append(reported, cause)
 		c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: v.title() + " needs attention on " + some(nodes), Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
+			Summary: c.titleOf(v) + " needs attention on " + some(nodes), Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
 	}
 }

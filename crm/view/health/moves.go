@@ -40,7 +40,7 @@ func (c *cluster) excuseMoves() {
 		recovering(p)
 		p.Severity = problem.Warning
 		p.Summary = summary
-		p.Cause = sentence(subject(p.Resources, "is", "are") + " unavailable until the move has finished")
+		p.Cause = sentence(subject(c.captions(p.Resources), "is", "are") + " unavailable until the move has finished")
 	}
 }
 
@@ -55,7 +55,7 @@ func (c *cluster) move(name string, kind problem.Kind) string {
 		from, to := c.releasedBy(r), o.goes[r.Index]
 		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
 		if takesOver && from != status.NoNode && to != status.NoNode && from != to {
-			return title(r) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
+			return c.index.NameOf(r.BaseID) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
 		}
 	}
 	return ""

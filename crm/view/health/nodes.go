@@ -60,8 +60,8 @@ func (c *cluster) unfenced(n *status.Node) {
 	}
 	waits := ""
 	if p.Resources != nil {
-		waits = subject(p.Resources, "is", "are") + " blocked and cannot start elsewhere yet"
-		p.Summary += "; " + subject(p.Resources, "waits", "wait") + " to fail over"
+		waits = subject(c.captions(p.Resources), "is", "are") + " blocked and cannot start elsewhere yet"
+		p.Summary += "; " + subject(c.index.NamesOf(p.Resources), "waits", "wait") + " to fail over"
 	}
 	p.Cause = sentences(why, tried, waits)
 	c.add(p)

@@ -58,18 +58,29 @@ func (c *cluster) outages() {
 	c.nameDependents()
 }
 
-// nameDependents ends the cause of each outage with the resources that have joined it.
+// nameDependents ends each outage with the services that have joined it.
 func (c *cluster) nameDependents() {
 	for i := range c.found {
 		p := &c.found[i]
 		switch stranded := c.stranded[i]; {
 		case stranded != nil:
-			p.Summary += "; " + subject(stranded, "is", "are") + " down"
-			p.Cause = sentences(p.Cause, some(stranded)+" cannot start until the node is known to be off")
+			p.Summary += "; " + subject(c.index.NamesOf(stranded), "is", "are") + " down"
+			p.Cause = sentences(p.Cause, some(c.captions(stranded))+" cannot start until the node is known to be off")
 		case p.Kind != problem.Unfenced && len(p.Resources) > 1:
-			p.Cause = sentences(p.Cause, subject(p.Resources[1:], "is", "are")+" down too")
+			if others := c.index.NamesOf(p.Resources)[1:]; len(others) > 0 {
+				p.Summary += "; " + subject(others, "is", "are") + " down too"
+			}
+			p.Cause = sentences(p.Cause, c.extent(p.Resources))
 		}
 	}
+}
+
+// extent says what an outage takes down: by addresses and units or, if there are none, by the IDs after the first.
+func (c *cluster) extent(primitives []string) string {
+	if captions := c.captions(primitives); !slices.Equal(captions, c.index.NamesOf(primitives)) {
+		return "This affects " + some(captions)
+	}
+	return subject(primitives[1:], "is", "are") + " down too"
 }
 
 // join lists a service among the resources of a problem that was found already.
@@ -100,7 +111,7 @@ func (o outage) down(v *service) {
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: title(r) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Summary: o.title(r) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch bans := o.bans(failed); {
 	case starts && o.startsDespite(v, bans): // the problem stays the same from one attempt to the next
@@ -114,7 +125,7 @@ func (o outage) down(v *service) {
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
-		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and other resources depend on it"
+		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, o.index.Title(r.BaseID)+" was stopped, and other resources depend on it"
 		p.Fix = problem.Fix{Action: problem.Start, Target: o.switchedOff(r)}
 		p.Remedy = "%s starts them all."
 	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
@@ -136,8 +147,6 @@ func (o outage) down(v *service) {
 	if at < 0 {
 		at = len(o.found)
 		o.add(p)
-	} else if !starts && !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
-		o.found[at].Summary = o.found[at].Subject + " and other resources are down: they cannot start on any node"
 	}
 	o.join(at, r.BaseID)
 	o.join(at, v.name)
@@ -210,7 +219,7 @@ func (o outage) noPrimary(clone *status.Resource) {
 	parts := o.leaves(clone)
 	name := parts[0].BaseID
 	p := problem.Problem{Kind: problem.NoPrimary, Subject: clone.ID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: clone.ID + " has no promoted instance", Resources: []string{name},
+		Summary: o.index.Title(clone.ID) + " has no promoted instance", Resources: []string{name},
 		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
 		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
 	if slices.ContainsFunc(parts, func(r *status.Resource) bool {

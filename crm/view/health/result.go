@@ -1,14 +1,12 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"systole/crm/control/catalog"
 	"systole/crm/problem"
 	"systole/crm/status"
-	"systole/crm/view/display"
 )
 
 // This file says what works, which is the first thing that somebody wants to know.
@@ -79,30 +77,66 @@ func distinct(nodes []string) []string {
 	return slices.Compact(slices.SortedFunc(slices.Values(nodes), status.CompareNames))
 }
 
-// mostLabels keeps [Services] on one line.
-const mostLabels = 4
+// With more than mostCaptions services, [Services] has room only for their names.
+const mostCaptions = 3
 
-// Services says where the virtual IPs and the units run, as far as a node can tell: "192.0.2.10 on a; nginx on a and b".
+// Services says where the services run, as far as a node can tell: "mail (192.0.2.25, postfix) on a; dns unavailable".
 func Services(s *status.Status, node string, problems []problem.Problem) string {
 	c := newCluster(Facts{Status: s, Node: node})
 	c.cutOff = c.cutOff || slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Kind == problem.PairWaits })
-	var all []string
+	farm, _ := catalog.FarmOf(s)
+	members := map[string][]*service{}
 	for _, v := range c.services {
-		label := display.Label(c.ev, v.instances[0])
-		switch nodes := c.places(v); {
-		case label == "":
-		case nodes != nil:
-			all = append(all, label+" on "+some(nodes))
-		case c.cutOff:
-			all = append(all, label+" not on "+node)
-		case disabled(v.instances[0]):
-			all = append(all, label+" disabled")
-		default:
-			all = append(all, label+" unavailable")
+		if r := v.instances[0]; !r.FenceDevice && !r.Supplements() && !farm.IsSpare(r) {
+			name := c.index.NameOf(v.name)
+			members[name] = append(members[name], v)
 		}
 	}
-	if len(all) > mostLabels+1 {
-		all = append(all[:mostLabels], fmt.Sprintf("and %d more", len(all)-mostLabels))
+	var states, clauses []string
+	names := map[string][]string{}
+	for _, v := range c.index.Services {
+		if members[v.Name] == nil {
+			continue
+		}
+		state, name := c.stateOf(members[v.Name]), v.Name
+		if len(c.index.Services) <= mostCaptions {
+			name = v.Caption(c.ev)
+		}
+		if names[state] == nil {
+			states = append(states, state)
+		}
+		names[state] = append(names[state], name)
 	}
-	return strings.Join(all, "; ")
+	for _, state := range states {
+		clauses = append(clauses, some(names[state])+" "+state)
+	}
+	return strings.Join(clauses, "; ")
+}
+
+// stateOf is "on a", or why a service's primitives are nowhere. Clones count only if there is nothing else.
+func (c *cluster) stateOf(members []*service) string {
+	var active, cloned []string
+	remark := ""
+	for _, v := range members {
+		nodes := slices.DeleteFunc(c.places(v), func(node string) bool { return !c.servesOn(v, node) })
+		switch {
+		case len(nodes) > 0 && len(v.instances) > 1:
+			cloned = append(cloned, nodes...)
+		case len(nodes) > 0:
+			active = append(active, nodes...)
+		case c.cutOff:
+			return "not on " + c.Node
+		case disabled(v.instances[0]):
+			remark = " (partly disabled)"
+		default:
+			return "unavailable"
+		}
+	}
+	switch {
+	case active != nil:
+		return "on " + some(distinct(active)) + remark
+	case remark != "":
+		return "disabled"
+	}
+	return "on " + some(distinct(cloned))
 }

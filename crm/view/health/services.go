@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
+	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
-	"systole/crm/view/display"
 )
 
 // This file reads the resources as people think of them: a primitive is one service, however many instances it has.
@@ -35,10 +35,26 @@ func servicesOf(s *status.Status) (all []*service) {
 	return all
 }
 
-// title is what a headline calls a resource: by the name of its unit, if it has one.
-func title(r *status.Resource) string { return cmp.Or(display.Unit(r), r.BaseID) }
+// title is what a headline calls a resource: by its service or, if that has no name, by its unit.
+func (c *cluster) title(r *status.Resource) string {
+	if title := c.index.Title(r.BaseID); title != r.BaseID {
+		return title
+	}
+	return cmp.Or(catalog.Unit(r), r.BaseID)
+}
 
-func (v *service) title() string { return title(v.instances[0]) }
+func (c *cluster) titleOf(v *service) string { return c.title(v.instances[0]) }
+
+// captions names the services of some primitives, with their addresses and units.
+func (c *cluster) captions(primitives []string) []string {
+	names := c.index.NamesOf(primitives)
+	for i, name := range names {
+		if v, found := c.index.Find(name); found {
+			names[i] = v.Caption(c.ev)
+		}
+	}
+	return names
+}
 
 // wanted says whether the cluster is to keep a resource running.
 func (c *cluster) wanted(r *status.Resource) bool {

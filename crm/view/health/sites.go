@@ -8,7 +8,7 @@ import (
 // This file finds the services whose template has to be run again.
 
 func (c *cluster) sites() {
-	for _, v := range catalog.Read(c.s) {
+	for _, v := range c.index.Services {
 		if v.Outdated() {
 			c.add(outdatedSite(v))
 		}

@@ -26,7 +26,7 @@ func (c *cluster) votes() {
 	o, outdated := c.ev.View.Options(), command.Outdated(doc)
 	_, chosen := o.Lookup("voting-nodes")
 	switch {
-	case !chosen && !needed && outdated == nil && slices.ContainsFunc(catalog.Read(c.s), catalog.Service.IsFarm):
+	case !chosen && !needed && outdated == nil && slices.ContainsFunc(c.index.Services, catalog.Service.IsFarm):
 		c.add(votingFarm(spare))
 	case o.VotingNodes() == options.AllNodesVote:
 	case needed && o.Fencing() && o.ReliesOnWatchdog():
@@ -118,7 +118,7 @@ func (c *cluster) pairIsApart() {
 	}
 	if p.Resources != nil {
 		p.Severity = problem.Critical
-		p.Summary = some(catalog.ByGroups(c.s, p.Resources)) + " may be down: " + p.Summary
+		p.Summary = some(c.index.NamesOf(p.Resources)) + " may be down: " + p.Summary
 	}
 	c.add(p)
 }

@@ -61,7 +61,7 @@ func (m *machines) blockMirrorPort(active, standby *lab.Node) {
 	before := m.run(active, server)
 	m.Lab.LAN.DropTCP(active, standby, 7788)
 	began := time.Now()
-	m.until(standby, "crm health | grep 'disk is degraded on . and .'")
+	m.until(standby, "crm health | grep 'site (disk) is degraded on . and .'")
 	took := time.Since(began)
 	m.Logf("both machines reported the blocked port after %.1f s", took.Seconds())
 	if took > drbdNotices+m.Lab.Long(15*time.Second) {
@@ -99,7 +99,7 @@ func (m *machines) splitAndRepair(loser, winner *lab.Node) {
 	m.until(winner, "stonith_admin --confirm "+loser.Name)
 	m.until(winner, "mountpoint /srv/site")
 	loser.Mend()
-	m.until(loser, "grep ro:Secondary /proc/drbd; crm health | grep 'disk is degraded on . and .'")
+	m.until(loser, "grep ro:Secondary /proc/drbd; crm health | grep 'site (disk) is degraded on . and .'")
 	m.until(winner, "crm health | grep 'Repair a split brain'")
 	m.run(winner, "crm_resource --wait; crm health || true")
 	m.run(loser, noHandler)

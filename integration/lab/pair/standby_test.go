@@ -51,7 +51,7 @@ func TestStandbyOfASite(t *testing.T) {
 	m.driver().Spoil(m.a, m.b,
 		drive.Decay{Spoil: "echo Lisen 81 > /etc/apache2/conf-enabled/typo.conf", Repair: "crm cluster copy --yes --from a --to b", Says: "Invalid command 'Lisen'"},
 		drive.Decay{Spoil: "echo skip-grant-tables >> /etc/systole/site/my.cnf", Repair: "crm cluster copy --yes --from a --to b", Says: "my.cnf (contents differ"},
-		drive.Moved("/usr/sbin/mariadbd", "b is not ready to take over db"),
+		drive.Moved("/usr/sbin/mariadbd", "b is not ready to take over site (db)"),
 		drive.Moved("/usr/lib/apache2/modules/mod_rewrite.so", "mod_rewrite.so"),
 		drive.Moved("/etc/ssl/shop/cert", "/etc/ssl/shop/cert"),
 		drive.Moved("/usr/bin/certbot", "certbot, which a uses, is not installed"),
@@ -60,7 +60,7 @@ func TestStandbyOfASite(t *testing.T) {
 		drive.Decay{Spoil: "crm -w resource ban site b", Repair: "crm -w resource clear site", Says: "cli-ban-site-on-b"},
 		drive.Decay{Spoil: "echo forgotten" + setPassword, Repair: "echo " + line.SwitchPassword + setPassword + "; crm resource cleanup power",
 			Says: "b cannot fence a with the device power"},
-		drive.Decay{Spoil: "drbdadm disconnect site", Repair: "drbdadm connect site || true", Says: "disk is degraded"},
+		drive.Decay{Spoil: "drbdadm disconnect site", Repair: "drbdadm connect site || true", Says: "site (disk) is degraded"},
 	)
 
 	m.refused(m.a, "crm cluster drill --yes --fence", "run the drill on b")

@@ -58,7 +58,7 @@ func TestWrongNginxConf(t *testing.T) {
 	}
 	edit("listen", "lisen")
 	s.must(s.KillWeb(s.Node("a")))
-	p := told{summary: "www is down: its start failed on a, b and c", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := told{summary: "web (www) is down: its start failed on a, b and c", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 
 	// The next DC neither opens it again nor forgets to close it.
@@ -128,5 +128,5 @@ func TestMailServerIsDown(t *testing.T) {
 	s.expect("b", p)
 	s.must(s.Configure(s.ctx, "alert pager mail attributes server="+s.mailServer+" select problems to pager@example.org"))
 	s.resolved("b", p)
-	s.eventually("the mail that was kept", s.mails.String, "To: <pager@example.org>\nSubject: [demo] www has failed on a")
+	s.eventually("the mail that was kept", s.mails.String, "To: <pager@example.org>\nSubject: [demo] web (www) has failed on a")
 }

@@ -20,7 +20,7 @@ func TestSurvivorNamesItsOwnFailure(t *testing.T) {
 	s.must(err)
 	s.must(os.WriteFile(path, []byte(strings.Replace(string(good), "listen", "lisen", 1)), 0o644))
 	s.must(s.KillWeb(s.Node("b")))
-	p := told{summary: "www is down on b: its start failed", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := told{summary: "web (www) is down on b: its start failed", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.must(s.page.Await(s.ctx, `document.querySelector(".worst [data-wish*=cleanup]")`))
 	s.must(os.WriteFile(path, good, 0o644))
@@ -45,7 +45,7 @@ func TestSurvivorRetries(t *testing.T) {
 			t.Fatalf("%s\n%s", text, s.crm("b", "status", "full"))
 		}
 		return text
-	}, "www is down on b", "The next attempt is at")
+	}, "web (www) is down on b", "The next attempt is at")
 	s.must(os.WriteFile(path, good, 0o644))
 	s.eventually("crm health", health, "a is not responding; all services run on b")
 }

@@ -137,7 +137,7 @@ func TestSpoilAndRepair(t *testing.T) {
 	// Apache warns of the missing document root before it names the fault.
 	p.sh("b", spoil+"; sed -i s/listen/lisen/ /run/etc/nginx.conf")
 	p.says("a", "health --check", "WARNING: b is not ready", "Invalid command 'RewriteEngine'", `"lisen"`, "/run/etc/sites/blog (only on b)")
-	p.within(time.Minute, "a", "status", "b is not ready to take over web", "The files of site differ between a and b")
+	p.within(time.Minute, "a", "status", "b is not ready to take over site (web)", "The files of site differ between a and b")
 	p.says("a", "cluster diff", "nginx.conf: contents differ, newer on b", "lisen 10.77.0.100")
 	p.says("a", "cluster copy", "remove /run/etc/sites/blog", "add --yes")
 	p.says("b", "cluster copy --yes --from a --to b", "The old versions are in")
@@ -154,7 +154,7 @@ func TestSpoilAndRepair(t *testing.T) {
 	p.within(time.Minute, "a", "health --check", "would not fail over: a is in standby\n", "proxy on a: it may need vip first")
 	p.says("a", "resource meta web set same-files etc/apache2")
 	p.says("a", "verify", "not an absolute path")
-	p.says("a", "health --check", "The files of web cannot be compared")
+	p.says("a", "health --check", "The files of site (web) cannot be compared")
 }
 
 // The validate-all of this agent rejects its own default status URL.
@@ -176,7 +176,7 @@ func TestFoundUnasked(t *testing.T) {
 	}
 	p := begin(t, stage.Bin())
 	p.sh("b", spoil)
-	p.within(5*time.Minute, "a", "health", "b is not ready to take over web")
+	p.within(5*time.Minute, "a", "health", "b is not ready to take over site (web)")
 	p.must(p.Reload(t.Context(), p.Node("b")))
 	time.Sleep(40 * time.Second) // past the first round of the new daemon
 	if events := p.says("a", "history events"); strings.Count(events, "b is not ready") != 1 {
@@ -194,7 +194,7 @@ func TestValidationThatHangs(t *testing.T) {
 	p.sh("b", "mkfifo /run/extra.conf"+include)
 	p.says("a", "health --check", "UNKNOWN: The standby checks did not finish", "not checked (", "proxy on b: the validation did not finish")
 	p.says("a", "cluster drill --yes", "the drill was not started", "proxy")
-	p.within(5*time.Minute, "a", "health", "WARNING: b is not ready to take over proxy")
+	p.within(5*time.Minute, "a", "health", "WARNING: b is not ready to take over site (proxy)")
 	p.sh("b", "rm /run/extra.conf; touch /run/extra.conf")
 	p.within(2*time.Minute, "a", "health --check", healthy)
 }
@@ -221,7 +221,7 @@ func TestChecksAcrossReleases(t *testing.T) {
 			for _, node := range []string{"a", "b"} {
 				p.within(time.Minute, node, "health --check", healthy)
 				p.sh("b", spoil)
-				p.says(node, "health --check", "b is not ready to take over web", "/run/etc/sites/blog (only on b)")
+				p.says(node, "health --check", "b is not ready to take over site (web)", "/run/etc/sites/blog (only on b)")
 				p.says(node, "cluster copy --yes --from a --to b", "Copied from a to b")
 			}
 		})
@@ -234,6 +234,6 @@ func TestBesideOlderRelease(t *testing.T) {
 	p.within(time.Minute, "b", "health --check", "UNKNOWN: The standby checks did not finish", "node a: ", "the files of site on b", "older release")
 	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
 	p.sh("b", spoil)
-	p.says("b", "health --check", "b is not ready to take over web")
-	p.within(time.Minute, "a", "health", "b is not ready to take over web")
+	p.says("b", "health --check", "b is not ready to take over site (web)")
+	p.within(time.Minute, "a", "health", "b is not ready to take over site (web)")
 }

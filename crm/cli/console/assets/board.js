@@ -5,7 +5,7 @@ import { age, now } from "./time.js";
 import { summary } from "./summary.js";
 import { brief, eventsVersion } from "./events.js";
 
-const manyRows = 30; // with more, groups are folded at first, unless a problem is about a member
+const manyRows = 30; // with more, even groups without an address or a unit are folded at first
 const fewNodes = 4; // these leave room for the events beside the board
 const manyNodes = 6; // with more, the board scrolls sideways
 
@@ -26,15 +26,22 @@ const chosen = new Map(); // whether a group is folded, where the user has said 
 
 const troubled = (r) => r.level === "bad" || r.level === "warn" || r.cells.some((c) => c.level === "bad");
 
+// foldsAtFirst gives a service one row, unless a member is the cause of an outage or has a state that this row lacks.
+function foldsAtFirst(r, members, p) {
+  const causes = p.problems.filter((x) => r.parts.includes(x.subject));
+  if (!r.label) return p.rows.length > manyRows && causes.length === 0;
+  return !causes.some((x) => x.level === "bad") && (Boolean(r.state) || !members.some((m) => m.state));
+}
+
 // visible are the rows to show, each with its depth, its number of members and whether these are folded away.
 function visible(p, { q = "", problems }) {
   const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems;
   const members = Map.groupBy(p.rows, (r) => r.in ?? "");
   const below = (id, path) => (members.get(id) ?? []).flatMap((r) => {
-    const text = [...path, r.id, r.agent, r.label, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
+    const text = [...path, r.id, r.name, r.agent, r.label, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
     const inside = below(r.id, [...path, r.id]);
     if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || troubled(r)))) return [];
-    const folded = !filtered && (chosen.get(r.id) ?? (p.rows.length > manyRows && !p.problems.some((x) => r.parts.includes(x.subject))));
+    const folded = !filtered && (chosen.get(r.id) ?? foldsAtFirst(r, inside, p));
     return [{ ...r, depth: path.length, folded, foldable: !filtered && inside.length > 0 }, ...(folded ? [] : inside)];
   });
   return below("", []);
@@ -54,7 +61,7 @@ function resources(p, filters) {
 
 const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-label": "Resources by node" },
   el("thead", {}, el("tr", {},
-    el("th", { scope: "col", class: "soft" }, "Resource"),
+    el("th", { scope: "col", class: "soft" }, "Service"),
     p.nodes.map((n) => el("th", { scope: "col", class: "is-" + n.level }, cell({ "data-node": n.name }, el("b", {}, n.name), " ",
       el("small", { class: n.level }, sign(n.level), " ", n.state, n.as_of && ` ${age(n.as_of).replaceAll(" ", "\u00a0")}\u00a0ago`)))))),
   el("tbody", {}, rows.map((r) => row(r, p.nodes))));
@@ -64,10 +71,10 @@ function row(r, nodes) {
   return el("tr", { class: `depth${Math.min(r.depth, 2)} is-${r.level}`, "data-key": r.id },
     el("th", { scope: "row" }, el("div", {},
       r.foldable ? button(r.folded ? "▸" : "▾", { class: "fold", tabindex: "-1", "data-fold": r.id, "aria-expanded": String(!r.folded), "aria-label": `${count(r.parts.length, "member")} of ${r.id}` }) : el("span", { class: "fold" }),
-      cell({ "data-resource": r.id }, el("span", { class: "name" }, r.id), " ", el("small", { class: "soft" }, kind), " ",
+      cell({ "data-resource": r.id }, el("span", { class: "name" }, r.name), " ", el("small", { class: "soft" }, kind), " ",
         r.state && el("small", { class: "tag is-" + r.level }, r.state)))),
     r.cells.map((c, i) => el("td", { class: c.level ? "is-" + c.level : null },
-      cell({ "data-resource": r.id, "data-node": nodes[i].name, "aria-label": `${r.id} on ${nodes[i].name}: ${c.state ?? "not here"}` },
+      cell({ "data-resource": r.id, "data-node": nodes[i].name, "aria-label": `${r.name} on ${nodes[i].name}: ${c.state ?? "not here"}` },
         c.state && el("span", { class: "pill " + c.state }, sign(c.level), " " + c.state + ("lag" in c ? `, ${c.lag}\u00a0s behind` : ""))))));
 }
 

@@ -10,11 +10,12 @@ import (
 	"systole/crm/view/display"
 )
 
-// filter selects the rows of the table. The zero value selects all.
+// filter selects the rows of the table. The zero value selects all services.
 type filter struct {
 	text     string // words, all of which a row must have
 	typing   bool   // keys go into the text
 	problems bool   // only resources that a problem names
+	details  bool   // also the members of services
 }
 
 // typed is the filter after a key in the search line.
@@ -52,13 +53,17 @@ func (f filter) shown(facts *Facts) []display.ResourceState {
 		return nil
 	}
 	all := devicesLast(facts.Board.Resources)
-	if f.String() == "" {
+	switch {
+	case f.String() != "":
+	case f.details:
 		return all
+	default:
+		return folded(all)
 	}
 	paths, keep := map[string][]string{}, map[string]bool{}
 	for _, r := range all {
 		paths[r.ID] = append(slices.Clip(paths[r.In]), r.ID)
-		about := append(slices.Clip(paths[r.ID]), r.Agent, r.Label)
+		about := append(slices.Clip(paths[r.ID]), r.Title, r.Agent, r.Label)
 		for _, i := range r.Instances {
 			about = append(about, i.Node)
 		}

@@ -178,7 +178,9 @@ func (m Model) searched(k Key) Model {
 // choose keeps the choice among what there is.
 func (m *Model) choose() {
 	if rows := m.rows(); !slices.Contains(rows, m.resource) {
-		m.resource = first(rows)
+		if m.resource = m.topOf(m.resource); !slices.Contains(rows, m.resource) {
+			m.resource = first(rows)
+		}
 	}
 	if nodes := m.nodes(); !slices.Contains(nodes, m.node) {
 		m.node = first(nodes)
@@ -249,6 +251,9 @@ func (m Model) pressed(k Key) (Model, []Effect) {
 	case "/":
 		m.filter.text, m.filter.typing = "", true
 		m.choose()
+	case "d":
+		m.filter.details = !m.filter.details
+		m.choose()
 	case "!":
 		m.filter.problems = !m.filter.problems
 		m.choose()
@@ -289,6 +294,7 @@ const help = `
 arrows     select a resource and a node; page up and down, home, end; also j, k and tab
 /          search by name, agent or node; enter keeps the filter, esc clears it
 !          switch between all resources and only those with a problem
+d          details: show or hide the resources of each service
 p          show the full text of all problems and of the daemon's notices
 e, enter   explain the resource's placement, and how to change it
 v          cluster events

@@ -77,13 +77,13 @@ func hidden(s span, all int, what string) string {
 	return what + strconv.Itoa(s.from+1) + "-" + strconv.Itoa(s.to) + " of " + strconv.Itoa(all)
 }
 
-// nameColumn is wide enough for every resource, within two fifths of the screen.
+// nameColumn is wide enough for every resource, within two fifths of the screen or what the nodes leave.
 func (m Model) nameColumn(width int) int {
 	widest := 16 // "nodes 1-5 of 12"
 	for _, r := range m.facts.Board.Resources {
 		widest = max(widest, displaywidth.String(clean(m.label(r)))+3)
 	}
-	return min(widest, width*2/5)
+	return min(widest, max(width*2/5, width-len(m.facts.Board.Nodes)*mostCell))
 }
 
 // label is a resource's name with its address or unit, further right the deeper it is in groups and clones.
@@ -96,9 +96,10 @@ func (m Model) label(r display.ResourceState) string {
 		}
 		in = m.facts.Board.Resources[i].In
 	}
-	text := strings.Repeat("  ", depth) + r.ID
-	if r.Label != "" && r.Label != r.ID {
-		text += " " + r.Label
+	name, labels := r.Heading()
+	text := strings.Repeat("  ", depth) + name
+	if labels != "" && labels != name {
+		text += " " + labels
 	}
 	return text
 }
@@ -109,11 +110,17 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 	if r.ID == m.resource {
 		l[0].Text, l[2].Style = ">", Chosen
 	}
-	if r.Kind != "primitive" {
+	if len(r.Instances) == 0 {
 		return append(l, Span{r.Kind, Quiet})
 	}
 	var remark Span
-	p, troubled := problem.Of(m.facts.Problems, r.ID)
+	ids := []string{r.ID}
+	if r.Kind != "primitive" {
+		for _, member := range primitivesByTop(m.facts.Board.Resources)[r.ID] {
+			ids = append(ids, member.ID)
+		}
+	}
+	p, troubled := problem.Of(m.facts.Problems, ids...)
 	if troubled {
 		l[1], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
 	}

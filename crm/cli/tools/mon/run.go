@@ -17,7 +17,6 @@ import (
 	"systole/crm/cli/tools/call"
 	"systole/crm/control/drill"
 	"systole/crm/control/pair"
-	"systole/crm/control/risk"
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/crm/status"
@@ -191,7 +190,7 @@ func Look(ctx context.Context, src *source.Source, o display.Options) (*display.
 		return v, nil // a file has no daemon and no fencing history
 	}
 	v.Daemon, v.Version = "Pacemaker is running", options.Version
-	v.Danger = risk.Look(c.Configuration(), now).Sentence()
+	v.Danger = display.Danger(c.Configuration(), now)
 	client, err := src.Client()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,74 @@
+package monitor
+
+import (
+	"slices"
+
+	"systole/crm/view/display"
+)
+
+// This file gives a service one row for as long as its members have nothing to add.
+
+// primitivesByTop returns the primitives in each top-level resource. A container comes before its members.
+func primitivesByTop(all []display.ResourceState) map[string][]display.ResourceState {
+	found, top := map[string][]display.ResourceState{}, ""
+	for _, r := range all {
+		if r.In == "" {
+			top = r.ID
+		}
+		if r.Kind == "primitive" {
+			found[top] = append(found[top], r)
+		}
+	}
+	return found
+}
+
+// folded leaves out the members of a group or clone that is known by other words than their IDs, if they are all in
+// the same state. Its own row then has their instances.
+func folded(all []display.ResourceState) (rows []display.ResourceState) {
+	primitives := primitivesByTop(all)
+	folds := false
+	for _, r := range all {
+		if r.In != "" {
+			if !folds {
+				rows = append(rows, r)
+			}
+			continue
+		}
+		members := primitives[r.ID]
+		if folds = (r.Title != "" || r.Labels != "") && alike(members); folds {
+			first := members[0]
+			r.Instances, r.Disabled, r.Managed, r.Spare = first.Instances, first.Disabled, first.Managed, first.Spare
+		}
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+func alike(members []display.ResourceState) bool {
+	sameState := func(a, b display.InstanceState) bool {
+		a.ID = b.ID
+		return a == b
+	}
+	differs := func(r display.ResourceState) bool {
+		first := members[0]
+		sameSettings := r.Disabled == first.Disabled && r.Managed == first.Managed
+		return !sameSettings || !slices.EqualFunc(r.Instances, first.Instances, sameState)
+	}
+	return len(members) > 0 && !slices.ContainsFunc(members, differs)
+}
+
+// topOf returns the row into which a resource is folded; "" if there is no such resource.
+func (m Model) topOf(id string) (top string) {
+	if m.facts == nil {
+		return ""
+	}
+	for _, r := range m.facts.Board.Resources {
+		if r.In == "" {
+			top = r.ID
+		}
+		if r.ID == id {
+			return top
+		}
+	}
+	return ""
+}
