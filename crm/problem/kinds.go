@@ -107,7 +107,7 @@ var table = []Traits{
 			"so a [move](../operating/moves.md) would fail."},
 	{Files, Warning, "", OfResources, BarsDrill, DiscouragesMove, RiskFiles,
 		"A resource's files differ between the nodes."},
-	{Drill, Warning, "", OfResources, AllowsDrill, AllowsMove, RiskDrill,
+	{Drill, Warning, "drill failed", OfResources, AllowsDrill, AllowsMove, RiskDrill,
 		"The last drill of a service failed."},
 	{Unwatched, Warning, "", OfResources, AllowsDrill, AllowsMove, NoRisk,
 		"No monitor would notice that a unit's server has died."},

@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/status"
+	"systole/resources/plaintext"
 )
 
 // This file keeps the last result of each service, which outlasts the drills of the others.
@@ -112,7 +113,8 @@ func (all Results) Basis(names catalog.Index, ids []string) string {
 	}
 	text := "This rests on checks, and on " + drills + slices.Min(days)
 	if untested != nil {
-		text += ", which did not include " + strings.Join(names.NamesOf(untested), ", ")
+		const shown = 10
+		text += ", which did not include " + plaintext.Some(names.NamesOf(untested), shown)
 	}
 	return text + "."
 }

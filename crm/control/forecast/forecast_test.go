@@ -333,3 +333,15 @@ func TestSupplementNeedNotFailOver(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryCountsWholeServices(t *testing.T) {
+	degraded := forecast.Cause{Reason: forecast.Degraded, Subject: "mail-disk"}
+	f := forecast.Forecast{Services: []forecast.Service{
+		{Name: "mail", Verdict: forecast.Ready},
+		{Name: "mail-disks", PartOf: "mail", Resources: []string{"mail-disk"}, Verdict: forecast.AtRisk, Cause: degraded},
+		{Name: "dns", Verdict: forecast.Ready},
+	}}
+	if got, want := f.Summary(), "at risk for mail (mail is degraded); ready for dns"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -112,7 +112,16 @@ func (s Service) Outlook() string {
 	case Manual:
 		return fmt.Sprintf(`manual, to %s after "stonith_admin --confirm %s" (%v)`, s.To, s.Node, s.Cause)
 	}
-	return fmt.Sprintf("%s (%v)", verdictWords[s.Verdict], s.Cause)
+	return fmt.Sprintf("%s (%v)", verdictWords[s.Verdict], s.briefCause())
+}
+
+// briefCause blames a risk on the service instead of one of its resources, which the problem behind the risk names.
+func (s Service) briefCause() Cause {
+	cause := s.Cause
+	if s.Verdict == AtRisk && slices.Contains(s.Resources, cause.Subject) {
+		cause.Subject = s.Whole()
+	}
+	return cause
 }
 
 // within rounds up to whole seconds.
@@ -168,7 +177,7 @@ func detail(services []Service) string {
 	case len(ByCause(services)) > 1:
 		return ` (see "crm health")`
 	case slowest.Verdict != Ready:
-		return fmt.Sprintf(" (%v)", slowest.Cause)
+		return fmt.Sprintf(" (%v)", slowest.briefCause())
 	case slices.ContainsFunc(services, func(s Service) bool { return s.To != slowest.To }):
 		return within(slowest.Wait())
 	}

@@ -209,3 +209,26 @@ func TestInboxIsBounded(t *testing.T) {
 		t.Errorf("%d wait, the last of them %+v", n, teller.inbox[n-1])
 	}
 }
+
+func TestOperationNamesItsService(t *testing.T) {
+	after := func(ops string) *cib.CIB {
+		doc, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes/>
+<resources><group id="mail"><primitive id="r" class="systemd" type="postfix"/></group></resources><constraints/>` +
+			two + `</configuration><status>` + state("a", "", history(ops)) + `</status></cib>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return doc
+	}
+	idle, failed := after(""), after(op("r_last_0", "start", 1, 1, 0, 0, 0))
+	synctest.Test(t, func(t *testing.T) {
+		l := &listener{}
+		teller := l.begin(t, flag(true), &strings.Builder{})
+		teller.See(idle)
+		teller.See(failed)
+		time.Sleep(time.Second)
+		if want := "p start of mail (postfix) on a: error"; !slices.Contains(l.all(), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -117,7 +118,7 @@ func (h *holding) failed(began time.Time, res resources.Result) {
 		h.failingSince = began
 	}
 	h.schedule.fail(time.Now())
-	p := unclaimed(h.op.Instance, h.cfg.Name, reasonOf(res))
+	p := unclaimed(h.op, h.cfg.Name, reasonOf(res))
 	if time.Since(h.failingSince) >= alarmAfter {
 		p.Handling = problem.Retrying
 	}
@@ -127,11 +128,13 @@ func (h *holding) failed(began time.Time, res resources.Result) {
 	}
 }
 
-func unclaimed(resource, node, reason string) problem.Problem {
+func unclaimed(op resources.Op, node, reason string) problem.Problem {
+	resource := op.Instance
+	address := cmp.Or(op.Params["ip"], resource)
 	return problem.Problem{
 		Kind: problem.Unclaimed, Subject: resource, SeenBy: node,
 		Severity: problem.Critical, Handling: problem.Recovering,
-		Summary: fmt.Sprintf("Clients may not reach %s: its claim command fails on %s", resource, node),
+		Summary: fmt.Sprintf("Clients may not reach %s: its claim command fails on %s", address, node),
 		Cause:   fmt.Sprintf("The provider may still route the address to another machine: %s.", reason),
 		Remedy:  "Check the provider's status, and the command's token.",
 		Nodes:   []string{node}, Resources: []string{resource},

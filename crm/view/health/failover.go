@@ -18,10 +18,11 @@ func (c *cluster) failover() {
 		if slices.ContainsFunc(known, func(p problem.Problem) bool { return c.covers(p, g) }) {
 			continue
 		}
-		cause := g.Cause
+		cause, titled := g.Cause, g.Cause
+		titled.Subject = c.index.Title(cause.Subject)
 		parts := slices.DeleteFunc([]string{string(cause.Reason), cause.Subject, cause.Node}, func(s string) bool { return s == "" })
 		p := problem.Problem{Kind: problem.NoFailover, Subject: strings.Join(parts, "/"), Severity: problem.Warning, Handling: c.handlingOf(cause),
-			Summary: some(c.index.NamesOf(g.Names)) + " would not fail over: " + cause.String(),
+			Summary: some(c.index.NamesOf(g.Names)) + " would not fail over: " + titled.String(),
 			Remedy:  cause.Remedy(), Command: cause.Command(), Resources: g.Stuck}
 		p.Cause = c.Forecast.Losses(g.Names...)
 		if cause.Node != "" {

@@ -13,10 +13,14 @@ func (c *Cluster) Catalog() catalog.Index { return catalog.NewIndex(c.s) }
 // ProblemIn is [Finding.Problem] with a summary that names the service. The details and commands keep the resource's ID.
 func (f Finding) ProblemIn(services catalog.Index) (problem.Problem, bool) {
 	p, faulty := f.Problem()
-	if faulty {
-		f.Resource = services.Title(f.Resource)
-		titled, _ := f.Problem()
-		p.Summary = titled.Summary
+	id := f.Resource
+	if f.Resource = services.Title(id); !faulty || f.Resource == id {
+		return p, faulty
 	}
-	return p, faulty
+	titled, _ := f.Problem()
+	if titled.Summary != p.Summary {
+		p.Summary = titled.Summary
+		p.Cause += " The resource is " + id + "."
+	}
+	return p, true
 }

@@ -76,3 +76,11 @@ func TestSlowDeviceIsReported(t *testing.T) {
 	p.behave(quirks{takes: 4 * time.Second})
 	p.says("b", "crm cluster drill --fence --yes", "off after", "priority-fencing-delay=")
 }
+
+func TestDrillFencesANodeWithTwoServices(t *testing.T) {
+	p, _ := fencedJob(t, "redfish", (*pair).redfish)
+	p.must(p.Configure(t.Context(), "primitive mail ocf:systole:Dummy params state=/run/mail\nlocation too mail 10: a\n"))
+	p.until("a", "test -e /run/mail; crm health")
+	p.says("b", "! crm cluster drill --fence --yes mail", "leave out --fence or the name")
+	p.says("b", "crm cluster drill --fence --yes", "Move mail to b", "Move job, mail to b", "fenced a")
+}
