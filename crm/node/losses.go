@@ -6,8 +6,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/control/catalog"
-	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/resources/plaintext"
 )
@@ -23,7 +21,7 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 	var out []string
 	for r := range command.Records(c) {
 		if r.Unproven && len(r.MayRun()) > 0 {
-			services := catalog.NewIndex(status.Unpack(c.Root().WithChildren(c.Configuration()), now)).NamesOf(r.MayRun())
+			services := display.ServiceNames(c.Configuration(), r.MayRun(), now)
 			out = append(out, waitSentence(r.Name, plaintext.Some(services, namesShown), r.ProofBy))
 		}
 		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
