@@ -2,7 +2,9 @@ package mysql
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -14,6 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/seed"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
 
@@ -23,7 +33,7 @@ import (
 func (c *clone) withDaemons() {
 	for _, m := range c.machines {
 		m.supervise()
-		m.agent.Daemon = &Daemon{Open: c.open, Manages: func(string) bool { return true }, RideOut: func() time.Duration { return longestHiccup }}
+		m.agent.Daemon = &Daemon{Open: c.open, Manages: func(string) bool { return true }, RideOut: func() time.Duration { return timing.LongestHiccup }}
 		c.t.Cleanup(m.agent.Close)
 	}
 }
@@ -46,17 +56,34 @@ func (m *machine) operation() resources.Op {
 	return op
 }
 
-func (m *machine) instance() *replica {
-	s, _ := read(m.operation())
-	s.dialect = m.dialect
-	return m.agent.replica(s, m.operation())
+// runTask has a machine's agent do a task.
+func runTask[T any](ctx context.Context, m *machine, task Task) (answer T, err error) {
+	var text bytes.Buffer
+	if err := m.agent.Answer(ctx, m.operation(), Request{Task: task}, &text); err != nil {
+		return answer, err
+	}
+	err = json.Unmarshal(text.Bytes(), &answer)
+	return answer, err
+}
+
+// peers has the machine's parameters for replication.
+func (m *machine) peers() *peer.Group {
+	cfg := m.agent.config(m.operation())
+	return &peer.Group{Server: &server.Server{Dialect: m.dialect}, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS}
+}
+
+func (m *machine) holds(p Position) bool {
+	c := m.session()
+	defer c.Close()
+	self, err := c.Instance(m.t.Context(), m.op.Node)
+	return err == nil && self.Applied.Covers(p)
 }
 
 // asRoot writes on a replica.
 func (m *machine) asRoot(statements ...string) {
 	m.t.Helper()
 	c := m.session()
-	if err := c.whileAdmitted(m.t.Context(), func() error { return c.exec(m.t.Context(), statements...) }); err != nil {
+	if err := c.WhileAdmitted(m.t.Context(), func() error { return c.Exec(m.t.Context(), statements...) }); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -84,9 +111,9 @@ func newShop(t *testing.T) (c *clone, a, b *machine) {
 // level runs monitors until the replica is well, and has applied everything.
 func (c *clone) level(primary, replica *machine) {
 	c.t.Helper()
-	target, _ := primary.session().logged(c.t.Context())
+	target, _ := primary.session().Logged(c.t.Context())
 	c.settle("the replica is level", func() bool {
-		return replica.try(resources.ActionMonitor).Code == resources.OK && replica.instance().holds(c.t.Context(), target)
+		return replica.try(resources.ActionMonitor).Code == resources.OK && replica.holds(target)
 	}, primary.op.Node, replica.op.Node)
 }
 
@@ -124,14 +151,14 @@ func TestWriteOnAReplicaCostsARebuild(t *testing.T) {
 		b.says(resources.ActionMonitor, resources.Degraded)
 		a.do(resources.ActionPromote, resources.OK)
 		b.says(resources.ActionMonitor, resources.Degraded, "shop.t", "crm database rebuild db b")
-		if _, err := a.instance().rebuild(t.Context()); err == nil {
+		if _, err := runTask[Seeding](t.Context(), a, TaskRebuild); err == nil {
 			t.Fatal("the primary is being rebuilt")
 		}
 		c.fetchCopy(b)
 		b.switchSays("receiving a copy")
 		c.level(a, b)
 		b.awaitWord(shopRows, "1,2")
-		if done, _ := b.instance().seedingNow(t.Context()); done.Stage != StageDone || !exists(filepath.Join(done.Old, "shop/t.ibd")) {
+		if done, _ := runTask[Seeding](t.Context(), b, TaskProgress); done.Stage != StageDone || !disk.Exists(filepath.Join(done.Old, "shop/t.ibd")) {
 			t.Errorf("%#v", done)
 		}
 	})
@@ -139,11 +166,15 @@ func TestWriteOnAReplicaCostsARebuild(t *testing.T) {
 
 func (c *clone) fetchCopy(m *machine) {
 	c.t.Helper()
-	if _, err := m.instance().rebuild(c.t.Context()); err != nil {
+	if _, err := runTask[Seeding](c.t.Context(), m, TaskRebuild); err != nil {
 		c.t.Fatal(err)
 	}
-	<-m.agent.Daemon.seedings.jobs["db"].ended
-	if now, _ := m.instance().seeding(); now.Stage != StageReady {
+	now := Seeding{Stage: StageCopying}
+	for seed.IsRunning(now) {
+		time.Sleep(timing.PollInterval)
+		now, _ = runTask[Seeding](c.t.Context(), m, TaskProgress)
+	}
+	if now.Stage != StageReady {
 		c.t.Fatal(now)
 	}
 }
@@ -158,7 +189,8 @@ func TestCopyNeverReplacesTheOnlyData(t *testing.T) {
 	b.do(resources.ActionStop, resources.OK)
 	b.do(resources.ActionStart, resources.OK)
 	b.takesOver()
-	if b.instance().hasCopy() {
+	s, _ := readServer(b.operation())
+	if (&seed.Seeder{Server: &s}).HasCopy() {
 		t.Error("the primary keeps an outdated copy")
 	}
 }
@@ -170,10 +202,10 @@ func TestStoppedReplicationIsLeftAlone(t *testing.T) {
 		a.exec("INSERT INTO shop.t VALUES (3)")
 		b.says(resources.ActionMonitor, resources.Degraded, "an administrator")
 		b.switchSays("has stopped")
-		b.asRoot("SET sql_log_bin=0", "INSERT INTO shop.t VALUES (3)", startReplica[b.dialect])
+		b.asRoot("SET sql_log_bin=0", "INSERT INTO shop.t VALUES (3)", dialect.StartReplica[b.dialect])
 		c.settle("b names the error", func() bool { return strings.Contains(b.try(resources.ActionMonitor).Reason, "stopped at an error") })
 		b.do(resources.ActionMonitor, resources.Degraded)
-		b.asRoot("SET sql_log_bin=0", "DELETE FROM shop.t WHERE n = 3", startReplica[b.dialect])
+		b.asRoot("SET sql_log_bin=0", "DELETE FROM shop.t WHERE n = 3", dialect.StartReplica[b.dialect])
 		c.level(a, b)
 		b.switchSays("")
 		reader("LOCK TABLE shop.t READ")(b)
@@ -186,14 +218,14 @@ func TestPasswordsChange(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newShop(t)
 		root := b.session()
-		root.exec(t.Context(), "DO 1")
+		root.Exec(t.Context(), "DO 1")
 		a.exec("ALTER USER root@localhost IDENTIFIED BY 'new'")
 		a.params["replication_passwd"], b.params["replication_passwd"] = "other", "other"
 		b.switchSays("log in")
 		a.do(resources.ActionMonitor, resources.RunningPromoted)
 		c.level(a, b)
 		b.switchSays("")
-		if err := root.exec(t.Context(), stopReplica[b.dialect]+" IO_THREAD", startReplica[b.dialect]); err != nil {
+		if err := root.Exec(t.Context(), dialect.StopReplica[b.dialect]+" IO_THREAD", dialect.StartReplica[b.dialect]); err != nil {
 			t.Fatal(err)
 		}
 		c.level(a, b)
@@ -203,7 +235,7 @@ func TestPasswordsChange(t *testing.T) {
 		a.do(resources.ActionStart, resources.OK)
 		c.level(b, a)
 
-		os.Remove(filepath.Join(b.params["datadir"], loginFile))
+		os.Remove(filepath.Join(b.params["datadir"], server.LoginFile))
 		b.says(resources.ActionMonitor, resources.DegradedPromoted, "test_passwd")
 		b.but("test_passwd", "new").do(resources.ActionMonitor, resources.RunningPromoted)
 		b.do(resources.ActionMonitor, resources.RunningPromoted)
@@ -222,12 +254,12 @@ func TestCompareUnderWrites(t *testing.T) {
 		a.exec("/*M! CREATE SEQUENCE shop.s NOCACHE */")
 		writer := a.session()
 		writing.Go(func() {
-			for n := 10; writer.exec(ctx, "BEGIN", fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n), "DO /*M! NEXTVAL(shop.s), */ SLEEP(0.005)", "COMMIT") == nil; n++ {
+			for n := 10; writer.Exec(ctx, "BEGIN", fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n), "DO /*M! NEXTVAL(shop.s), */ SLEEP(0.005)", "COMMIT") == nil; n++ {
 			}
 		})
 		expect := func(want ...TableFinding) {
 			t.Helper()
-			all, err := a.instance().compareAll(ctx)
+			all, err := runTask[[]Comparison](ctx, a, TaskCompare)
 			if err != nil || all[0].Error != "" || all[0].Skipped != nil || !slices.Equal(all[0].Different, want) {
 				t.Fatalf("%+v, %v; want %v", all, err, want)
 			}
@@ -236,7 +268,7 @@ func TestCompareUnderWrites(t *testing.T) {
 			expect()
 		}
 		b.asRoot("SET sql_log_bin=0", "UPDATE shop.`o``dd` SET x = '', y = NULL", "CREATE TABLE shop.u (n INT)")
-		expect(TableFinding{"`shop`.`o``dd`", "the rows have other values"}, TableFinding{"shop.u", "only the replica has the table"})
+		expect(TableFinding{Table: "`shop`.`o``dd`", Reason: "the rows have other values"}, TableFinding{Table: "shop.u", Reason: "only the replica has the table"})
 		b.says(resources.ActionMonitor, resources.Degraded, "differs", "shop.u")
 		c.settle("a goes on alone", func() bool { return len(c.note("a").With) == 0 }, "a", "b")
 		b.asRoot("SET sql_log_bin=0", "UPDATE shop.`o``dd` SET x = NULL, y = ''", "DROP TABLE shop.u")
@@ -248,7 +280,7 @@ func TestCompareUnderWrites(t *testing.T) {
 func TestMySQLDoesNotCloneMyISAM(t *testing.T) {
 	_, a, _ := newShop(t)
 	a.exec("CREATE TABLE shop.m (n INT) ENGINE=MyISAM")
-	if _, err := a.instance().offerCopy(t.Context()); !strings.Contains(fmt.Sprint(err), "shop.m") {
+	if _, err := runTask[seed.Offer](t.Context(), a, rpc.TaskOffer); !strings.Contains(fmt.Sprint(err), "shop.m") {
 		t.Errorf("the offer fails with %v", err)
 	}
 }
@@ -258,7 +290,7 @@ func TestStalledCopyHoldsUpNoClient(t *testing.T) {
 	_, a, _ := newShop(t)
 	out, in := io.Pipe()
 	defer out.Close()
-	go a.instance().sendBackup(t.Context(), in)
+	go a.agent.Answer(t.Context(), a.operation(), Request{Task: rpc.TaskCopy}, in)
 	for seen := bufio.NewReader(out); ; { // these files are copied under the lock
 		text, err := seen.ReadString(0)
 		if err != nil {
@@ -320,12 +352,12 @@ func TestWritableReplicaIsClosedAgain(t *testing.T) {
 			b.exec("SET GLOBAL read_only=0")
 			b.probe(resources.OK)
 			b.do(action, resources.OK)
-			if !isOn(b.word("SELECT @@global.read_only")) {
+			if !option.IsOn(b.word("SELECT @@global.read_only")) {
 				t.Errorf("the replica is writable after a %s", action)
 			}
 			b.do(resources.ActionMonitor, resources.OK)
 		}
-		a.exec("CREATE EVENT shop.restored ON SCHEDULE EVERY 1 DAY " + parkEvent[a.dialect] + " DO DO 1")
+		a.exec("CREATE EVENT shop.restored ON SCHEDULE EVERY 1 DAY " + dialect.ParkEvent[a.dialect] + " DO DO 1")
 		if res := a.says(resources.ActionMonitor, resources.DegradedPromoted, "`restored` does not run"); res.Impact != resources.ImpactAdvisory {
 			t.Error("a parked event counts against a failover")
 		}
@@ -339,9 +371,9 @@ func TestLongReplicationPassword(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newShop(t)
 		for excess := range 2 {
-			password := strings.Repeat("x", traits[a.dialect].maxPassword+excess)
+			password := strings.Repeat("x", dialect.Traits[a.dialect].MaxPassword+excess)
 			a.params["replication_passwd"], b.params["replication_passwd"] = password, password
-			if asGiven := b.instance().peerLogin().password == password; asGiven != (excess == 0) {
+			if asGiven := b.peers().Login().Password == password; asGiven != (excess == 0) {
 				t.Errorf("a password of %d bytes is used as given: %v", len(password), asGiven)
 			}
 			a.try(resources.ActionMonitor)
@@ -368,7 +400,7 @@ func TestCompareSeesMoreThanRows(t *testing.T) {
 			{"vw", "CREATE VIEW vw (m) AS SELECT * FROM t WHERE n <> 'ü' /* a */", "ALTER VIEW vw AS SELECT 1 AS m", "the view has another definition"},
 			{"broken", "CREATE TABLE x (n INT); CREATE VIEW broken AS SELECT * FROM x; DROP TABLE x", "DROP VIEW broken", "the replica lacks the view"},
 		}
-		if a.dialect == mariaDB {
+		if a.dialect == dialect.MariaDB {
 			versioned := func(name, period string) string {
 				return fmt.Sprintf("CREATE TABLE %s (n INT PRIMARY KEY, v INT%s) WITH SYSTEM VERSIONING; INSERT INTO %[1]s (n) VALUES (1), (2), (3); "+
 					"UPDATE %[1]s SET v = 2; UPDATE %[1]s SET v = 2; DELETE FROM %[1]s WHERE n = 2; REPLACE INTO %[1]s (n) VALUES (3); "+
@@ -385,7 +417,7 @@ func TestCompareSeesMoreThanRows(t *testing.T) {
 		want := map[string]string{}
 		expect := func() {
 			t.Helper()
-			all, err := a.instance().compareAll(t.Context())
+			all, err := runTask[[]Comparison](t.Context(), a, TaskCompare)
 			if err != nil || all[0].Error != "" || all[0].Skipped != nil {
 				t.Fatalf("%+v, %v", all, err)
 			}

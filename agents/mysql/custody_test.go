@@ -3,13 +3,14 @@ package mysql
 import (
 	"testing"
 
+	"systole/agents/mysql/internal/dialect"
 	"systole/resources"
 )
 
 // No monitor runs between the loss of the backlog and the promotion.
 func TestDiscardedBacklogPreventsAPromotion(t *testing.T) {
-	change := phrase{"CHANGE MASTER TO MASTER_CONNECT_RETRY=5", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY=5"}
-	for name, statements := range map[string][]phrase{"reset": {resetReplica}, "change": {change, startReplica}, "start": {startReplica}} {
+	change := dialect.Phrase{"CHANGE MASTER TO MASTER_CONNECT_RETRY=5", "CHANGE REPLICATION SOURCE TO SOURCE_CONNECT_RETRY=5"}
+	for name, statements := range map[string][]dialect.Phrase{"reset": {dialect.ResetReplica}, "change": {change, dialect.StartReplica}, "start": {dialect.StartReplica}} {
 		t.Run(name, func(t *testing.T) {
 			both(t, func(t *testing.T) {
 				c, b := lagging(t, func(b *machine) { b.stopReplica("SQL_THREAD") })
@@ -55,7 +56,7 @@ func TestDiscardedBacklogIsFetchedAgain(t *testing.T) {
 		c, a, b := newShop(t)
 		b.stopReplica("SQL_THREAD")
 		a.exec("INSERT INTO shop.t VALUES (3)")
-		b.asRoot(stopReplica[b.dialect], resetReplica[b.dialect], startReplica[b.dialect])
+		b.asRoot(dialect.StopReplica[b.dialect], dialect.ResetReplica[b.dialect], dialect.StartReplica[b.dialect])
 		c.level(a, b)
 		a.kill()
 		c.running("b")

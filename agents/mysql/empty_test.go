@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"testing"
 
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/role"
 	"systole/resources"
 )
 
@@ -28,7 +30,7 @@ func (c *clone) barred(m *machine, why string) {
 
 func (c *clone) noCandidate(m *machine) {
 	c.t.Helper()
-	if got := c.transient[m.op.Node]["master-db"]; got != strconv.Itoa(scoreNever) {
+	if got := c.transient[m.op.Node]["master-db"]; got != strconv.Itoa(attrs.ScoreNever) {
 		c.t.Errorf("the score of %s is %s", m.op.Node, got)
 	}
 }
@@ -57,7 +59,7 @@ func testEmptyTwin(t *testing.T) {
 	a.says(resources.ActionMonitor, resources.ErrPerm, "this instance is empty", "crm database rebuild")
 	c.noCandidate(a)
 
-	b.exec("DROP TABLE " + originTable) // as after a first promotion by a release that did not record it
+	b.exec("DROP TABLE " + role.OriginTable) // as after a first promotion by a release that did not record it
 	c.settle("a follows", c.protected("a"), "b", "a")
 	a.says(resources.ActionMonitor, resources.Degraded, "it is empty")
 	b.kill()

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/event"
 	"systole/resources"
 )
 
@@ -43,7 +45,7 @@ func testEventsFollowThePrimary(t *testing.T) {
 		if got := primary.word(status); got != "ENABLED,DISABLED" {
 			t.Errorf("on the primary %s: %s", primary.op.Node, got)
 		}
-		if got := replica.word(status); strings.Contains(got, "ENABLED,") && !strings.HasPrefix(got, parkedEvent[replica.dialect]+",") {
+		if got := replica.word(status); strings.Contains(got, "ENABLED,") && !strings.HasPrefix(got, dialect.ParkedEvent[replica.dialect]+",") {
 			t.Errorf("on the replica %s: %s", replica.op.Node, got)
 		}
 	}
@@ -51,7 +53,7 @@ func testEventsFollowThePrimary(t *testing.T) {
 	made := a.word(body)
 
 	a.do(resources.ActionDemote, resources.OK)
-	position := phrase{"SELECT @@gtid_binlog_pos", "SELECT @@gtid_executed"}[a.dialect]
+	position := dialect.Phrase{"SELECT @@gtid_binlog_pos", "SELECT @@gtid_executed"}[a.dialect]
 	at := a.word(position)
 	a.awaitWord("SELECT NOW() >= '"+a.word("SELECT NOW() + INTERVAL 3 SECOND")+"'", "1") // two more would have run
 	if now := a.word(position); now != at {
@@ -75,7 +77,7 @@ func testEventsFollowThePrimary(t *testing.T) {
 func (m *machine) eventsAre(want string) {
 	m.t.Helper()
 	got := m.word("SELECT GROUP_CONCAT(status ORDER BY event_comment) FROM information_schema.events")
-	if got = strings.ReplaceAll(got, parkedEvent[m.dialect], "PARKED"); got != want {
+	if got = strings.ReplaceAll(got, dialect.ParkedEvent[m.dialect], "PARKED"); got != want {
 		m.t.Fatalf("the events on %s are %s, want %s", m.op.Node, got, want)
 	}
 }
@@ -113,7 +115,7 @@ func testAlteredEvents(t *testing.T) {
 	a.eventsAre("ENABLED,DISABLED,PARKED")
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "`shop`.`three` does not run")
 
-	a.exec("DROP TABLE " + eventTable) // as under a release that kept no record
+	a.exec("DROP TABLE " + event.Table) // as under a release that kept no record
 	a.kill()
 	a.do(resources.ActionStart, resources.OK)
 	a.do(resources.ActionPromote, resources.OK)
@@ -163,7 +165,7 @@ func TestDueEventsStayParked(t *testing.T) {
 	s := a.session()
 	awaitClock := func(fromMillis, toMillis int) { // within the server's second; awaitWord asks too seldom for that
 		for range 1_000_000 {
-			if in, _ := s.word(t.Context(), fmt.Sprintf("SELECT MICROSECOND(NOW(6))/1000 BETWEEN %d AND %d", fromMillis, toMillis)); in == "1" {
+			if in, _ := s.Value(t.Context(), fmt.Sprintf("SELECT MICROSECOND(NOW(6))/1000 BETWEEN %d AND %d", fromMillis, toMillis)); in == "1" {
 				return
 			}
 		}
@@ -172,16 +174,16 @@ func TestDueEventsStayParked(t *testing.T) {
 	for round := range 12 {
 		for i := range 20 {
 			create := fmt.Sprintf("CREATE OR REPLACE EVENT shop.e%d ON SCHEDULE EVERY 1 SECOND DO DO 1", i)
-			if err := s.execUnlogged(t.Context(), create); err != nil {
+			if err := s.ExecUnlogged(t.Context(), create); err != nil {
 				t.Fatal(err)
 			}
 		}
 		awaitClock(985, 1000)
-		if err := s.parkEvents(t.Context()); err != nil {
+		if err := event.Park(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
 		awaitClock(300, 900)
-		if left, err := s.eventsThatAre(t.Context(), eventEnabled); err != nil || len(left) > 0 {
+		if left, err := event.WithStatus(t.Context(), s, event.Enabled); err != nil || len(left) > 0 {
 			t.Errorf("round %d leaves these enabled: %v, %v", round, left, err)
 		}
 	}

@@ -3,37 +3,12 @@ package mysql
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
 	"systole/resources"
 )
-
-func TestJudgeLeavesFilteredOut(t *testing.T) {
-	at := func(text string) Position { p, _ := ParsePosition(text); return p }
-	f := Facts{
-		Instances: []Instance{{Node: "b", Term: 1, Nonce: "x", Applied: at("0-1-9"), Filter: "f"}, {Node: "c", Term: 1, Nonce: "x", Applied: at("0-1-5")}},
-		Notes: map[string]Note{
-			"a": {Role: RolePrimary, Term: 1, Nonce: "x", With: []Member{{Node: "b", Gen: 1}, {Node: "c", Gen: 2}}},
-			"b": {Role: RoleReplica, Term: 1, Nonce: "x", Gen: 1, State: StateIn},
-			"c": {Role: RoleReplica, Term: 1, Nonce: "x", Gen: 2, State: StateIn},
-		},
-	}
-	for _, f.Self = range []string{"b", "c"} {
-		f.Accept = false
-		if v, err := Judge(f); err == nil || !strings.Contains(err.Error(), "b had a replication filter") {
-			t.Errorf("%s: %+v, %v", f.Self, v, err)
-		}
-		f.Accept = true
-		if v, err := Judge(f); err != nil || !v.Loss || v.State != "" {
-			t.Errorf("%s, loss accepted: %+v, %v", f.Self, v, err)
-		}
-	}
-	f.Notes["a"] = Note{Role: RolePrimary, Term: 1, Nonce: "x", With: []Member{{Node: "c", Gen: 2}}}
-	if v, err := Judge(f); err != nil || v.Loss || v.Source != "c" {
-		t.Errorf("b is no member: %+v, %v", v, err)
-	}
-}
 
 func TestFilterLeavesAMark(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
@@ -41,22 +16,22 @@ func TestFilterLeavesAMark(t *testing.T) {
 		change := func(statement string) {
 			b.stopReplica("")
 			b.exec(statement)
-			b.exec(startReplica[b.dialect])
+			b.exec(dialect.StartReplica[b.dialect])
 		}
-		to := phrase{"CHANGE MASTER TO ", "CHANGE REPLICATION SOURCE TO "}[b.dialect]
-		change(to + sourceDelay[b.dialect] + "=60")
+		to := dialect.Phrase{"CHANGE MASTER TO ", "CHANGE REPLICATION SOURCE TO "}[b.dialect]
+		change(to + dialect.SourceDelay[b.dialect] + "=60")
 		b.says(resources.ActionMonitor, resources.Degraded, "replication delay of 60 seconds")
-		change(to + sourceDelay[b.dialect] + "=0")
+		change(to + dialect.SourceDelay[b.dialect] + "=0")
 
 		mark := filepath.Join(b.params["datadir"], "systole-filtered")
 		for _, f := range [...][]struct{ set, unset, says string }{
-			mariaDB: {
+			dialect.MariaDB: {
 				{to + "IGNORE_DOMAIN_IDS=(7)", to + "IGNORE_DOMAIN_IDS=()", "ignore-domain-ids=7"},
 				{to + "DO_DOMAIN_IDS=(0)", to + "DO_DOMAIN_IDS=()", "do-domain-ids=0"},
 				{to + "IGNORE_SERVER_IDS=(7)", to + "IGNORE_SERVER_IDS=()", "ignore-server-ids=7"},
 				{"SET GLOBAL replicate_wild_ignore_table='a.%'", "SET GLOBAL replicate_wild_ignore_table=''", "ignore-table=a.%"},
 			},
-			mySQL: {{"CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=(a)", "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=()", "ignore-db=a"}},
+			dialect.MySQL: {{"CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=(a)", "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=()", "ignore-db=a"}},
 		}[b.dialect] {
 			os.Remove(mark)
 			c.settle("b is a member", func() bool { return c.protected("b")() && c.kept["b"]["db-filtered"] != "true" }, "a", "b")
@@ -77,7 +52,7 @@ func TestFilterLeavesAMark(t *testing.T) {
 		b.do(resources.ActionStart, resources.OK)
 		b.says(resources.ActionPromote, resources.ErrGeneric, "b had a replication filter")
 		b.but("accept_data_loss", "true").do(resources.ActionPromote, resources.OK)
-		if exists(mark) || c.kept["b"]["db-filtered"] != "false" {
+		if disk.Exists(mark) || c.kept["b"]["db-filtered"] != "false" {
 			t.Error("the primary is marked")
 		}
 	})

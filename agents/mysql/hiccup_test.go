@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
 
@@ -46,7 +47,7 @@ func TestBusyServerHasTheMonitorsTimeout(t *testing.T) {
 	m := newMachine(t, "a")
 	m.do(resources.ActionStart, resources.OK)
 	m.hang()
-	resume := time.AfterFunc(askWithin+2*time.Second, func() { m.signal(unix.SIGCONT) })
+	resume := time.AfterFunc(timing.AskWithin+2*time.Second, func() { m.signal(unix.SIGCONT) })
 	defer resume.Stop()
 	m.do(resources.ActionMonitor, resources.OK)
 }
@@ -55,7 +56,7 @@ func TestPausedPrimaryStaysPromoted(t *testing.T) {
 	long(t)
 	_, a, _ := newPair(t)
 	a.hang()
-	resume := time.AfterFunc(askWithin+2*time.Second, func() { a.signal(unix.SIGCONT) })
+	resume := time.AfterFunc(timing.AskWithin+2*time.Second, func() { a.signal(unix.SIGCONT) })
 	defer resume.Stop()
 	a.do(resources.ActionMonitor, resources.RunningPromoted)
 }

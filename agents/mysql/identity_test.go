@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/server"
 	"systole/resources"
 )
 
@@ -41,7 +42,7 @@ func testAnotherServerIsNotTheResource(t *testing.T) {
 		c.m.says(resources.ActionStart, resources.ErrInstalled, c.says)
 		c.m.do(resources.ActionStop, resources.OK)
 		foreign.do(resources.ActionMonitor, resources.OK)
-		if !exists(foreign.params["pid"]) {
+		if !disk.Exists(foreign.params["pid"]) {
 			t.Fatal("the other server's pid file is gone")
 		}
 	}
@@ -72,7 +73,7 @@ func TestSocketOfAnotherIsNotWoken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !listens(path) {
+	if !server.Listens(path) {
 		t.Error("it was not noticed")
 	}
 	l.SetDeadline(time.Now().Add(10 * time.Millisecond))
@@ -80,7 +81,7 @@ func TestSocketOfAnotherIsNotWoken(t *testing.T) {
 		t.Error("a connection was made")
 	}
 	l.SetUnlinkOnClose(false)
-	if l.Close(); listens(path) {
+	if l.Close(); server.Listens(path) {
 		t.Error("a stale file counts")
 	}
 }
@@ -118,34 +119,10 @@ func TestCreationObeysTheSettings(t *testing.T) {
 		if got := m.word("SELECT CONCAT(@@innodb_page_size, ' ', @@lower_case_table_names)"); got != "8192 1" {
 			t.Errorf("it has %s", got)
 		}
-		if at, err := m.session().logged(t.Context()); err != nil || at.String() != "" {
+		if at, err := m.session().Logged(t.Context()); err != nil || at.String() != "" {
 			t.Errorf("its log begins with %q, %v", at, err)
 		}
 	})
-}
-
-func TestDemoteSaysThatTheServerDied(t *testing.T) {
-	dir := socketDir(t)
-	r := replica{server: server{datadir: dir, pidfile: filepath.Join(dir, "pid"), socket: filepath.Join(dir, "sock"), log: "error.log"}}
-	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || strings.Contains(err.Error(), "crashed") {
-		t.Errorf("after a clean shutdown: %v", err)
-	}
-	if err := os.WriteFile(r.pidfile, []byte("99999999\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || !strings.Contains(err.Error(), "crashed or was killed; see error.log") {
-		t.Errorf("after a crash: %v", err)
-	}
-}
-
-func TestMissingDataDirectoryIsNotCreated(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data")
-	for create, says := range map[bool]string{false: "is its file system mounted?", true: "run: install -d -o u -g g " + dir} {
-		err := server{datadir: dir, user: "u", group: "g", create: create}.prepare(t.Context())
-		if !ocferr.Is(err, resources.ErrInstalled) || !strings.HasSuffix(err.Error(), says) || exists(dir) {
-			t.Errorf("enable_creation=%t: %v", create, err)
-		}
-	}
 }
 
 func TestRootHasAPassword(t *testing.T) {

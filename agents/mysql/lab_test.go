@@ -21,6 +21,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
 
@@ -100,7 +105,7 @@ func (g *registry) Offline(context.Context, resources.Op) ([]string, error) { re
 
 // product is a kind of server, with a data directory as it is made, once for all tests.
 type product struct {
-	dialect dialect
+	dialect dialect.Dialect
 	options string // that make it small
 
 	once     sync.Once
@@ -109,8 +114,8 @@ type product struct {
 }
 
 var products = [...]*product{
-	{dialect: mariaDB, options: "--innodb-buffer-pool-size=8M --innodb-log-file-size=8M --innodb-fast-shutdown=1"},
-	{dialect: mySQL, options: "--innodb-buffer-pool-size=16M --innodb-redo-log-capacity=8M --mysqlx=OFF --performance-schema=OFF --skip-name-resolve"},
+	{dialect: dialect.MariaDB, options: "--innodb-buffer-pool-size=8M --innodb-log-file-size=8M --innodb-fast-shutdown=1"},
+	{dialect: dialect.MySQL, options: "--innodb-buffer-pool-size=16M --innodb-redo-log-capacity=8M --mysqlx=OFF --performance-schema=OFF --skip-name-resolve"},
 }
 
 func TestMain(m *testing.M) {
@@ -131,7 +136,7 @@ func long(t *testing.T) {
 
 // both runs a story with each kind of server. MySQL is slow to start, so its part is a long test.
 func both(t *testing.T, story func(*testing.T)) {
-	for _, name := range productName {
+	for _, name := range dialect.ProductName {
 		t.Run(name, story)
 	}
 }
@@ -143,27 +148,27 @@ func productOf(t *testing.T) (*product, string) {
 		t.Skip("it starts real servers: make suites runs it")
 	}
 	if !strings.Contains(t.Name(), "MySQL") {
-		i := slices.IndexFunc(programs[:2], exists)
+		i := slices.IndexFunc(server.Programs[:2], disk.Exists)
 		if i < 0 {
 			t.Skip("needs mariadb-server")
 		}
-		return products[mariaDB], programs[i]
+		return products[dialect.MariaDB], server.Programs[i]
 	}
 	long(t)
 	prefix := os.Getenv("SYSTOLE_MYSQL")
 	if prefix == "" {
 		t.Skip("needs MySQL 8.4 or later: set SYSTOLE_MYSQL to the directory that has bin/mysqld")
 	}
-	return products[mySQL], filepath.Join(prefix, "bin/mysqld")
+	return products[dialect.MySQL], filepath.Join(prefix, "bin/mysqld")
 }
 
 func (p *product) makeTemplate(binary string) {
 	if p.template, p.err = os.MkdirTemp("", "my-template"); p.err != nil {
 		return
 	}
-	s, err := read(resources.Op{Params: map[string]string{"binary": binary, "config": "/dev/null", "datadir": p.template, "user": "root", "additional_parameters": p.options}})
+	s, err := readServer(resources.Op{Params: map[string]string{"binary": binary, "config": "/dev/null", "datadir": p.template, "user": "root", "additional_parameters": p.options}})
 	if p.err = err; err == nil {
-		p.err = s.install(context.Background(), ids{0, 0})
+		p.err = s.Install(context.Background(), disk.Owner{UID: 0, GID: 0})
 	}
 	os.Remove(filepath.Join(p.template, "auto.cnf")) // MySQL's uuid
 }
@@ -175,23 +180,12 @@ type machine struct {
 	op      resources.Op
 	params  map[string]string
 	dir     string
-	dialect dialect
+	dialect dialect.Dialect
 	mark    string
 }
 
 // supervise makes the operations those of a daemon.
 func (m *machine) supervise() { m.agent.Dir, m.mark = m.dir, m.dir }
-
-// socketDir is a directory with a short name: socket paths are bounded.
-func socketDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "my")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
 
 // newMachine makes an empty database; it is skipped where there is no server.
 func newMachine(t *testing.T, node string) *machine {
@@ -202,7 +196,7 @@ func newMachine(t *testing.T, node string) *machine {
 	}
 	dir := socketDir(t)
 	m := &machine{t: t, dir: dir, dialect: p.dialect, params: map[string]string{
-		"binary": binary, "config": phrase{"/nonexistent", "/dev/null"}[p.dialect], "datadir": filepath.Join(dir, "data"), "user": "root", "group": "root",
+		"binary": binary, "config": dialect.Phrase{"/nonexistent", "/dev/null"}[p.dialect], "datadir": filepath.Join(dir, "data"), "user": "root", "group": "root",
 		"log": filepath.Join(dir, "error.log"), "pid": filepath.Join(dir, "pid"), "socket": filepath.Join(dir, "sock"),
 		"additional_parameters": "--tmpdir=" + dir + " --skip-networking " + p.options,
 	}}
@@ -219,12 +213,12 @@ func newMachine(t *testing.T, node string) *machine {
 
 // kill is a power cut.
 func (m *machine) kill() {
-	s, err := read(resources.Op{Params: m.params})
+	s, err := readServer(resources.Op{Params: m.params})
 	if err != nil {
 		return
 	}
-	if p, running := s.running(); running {
-		s.end(context.Background(), p.PID, 0)
+	if p, running := s.Process(); running {
+		s.Terminate(context.Background(), p.PID, 0)
 	}
 }
 
@@ -233,8 +227,8 @@ func (m *machine) hang() { m.signal(unix.SIGSTOP) }
 
 func (m *machine) signal(sig unix.Signal) {
 	m.t.Helper()
-	s, _ := read(resources.Op{Params: m.params})
-	p, _ := s.running()
+	s, _ := readServer(resources.Op{Params: m.params})
+	p, _ := s.Process()
 	if err := unix.Kill(p.PID, sig); err != nil {
 		m.t.Fatal(err)
 	}
@@ -282,21 +276,21 @@ func (m *machine) probe(want resources.Code) {
 }
 
 // session is the agent's own way to the server.
-func (m *machine) session() *session {
+func (m *machine) session() *session.Session {
 	m.t.Helper()
-	s, err := read(resources.Op{Params: m.params})
+	s, err := readServer(resources.Op{Params: m.params})
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	s.dialect = m.dialect
-	c := s.local()
+	s.Dialect = m.dialect
+	c := s.Connect()
 	m.t.Cleanup(c.Close)
 	return c
 }
 
 func (m *machine) db() *sql.DB {
 	m.t.Helper()
-	return m.session().db
+	return m.session().DB
 }
 
 func (m *machine) exec(statement string) {
@@ -311,7 +305,7 @@ func (m *machine) exec(statement string) {
 // stopReplica stops one thread of replication, or with "" both.
 func (m *machine) stopReplica(thread string) {
 	m.t.Helper()
-	m.exec(stopReplica[m.dialect] + " " + thread)
+	m.exec(dialect.StopReplica[m.dialect] + " " + thread)
 }
 
 func (m *machine) word(query string) string {
@@ -384,7 +378,7 @@ func TestQuotedText(t *testing.T) {
 	m.params["additional_parameters"] += " --sql-mode=STRICT_TRANS_TABLES,NO_BACKSLASH_ESCAPES,ANSI_QUOTES"
 	m.do(resources.ActionStart, resources.OK)
 	for _, text := range []string{`a'b`, `a\`, `\' OR 1=1 -- `, "new\nline", `"`, "äß"} {
-		if got := m.word("SELECT " + quote(text)); got != text {
+		if got := m.word("SELECT " + session.Quote(text)); got != text {
 			t.Errorf("%q came back as %q", text, got)
 		}
 	}
@@ -552,7 +546,7 @@ func testFailover(t *testing.T) {
 	if got := a.word("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t"); got != "1,2,3" {
 		t.Errorf("a has %q", got)
 	}
-	if got := a.word("SELECT @@global.read_only"); !isOn(got) {
+	if got := a.word("SELECT @@global.read_only"); !option.IsOn(got) {
 		t.Error("a replica may be written")
 	}
 
@@ -623,7 +617,7 @@ func testDivergedPrimaryIsKeptOut(t *testing.T) {
 	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "no replica was acknowledging that primary's transactions") || !strings.Contains(res.Reason, "accept_data_loss") {
 		t.Errorf("reason %q", res.Reason)
 	}
-	if got := b.word("SELECT @@global.read_only"); !isOn(got) {
+	if got := b.word("SELECT @@global.read_only"); !option.IsOn(got) {
 		t.Fatal("b was refused and may be written")
 	}
 	b.params["accept_data_loss"] = "true"
@@ -715,7 +709,7 @@ func testCutOffReplicaResigns(t *testing.T) {
 	c, a, b := newPair(t)
 	b.stopReplica("IO_THREAD")
 	c.settle("a sees it", func() bool { m, _ := c.note("a").Member("b"); return m.Leaving }, "a")
-	if got := a.word("SELECT @@global." + waits[a.dialect]); got != "1" {
+	if got := a.word("SELECT @@global." + dialect.Waits[a.dialect]); got != "1" {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
 	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
@@ -724,7 +718,7 @@ func testCutOffReplicaResigns(t *testing.T) {
 	}
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 	a.exec("CREATE DATABASE shop") // alone
-	b.exec(startReplica[b.dialect])
+	b.exec(dialect.StartReplica[b.dialect])
 	c.settle("b is back", c.protected("b"), "a", "b")
 }
 
@@ -740,7 +734,7 @@ func testWithoutDC(t *testing.T) {
 	a.exec("CREATE DATABASE shop")
 	c.deaf = true
 	a.do(resources.ActionDemote, resources.OK)
-	if got := a.word("SELECT @@global.read_only"); !isOn(got) {
+	if got := a.word("SELECT @@global.read_only"); !option.IsOn(got) {
 		t.Error("demoted, and it may be written")
 	}
 	a.do(resources.ActionPromote, resources.ErrGeneric)
@@ -757,4 +751,15 @@ func testWithoutDC(t *testing.T) {
 func (m *machine) has(table string) bool {
 	_, err := m.db().ExecContext(m.t.Context(), "SELECT 1 FROM "+table+" LIMIT 1")
 	return err == nil
+}
+
+// socketDir is a directory with a short name: socket paths are bounded.
+func socketDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "my")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
 }

@@ -1,6 +1,8 @@
 package mysql
 
-import "systole/resources"
+import (
+	"systole/resources"
+)
 
 // Metadata describes the agent. The names are those of ocf:heartbeat:mysql;
 // binary may also be its mysqld_safe, then the server beside it is run.

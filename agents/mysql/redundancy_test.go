@@ -9,6 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
 
@@ -68,17 +71,17 @@ func TestOutsiderThatConfirms(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, b := newPair(t)
 		backup := newMachine(t, "backup")
-		backup.params["additional_parameters"] += " --server-id=99 " + phrase{"", "--gtid-mode=ON --enforce-gtid-consistency --plugin-load-add=semisync_replica.so"}[a.dialect]
+		backup.params["additional_parameters"] += " --server-id=99 " + dialect.Phrase{"", "--gtid-mode=ON --enforce-gtid-consistency --plugin-load-add=semisync_replica.so"}[a.dialect]
 		backup.do(resources.ActionStart, resources.OK)
-		backup.exec(fmt.Sprintf(changeSource[a.dialect], quote(c.kept["a"]["db_mysql_master_IP"]), "33306", "'repl'", quote(a.params["replication_passwd"])))
+		backup.exec(fmt.Sprintf(dialect.ChangeSource[a.dialect], session.Quote(c.kept["a"]["db_mysql_master_IP"]), "33306", "'repl'", session.Quote(a.params["replication_passwd"])))
 		attach := func(confirming bool, confirmers int) {
 			backup.stopReplica("")
-			backup.exec(fmt.Sprint("SET GLOBAL ", confirms[a.dialect], "=", confirming))
-			backup.exec(startReplica[a.dialect])
-			a.await("it is attached", func(ctx context.Context, s *session) (bool, error) {
-				hosts, _ := s.rows(ctx, showReplicas[a.dialect])
-				now, err := s.commits(ctx)
-				return len(hosts) == 2 && now.confirmers == confirmers, err
+			backup.exec(fmt.Sprint("SET GLOBAL ", dialect.Confirms[a.dialect], "=", confirming))
+			backup.exec(dialect.StartReplica[a.dialect])
+			a.await("it is attached", func(ctx context.Context, s *session.Session) (bool, error) {
+				hosts, _ := s.Rows(ctx, dialect.ShowReplicas[a.dialect])
+				now, err := s.Commits(ctx)
+				return len(hosts) == 2 && now.Confirmers == confirmers, err
 			})
 		}
 		attach(false, 1)
@@ -98,13 +101,13 @@ func TestOutsiderThatConfirms(t *testing.T) {
 func TestSettingsThatChange(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, a, _ := newPair(t)
-		timeout := "SET GLOBAL " + counters[a.dialect] + "timeout="
+		timeout := "SET GLOBAL " + dialect.Counters[a.dialect] + "timeout="
 		a.exec(timeout + "1000")
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "timeout is 1000")
 		if n := c.note("a"); len(n.With) > 0 {
 			t.Errorf("the note still proves something: %v", n)
 		}
-		a.exec(timeout + forever)
+		a.exec(timeout + option.Forever)
 		c.settle("b is a member again", func() bool { return c.note("b").Gen == 2 && c.protected("b")() }, "a", "b")
 	})
 }
@@ -139,7 +142,7 @@ func TestReplicaConfirmsOnlyWhenItKeepsUp(t *testing.T) {
 		a.exec("CREATE TABLE shop.t (text LONGTEXT)")
 		c.settle("b follows", func() bool { return b.has("shop.t") }, "b")
 		lock := b.session() // it applies nothing, and so fetches no more than the limit
-		if err := lock.exec(t.Context(), "LOCK TABLE shop.t READ"); err != nil {
+		if err := lock.Exec(t.Context(), "LOCK TABLE shop.t READ"); err != nil {
 			t.Fatal(err)
 		}
 		for range 50 {
@@ -161,9 +164,9 @@ func TestRestartedReplicaIsDegradedUntilItCanTakeOver(t *testing.T) {
 	b.do(resources.ActionMonitor, resources.OK)
 	b.do(resources.ActionStop, resources.OK)
 	b.do(resources.ActionStart, resources.OK)
-	b.await("connected", func(ctx context.Context, s *session) (bool, error) {
-		now, err := s.replication(ctx)
-		return now.connected, err
+	b.await("connected", func(ctx context.Context, s *session.Session) (bool, error) {
+		now, err := s.Replication(ctx)
+		return now.Connected, err
 	})
 	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
 	if got := c.transient["b"]["readable"]; got != "1" {
@@ -213,7 +216,7 @@ func (m *machine) takesOver() {
 // reader holds locks, as a dump does.
 func reader(statements ...string) func(*machine) {
 	return func(b *machine) {
-		if err := b.session().exec(b.t.Context(), statements...); err != nil {
+		if err := b.session().Exec(b.t.Context(), statements...); err != nil {
 			b.t.Fatal(err)
 		}
 	}
@@ -249,8 +252,8 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, b := lagging(t, func(b *machine) {
 			b.stopReplica("")
-			b.exec(phrase{"CHANGE MASTER TO MASTER_DELAY=30", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=30"}[b.dialect])
-			b.exec(startReplica[b.dialect])
+			b.exec(dialect.Phrase{"CHANGE MASTER TO MASTER_DELAY=30", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=30"}[b.dialect])
+			b.exec(dialect.StartReplica[b.dialect])
 			b.says(resources.ActionMonitor, resources.Degraded, "delay") // it finds that nothing was discarded
 		})
 		b.op.Timeout = 16 * time.Second
@@ -276,23 +279,23 @@ func TestPrimaryDiesWithinATransaction(t *testing.T) {
 		b.awaitWord("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = 'shop'", "1")
 		b.hang() // so that the sockets' buffers are all that it gets
 		writer := a.session()
-		if err := writer.exec(t.Context(), "SET SESSION binlog_format=ROW", "BEGIN"); err != nil {
+		if err := writer.Exec(t.Context(), "SET SESSION binlog_format=ROW", "BEGIN"); err != nil {
 			t.Fatal(err)
 		}
 		for range 40 {
-			if err := writer.exec(t.Context(), "INSERT INTO shop.t (text) VALUES (REPEAT('x', 1000000))"); err != nil {
+			if err := writer.Exec(t.Context(), "INSERT INTO shop.t (text) VALUES (REPEAT('x', 1000000))"); err != nil {
 				t.Fatal(err)
 			}
 		}
-		go writer.exec(context.Background(), "COMMIT")
+		go writer.Exec(context.Background(), "COMMIT")
 		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
 		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' AND time > 2", "1")
 		a.kill()
 		b.signal(unix.SIGCONT)
 		c.running("b")
-		b.await("it has read all", func(ctx context.Context, s *session) (bool, error) {
-			now, err := s.replication(ctx)
-			return !now.connected, err
+		b.await("it has read all", func(ctx context.Context, s *session.Session) (bool, error) {
+			now, err := s.Replication(ctx)
+			return !now.Connected, err
 		})
 		b.op.Timeout = 30 * time.Second
 		b.do(resources.ActionPromote, resources.OK)
@@ -309,7 +312,7 @@ func TestMySQLReplicaIsClosedToAdministrators(t *testing.T) {
 	_, a, b := newPair(t)
 	a.do(resources.ActionDemote, resources.OK)
 	for _, m := range []*machine{a, b} {
-		if err := m.session().exec(t.Context(), "CREATE DATABASE shop"); !refusal(err, 1290) {
+		if err := m.session().Exec(t.Context(), "CREATE DATABASE shop"); !session.HasCode(err, 1290) {
 			t.Errorf("%s: %v", m.op.Node, err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
 
@@ -16,7 +18,7 @@ import (
 func (m *machine) commit(statement string) <-chan error {
 	m.t.Helper()
 	c, told := m.session(), make(chan error, 1)
-	go func() { told <- c.exec(context.Background(), statement) }()
+	go func() { told <- c.Exec(context.Background(), statement) }()
 	m.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
 	return told
 }
@@ -38,7 +40,7 @@ func TestDemotedPrimaryDropsWhatNobodyConfirmed(t *testing.T) {
 // And when so many clients wait that nobody else gets an answer.
 func TestCrowdedPrimaryDropsWhatNobodyConfirmed(t *testing.T) {
 	testReturn(t, func(a *machine) {
-		for a.session().exec(t.Context(), "SELECT 1") == nil {
+		for a.session().Exec(t.Context(), "SELECT 1") == nil {
 		}
 		a.do(resources.ActionStop, resources.OK)
 	})
@@ -68,7 +70,7 @@ func TestDemotionEndsWhoHoldsLocks(t *testing.T) { both(t, testDemotionEndsWhoHo
 func testDemotionEndsWhoHoldsLocks(t *testing.T) {
 	_, a, _ := newPair(t)
 	a.shop()
-	if err := a.session().exec(t.Context(), "LOCK TABLE shop.t WRITE"); err != nil {
+	if err := a.session().Exec(t.Context(), "LOCK TABLE shop.t WRITE"); err != nil {
 		t.Fatal(err)
 	}
 	a.do(resources.ActionDemote, resources.OK)
@@ -119,7 +121,7 @@ func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	b.stopReplica("IO_THREAD")
 	a.commit("INSERT INTO shop.t VALUES (1)")
 	other := a.session()
-	go other.exec(context.Background(), "CREATE TABLE shop.u (n INT)")
+	go other.Exec(context.Background(), "CREATE TABLE shop.u (n INT)")
 	a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'CREATE TABLE%' AND state = 'Writing to binlog'", "1")
 	a.kill()
 	c.running("b")
@@ -215,10 +217,10 @@ func testPromotionDoesNotWaitForTheDead(t *testing.T) {
 		t.Error("somebody waited")
 	}
 	b.exec("CREATE DATABASE alone")
-	b.await("it forgets whom it followed", func(ctx context.Context, s *session) (bool, error) {
+	b.await("it forgets whom it followed", func(ctx context.Context, s *session.Session) (bool, error) {
 		b.do(resources.ActionMonitor, resources.DegradedPromoted)
-		now, err := s.replication(ctx)
-		return !now.configured, err
+		now, err := s.Replication(ctx)
+		return !now.Configured, err
 	})
 }
 
@@ -249,8 +251,8 @@ func testReplicaResignsBeforeItFetchesAnew(t *testing.T) {
 	a.exec("CREATE DATABASE shop") // confirmed by b
 	b.stopReplica("IO_THREAD")
 	b.says(resources.ActionMonitor, resources.Degraded, "has stopped replication")
-	b.exec(startReplica[b.dialect])
-	if n := c.note("b"); n.State != StateOut && !traits[b.dialect].keepsBacklog {
+	b.exec(dialect.StartReplica[b.dialect])
+	if n := c.note("b"); n.State != StateOut && !dialect.Traits[b.dialect].KeepsBacklog {
 		t.Errorf("note of b: %v", n)
 	}
 	c.settle("b holds everything again", c.protected("b"), "a", "b")
@@ -295,7 +297,7 @@ func TestFormerPrimaryRejoinsAfterAnUpdateWithoutEffect(t *testing.T) {
 	b.stopReplica("IO_THREAD")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	_ = a.session().exec(ctx, "UPDATE shop.t SET n = 1") // it times out if it is logged
+	_ = a.session().Exec(ctx, "UPDATE shop.t SET n = 1") // it times out if it is logged
 	a.kill()
 	c.running("b")
 	b.do(resources.ActionPromote, resources.OK)
@@ -326,4 +328,26 @@ func TestSwitchBetweenLogFormats(t *testing.T) {
 	a.do(resources.ActionDemote, resources.OK)
 	b.do(resources.ActionPromote, resources.OK)
 	c.settle("a holds everything", c.protected("a"), "b", "a")
+}
+
+// What is in the tables is not hidden by cutting it off the log. The instance is kept out, and a clone of the primary brings it back.
+func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
+	c, a, b := newPair(t)
+	c.withDaemons()
+	a.shop()
+	b.stopReplica("IO_THREAD")
+	a.exec("SET GLOBAL rpl_semi_sync_source_enabled=OFF") // behind the agent's back
+	a.exec("INSERT INTO shop.t VALUES (1)")
+	a.exec("FLUSH ENGINE LOGS")
+	a.kill()
+	c.running("b")
+	b.do(resources.ActionPromote, resources.OK)
+	b.exec("INSERT INTO shop.t VALUES (2)")
+	c.running("a", "b")
+	a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin", "crm database rebuild db a")
+	c.fetchCopy(a)
+	b.exec("INSERT INTO shop.t VALUES (3)")
+	a.do(resources.ActionStart, resources.OK)
+	c.settle("a holds everything", c.protected("a"), "b", "a")
+	a.awaitWord("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t", "2,3")
 }

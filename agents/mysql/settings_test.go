@@ -3,9 +3,10 @@ package mysql
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
 	"systole/resources"
 )
 
@@ -38,8 +39,8 @@ func testUnfitSettingsAreRefused(t *testing.T) {
 		{options: "--skip-log-bin", says: "binary log"},
 		{options: "--read_only=0", says: "read-only is 0"},
 	}, [...][]unfit{
-		mariaDB: {{options: "--rpl_semi_sync_master_timeout=1000", says: "rpl-semi-sync-master-timeout is 1000"}},
-		mySQL: {
+		dialect.MariaDB: {{options: "--rpl_semi_sync_master_timeout=1000", says: "rpl-semi-sync-master-timeout is 1000"}},
+		dialect.MySQL: {
 			{config: "plugin_dir = /nonexistent", says: "cannot load the plugin semisync_source.so"},
 			{config: "plugin-load-add = semisync_master.so", says: "semisync_master"},
 			{persisted: `{"Version":2,"mysql_dynamic_variables":{"sync_binlog":{"Value":"0"}}}`, says: "sync-binlog is 0"},
@@ -52,24 +53,8 @@ func testUnfitSettingsAreRefused(t *testing.T) {
 			os.WriteFile(filepath.Join(a.params["datadir"], "mysqld-auto.cnf"), []byte(c.persisted), 0o600)
 		}
 		a.but("additional_parameters", c.options).says(resources.ActionStart, resources.ErrInstalled, c.says)
-		if exists(a.params["log"]) {
+		if disk.Exists(a.params["log"]) {
 			t.Fatalf("%+v: a server was started", c)
 		}
 	}
-}
-
-func FuzzSettings(f *testing.F) {
-	f.Add("mysqld would have been started with the following arguments:\n--binlog_do_db=a b --loose-skip-x \n")
-	f.Add(`{"Version":2,"mysql_dynamic_variables":{"sync_binlog":{"Value":"0"}}}`)
-	f.Add("mysqld  Ver 8.4.2 for Linux")
-	f.Fuzz(func(t *testing.T, text string) {
-		s := settings{}
-		s.printed(text)
-		s.options(joined(strings.Fields(text)))
-		_ = s.persisted([]byte(text))
-		d, _, _ := parseVersion(text)
-		if s.options([]string{"--binlog_do_db=x"}); s.unfit(d, always) == nil {
-			t.Errorf("%q hides a filter that comes after it", text)
-		}
-	})
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
 
@@ -58,7 +61,7 @@ func TestServerUnderOtherMountsIsNotOurs(t *testing.T) {
 	}
 	defer server.Wait()
 	defer server.Process.Kill()
-	other.await("it listens", func(ctx context.Context, _ *session) (bool, error) { return exists(p["pid"]), ctx.Err() })
+	other.await("it listens", func(ctx context.Context, _ *session.Session) (bool, error) { return disk.Exists(p["pid"]), ctx.Err() })
 	m.probe(resources.NotRunning)
 	m.do(resources.ActionStop, resources.OK)
 	other.word("SELECT 1")
@@ -67,7 +70,7 @@ func TestServerUnderOtherMountsIsNotOurs(t *testing.T) {
 func TestSecureTransportIsNamed(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		a := newClone(t, "a").machines["a"]
-		if a.dialect == mariaDB { // before 11.4 it has no certificate of its own
+		if a.dialect == dialect.MariaDB { // before 11.4 it has no certificate of its own
 			pem := filepath.Join(a.dir, "tls.pem")
 			if out, err := exec.Command("openssl", "req", "-x509", "-nodes", "-subj", "/CN=a", "-keyout", pem+".key", "-out", pem).CombinedOutput(); err != nil {
 				t.Skipf("needs openssl: %v: %s", err, out)
@@ -127,7 +130,7 @@ func TestStatementFormatAndCrowd(t *testing.T) {
 		a.do(resources.ActionStart, resources.OK)
 		a.do(resources.ActionPromote, resources.OK)
 		for range 20 { // more than there is room for, also after the agent's own have ended
-			_, _ = a.session().word(t.Context(), "SELECT 1")
+			_, _ = a.session().Value(t.Context(), "SELECT 1")
 		}
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "max_connections")
 		alone := a.but()

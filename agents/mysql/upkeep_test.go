@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/inspect"
+	"systole/agents/mysql/internal/session"
 	"systole/resources"
 )
 
@@ -41,12 +45,12 @@ func overruledDataDirectory(t *testing.T) {
 	m.writeFile("conf.d/site.cnf", "[mysqld]\ndatadir=/srv/mysql\n")
 	m.do(resources.ActionMonitor, resources.OK) // the parameter is the owner's choice
 
-	s, err := read(resources.Op{Params: m.params})
+	s, err := readServer(resources.Op{Params: m.params})
 	if err != nil {
 		t.Fatal(err)
 	}
 	unset := resources.Op{Action: resources.ActionMonitor, Interval: time.Second} // as if the test's directory were the default
-	res := Agent{}.upkeep(s, unset).Review(t.Context(), resources.Result{})
+	res := inspect.Checks(s, unset, "").Review(t.Context(), resources.Result{})
 	if res.Code != resources.Degraded || !strings.Contains(res.Reason, "datadir=/srv/mysql") {
 		t.Errorf("the monitor does not name the directory of my.cnf: %+v", res)
 	}
@@ -67,7 +71,7 @@ func writesThatCanBeLost(t *testing.T) {
 		{"SET GLOBAL innodb_flush_log_at_trx_commit=2", "commit=2", "SET GLOBAL innodb_flush_log_at_trx_commit=1"},
 		{"SET GLOBAL default_storage_engine=MyISAM", "engine=MyISAM", "SET GLOBAL default_storage_engine=InnoDB"},
 	}
-	if m.dialect == mariaDB {
+	if m.dialect == dialect.MariaDB {
 		m.exec("CREATE TABLE wp.safe (id INT) ENGINE=Aria")
 		cases = append(cases,
 			[3]string{"ALTER TABLE wp.posts ENGINE=Aria TRANSACTIONAL=0", "wp.posts (Aria);", convert},
@@ -107,27 +111,15 @@ func TestWarningsDoNotHinderAFailover(t *testing.T) {
 		}
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "shop.t")
 		b.says(resources.ActionMonitor, resources.Degraded, "shop.t")
-		if got := c.transient["b"]; got["master-db"] != "100" || got["readable"] != "1" || !exists(b.params["log"]) {
-			t.Errorf("the replica has the attributes %v; its log was reopened: %t", got, exists(b.params["log"]))
+		if got := c.transient["b"]; got["master-db"] != "100" || got["readable"] != "1" || !disk.Exists(b.params["log"]) {
+			t.Errorf("the replica has the attributes %v; its log was reopened: %t", got, disk.Exists(b.params["log"]))
 		}
-		position := phrase{"SELECT @@gtid_binlog_pos", "SELECT @@global.gtid_executed"}[a.dialect]
+		position := dialect.Phrase{"SELECT @@gtid_binlog_pos", "SELECT @@global.gtid_executed"}[a.dialect]
 		b.awaitWord(position, a.word(position))
 		a.kill()
 		c.running("b")
 		b.do(resources.ActionPromote, resources.OK)
 	})
-}
-
-func TestWhenSyncBinlogMatters(t *testing.T) {
-	for _, c := range []struct {
-		logBin, flush string
-		warns         bool
-	}{{"OFF", "1", false}, {"ON", "1", true}, {"ON", "3", false}} {
-		err := fragileSettings(map[string]string{"sync_binlog": "0", "log_bin": c.logBin, "innodb_flush_log_at_trx_commit": c.flush}, nil, "my.cnf")
-		if (err != nil) != c.warns {
-			t.Errorf("%+v: %v", c, err)
-		}
-	}
 }
 
 func TestThousandsOfTables(t *testing.T) {
@@ -137,7 +129,7 @@ func TestThousandsOfTables(t *testing.T) {
 	m.exec("CREATE DATABASE many")
 	m.exec("SET GLOBAL sync_frm=OFF")
 	for i := range 3000 {
-		if err := db.exec(t.Context(), fmt.Sprintf("CREATE TABLE many.t%d (id INT) ENGINE=MyISAM", i)); err != nil {
+		if err := db.Exec(t.Context(), fmt.Sprintf("CREATE TABLE many.t%d (id INT) ENGINE=MyISAM", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -159,8 +151,8 @@ func brokenOnDisk(t *testing.T) {
 		t.Log(option)
 		m.says(resources.ActionMonitor, resources.Degraded, "next start", says)
 	}
-	m.exec(phrase{"INSTALL SONAME 'server_audit'", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"}[m.dialect])
-	m.writeFile("conf.d/new.cnf", "[mysqld]\n"+phrase{"server_audit_events=CONNECT", "clone_max_concurrency=2"}[m.dialect]+"\n")
+	m.exec(dialect.Phrase{"INSTALL SONAME 'server_audit'", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"}[m.dialect])
+	m.writeFile("conf.d/new.cnf", "[mysqld]\n"+dialect.Phrase{"server_audit_events=CONNECT", "clone_max_concurrency=2"}[m.dialect]+"\n")
 	m.do(resources.ActionMonitor, resources.OK)
 	m.writeFile("my.cnf", "[mysqld\n")
 	m.says(resources.ActionMonitor, resources.Degraded, "next start", "line 1")
@@ -176,13 +168,13 @@ func TestRotatedLog(t *testing.T) { both(t, rotatedLog) }
 func rotatedLog(t *testing.T) {
 	m := keptMachine(t)
 	log := filepath.Join(m.dir, "queries.log")
-	m.exec("SET GLOBAL general_log_file=" + quote(log) + ", GLOBAL general_log=ON")
+	m.exec("SET GLOBAL general_log_file=" + session.Quote(log) + ", GLOBAL general_log=ON")
 	for _, file := range []string{m.params["log"], log} {
 		if err := os.Rename(file, file+".1"); err != nil {
 			t.Fatal(err)
 		}
 		m.do(resources.ActionMonitor, resources.OK)
-		if !exists(file) {
+		if !disk.Exists(file) {
 			t.Errorf("%s was not reopened", file)
 		}
 	}
@@ -190,14 +182,4 @@ func rotatedLog(t *testing.T) {
 	if text, _ := os.ReadFile(log); !strings.Contains(string(text), "SHOW GLOBAL") || strings.Contains(string(text), "information_schema") {
 		t.Errorf("an ordinary monitor must read the settings, and not the list of tables:\n%s", text)
 	}
-}
-
-func FuzzUpkeep(f *testing.F) {
-	f.Add("!includedir /a\nssl_ca = 'b'\n[ERROR] unknown variable 'a=b' wp.[")
-	f.Fuzz(func(t *testing.T, text string) {
-		parseOptionFile(text)
-		refusedOption(1, text, func(string) bool { return false })
-		a, _ := parseAccepted(text)
-		a.has(text)
-	})
 }

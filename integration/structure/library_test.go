@@ -73,10 +73,30 @@ func libraryExports(all tree) exports {
 		for _, s := range files {
 			if s.file.Name.Name != "main" {
 				found.addFile(pkg, s.file)
+				found.addAliased(all, pkg, s.file)
 			}
 		}
 	}
 	return found
+}
+
+// addAliased gives each alias of a type in an internal package that type's fields and methods.
+func (e exports) addAliased(all tree, pkg string, file *ast.File) {
+	for n := range ast.Preorder(file) {
+		alias, ok := n.(*ast.TypeSpec)
+		if !ok || !alias.Assign.IsValid() {
+			continue
+		}
+		target, ok := alias.Type.(*ast.SelectorExpr)
+		if !ok {
+			continue
+		}
+		home, declared := pkg+"/internal/"+typeName(target.X), exports{}
+		for _, s := range all[home] {
+			declared.addFile(home, s.file)
+		}
+		e.add(pkg, alias.Name.Name, declared[home+"."+target.Sel.Name]...)
+	}
 }
 
 func (e exports) addFile(pkg string, file *ast.File) {

@@ -1,0 +1,102 @@
+package attrs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/lineage"
+	"systole/resources"
+)
+
+// This file has the permanent attributes, on which proofs rest.
+
+// RequirePrimary fails unless this instance is the primary on record.
+func (a Store) RequirePrimary(ctx context.Context) (kept map[string]map[string]string, err error) {
+	notes, kept, err := a.Notes(ctx)
+	if node, last, _ := lineage.Latest(notes); err == nil && (node != a.op.Node || last.Role != lineage.RolePrimary) {
+		err = fmt.Errorf("%s is not the primary", a.String())
+	}
+	return kept, err
+}
+
+// TablesAttr is the attribute that says whether a node's server has tables.
+func (a Store) TablesAttr() string { return a.Resource() + "-has-tables" }
+
+// WriteHasTables puts on record whether this node's server has tables, if that is news.
+func (a Store) WriteHasTables(ctx context.Context, has bool, kept map[string]map[string]string) error {
+	if has == (kept[a.op.Node][a.TablesAttr()] == "true") {
+		return nil
+	}
+	return a.cluster.Keep(ctx, a.op, a.TablesAttr(), strconv.FormatBool(has))
+}
+
+func (a Store) filteredAttr() string { return a.Resource() + "-filtered" }
+
+// IsFlawed tells whether a node's instance is on record as marked.
+func (a Store) IsFlawed(node string, kept map[string]map[string]string) bool {
+	return kept[node][a.filteredAttr()] == "true"
+}
+
+// WriteFlawed puts on record whether this instance is marked, if that is news.
+func (a Store) WriteFlawed(ctx context.Context, is bool, kept map[string]map[string]string) error {
+	if is == a.IsFlawed(a.op.Node, kept) {
+		return nil
+	}
+	return a.cluster.Keep(ctx, a.op, a.filteredAttr(), strconv.FormatBool(is))
+}
+
+// lineageAttr is the node attribute that holds the [Note].
+func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
+
+// Notes reads what all nodes have on record.
+func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, kept map[string]map[string]string, err error) {
+	if a.cluster == nil {
+		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql can only run in a cluster")
+	}
+	if kept, err = a.cluster.Kept(ctx, a.op); err != nil {
+		return nil, nil, err
+	}
+	notes = map[string]lineage.Note{}
+	for node, attrs := range kept {
+		text, ok := attrs[a.lineageAttr()]
+		if !ok {
+			continue
+		}
+		if notes[node], err = lineage.ParseNote(text); err != nil {
+			return nil, nil, fmt.Errorf("attribute %s of node %s: %w", a.lineageAttr(), node, err)
+		}
+	}
+	return notes, kept, nil
+}
+
+// WriteNote replaces this node's note. When it succeeds, the cluster has it.
+func (a Store) WriteNote(ctx context.Context, n lineage.Note) error {
+	if err := a.cluster.Keep(ctx, a.op, a.lineageAttr(), n.String()); err != nil {
+		return fmt.Errorf("the replication state cannot be recorded in the cluster: %w", err)
+	}
+	return nil
+}
+
+// Resign puts on record that what this instance confirmed as a replica may be lost.
+func (a Store) Resign(ctx context.Context, notes map[string]lineage.Note) error {
+	own := notes[a.op.Node]
+	if own.Role != lineage.RoleReplica || own.State == lineage.StateOut {
+		return nil
+	}
+	own.State = lineage.StateOut
+	notes[a.op.Node] = own
+	return a.WriteNote(ctx, own)
+}
+
+// LostMember tells whether a member of the last primary is known to be leaving or gone.
+func (a Store) LostMember(ctx context.Context, notes map[string]lineage.Note) bool {
+	_, last, _ := lineage.Latest(notes)
+	return slices.ContainsFunc(last.With, func(m lineage.Member) bool {
+		active, err := a.cluster.Active(ctx, a.op)
+		stopped := err == nil && !slices.Contains(active, m.Node)
+		return stopped || m.Leaving || lineage.StateOf(last, m, notes) == lineage.StateOut
+	})
+}

@@ -1,0 +1,54 @@
+package attrs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+)
+
+// This file has the transient attributes, which prove nothing.
+
+// The promotion scores: of the primary, of a replica that lacks nothing, of
+// one that may lack something, of one that cannot be promoted.
+const (
+	ScorePrimary = 1000
+	ScoreIn      = 100
+	ScoreBehind  = 10
+	ScoreNever   = -1000000 // -INFINITY: unlike a missing score, it outweighs every location constraint
+)
+
+// ScoreAttr is the attribute that crm_attribute --promotion sets.
+func (a Store) ScoreAttr() string { return "master-" + a.Resource() }
+
+// SetScore sets the promotion score. A negative one other than [ScoreNever] removes it.
+func (a Store) SetScore(ctx context.Context, score int) error {
+	if score == ScoreNever {
+		return a.cluster.Set(ctx, a.op, a.ScoreAttr(), strconv.Itoa(score))
+	}
+	return a.cluster.Score(ctx, a.op, score)
+}
+
+// Publish sets promotion score, lag and whether clients may read here, as far
+// as that is news.
+func (a Store) Publish(ctx context.Context, score int, lag string, readable bool) error {
+	all, err := a.cluster.Transient(ctx, a.op)
+	if err != nil {
+		return err
+	}
+	now := all[a.op.Node]
+	var errs []error
+	if cmp.Or(now[a.ScoreAttr()], "-1") != strconv.Itoa(score) {
+		errs = append(errs, a.SetScore(ctx, score))
+	}
+	reader := "0"
+	if readable {
+		reader = "1"
+	}
+	for name, value := range map[string]string{a.Resource() + "-lag": lag, a.reader: reader} {
+		if now[name] != value {
+			errs = append(errs, a.cluster.Set(ctx, a.op, name, value))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,28 @@
+package binlog
+
+import (
+	"path/filepath"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+)
+
+// Store has the binary logs of one data directory, also those that are stored outside it.
+type Store struct {
+	// DataDir is where relative names begin.
+	DataDir string
+	// Dialect decides how the server completes a name.
+	Dialect dialect.Dialect
+	// Args are additional_parameters. A log that they name outweighs all others.
+	Args []string
+	// Owner looks up the server's user. Outside the data directory, only what that user could write is touched.
+	Owner func() (disk.Owner, error)
+}
+
+// InData is a path as the server understands it.
+func (s Store) InData(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(s.DataDir, path)
+}

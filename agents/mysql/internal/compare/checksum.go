@@ -1,0 +1,107 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/session"
+)
+
+// This file reduces a table to a value that depends on its definition and its rows only. That of CHECKSUM TABLE also depends on how they are stored.
+
+// checksum is the zero value for a table that does not exist.
+type checksum struct {
+	Definition definition
+	Rows, Sum  string
+}
+
+func quotedName(t session.Table) string {
+	return session.Identifier(t.Schema) + "." + session.Identifier(t.Name)
+}
+
+// pinned returns the checksum that a table had at an earlier moment.
+type pinned func(context.Context) (checksum, error)
+
+// pin makes the session see a table as it is now, if its engine can. Views and sequences have no snapshots, and are read at once.
+func pin(ctx context.Context, c *session.Session, t session.Table) (pinned, error) {
+	kind, err := kindOf(ctx, c, t)
+	if err != nil {
+		return nil, err
+	}
+	if kind == "" || kind == kindView || kind == kindSequence {
+		sum, err := readChecksum(ctx, c, t)
+		return func(context.Context) (checksum, error) { return sum, nil }, err
+	}
+	err = c.Exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT 1 FROM "+quotedName(t)+" LIMIT 1")
+	return func(ctx context.Context) (checksum, error) { return readChecksum(ctx, c, t) }, err
+}
+
+func readChecksum(ctx context.Context, c *session.Session, t session.Table) (sum checksum, err error) {
+	if err := c.Exec(ctx, "SET SESSION time_zone='+00:00', sql_big_selects=1, "+dialect.StatementLimit[c.Dialect]+"=0"); err != nil {
+		return sum, err
+	}
+	sum.Definition, err = readDefinition(ctx, c, t)
+	kind := sum.Definition.Kind
+	if err != nil || kind == "" || kind == kindView {
+		return sum, err
+	}
+	columns, err := c.Rows(ctx, "SELECT column_name AS name, data_type AS type, generation_expression AS made FROM information_schema.columns"+whereTable(t)+
+		" AND extra NOT LIKE '%VIRTUAL%' ORDER BY ordinal_position")
+	if err != nil {
+		return sum, err
+	}
+	rows, err := c.Rows(ctx, sumQuery(t, kind, columns))
+	if err != nil {
+		return sum, err
+	}
+	sum.Rows, sum.Sum = rows[0]["n"], rows[0]["s"]
+	return sum, nil
+}
+
+func sumQuery(t session.Table, kind tableKind, columns []map[string]string) string {
+	var fields []string
+	var history string
+	if kind == kindVersioned {
+		history = " FOR SYSTEM_TIME ALL"
+	}
+	for _, column := range columns {
+		value := session.Identifier(column["name"])
+		isPeriod := column["made"] == "ROW START" || column["made"] == "ROW END"
+		switch {
+		case isPeriod && column["type"] == "bigint": // each server keeps its own history, by its own transaction ids
+			history = ""
+			continue
+		case column["type"] == "float": // its own text has only six digits
+			value += " + 0e0"
+		}
+		fields = append(fields, "IFNULL(CRC32(CAST("+value+" AS BINARY)), -1)")
+	}
+	sum := "SELECT COUNT(*) AS n, SUM(CRC32(CONCAT_WS(',', " + strings.Join(fields, ", ") + "))) AS s FROM " + quotedName(t)
+	if history == "" {
+		return sum
+	}
+	// The history alone would not show which of its rows are current.
+	return "SELECT ever.n AS n, CONCAT_WS(',', ever.s, present.s) AS s FROM (" + sum + history + ") AS ever, (" + sum + ") AS present"
+}
+
+// checksums are those of one table at one position.
+type checksums struct{ primary, replica checksum }
+
+// difference is "" if there is none.
+func (s checksums) difference() string {
+	switch {
+	case s.primary == s.replica:
+		return ""
+	case s.primary.Definition != s.replica.Definition:
+		return s.primary.Definition.difference(s.replica.Definition)
+	case s.primary.Definition.Kind == kindSequence:
+		return "the sequence has another value or other options"
+	case s.primary.Definition.Kind == kindVersioned:
+		return "the rows or their history differ"
+	case s.primary.Rows != s.replica.Rows:
+		return fmt.Sprintf("the replica has %s rows, the primary %s", s.replica.Rows, s.primary.Rows)
+	}
+	return "the rows have other values"
+}

@@ -1,0 +1,98 @@
+package dialect
+
+// Dialect is the kind of server. Whatever differs between the two is in the tables of this file.
+type Dialect int
+
+const (
+	MariaDB Dialect = iota
+	MySQL
+)
+
+// Phrase is one statement, column or value, by dialect.
+type Phrase [2]string
+
+var (
+	ProductName = Phrase{"MariaDB", "MySQL"}
+
+	// What a server holds. Applied is the union of both columns. In the log are also the commits that are under way.
+	AskPosition = Phrase{
+		"SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied, @@global.read_only AS ro",
+		"SELECT '' AS logged, @@global.gtid_executed AS applied, @@global.read_only AS ro"}
+	AskLogged = [...][]string{
+		MariaDB: {"SELECT @@global.gtid_binlog_pos"},
+		MySQL:   {"SELECT REGEXP_REPLACE(@@global.gtid_owned, '#[0-9]+', '')", "SELECT @@global.gtid_executed"}} // a commit moves from the first to the second
+	AwaitPosition = Phrase{"SELECT MASTER_GTID_WAIT(?, ?)", "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)"}
+
+	ReadOnly = Phrase{"read_only", "read_only"}
+	// The degree of read-only that binds administrators too (MariaDB has it from 12.0 on), and the way back to one that does not.
+	AskSealed = Phrase{"SELECT CONCAT(@@global.read_only) = 'NO_LOCK_NO_ADMIN'", "SELECT @@global.super_read_only"}
+	Seal      = Phrase{"SET GLOBAL read_only=NO_LOCK_NO_ADMIN", "SET GLOBAL super_read_only=ON"}
+	Unseal    = Phrase{"SET GLOBAL read_only=ON", "SET GLOBAL super_read_only=OFF"}
+
+	// The replica's side.
+	ShowReplica  = Phrase{"SHOW SLAVE STATUS", "SHOW REPLICA STATUS"}
+	StartReplica = Phrase{"START SLAVE", "START REPLICA"}
+	StopReplica  = Phrase{"STOP SLAVE", "STOP REPLICA"}
+	ResetReplica = Phrase{"RESET SLAVE", "RESET REPLICA"}
+	Confirms     = Phrase{"rpl_semi_sync_slave_enabled", "rpl_semi_sync_replica_enabled"}
+	Privileges   = Phrase{"REPLICATION SLAVE, SLAVE MONITOR", "REPLICATION SLAVE, REPLICATION CLIENT"}
+	ChangeSource = Phrase{
+		"CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%s, MASTER_USER=%s, MASTER_PASSWORD=%s, MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_HEARTBEAT_PERIOD=1",
+		"CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%s, SOURCE_USER=%s, SOURCE_PASSWORD=%s, SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=2, " +
+			"SOURCE_HEARTBEAT_PERIOD=1, SOURCE_RETRY_COUNT=1000000, GET_SOURCE_PUBLIC_KEY=1"}
+	SourceTLS = Phrase{"MASTER_SSL", "SOURCE_SSL"}
+	// Since 11.4, MariaDB uses TLS where the primary offers it, and insists on it as long as it is to verify the certificate.
+	OptionalTLS = Phrase{"MASTER_SSL_VERIFY_SERVER_CERT=0", "SOURCE_SSL=0"}
+	RequiredTLS = Phrase{"/*M!110400 MASTER_SSL_VERIFY_SERVER_CERT=1, */ MASTER_SSL=1", "SOURCE_SSL=1"}
+	SourceDelay = Phrase{"MASTER_DELAY", "SOURCE_DELAY"}
+
+	// ReplicaThreads selects the threads that fetch and apply from the process list.
+	ReplicaThreads = Phrase{"command IN ('Slave_IO', 'Slave_SQL')", "user = 'system user' AND command IN ('Connect', 'Query')"}
+
+	// Columns of ShowReplica.
+	ColumnHost     = Phrase{"Master_Host", "Source_Host"}
+	ColumnPort     = Phrase{"Master_Port", "Source_Port"}
+	ColumnFetching = Phrase{"Slave_IO_Running", "Replica_IO_Running"}
+	ColumnApplying = Phrase{"Slave_SQL_Running", "Replica_SQL_Running"}
+	ColumnLag      = Phrase{"Seconds_Behind_Master", "Seconds_Behind_Source"}
+	ColumnReceived = Phrase{"Gtid_IO_Pos", "Retrieved_Gtid_Set"}
+	// LostPlace is the error of a primary that does not have what a replica asks for next.
+	LostPlace = Phrase{"1236", "13114"}
+
+	// The primary's side.
+	ShowReplicas = Phrase{"SHOW SLAVE HOSTS", "SHOW REPLICAS"}
+	Waits        = Phrase{"rpl_semi_sync_master_enabled", "rpl_semi_sync_source_enabled"}
+	StatementAge = Phrase{"time_ms / 1000", "time + MICROSECOND(NOW(6)) / 1000000"} // in seconds, at most
+	Counters     = Phrase{"Rpl_semi_sync_master_", "Rpl_semi_sync_source_"}
+
+	// Events.
+	ParkEvent      = Phrase{"DISABLE ON SLAVE", "DISABLE ON REPLICA"}
+	ParkedEvent    = Phrase{"SLAVESIDE_DISABLED", "REPLICA_SIDE_DISABLED"}
+	EventScheduler = Phrase{"OFF", "ON"} // unless it is configured
+
+	// ResetLog deletes the binary log, and LogBegins says what came before the new one.
+	ResetLog  = Phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
+	LogBegins = Phrase{"gtid_binlog_state", "gtid_purged"}
+
+	StatementLimit = Phrase{"max_statement_time", "max_execution_time"}
+)
+
+// AskDialect has the number of the dialect for an answer: only MariaDB runs what is in such a comment. VERSION() can be configured.
+const AskDialect = "1 /*M! -1 */"
+
+// Traits are the differences that are not words.
+var Traits = [...]struct {
+	Oldest      Version // that can be a promotable clone
+	MaxPassword int     // of the replication user
+	// KeepsBacklog: what a replica has received stays when both of its threads are stopped.
+	KeepsBacklog bool
+	// Plugins have to be loaded, and are known by an option.
+	Plugins []Plugin
+}{
+	MariaDB: {Oldest: Version{10, 5, 9}, MaxPassword: 96},
+	MySQL: {Oldest: Version{8, 4, 0}, MaxPassword: 32, KeepsBacklog: true, Plugins: []Plugin{
+		{"semisync_source.so", "rpl-semi-sync-source-enabled"}, {"semisync_replica.so", "rpl-semi-sync-replica-enabled"}}},
+}
+
+// Plugin is a library of the server, and an option that shows that it is loaded.
+type Plugin struct{ File, Option string }

@@ -1,0 +1,73 @@
+package disk
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/nofollow"
+)
+
+// This file has small operations on paths.
+
+// Sync puts a file or directory on the disk.
+func Sync(path string) error {
+	f, err := nofollow.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.Sync()
+}
+
+// Free is the free space of a directory's file system, in bytes.
+func Free(dir string) (free int64, known bool) {
+	var fs unix.Statfs_t
+	err := unix.Statfs(dir, &fs)
+	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
+}
+
+// Same tells whether two paths lead to one file.
+func Same(a, b string) bool {
+	x, err1 := os.Stat(a)
+	y, err2 := os.Stat(b)
+	return err1 == nil && err2 == nil && os.SameFile(x, y)
+}
+
+// ReplaceDurably replaces a file so that a power cut keeps the new text.
+func ReplaceDurably(file string, text []byte) error {
+	if err := nofollow.Replace(file, text, 0o600); err != nil {
+		return err
+	}
+	return Sync(filepath.Dir(file))
+}
+
+// Exists is also false for a path that cannot be examined.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// Size is 0 for a missing file.
+func Size(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// RemoveIfThere removes a file that may not exist.
+func RemoveIfThere(file string) error {
+	if err := nofollow.Remove(file); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// OldName is that of a directory with the files that a copy has replaced.
+func OldName(now time.Time) string { return "old-" + now.UTC().Format("20060102-150405") }

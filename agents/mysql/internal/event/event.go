@@ -1,0 +1,193 @@
+package event
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+)
+
+// Events of the server's scheduler run as their definers, whom read_only may not bind. A replica gets
+// them parked (DISABLE ON SLAVE), and so they must be on a former primary, or it would write what
+// nobody else has. The new primary runs those that were enabled; record.go knows which.
+
+// Keeper switches the scheduled events of one server as its role changes.
+type Keeper struct {
+	// Node determines the ids that the server has had.
+	Node string
+	// Server is this node's.
+	Server *server.Server
+	Log    *slog.Logger
+}
+
+// Status is the same for both dialects.
+type Status string
+
+const (
+	Enabled  Status = "ENABLED"
+	Disabled Status = "DISABLED"
+	Parked   Status = "PARKED"
+)
+
+// eventState is the status of one version of an event.
+type eventState struct {
+	status  Status
+	altered string // in Unix seconds; replicas have the same value
+}
+
+type Event struct {
+	eventState
+	name, definer string // quoted for a statement
+	originator    string // the id of the server on which it was last altered
+	fresh         bool   // altered in this second, so another change could get the same time
+}
+
+const askEvents = "SELECT event_schema AS db, event_name AS name, definer AS definer, status AS status, originator AS originator, " +
+	"UNIX_TIMESTAMP(last_altered) AS altered, last_altered BETWEEN NOW() AND NOW() + INTERVAL 5 SECOND AS fresh FROM information_schema.events ORDER BY 1, 2"
+
+func listEvents(ctx context.Context, c *session.Session) (events []Event, err error) {
+	if err := c.Exec(ctx, "SET SESSION time_zone='+00:00'"); err != nil { // local times are ambiguous once a year
+		return nil, err
+	}
+	rows, err := c.Rows(ctx, askEvents)
+	if session.HasCode(err, 1577) { // the server has switched events off altogether
+		return nil, nil
+	}
+	for _, row := range rows {
+		status := Status(row["status"])
+		if slices.Contains(dialect.ParkedEvent[:], row["status"]) {
+			status = Parked
+		}
+		events = append(events, Event{
+			eventState: eventState{status, row["altered"]},
+			name:       session.Identifier(row["db"]) + "." + session.Identifier(row["name"]),
+			definer:    quoteDefiner(row["definer"], c.Dialect),
+			originator: row["originator"], fresh: row["fresh"] == "1",
+		})
+	}
+	return events, err
+}
+
+// WithStatus lists the events that have a status.
+func WithStatus(ctx context.Context, c *session.Session, status Status) ([]Event, error) {
+	events, err := listEvents(ctx, c)
+	return slices.DeleteFunc(events, func(e Event) bool { return e.status != status }), err
+}
+
+func quoteDefiner(definer string, d dialect.Dialect) string {
+	at := strings.LastIndexByte(definer, '@')
+	user, host := definer[:max(0, at)], definer[at+1:]
+	if host == "" && d == dialect.MariaDB { // a role
+		return session.Identifier(user)
+	}
+	return session.Identifier(user) + "@" + session.Identifier(host)
+}
+
+// alter names the definer, or the agent's account would become it.
+func (e Event) alter(to string) string {
+	return "ALTER DEFINER=" + e.definer + " EVENT " + e.name + " " + to
+}
+
+const (
+	parkRounds = 5
+	// writeBackTime is how long the server's scheduler gets to store the status of an event that it has just started.
+	writeBackTime = 50 * time.Millisecond
+)
+
+// Park makes this server's enabled events those of a replica. It looks again after each round, because MariaDB can enable
+// an event again that falls due while it is being parked.
+func Park(ctx context.Context, c *session.Session) error {
+	for range parkRounds {
+		parked, err := parkEnabledEvents(ctx, c)
+		if parked == 0 || session.IsLockTimeout(err) {
+			return err
+		}
+		time.Sleep(writeBackTime)
+	}
+	return errors.New("something keeps enabling them")
+}
+
+func parkEnabledEvents(ctx context.Context, c *session.Session) (parked int, errs error) {
+	events, errs := WithStatus(ctx, c, Enabled)
+	for _, e := range events {
+		err := c.ExecUnlogged(ctx, e.alter(dialect.ParkEvent[c.Dialect]))
+		if session.IsLockTimeout(err) {
+			return parked, err
+		}
+		if err == nil {
+			parked++
+		}
+		errs = errors.Join(errs, err)
+	}
+	return parked, errs
+}
+
+// Restore gives the parked events the status that they had on the last primary, as far as it is known.
+func (k *Keeper) Restore(ctx context.Context, c *session.Session, term uint64) (errs error) {
+	events, err := WithStatus(ctx, c, Parked)
+	if len(events) == 0 {
+		return err
+	}
+	record, err := readRecord(ctx, c)
+	if err != nil {
+		return err
+	}
+	own, err := c.ServerIDs(ctx, k.Node, term)
+	if err != nil {
+		return err
+	}
+	for _, e := range events {
+		switch record.intended(e, own) {
+		case Enabled: // replicas park it again as they hear of it
+			errs = errors.Join(errs, c.Exec(ctx, e.alter("ENABLE")))
+		case Disabled: // it stays the version that is on record
+			errs = errors.Join(errs, c.ExecUnlogged(ctx, "SET SESSION timestamp="+e.altered, e.alter("DISABLE")))
+		case Parked:
+		}
+	}
+	return errs
+}
+
+// Check warns of events that are still parked on a primary.
+func (k *Keeper) Check(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, min(timing.GlanceWithin, timing.Remaining(ctx)/2))
+	defer cancel()
+	if k.Server.Dialect, err = k.Server.Ping(ctx); err != nil {
+		return nil // the next monitor looks again
+	}
+	c := k.Server.Connect()
+	defer c.Close()
+	parked, _ := WithStatus(ctx, c, Parked)
+	if len(parked) == 0 {
+		return nil
+	}
+	if self, err := c.Instance(ctx, k.Node); err != nil || lineage.IsCopy(self) {
+		return nil
+	}
+	which := parked[0].name
+	if len(parked) > 1 {
+		which += fmt.Sprintf(" (and %d more)", len(parked)-1)
+	}
+	return ocferr.Lastingf("the scheduled event %s does not run, because it was restored from a replica's dump or is not known to have been enabled on the last primary; run %q, or the same with DISABLE",
+		which, parked[0].alter("ENABLE"))
+}
+
+// Park parks events. One that cannot be altered keeps nobody from a demotion; only locks are waited for.
+func (k *Keeper) Park(ctx context.Context, c *session.Session) error {
+	err := Park(ctx, c)
+	if err == nil || session.IsLockTimeout(err) {
+		return err
+	}
+	k.Log.Warn("cannot disable the scheduled events on this server, so they may still modify data", "err", err)
+	return nil
+}

@@ -1,0 +1,239 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/upkeep"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// This file tells a monitor whether the running server could be started again, and how it reopens its logs.
+
+// inspector has the checks of one server.
+type inspector struct{ server server.Server }
+
+// Checks returns the checks of a server. They remember their results in dir.
+func Checks(s server.Server, op resources.Op, dir string) upkeep.Server {
+	return inspector{s}.checks(op, dir)
+}
+
+func (n inspector) checks(op resources.Op, dir string) upkeep.Server {
+	files := func() []string { return n.inputs().all() }
+	checks := map[string]upkeep.Check{
+		"datadir":     {Run: func(ctx context.Context) error { return n.server.CheckDataDir(ctx, op) }, Files: files},
+		"connections": {Run: n.checkConnections},
+		"release":     {Run: n.checkDataRelease, Files: n.releaseFiles},
+		"settings":    {Run: n.checkSettings},
+		"tables":      {Run: n.checkTables, Files: n.server.SchemaDirectories},
+	}
+	return upkeep.Server{
+		Dir: dir, Op: op, Reopen: n.reopenLogs, IsData: n.inSchema,
+		PID: func() int {
+			p, _ := n.server.Process()
+			return p.PID
+		},
+		Files:  files,
+		Test:   func(ctx context.Context) error { return n.startable(ctx, op) },
+		Checks: checks,
+	}
+}
+
+// checkConnections notices that the agent has got the connection that is reserved for administrators.
+func (n inspector) checkConnections(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timing.GlanceWithin)
+	defer cancel()
+	c := n.server.Connect()
+	defer c.Close()
+	full, err := c.Rows(ctx, "SHOW GLOBAL STATUS WHERE Variable_name = 'Threads_connected' AND Value > @@global.max_connections")
+	switch {
+	case err != nil && !session.IsCrowded(err):
+		return upkeep.ErrUnknown
+	case err != nil, len(full) > 0:
+		return errors.New(`the server refuses new clients, because all its connections are in use; raise max_connections, or find their users with "SHOW PROCESSLIST"`)
+	}
+	return nil
+}
+
+// reopenLogs writes nothing to the binary log: on a replica, that would be a transaction that the primary lacks.
+func (n inspector) reopenLogs(ctx context.Context) error {
+	c := n.server.Connect()
+	defer c.Close()
+	return c.Exec(ctx, "FLUSH LOCAL ERROR LOGS, SLOW LOGS, GENERAL LOGS")
+}
+
+func (n inspector) inSchema(file string) bool {
+	return file != n.server.ErrorLog && !strings.Contains(file, ".log") &&
+		filepath.Dir(filepath.Dir(file)) == filepath.Clean(n.server.DataDir)
+}
+
+// inputs are the files on which a start depends.
+type inputs struct {
+	read  []string // the program, the option files and their directories
+	named []string // by options
+}
+
+func (in inputs) all() []string { return slices.Concat(in.read, in.named) }
+
+// fileOptions name a file without which the server does not start, or does not offer TLS.
+var fileOptions = []string{"ssl-cert", "ssl-key", "ssl-ca", "init-file"}
+
+func (n inspector) inputs() inputs {
+	in := inputs{read: []string{n.server.Program, filepath.Join(n.server.DataDir, "mysqld-auto.cnf")}}
+	in.add(n.server.Config)
+	return in
+}
+
+// add adds an option file or a directory of them, once, with all that it includes.
+func (in *inputs) add(path string) {
+	if slices.Contains(in.read, path) {
+		return
+	}
+	in.read = append(in.read, path)
+	text, _ := os.ReadFile(path) // the server reports what it cannot read
+	included, named := parseOptionFile(string(text))
+	in.named = append(in.named, named...)
+	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))
+	for _, file := range slices.Concat(included, below) {
+		in.add(file)
+	}
+}
+
+// parseOptionFile finds the paths of !include and !includedir, and those of fileOptions in any group.
+func parseOptionFile(text string) (included, named []string) {
+	for line := range strings.Lines(text) {
+		words := strings.Fields(strings.Replace(line, "=", " ", 1))
+		switch {
+		case len(words) < 2:
+		case words[0] == "!include", words[0] == "!includedir":
+			included = append(included, filepath.Clean(strings.Join(words[1:], " ")))
+		case slices.Contains(fileOptions, strings.ReplaceAll(words[0], "_", "-")):
+			named = append(named, strings.Trim(words[1], `"'`))
+		}
+	}
+	return included, named
+}
+
+// changedSince tells whether the inputs may be others than at a moment.
+func (in inputs) changedSince(then time.Time) bool {
+	newer := func(file string) bool {
+		var st unix.Stat_t
+		return unix.Stat(file, &st) == nil && !time.Unix(st.Ctim.Unix()).Before(then)
+	}
+	return slices.ContainsFunc(in.all(), newer) ||
+		slices.ContainsFunc(in.named, func(file string) bool { return !disk.Exists(file) })
+}
+
+// startable says why a start would fail.
+func (n inspector) startable(ctx context.Context, op resources.Op) error {
+	if _, err := n.server.Owner(); err != nil {
+		return err
+	}
+	if p, _ := n.server.Process(); server.HasOption(p, "defaults-file", n.server.Config) && !disk.Exists(n.server.Config) {
+		return fmt.Errorf("the configuration file %s is gone; restore it", n.server.Config)
+	}
+	if started, err := os.Stat(n.server.PIDFile); err == nil && !n.inputs().changedSince(started.ModTime()) {
+		return nil
+	}
+	settingsOf := n.server.Settings
+	if server.Promotable(op) {
+		instance, node := n.server, cmp.Or(op.Node, op.Meta["on_node"])
+		settingsOf = func(ctx context.Context) (option.Settings, error) { return instance.ConfigureReplication(ctx, node) }
+	}
+	set, err := settingsOf(ctx)
+	if err != nil {
+		return cmp.Or(n.testOptions(ctx), err)
+	}
+	for _, name := range fileOptions {
+		if file := set[name]; filepath.IsAbs(file) && !disk.Exists(file) {
+			return fmt.Errorf("%s, which the option %s names, does not exist", file, name)
+		}
+	}
+	return n.testOptions(ctx)
+}
+
+// onlyParse makes a server program read all its options and exit.
+var onlyParse = [...][]string{dialect.MariaDB: {"--aria-log-dir-path=.", "--help", "--verbose"},
+	dialect.MySQL: {"--validate-config"}}
+
+// testOptions has the program read its options. It gets an empty data directory, so that it touches nothing of the running server.
+func (n inspector) testOptions(ctx context.Context) error {
+	d, _, err := n.server.Version(ctx)
+	if err != nil {
+		return err
+	}
+	owner, err := n.server.Owner()
+	if err != nil {
+		return err
+	}
+	empty, err := os.MkdirTemp("", "systole-mysql-")
+	if err != nil {
+		return upkeep.ErrUnknown
+	}
+	defer os.RemoveAll(empty)
+	if err := os.Chown(empty, owner.UID, owner.GID); err != nil {
+		return upkeep.ErrUnknown
+	}
+	apart := []string{"--datadir=" + empty, "--pid-file=" + filepath.Join(empty, "pid"), "--user=" + n.server.User,
+		"--skip-log-error"}
+	args := slices.Concat(n.server.Configuration(), n.server.Args, apart, onlyParse[d])
+	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: server.Environment, Dir: empty})
+	if err != nil {
+		return err
+	}
+	said := strings.ReplaceAll(string(exit.Stderr), empty, n.server.DataDir)
+	if err := refusedOption(exit.Code, said, func(option string) bool { return n.knows(ctx, option) }); err != nil {
+		return fmt.Errorf("%w (check %s and the files that it includes)", err, n.server.Config)
+	}
+	return nil
+}
+
+var (
+	unknownOption = regexp.MustCompile(`\[ERROR\].* unknown (?:variable|option) '-*([^'=]+)`)
+	badValue      = regexp.MustCompile(`Error while setting value .*|(?m)^error: .*`)
+)
+
+// refusedOption reads the outcome of testOptions. The program has not loaded the plugins that are installed in the real data
+// directory, so an option counts as unknown only if the running server does not know it either.
+func refusedOption(code int, said string, known func(option string) bool) error {
+	if complaint := badValue.FindString(said); complaint != "" { // for an engine's option, MariaDB still exits with status 0
+		return errors.New(complaint)
+	}
+	unknown := unknownOption.FindAllStringSubmatch(said, -1)
+	for _, m := range unknown {
+		if !known(m[1]) {
+			return fmt.Errorf("unknown variable or option '%s'", m[1]) // its value may be a secret
+		}
+	}
+	if code != 0 && unknown == nil {
+		return errors.New(server.LastError([]byte(said)))
+	}
+	return nil
+}
+
+// knows tells whether the running server has a variable or a plugin with the name of an option.
+func (n inspector) knows(ctx context.Context, given string) bool {
+	name := option.VariableName(given)
+	c := n.server.Connect()
+	defer c.Close()
+	variables, _ := c.Show(ctx, "VARIABLES", name)
+	plugins, _ := c.Rows(ctx, "SELECT 1 FROM information_schema.plugins WHERE plugin_name = "+session.Quote(name))
+	return len(variables)+len(plugins) > 0
+}

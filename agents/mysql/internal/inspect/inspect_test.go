@@ -1,0 +1,17 @@
+package inspect
+
+import (
+	"testing"
+
+	"systole/agents/mysql/internal/option"
+)
+
+func FuzzUpkeep(f *testing.F) {
+	f.Add("!includedir /a\nssl_ca = 'b'\n[ERROR] unknown variable 'a=b' wp.[")
+	f.Fuzz(func(t *testing.T, text string) {
+		parseOptionFile(text)
+		refusedOption(1, text, func(string) bool { return false })
+		a, _ := option.ParseAccepted(text)
+		a.Has(text)
+	})
+}

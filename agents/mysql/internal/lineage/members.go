@@ -1,0 +1,169 @@
+package lineage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Sight is what the primary sees when it looks after its members.
+type Sight struct {
+	// Connected are the nodes whose replicas fetch from it.
+	Connected []string
+	// Confirming is how many of them take part in semi-synchronous replication.
+	Confirming int
+	// Waiting says that commits wait for a confirmation (semi-sync is on).
+	Waiting bool
+	// Stalled says that commits have waited for some time, and none was confirmed. The primary then goes on alone.
+	Stalled bool
+	// Unsound says why a commit may return although no member has it.
+	Unsound error
+	// Stopped are the nodes where the cluster says that no instance runs.
+	Stopped []string
+	// Filtered are the nodes whose replicas have had a filter. They do not become members.
+	Filtered []string
+	Notes    map[string]Note
+}
+
+// Plan is what the primary does next, in this order: if Probe, write something
+// and see it confirmed (give up the plan if it is not); put Note on record;
+// set semi-sync to Wait.
+type Plan struct {
+	Note  Note
+	Probe bool
+	Wait  bool
+}
+
+// PlanMembers decides who may confirm. It keeps two promises: whoever may have
+// confirmed a transaction is on record before it does, and is only taken off
+// when another member is known to hold all, or when the record says that the
+// primary is alone before a commit stops waiting.
+func PlanMembers(note Note, s Sight) Plan {
+	p := Plan{Note: note, Wait: s.Waiting}
+	if s.Unsound != nil || s.Stalled { // the record must prove nothing
+		p.Note.With, p.Wait = nil, false
+		return p
+	}
+	p.Note.With = slices.Clone(note.With)
+	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool {
+		return StateOf(note, m, s.Notes) == StateOut || slices.Contains(s.Stopped, m.Node)
+	})
+	connected := slices.ContainsFunc(stays, func(m Member) bool { return slices.Contains(s.Connected, m.Node) })
+	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // then commits wait, maybe for ever
+	switch {
+	case len(stays) < len(note.With) && (len(stays) == 0 || !s.Waiting):
+		p.Note.With = stays // alone, or it never confirmed
+	case len(stays) < len(note.With) && !cutOff:
+		p.Note.With, p.Probe = stays, true
+		return p
+	}
+	for i := range p.Note.With {
+		p.Note.With[i].Leaving = cutOff
+	}
+	if len(stays) > 0 && cutOff {
+		return p
+	}
+	for _, node := range s.Connected {
+		if _, is := p.Note.Member(node); !is && !slices.Contains(s.Stopped, node) && !slices.Contains(s.Filtered, node) {
+			p.Note.Gen++
+			p.Note.With = append(p.Note.With, Member{Node: node, Gen: p.Note.Gen})
+		}
+	}
+	// The server also counts connections that have died, so a member must have said that it confirms.
+	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
+	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !lingers(note, s)
+	return p
+}
+
+// lingers tells whether a replica that was dropped may still confirm. A commit could then return although no member has it.
+func lingers(note Note, s Sight) bool {
+	for node, its := range s.Notes {
+		m, _ := note.Member(node)
+		confirms := its.Role == RoleReplica && note.Is(its.Term, its.Nonce) && its.State != StateOut
+		if confirms && its.Gen != m.Gen && !slices.Contains(s.Stopped, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// Exposure says why, with the plan carried out, commits wait or no replica could take over; nil if one could.
+func (p Plan) Exposure(s Sight) error {
+	var leaving, behind, in []string
+	for _, m := range p.Note.With {
+		switch state := StateOf(p.Note, m, s.Notes); {
+		case m.Leaving:
+			leaving = append(leaving, m.Node)
+		case state == StateIn:
+			in = append(in, m.Node)
+		case state != "":
+			behind = append(behind, m.Node)
+		}
+	}
+	const risk = "no replica can take over without losing data: "
+	switch {
+	case s.Unsound != nil:
+		return fmt.Errorf(risk+"%w", s.Unsound)
+	case len(leaving) > 0:
+		return fmt.Errorf("commits are blocked: no acknowledgement from %s; check the network between the servers", strings.Join(leaving, " or "))
+	case len(behind) > 0:
+		return fmt.Errorf(risk+"%s has not caught up yet", strings.Join(behind, " and "))
+	case len(in) == 0:
+		return errors.New(risk + "no replica is acknowledging this primary's writes")
+	}
+	return nil
+}
+
+// Outsiders says so if a replica that is no instance of the clone confirms transactions: the server takes the word of any one.
+// hosts are the names of all replicas that it has, also of dead ones. It does not say which of them confirm, only how many.
+func Outsiders(note Note, s Sight, hosts []string) error {
+	var names []string
+	own := 0 // the most that can be instances
+	for i, host := range hosts {
+		m, _ := note.Member(host)
+		state := StateOf(note, m, s.Notes)
+		switch _, known := s.Notes[host]; {
+		case !known:
+			names = append(names, host)
+		case state == StateAcking, state == StateIn, !slices.Contains(s.Connected, host), slices.Contains(hosts[:i], host):
+			own++
+		}
+	}
+	if len(names) == 0 || s.Confirming <= own {
+		return nil
+	}
+	slices.Sort(names)
+	return fmt.Errorf("a replica outside the cluster (%q) is acknowledging transactions; turn off semi-synchronous replication on that replica", names)
+}
+
+// Duty is what a replica does about its membership.
+type Duty int
+
+// The duties: nothing; begin to confirm (the note first); see whether it holds
+// all, and say so; stop confirming and say so.
+const (
+	DutyNone Duty = iota
+	DutyConfirm
+	DutyCatchUp
+	DutyResign
+)
+
+// ReplicaDuty compares what the primary has on record with the replica's own note.
+func ReplicaDuty(node string, primary, own Note) Duty {
+	m, is := primary.Member(node)
+	mine := own.Role == RoleReplica && primary.Is(own.Term, own.Nonce) && own.Gen == m.Gen
+	switch {
+	case !is:
+		return DutyNone
+	case m.Leaving && mine && own.State == StateOut:
+		return DutyNone
+	case m.Leaving:
+		return DutyResign
+	case !mine:
+		return DutyConfirm
+	case own.State == StateAcking:
+		return DutyCatchUp
+	}
+	return DutyNone // in; or out, until the primary makes it a new member
+}

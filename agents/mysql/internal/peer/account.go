@@ -1,0 +1,102 @@
+package peer
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/agents/nofollow"
+)
+
+// Each instance has two accounts that the agent makes outside the binary log: the agent's own, so that root's password is the
+// administrator's business, and the one with which the other instances log in.
+
+// EnsureAccounts makes both accounts, unless neither they nor the configured password have changed since it last did.
+func (g *Group) EnsureAccounts(ctx context.Context, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	c := g.Server.Connect()
+	defer c.Close()
+	file := g.Server.PIDFile + ".accounts"
+	if last, _ := nofollow.ReadFile(file); string(last) == g.accountsDigest(ctx, c) || g.Account.Password == "" {
+		return nil
+	}
+	if err := c.WhileAdmitted(ctx, func() error { return g.makeAccounts(ctx, c) }); err != nil {
+		return fmt.Errorf("cannot update the replication account: %w", err)
+	}
+	return nofollow.Replace(file, []byte(g.accountsDigest(ctx, c)), 0o600)
+}
+
+// RefreshAccounts is for a change of roles, which may come before a monitor has seen a new password.
+func (g *Group) RefreshAccounts(ctx context.Context) {
+	if err := g.EnsureAccounts(ctx, 2*timing.Briefly); err != nil {
+		g.Log.Info("the accounts are left to the next monitor", "reason", err.Error())
+	}
+}
+
+// everyClass ends a generated password, for plugins that demand each kind of character.
+const everyClass = "-az-AZ-09"
+
+// Login is the replication account. A password that is too long for a replica's settings is replaced by its digest.
+func (g *Group) Login() session.Account {
+	if len(g.Account.Password) <= dialect.Traits[g.Server.Dialect].MaxPassword {
+		return g.Account
+	}
+	digest := sha256.Sum256([]byte(g.Account.Password))
+	return session.Account{User: g.Account.User, Password: base64.RawURLEncoding.EncodeToString(digest[:16]) + everyClass}
+}
+
+func (g *Group) replicationAccount() string { return session.Quote(g.Account.User) + "@'%'" }
+
+func (g *Group) accountsDigest(ctx context.Context, c *session.Session) string {
+	digest := sha256.New()
+	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount())
+	for _, who := range []string{g.replicationAccount(), server.AgentUser + "@localhost"} {
+		definition, _ := c.Rows(ctx, "SHOW CREATE USER "+who) // it may not exist
+		grants, _ := c.Rows(ctx, "SHOW GRANTS FOR "+who)
+		fmt.Fprintln(digest, definition, grants)
+	}
+	return fmt.Sprintf("%x", digest.Sum(nil))
+}
+
+func (g *Group) makeAccounts(ctx context.Context, c *session.Session) error {
+	if err := c.Exec(ctx, "SET SESSION lock_wait_timeout=1"); err != nil {
+		return err
+	}
+	if err := g.makeAgentAccount(ctx, c); err != nil {
+		g.Log.Warn("cannot create the agent's own account; it goes on logging in as test_user", "err", err)
+	}
+	return makeAccount(ctx, c, g.replicationAccount(), g.Login().Password, dialect.Privileges[c.Dialect]+" ON *.*",
+		"SELECT ON systole.*")
+}
+
+func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error {
+	const who = server.AgentUser + "@localhost"
+	if now, err := c.Value(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {
+		return err
+	}
+	password := rand.Text() + everyClass
+	if err := makeAccount(ctx, c, who, password); err != nil {
+		return err
+	}
+	if err := c.ExecUnlogged(ctx, "GRANT ALL ON *.* TO "+who+" WITH GRANT OPTION"); err != nil {
+		return err
+	}
+	return g.Server.SaveLogin(g.Server.DataDir, password)
+}
+
+func makeAccount(ctx context.Context, c *session.Session, who, password string, grants ...string) error {
+	definition := who + " IDENTIFIED BY " + session.Quote(password) + " PASSWORD EXPIRE NEVER"
+	statements := []string{"CREATE USER IF NOT EXISTS " + definition, "ALTER USER " + definition}
+	for _, grant := range grants {
+		statements = append(statements, "GRANT "+grant+" TO "+who)
+	}
+	return c.ExecUnlogged(ctx, statements...)
+}

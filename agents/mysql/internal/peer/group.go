@@ -1,0 +1,208 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/resources"
+)
+
+// This file finds and asks the other instances.
+
+// Group is the servers of one clone, as one node reaches them.
+type Group struct {
+	// Node is this node.
+	Node string
+	// Server is this node's. The others are taken to have its dialect.
+	Server *server.Server
+	// Attrs say where instances run, and under which addresses.
+	Attrs attrs.Store
+	// Account is the replication account as configured. Logins use Login, which may shorten its password.
+	Account session.Account
+	// Port is the same on all nodes.
+	Port string
+	// TLS applies to replication and to the agent's own connections alike.
+	TLS session.TLS
+	Log *slog.Logger
+}
+
+// AskAll asks some instances at the same time. One that does not answer in time is left out, and then proves nothing.
+func (g *Group) AskAll(
+	ctx context.Context, nodes []string, kept map[string]map[string]string, within time.Duration,
+) []lineage.Instance {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	answers := make([]lineage.Instance, len(nodes))
+	var asking sync.WaitGroup
+	for at, node := range nodes {
+		asking.Go(func() {
+			if i, err := g.Ask(ctx, node, kept); err == nil {
+				answers[at] = i
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(answers, func(i lineage.Instance) bool { return i.Node == "" })
+}
+
+// Ask asks the instance of a node.
+func (g *Group) Ask(ctx context.Context, node string, kept map[string]map[string]string) (lineage.Instance, error) {
+	if node == g.Node {
+		c := g.Server.Connect()
+		defer c.Close()
+		return g.AskSelf(ctx, c)
+	}
+	c := g.Connect(g.Address(node, kept))
+	defer c.Close()
+	i, err := c.Instance(ctx, node)
+	if g.Attrs.IsFlawed(node, kept) {
+		i.Filter = cmp.Or(i.Filter, "on record")
+	}
+	return i, err
+}
+
+// MayHaveOnlyCopy tells whether this instance may have transactions of the last primary that it could not fetch again.
+func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
+	notes, kept, err := g.Attrs.Notes(ctx)
+	if err != nil {
+		return !ocferr.Is(err, resources.ErrConfigured)
+	}
+	node, last, _ := lineage.Latest(notes)
+	if own := notes[g.Node]; own.Role != lineage.RoleReplica || !last.Is(own.Term, own.Nonce) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
+	defer cancel()
+	if i, err := g.Ask(ctx, node, kept); err == nil && last.Is(i.Term, i.Nonce) {
+		return false
+	}
+	return true
+}
+
+// AwaitSuccessor waits until some replica has received everything; "" if none has in
+// half of the time left.
+func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, kept map[string]map[string]string) string {
+	wait, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
+	defer cancel()
+	peers, err := g.Attrs.RemainingPeers(ctx)
+	if err != nil {
+		g.Log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed", "err", err)
+	}
+	heirs := make(chan string, len(peers))
+	var asking sync.WaitGroup
+	for _, node := range peers {
+		asking.Go(func() {
+			if g.awaitReceived(wait, node, p, kept) {
+				heirs <- node
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	close(heirs)
+	return <-heirs
+}
+
+// awaitReceived waits until a node's instance has received everything up to p. It gives up on one that does not answer.
+func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position, kept map[string]map[string]string) bool {
+	for {
+		i, err := g.Ask(ctx, node, kept)
+		if err == nil && lineage.Reach(i).Covers(p) {
+			return true
+		}
+		if err != nil || !retry.Sleep(ctx, timing.PollInterval) {
+			return false
+		}
+	}
+}
+
+// RecordTables does so for a server that runs.
+func (g *Group) RecordTables(ctx context.Context, c *session.Session, kept map[string]map[string]string) (has bool, err error) {
+	if has, err = g.Server.HasTables(ctx, c); err != nil {
+		return false, err
+	}
+	return has, g.Attrs.WriteHasTables(ctx, has, kept)
+}
+
+// AskSelf asks this node's server what it holds, and marks a replica that has a filter.
+func (g *Group) AskSelf(ctx context.Context, c *session.Session) (lineage.Instance, error) {
+	self, err := c.Instance(ctx, g.Node)
+	if self.ReadOnly {
+		if err := g.Server.AddFlaw(self.Filter); err != nil {
+			g.Log.Warn("cannot record that this replica has a replication filter", "err", err)
+		}
+	}
+	self.Filter = cmp.Or(self.Filter, g.Server.Flaw())
+	return self, err
+}
+
+// LivePrimary is the other node whose server acts as the primary at this moment. It has every acknowledged write, so this
+// instance's data can be spared.
+func (g *Group) LivePrimary(ctx context.Context) (string, error) {
+	notes, kept, err := g.Attrs.Notes(ctx)
+	node, last, _ := lineage.Latest(notes)
+	switch {
+	case err != nil:
+		return "", err
+	case last.Role != lineage.RolePrimary:
+		return "", fmt.Errorf(`%s has no primary to copy from; see "crm health"`, g.Attrs.Resource())
+	case node == g.Node:
+		return "", fmt.Errorf("%s is the primary, and only a replica can be rebuilt", g.Attrs.String())
+	}
+	if err := g.Server.LearnDialect(ctx); err != nil {
+		return "", err
+	}
+	primary, err := g.Ask(ctx, node, kept)
+	if err != nil {
+		return "", fmt.Errorf("the primary on %s does not answer: %w", node, err)
+	}
+	return node, lineage.ActsAsPrimary(primary, last)
+}
+
+// KeepsUp tells whether this replica receives what the primary has now before commits that waited for it would count as stalled.
+func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bool {
+	p := g.Connect(addr)
+	defer p.Close()
+	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	target, err := p.Logged(ask)
+	for until := time.Now().Add(timing.StallTime / 2); err == nil && time.Now().Before(until); time.Sleep(timing.PollInterval) {
+		var self lineage.Instance
+		if self, err = c.Instance(ctx, g.Node); err == nil && lineage.Reach(self).Covers(target) {
+			return true
+		}
+	}
+	return false
+}
+
+// AnotherIsReady tells whether another instance is the primary, or could be promoted without this one.
+func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, kept map[string]map[string]string) bool {
+	peers, _ := g.Attrs.ActivePeers(ctx) // then none is known to be ready
+	others := g.AskAll(ctx, peers, kept, timing.Briefly)
+	return slices.ContainsFunc(others, func(i lineage.Instance) bool {
+		_, err := lineage.Judge(lineage.Facts{Self: i.Node, Instances: others, Notes: notes})
+		return err == nil
+	})
+}
+
+// PositionAt logs in as a replica does.
+func (g *Group) PositionAt(ctx context.Context, addr string) (gtid.Position, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
+	defer cancel()
+	c := g.Connect(addr)
+	defer c.Close()
+	return c.Logged(ctx)
+}

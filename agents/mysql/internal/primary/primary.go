@@ -1,0 +1,248 @@
+package primary
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/event"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+)
+
+// Primary is an instance that accepts writes, during one operation.
+type Primary struct {
+	// Node is this node.
+	Node string
+	// Server is this node's. Its dialect must be known.
+	Server *server.Server
+	// Attrs have the list of members. It is written before the server is told of a change.
+	Attrs attrs.Store
+	// Peers explain why no replica connects.
+	Peers *peer.Group
+	// Events are recorded for the successor.
+	Events *event.Keeper
+	// SemiSync says that commits are to wait for a member. Without it, nobody becomes one.
+	SemiSync bool
+	// Single says that the clone has only one instance, so no replica is missed.
+	Single bool
+	// RideOut is the cluster option; nil outside a daemon.
+	RideOut func() time.Duration
+	Log     *slog.Logger
+}
+
+// Monitor updates the members, as [lineage.PlanMembers] decides. Its error says why writes wait or are not safe.
+func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
+	now, stalled, err := p.detectStall(ctx, c) // first, as it may take seconds
+	if err != nil {
+		return err
+	}
+	notes, kept, err := p.Attrs.Notes(ctx)
+	if err != nil {
+		return err
+	}
+	note := notes[p.Node]
+	if note.Role != lineage.RolePrimary {
+		return fmt.Errorf("%s is accepting writes, but the cluster has not promoted it; demote it", p.Attrs.String())
+	}
+	if err := p.Attrs.Publish(ctx, attrs.ScorePrimary, "0", true); err != nil {
+		return err
+	}
+	if old, err := c.Replication(ctx); err != nil {
+		return err
+	} else if old.Configured && !old.Fetching { // of its time as a replica
+		if err := c.Exec(ctx, dialect.ResetReplica[c.Dialect]+" ALL"); err != nil {
+			return err
+		}
+	}
+	if !stalled {
+		defer p.recordContent(ctx, c, kept) // last, because commits may be waiting for what follows
+	}
+	sight, err := p.observeReplicas(ctx, c, notes, now)
+	if err != nil {
+		return err
+	}
+	sight.Stalled = stalled
+	sight.Filtered = slices.DeleteFunc(slices.Clone(sight.Connected),
+		func(node string) bool { return !p.Attrs.IsFlawed(node, kept) })
+	switch {
+	case p.Single:
+		return nil
+	case p.SemiSync:
+		err = p.updateMembers(ctx, c, note, sight)
+	case len(sight.Connected) == 0:
+		err = errors.New("no replica is connected to this primary")
+	}
+	if err != nil && len(sight.Connected) == 0 {
+		if why := p.Peers.LinkObstacle(ctx, c); why != "" {
+			return fmt.Errorf("%w; %s", err, why)
+		}
+	}
+	return err
+}
+
+// recordContent leaves word of the primary's tables and events for its successor.
+func (p *Primary) recordContent(ctx context.Context, c *session.Session, kept map[string]map[string]string) {
+	if _, err := p.Peers.RecordTables(ctx, c, kept); err != nil {
+		p.Log.Info("cannot record whether the database has tables", "err", err)
+	}
+	p.Events.Record(ctx)
+}
+
+// updateMembers carries out the plan for the members.
+func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note lineage.Note, sight lineage.Sight) error {
+	plan := lineage.PlanMembers(note, sight)
+	if plan.Probe {
+		if err := c.TestWrite(ctx); err != nil {
+			return fmt.Errorf("no replica is acknowledging writes: %w", err)
+		}
+	}
+	if plan.Note.String() != note.String() {
+		if err := p.Attrs.WriteNote(ctx, plan.Note); err != nil {
+			return err
+		}
+		p.Log.Info("updated the list of replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
+	}
+	if plan.Wait != sight.Waiting {
+		if err := c.SetSwitch(ctx, dialect.Waits, plan.Wait); err != nil {
+			return err
+		}
+	}
+	if sight.Stalled && !plan.Wait { // the server would count silent connections until TCP gives up; a replica that lives makes a new one
+		if err := c.Kill(ctx, "command LIKE 'Binlog Dump%'"); err != nil {
+			return err
+		}
+	}
+	return plan.Exposure(sight)
+}
+
+// hiccupTime takes the place of timing.StallTime while nothing else speaks against the members.
+func (p *Primary) hiccupTime() time.Duration {
+	if p.RideOut == nil {
+		return timing.LongestHiccup + timing.RetransmitTime
+	}
+	return min(p.RideOut(), timing.LongestHiccup) + timing.RetransmitTime
+}
+
+// detectStall finds out whether commits are stalled: a connection whose packets are lost looks like any other.
+func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now session.Commits, stalled bool, err error) {
+	first, err := c.Commits(ctx)
+	now = first
+	var before, patience time.Duration
+	if first.Waiting > 0 {
+		before = waitedSoFar(ctx, c)
+		patience = max(timing.StallTime, min(p.hiccupTime(), timing.Remaining(ctx)/2))
+	}
+	for began := time.Now(); err == nil && now.Stuck(first); now, err = c.Commits(ctx) {
+		waited := before + time.Since(began)
+		overdue := waited > patience || waited > timing.StallTime && !p.mayBeHiccup(ctx, now)
+		if overdue && time.Since(began) > timing.Briefly/2 {
+			return now, true, nil
+		}
+		time.Sleep(5 * timing.PollInterval) // the next question ends with ctx
+	}
+	if err != nil {
+		return now, false, err
+	}
+	stalled, err = p.checkUnconfirmed(ctx, c, now.Unconfirmed)
+	return now, stalled, err
+}
+
+// waitedSoFar estimates for how long commits have waited. The server knows only the age of their statements, so no more counts than
+// it takes the agent's Watch to notice them.
+func waitedSoFar(ctx context.Context, c *session.Session) time.Duration {
+	age, _ := c.Value(ctx, "SELECT MAX("+dialect.StatementAge[c.Dialect]+") FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'")
+	waited, _ := time.ParseDuration(age + "s") // 0 if it is not known
+	return min(waited, 3*timing.SampleInterval)
+}
+
+// mayBeHiccup tells whether the members that commits wait for may only be paused.
+func (p *Primary) mayBeHiccup(ctx context.Context, now session.Commits) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	notes, _, _ := p.Attrs.Notes(ctx) // the cluster may have the same hiccup
+	return now.Confirmers > 0 && !p.Attrs.LostMember(ctx, notes)
+}
+
+// checkUnconfirmed looks after commits that returned without a confirmation, as MariaDB lets one whose query is killed. Nothing waits
+// for them, so the agent writes something that does. An attribute has the server's count of them at the last write that was confirmed.
+func (p *Primary) checkUnconfirmed(ctx context.Context, c *session.Session, count int) (stalled bool, err error) {
+	all, err := p.Attrs.Transient(ctx)
+	name := p.Attrs.Resource() + "-unconfirmed"
+	if err != nil || cmp.Or(all[p.Node][name], "0") == strconv.Itoa(count) {
+		return false, err
+	}
+	if count > 0 {
+		p.Log.Warn("some commits were completed without acknowledgement from a replica", "count", count)
+		if err := c.TestWrite(ctx); err != nil {
+			return true, nil
+		}
+	}
+	return false, p.Attrs.Set(ctx, name, strconv.Itoa(count))
+}
+
+// observeReplicas collects what a plan for the members is based on.
+func (p *Primary) observeReplicas(
+	ctx context.Context, c *session.Session, notes map[string]lineage.Note, now session.Commits,
+) (s lineage.Sight, err error) {
+	s = lineage.Sight{Notes: notes, Confirming: now.Confirmers}
+	rows, err := c.Rows(ctx, dialect.ShowReplicas[c.Dialect])
+	if err != nil {
+		return s, err
+	}
+	active, err := p.Attrs.Active(ctx)
+	if err != nil {
+		return s, err
+	}
+	var hosts []string
+	for _, row := range rows { // a machine that has lost its power stays connected for minutes
+		if hosts = append(hosts, row["Host"]); slices.Contains(active, row["Host"]) {
+			s.Connected = append(s.Connected, row["Host"])
+		}
+	}
+	for node := range notes { // a replica has a note before it connects
+		if !slices.Contains(active, node) {
+			s.Stopped = append(s.Stopped, node)
+		}
+	}
+	for _, m := range notes[p.Node].With {
+		if _, noted := notes[m.Node]; !noted && !slices.Contains(active, m.Node) { // its node was removed
+			s.Stopped = append(s.Stopped, m.Node)
+		}
+	}
+	set, err := c.Variables(ctx)
+	if err != nil {
+		return s, err
+	}
+	s.Unsound = cmp.Or(set.Check(c.Dialect, option.Always), lineage.Outsiders(notes[p.Node], s, hosts))
+	s.Waiting, err = c.IsOn(ctx, dialect.Waits)
+	return s, err
+}
+
+// ReleaseMembers goes on alone if all members are about to be stopped, so that no commit waits for their shutdown.
+func (p *Primary) ReleaseMembers(ctx context.Context) error {
+	notes, _, err := p.Attrs.Notes(ctx)
+	note := notes[p.Node]
+	stays := func(m lineage.Member) bool { return !slices.Contains(p.Attrs.NotifyList("stop"), m.Node) }
+	if len(note.With) == 0 || slices.ContainsFunc(note.With, stays) {
+		return err
+	}
+	note.With = nil
+	if err := p.Attrs.WriteNote(ctx, note); err != nil {
+		return err
+	}
+	c := p.Server.Connect()
+	defer c.Close()
+	return c.SetSwitch(ctx, dialect.Waits, false)
+}

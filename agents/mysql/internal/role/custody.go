@@ -1,0 +1,99 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file proves that a replica still has its backlog. RESET SLAVE, CHANGE MASTER and MariaDB's START SLAVE discard it without a
+// trace, but only while all threads of replication are stopped. So it is intact if one thread has lived from each look to the next.
+// That unbroken chain is the custody of the backlog.
+
+// threadSet is the threads of replication at one moment, each as "process/thread".
+type threadSet []string
+
+// succeed tells whether the backlog that earlier threads had is still there. Without any, there was none.
+func (now threadSet) succeed(earlier threadSet) bool {
+	return len(earlier) == 0 || slices.ContainsFunc(now, func(thread string) bool { return slices.Contains(earlier, thread) })
+}
+
+func (now threadSet) String() string { return strings.Join(now, " ") }
+
+// checkCustody makes a replica that may have discarded its backlog catch up again before it counts as complete.
+func (o *Operation) checkCustody(ctx context.Context, c *session.Session) error {
+	recorded, now, err := o.files.custody(ctx, c)
+	if err != nil || slices.Equal(recorded, now) {
+		return err
+	}
+	if !now.succeed(recorded) {
+		if err := o.retract(ctx); err != nil {
+			return err
+		}
+	}
+	if err := o.files.recordCustody(now); err != nil { // an older record only proves less
+		o.log.Info("cannot record the threads of replication", "err", err)
+	}
+	return nil
+}
+
+// retract takes back this replica's word that it lacks nothing. It stays a member, so no commit has to wait.
+func (o *Operation) retract(ctx context.Context) error {
+	notes, _, err := o.attrs.Notes(ctx)
+	own := notes[o.op.Node]
+	if own.Role != lineage.RoleReplica || own.State != lineage.StateIn {
+		return err
+	}
+	o.log.Warn("this replica cannot take over until it has caught up again, because its replication was stopped, which may have discarded acknowledged writes")
+	own.State = lineage.StateAcking
+	return o.attrs.WriteNote(ctx, own)
+}
+
+// vouch tells whether this replica's word still stands. A monitor may run meanwhile, so it reads in the reverse order of checkCustody's writes.
+func (o *Operation) vouch(ctx context.Context) (bool, error) {
+	c := o.server.Connect()
+	defer c.Close()
+	recorded, now, err := o.files.custody(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	notes, _, err := o.attrs.Notes(ctx)
+	return now.succeed(recorded) && notes[o.op.Node].State == lineage.StateIn, err
+}
+
+// vouched returns the notes without the word of those other members that do not repeat it now.
+func (o *Operation) vouched(
+	ctx context.Context, instances []lineage.Instance, notes map[string]lineage.Note,
+) map[string]lineage.Note {
+	_, last, _ := lineage.Latest(notes)
+	notes = maps.Clone(notes)
+	for _, i := range instances {
+		if i.Node != o.op.Node && lineage.Relies(last, i.Node, notes) && !o.vouches(ctx, i.Node) {
+			its := notes[i.Node]
+			its.State = lineage.StateAcking
+			notes[i.Node] = its
+		}
+	}
+	return notes
+}
+
+// vouches has to trust the note where there is no daemon, or one of release 1.1.0 or earlier.
+func (o *Operation) vouches(ctx context.Context, node string) bool {
+	if o.cfg.Daemon == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	stands, err := rpc.Ask[bool](ctx, o.daemons, node, rpc.Request{Task: rpc.TaskVouch})
+	if err != nil {
+		o.log.Info("cannot ask a replica whether it still has all that it acknowledged", "peer", node, "err", err)
+	}
+	return stands || errors.Is(err, errors.ErrUnsupported)
+}

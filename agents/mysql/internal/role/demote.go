@@ -1,0 +1,96 @@
+package role
+
+import (
+	"cmp"
+	"context"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/session"
+	"systole/resources"
+)
+
+// How a primary ends: writing first, then its word about where it ended.
+
+// demote ends writing: that must succeed, with or without a cluster that
+// listens. Then it says good-bye, if it can; without it this stays the last
+// primary on record, which is the safe side.
+func (o *Operation) demote(ctx context.Context) (err error) {
+	if o.Starting() { // it begins read-only
+		return nil
+	}
+	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
+		return err
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	self, err := c.Instance(ctx, o.op.Node)
+	if err == nil && !self.ReadOnly && !lineage.IsCopy(self) {
+		o.events.Record(ctx)
+	}
+	if err := o.closeWrites(ctx, c, self); err != nil {
+		return err
+	}
+	o.peers.RefreshAccounts(ctx)
+	if err := o.recordDemotion(ctx, c); err != nil {
+		o.log.Warn("the instance was demoted, but the demotion could not be recorded, so the cluster still regards this node as the last primary", "err", err)
+	}
+	return nil
+}
+
+// recordDemotion sees that somebody holds everything, and puts the end on record. Semi-synchronous replication stays on until
+// the instance follows or is promoted, because MySQL takes a second to turn it off.
+func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) error {
+	notes, kept, err := o.attrs.Notes(ctx)
+	if err != nil {
+		return err
+	}
+	self, err := c.Instance(ctx, o.op.Node)
+	if err != nil {
+		return err
+	}
+	own := notes[o.op.Node]
+	if own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce) {
+		heir := o.peers.AwaitSuccessor(ctx, self.Applied, kept)
+		o.log.Info("demoted", "position", self.Applied.String(), "peer", heir)
+		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleDemoted, Term: own.Term, Nonce: own.Nonce,
+			At: self.Applied, State: own.State}); err != nil {
+			return err
+		}
+		return o.attrs.ScoreLater(ctx, attrs.ScoreIn, soon) // it was the last primary
+	}
+	return o.updateScore(ctx)
+}
+
+// closeWrites makes the server read-only and disconnects its clients: who holds locks would keep it from
+// that, and who has READ ONLY ADMIN (GRANT ALL includes it, and before 10.11 SUPER too) is not bound by it
+// in most versions. A commit that waits for a replica keeps it from that too, and goes through when its
+// client is disconnected: if no replica confirms, the server is killed instead, as by a stop.
+func (o *Operation) closeWrites(ctx context.Context, c *session.Session, self lineage.Instance) error {
+	if err := c.LimitLockWait(ctx); err != nil {
+		return err
+	}
+	for {
+		refused := o.events.Park(ctx, c)
+		if refused == nil {
+			refused = c.RefuseWrites(ctx)
+		}
+		if refused == nil {
+			return c.EndClients(ctx)
+		}
+		if !session.IsLockTimeout(refused) || ctx.Err() != nil {
+			return refused
+		}
+		if !lineage.IsCopy(self) { // a write would spoil a replica
+			if err := c.TestWrite(ctx); err != nil && !session.IsLockTimeout(err) {
+				return cmp.Or(o.server.Stop(ctx, 0),
+					ocferr.Errorf(resources.NotRunning,
+						"the server could not be demoted and was killed, because its commits were waiting for an acknowledgement that no replica sent: %w", err))
+			}
+		}
+		if err := c.EndClients(ctx); err != nil {
+			return err
+		}
+	}
+}

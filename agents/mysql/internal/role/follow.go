@@ -1,0 +1,132 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/resources"
+)
+
+// This file points a replica at its primary.
+
+// follow makes this instance a replica of the present primary, if there is one.
+func (o *Operation) follow(ctx context.Context) error {
+	notes, kept, err := o.attrs.Notes(ctx)
+	if err != nil {
+		return err
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	if err := o.strays.Settle(ctx, c); err != nil {
+		return err
+	}
+	node, last, known := lineage.Latest(notes)
+	if !known || last.Role != lineage.RolePrimary || node == o.op.Node || strings.HasPrefix(o.server.Flaw(), server.FlawStray) {
+		return nil
+	}
+	now, err := c.Replication(ctx)
+	if err != nil {
+		return err
+	}
+	attached := now.Source == o.peers.Address(node, kept)
+	if attached && (now.Fetching && now.Applying && !now.Denied || now.Refused) {
+		o.files.noteFollowing(last)
+		return nil // also where it is refused: asking again would make the server forget that
+	}
+	active, err := o.attrs.Active(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(active, node) {
+		return fmt.Errorf("the last primary, %s, is not running", node)
+	}
+	primary, err := o.peers.Ask(ctx, node, kept)
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, o.peers.LinkAdvice(ctx, c))
+	}
+	if err := lineage.ActsAsPrimary(primary, last); err != nil {
+		return err
+	}
+	if why := haltReason(now, c.Dialect, o.rebuildAdvice()); why != nil && attached && o.files.hasFollowed(last) {
+		return o.leaveHalted(ctx, c, now, notes, why)
+	}
+	if inLongTransaction(ctx, c, now) {
+		return errors.New("it is still applying a long transaction of the former primary")
+	}
+	if own := notes[o.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
+		if err := o.attrs.Resign(ctx, notes); err != nil {
+			return err
+		}
+	}
+	if err := o.replicateFrom(ctx, notes[o.op.Node], primary, kept); err != nil {
+		return err
+	}
+	o.files.noteFollowing(last)
+	return nil
+}
+
+// replicateFrom has this instance, whose note is own, fetch from another, whose history must hold its own.
+func (o *Operation) replicateFrom(
+	ctx context.Context, own lineage.Note, from lineage.Instance, kept map[string]map[string]string,
+) error {
+	self, err := o.peers.Ask(ctx, o.op.Node, nil)
+	if err != nil {
+		return err
+	}
+	if err := lineage.Joins(self, from); err != nil {
+		return err
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	if self.Term == 0 {
+		if err := o.checkOrigin(ctx, c, self, from.Node, kept); err != nil {
+			return err
+		}
+	}
+	if own.Term < from.Term { // from now on it has what others confirmed
+		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleReplica, Term: from.Term, Nonce: from.Nonce,
+			State: lineage.StateOut}); err != nil {
+			return err
+		}
+	}
+	host, port, err := net.SplitHostPort(o.peers.Address(from.Node, kept))
+	if err != nil {
+		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
+	}
+	o.files.forgetFollowing()
+	// What was fetched before is thrown away in any case, and after a power cut its files may be
+	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
+	// A primary that was demoted while it was cut off still waits for replicas, also with what it fetches.
+	if err := c.StopApplying(ctx); err != nil {
+		return err
+	}
+	if err := c.Exec(ctx, dialect.StopReplica[c.Dialect], dialect.ResetReplica[c.Dialect],
+		"SET GLOBAL "+dialect.Waits[c.Dialect]+"=OFF"); err != nil {
+		return err
+	}
+	if c.Dialect == dialect.MariaDB { // it keeps its place as a replica in a table of its own
+		if err := c.AdmitAgent(ctx); err != nil {
+			return err
+		}
+		if self, err = c.Instance(ctx, o.op.Node); err != nil { // it has gone on until it was stopped
+			return err
+		}
+		if err := c.Exec(ctx, "SET GLOBAL gtid_slave_pos="+session.Quote(self.Applied.String())); err != nil {
+			return err
+		}
+	}
+	if err := c.Exec(ctx, o.peers.ChangeMaster(host, port), dialect.StartReplica[c.Dialect]); err != nil {
+		return err
+	}
+	o.log.Info("following", "primary", from.Node, "from", self.Applied.String())
+	return nil
+}

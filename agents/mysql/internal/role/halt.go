@@ -1,0 +1,41 @@
+package role
+
+import (
+	"context"
+	"slices"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/stray"
+)
+
+// This file decides about replication that has stopped. The agent starts it again only where that helps: not after an SQL error,
+// and not against an administrator.
+
+// passingErrors are those of applying that a new attempt may cure: a full disk, a lock, a killed thread, a damaged relay log, and
+// a stray transaction that has been removed.
+var passingErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
+
+// haltReason says why replication is left stopped; nil if it is to be set up again.
+func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) error {
+	switch {
+	case now.ApplyError != "" && !now.Applying && !slices.Contains(passingErrors, now.ApplyErrno):
+		return ocferr.Lastingf("replication has stopped at an error (%s); repair the data and run %q, or %s",
+			stray.WithoutQuery(now.ApplyError), dialect.StartReplica[d], rebuilding)
+	case now.ApplyError != "", now.FetchError != "":
+		return nil
+	}
+	return ocferr.Lastingf("an administrator or a backup has stopped replication; run %q to continue", dialect.StartReplica[d])
+}
+
+// leaveHalted gives up the membership of a halted replica that may discard its backlog. It returns why.
+func (o *Operation) leaveHalted(
+	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, why error,
+) error {
+	if now.Fetching || now.Applying {
+		return why
+	}
+	return ocferr.Warnings(why, o.withdraw(ctx, c, notes, false))
+}

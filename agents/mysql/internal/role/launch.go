@@ -1,0 +1,134 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file launches the server, and makes it a replica.
+
+// joinClone makes a server that has begun to answer an instance of the clone.
+func (o *Operation) joinClone(ctx context.Context) (err error) {
+	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
+		return err
+	}
+	set, err := o.server.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	if err := o.peers.EnsureAccounts(ctx, timing.Remaining(ctx)); err != nil {
+		return err
+	}
+	if err := o.seeder.RestorePosition(ctx); err != nil {
+		return err
+	}
+	if err := o.enterReplicaRole(ctx, set); err != nil {
+		return err
+	}
+	err = o.follow(ctx)
+	if d, diverged := errors.AsType[lineage.DivergedError](err); diverged {
+		if o.awaitsCopy(ctx) { // its monitor sees to that
+			return o.attrs.SetScore(ctx, attrs.ScoreNever)
+		}
+		return errors.Join(o.needsRebuild(d), o.server.Stop(context.WithoutCancel(ctx), timing.StopGrace(o.op)))
+	}
+	if err != nil {
+		o.log.Info("this replica is not following a primary yet", "reason", err.Error())
+	}
+	return o.updateScore(ctx)
+}
+
+// launch starts the server, unless it runs. What it had received and not applied is lost with a restart, so its word does not
+// count any more: that goes on record first. It stands only if the last stop left no backlog.
+func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
+	set, err := o.server.ConfigureReplication(ctx, o.op.Node)
+	if err != nil {
+		return phaseWaiting, err
+	}
+	notes, _, err := o.attrs.Notes(ctx)
+	if err != nil {
+		return phaseWaiting, err
+	}
+	was, drained := o.files.wasDrained()
+	if o.server.IsRunning() {
+		return phaseRecovering, o.server.Start(ctx)
+	}
+	if !drained {
+		if err := o.attrs.Resign(ctx, notes); err != nil {
+			return phaseWaiting, err
+		}
+	}
+	permit := func() (bool, error) { return o.permitInstall(ctx, notes) }
+	if err := o.seeder.Install(set, permit); err != nil {
+		return phaseWaiting, fmt.Errorf("cannot install the copy of the primary's data: %w", err)
+	}
+	if err := o.files.endCustody(); err != nil {
+		return phaseWaiting, err
+	}
+	_, joined := notes[o.op.Node]
+	if set, err = o.server.SettleLog(ctx, joined, o.log); err != nil {
+		return phaseWaiting, cmp.Or(o.attrs.Resign(ctx, notes), err) // the data may be gone
+	}
+	o.files.forgetFollowing()
+	o.server.CloneArgs = append(o.server.CloneArgs,
+		fmt.Sprintf("--server-id=%d", gtid.ServerID(o.op.Node, notes[o.op.Node].Term)))
+	next := phaseRecovering
+	if after == phaseWaiting && lineage.MayCut(o.op.Node, notes) {
+		next = o.arrangeCut(set, notes)
+	}
+	err = o.server.Start(ctx)
+	if !drained || err == nil && o.holds(ctx, was) {
+		return next, err
+	}
+	return next, cmp.Or(o.attrs.Resign(ctx, notes), err) // older data may have been put back
+}
+
+func (o *Operation) holds(ctx context.Context, p gtid.Position) bool {
+	self, err := o.peers.Ask(ctx, o.op.Node, nil)
+	return err == nil && self.Applied.Covers(p)
+}
+
+// arrangeCut has the server leave out what it had not yet committed when it died. That is refused if such a transaction is followed
+// by a statement that cannot be undone: then all stays.
+func (o *Operation) arrangeCut(set option.Settings, notes map[string]lineage.Note) phase {
+	switch {
+	case o.server.Dialect == dialect.MariaDB:
+		o.server.CloneArgs = append(o.server.CloneArgs, "--init-rpl-role=SLAVE")
+		return phaseCutting
+	case notes[o.op.Node].Role == lineage.RolePrimary:
+		_, last, _ := lineage.Latest(notes)
+		if saved, err := o.server.Logs().Cut(set, last.At); err != nil {
+			o.log.Info("cannot remove unacknowledged transactions from the binary log; starting the server with the whole log", "reason", err)
+		} else if saved != "" {
+			o.log.Info("unacknowledged transactions were moved out of the binary log", "file", saved)
+		}
+	}
+	return phaseRecovering
+}
+
+// enterReplicaRole parks the events of a primary that died, before the scheduler runs, and closes the server to writers again.
+func (o *Operation) enterReplicaRole(ctx context.Context, set option.Settings) error {
+	c := o.server.Connect()
+	defer c.Close()
+	if is, err := c.IsOn(ctx, dialect.ReadOnly); !is { // a primary that was found running
+		return err
+	}
+	if err := o.events.Park(ctx, c); err != nil {
+		return err
+	}
+	if option.Normalize(cmp.Or(set["event-scheduler"], dialect.EventScheduler[c.Dialect])) == "ON" {
+		if err := c.Exec(ctx, "SET GLOBAL event_scheduler=ON"); err != nil {
+			return err
+		}
+	}
+	return c.RefuseWrites(ctx)
+}

@@ -1,0 +1,140 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/silence"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/resources"
+)
+
+// This file finds out an instance's role, and turns what is wrong with it into a monitor's result.
+
+const lockedOut = "the server is running, but refuses the agent's login (%w): set test_user and test_passwd to an administrator's account"
+
+// WithEvents adds a warning of parked events to a primary's monitor. By itself, it is no obstacle to a failover.
+func (o *Operation) WithEvents(ctx context.Context, res resources.Result) resources.Result {
+	if !ocferr.MayWarn(o.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
+		return res
+	}
+	if warning := o.events.Check(ctx); warning != nil {
+		return ocferr.Warn(o.op, res, ocferr.WithImpact(resources.ImpactAdvisory, warning))
+	}
+	return res
+}
+
+// monitor is for both roles. A server that may have the only copy of something does not fail while its process lives.
+func (o *Operation) monitor(ctx context.Context) resources.Result {
+	if st, unfinished := o.unfinishedStart(); unfinished {
+		if o.op.IsProbe() {
+			return resources.Result{}
+		}
+		if err := o.resumeStart(ctx, st); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+	}
+	if why := o.reasonToRestart(ctx); why != "" {
+		return ocferr.Result(ctx, o.restart(ctx, why))
+	}
+	sooner, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*3/4)
+	defer cancel()
+	primary, err := o.monitorRole(sooner)
+	switch {
+	case primary && err != nil:
+		return resources.Result{Code: resources.DegradedPromoted, Reason: err.Error()}
+	case primary:
+		return resources.Result{Code: resources.RunningPromoted}
+	case ocferr.Busy(err) != "":
+		return resources.Result{Code: o.codeWhileBusy(ctx), Reason: err.Error(), Busy: ocferr.Busy(err)}
+	case err == nil, ocferr.Is(err, resources.Degraded):
+		return ocferr.Result(context.WithoutCancel(ctx), err)
+	case session.IsDenied(err): // the server lives, and a restart would not let the agent in
+		notes, _, _ := o.attrs.Notes(ctx)
+		return resources.Result{Code: o.codeFromNotes(notes), Reason: fmt.Errorf(lockedOut, err).Error(), NeedsPerson: true}
+	case session.IsCrowded(err):
+		if code := o.codeWhileBusy(ctx); code != resources.ErrGeneric {
+			return resources.Result{Code: code, Reason: fmt.Errorf(session.NoRoom, err).Error()}
+		}
+	case o.server.IsRunning() && !o.expectedPromoted() && o.peers.MayHaveOnlyCopy(ctx):
+		res := resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
+		if errors.Is(err, silence.ErrHung) {
+			res.Busy = resources.BusyStalled
+		}
+		return res
+	}
+	return ocferr.Result(sooner, err)
+}
+
+// codeWhileBusy is the state of a server that has no connection or no time for the agent, and so cannot be asked for its role. A primary
+// fails only if it has lost a member: its commits may be waiting for the agent then, and would keep their connections for ever.
+func (o *Operation) codeWhileBusy(ctx context.Context) resources.Code {
+	notes, _, _ := o.attrs.Notes(ctx) // without them the monitor's role decides
+	code := o.codeFromNotes(notes)
+	if code == resources.DegradedPromoted && o.attrs.LostMember(ctx, notes) {
+		return resources.ErrGeneric
+	}
+	return code
+}
+
+// codeFromNotes is the state of a running server that cannot be asked for its role.
+func (o *Operation) codeFromNotes(notes map[string]lineage.Note) resources.Code {
+	node, last, _ := lineage.Latest(notes)
+	recorded := node == o.op.Node && last.Role == lineage.RolePrimary
+	if o.expectedPromoted() || o.op.Meta["role"] == "" && recorded {
+		return resources.DegradedPromoted
+	}
+	return resources.Degraded
+}
+
+func (o *Operation) expectedPromoted() bool {
+	return o.op.Meta["role"] == "Promoted" || o.op.Meta["role"] == "Master"
+}
+
+// monitorRole asks the server for its role, and monitors it in that role. The error of a server that serves as primary is no failure.
+func (o *Operation) monitorRole(ctx context.Context) (primary bool, err error) {
+	if o.server.Dialect, err = o.server.Monitor(ctx, o.op); err != nil {
+		return false, err
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	self, err := o.peers.AskSelf(ctx, c)
+	opened := !self.ReadOnly && lineage.IsCopy(self) && !o.expectedPromoted()
+	switch {
+	case err != nil:
+		return false, err
+	case o.op.IsProbe():
+		return !self.ReadOnly && !opened, nil
+	case opened:
+		if err := o.restoreReadOnly(ctx, c); err != nil {
+			return false, err
+		}
+		fallthrough
+	case self.ReadOnly:
+		outdated := o.peers.EnsureAccounts(ctx, timing.AskWithin)
+		return false, cmp.Or(o.monitorReplica(ctx, c), ocferr.Warnings(outdated))
+	}
+	return true, o.monitorPrimary(ctx, c)
+}
+
+// monitorPrimary returns why writes wait, or why a failover would not work.
+func (o *Operation) monitorPrimary(ctx context.Context, c *session.Session) error {
+	return cmp.Or(o.primary.Monitor(ctx, c), o.peers.EnsureAccounts(ctx, timing.AskWithin))
+}
+
+// restoreReadOnly is for a replica on which somebody has turned read_only off. It only warns, because a restart would discard the backlog.
+func (o *Operation) restoreReadOnly(ctx context.Context, c *session.Session) error {
+	if o.cfg.Daemon != nil && !o.managed() {
+		return ocferr.Lastingf(`this replica is accepting writes; run "SET GLOBAL read_only=ON"`)
+	}
+	o.log.Warn("making this replica read-only again")
+	if err := cmp.Or(c.LimitLockWait(ctx), c.RefuseWrites(ctx)); err != nil {
+		return ocferr.Errorf(resources.Degraded, "this replica is accepting writes, and cannot be made read-only yet: %w", err)
+	}
+	return nil
+}

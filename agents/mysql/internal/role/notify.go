@@ -1,0 +1,70 @@
+package role
+
+import (
+	"context"
+	"slices"
+
+	"systole/agents/mysql/internal/timing"
+	"systole/agents/nofollow"
+)
+
+// The next step of a move waits until every instance has answered a notification. So an instance does only what is urgent, and
+// leaves the rest, and every failure, to its monitor.
+
+func (o *Operation) notify(ctx context.Context) {
+	task := o.taskOfNotification()
+	if task == nil || o.Starting() || o.server.Diagnosis.Hung() {
+		return
+	}
+	o.server.AnswerWithin = timing.Briefly
+	var err error
+	if o.server.Dialect, err = o.server.Ping(ctx); err == nil {
+		err = task(ctx)
+	}
+	if err != nil {
+		o.log.Info("a notification is left to the next monitor", "op", o.op.Meta["notify_operation"], "reason", err.Error())
+	}
+}
+
+// taskOfNotification is nil if this instance has nothing to do.
+func (o *Operation) taskOfNotification() func(context.Context) error {
+	named := func(list string) bool { return slices.Contains(o.attrs.NotifyList(list), o.op.Node) }
+	primary := (named("promoted") || named("master")) && !named("demote")
+	after, operation := o.op.Meta["notify_type"] == "post", o.op.Meta["notify_operation"]
+	switch {
+	case named("promote"): // the promotion does all
+	case primary && after:
+		return func(ctx context.Context) error {
+			o.monitor(ctx)
+			return nil
+		}
+	case primary && operation == "stop":
+		return o.primary.ReleaseMembers
+	case after && operation == "promote":
+		return o.followSoon
+	case operation == "promote" && !named("demote"):
+		return o.prepareToBeAsked
+	}
+	return nil
+}
+
+// followSoon leaves the turn to a new primary to a monitor, for which that primary's address does not wait.
+func (o *Operation) followSoon(ctx context.Context) error {
+	if !o.supervised(ctx) {
+		return o.follow(ctx)
+	}
+	return nofollow.Replace(o.files.newsFile(), nil, 0o600)
+}
+
+// prepareToBeAsked keeps a promotion from fetching stray transactions that no monitor has seen yet.
+func (o *Operation) prepareToBeAsked(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
+	defer cancel()
+	o.peers.RefreshAccounts(ctx)
+	c := o.server.Connect()
+	defer c.Close()
+	if err := o.strays.Settle(ctx, c); err != nil || o.server.Flaw() == "" {
+		return err
+	}
+	return o.attrs.WriteFlawed(ctx, true, nil)
+}

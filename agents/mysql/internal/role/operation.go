@@ -1,0 +1,153 @@
+package role
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/compare"
+	"systole/agents/mysql/internal/event"
+	"systole/agents/mysql/internal/peer"
+	"systole/agents/mysql/internal/primary"
+	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/seed"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/stray"
+	"systole/resources"
+)
+
+// This file puts an operation together, and dispatches it.
+
+// Config is what an operation needs besides its server. It does not change during the operation.
+type Config struct {
+	// Op is the operation. Its Node must be set.
+	Op resources.Op
+	// Cluster is nil outside of one, where an instance cannot be started.
+	Cluster attrs.Cluster
+	// Dir keeps an unfinished start until the next boot. With "", no start returns early.
+	Dir string
+	// Daemon is nil outside of one. Nothing is then seeded or restarted, and no other agent is asked.
+	Daemon *Daemon
+	// Log must not be nil.
+	Log *slog.Logger
+	// Account, Port and TLS say how the instances connect to each other.
+	Account session.Account
+	Port    string
+	TLS     session.TLS
+	// SemiSync says that commits wait for a replica. Without it, a primary's crash leaves no proof for a promotion.
+	SemiSync bool
+	// AcceptDataLoss allows a promotion without a proof.
+	AcceptDataLoss bool
+	// MaxLag is the lag, in seconds, beyond which clients should not read from a replica.
+	MaxLag int
+	// EvictLagging fails a replica beyond MaxLag, but only while a primary runs.
+	EvictLagging bool
+	// ReaderAttribute is the node attribute that says whether clients may read here.
+	ReaderAttribute string
+}
+
+// Daemon is what outlives an operation. All fields are required.
+type Daemon struct {
+	// Open reaches the agents of other nodes.
+	Open rpc.Opener
+	// Manages says whether the cluster may change an instance on this node.
+	Manages func(instance string) bool
+	// RideOut is the cluster option.
+	RideOut func() time.Duration
+	// Seedings are the copies that are being fetched, of all resources.
+	Seedings *seed.Jobs
+}
+
+// Operation is one operation on one instance of a promotable clone, in either role. It is not reused: what must last is
+// in the server, in node attributes or in files.
+type Operation struct {
+	// cfg is never changed.
+	cfg Config
+	// op is short for cfg.Op, and log for cfg.Log.
+	op  resources.Op
+	log *slog.Logger
+	// server is the only state that changes. All parts below share it, so a dialect that one has learnt holds for all.
+	server *server.Server
+	// attrs have this node's note, which must never claim more than the server holds.
+	attrs attrs.Store
+	// files say what earlier operations have seen of this server.
+	files runFiles
+	// peers are asked through SQL. One that does not answer proves nothing.
+	peers *peer.Group
+	// daemons may be asked only if cfg.Daemon is set.
+	daemons rpc.Client
+	// primary is used only while the server is writable, or the cluster calls it promoted.
+	primary *primary.Primary
+	// seeder replaces the data only before a launch, and with the consent of permitInstall.
+	seeder *seed.Seeder
+	// comparer reads tables, and marks a replica that differs.
+	comparer *compare.Comparer
+	// strays are settled before the instance follows or is promoted.
+	strays *stray.Cleaner
+	// events are parked whenever the server is not the primary.
+	events *event.Keeper
+}
+
+// New puts the parts together, around its own copy of s. It touches nothing.
+func New(s server.Server, cfg Config) *Operation {
+	var daemon Daemon
+	if cfg.Daemon != nil {
+		daemon = *cfg.Daemon
+	}
+	node, log := cfg.Op.Node, cfg.Log
+	o := &Operation{cfg: cfg, op: cfg.Op, log: log, server: &s, files: runFiles{&s}}
+	o.attrs = attrs.New(cfg.Cluster, cfg.Op, cfg.ReaderAttribute)
+	o.daemons = rpc.Client{Open: daemon.Open, Resource: o.attrs.Resource()}
+	o.peers = &peer.Group{
+		Node: node, Server: &s, Attrs: o.attrs, Account: cfg.Account, Port: cfg.Port, TLS: cfg.TLS, Log: log,
+	}
+	o.seeder = &seed.Seeder{
+		Node: node, Resource: o.attrs.Resource(), Server: &s, Jobs: daemon.Seedings, Daemons: o.daemons, Log: log,
+	}
+	o.comparer = &compare.Comparer{Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Daemons: o.daemons, Log: log}
+	o.strays = &stray.Cleaner{Node: node, Server: &s, Log: log}
+	o.events = &event.Keeper{Node: node, Server: &s, Log: log}
+	o.primary = &primary.Primary{
+		Node: node, Server: &s, Attrs: o.attrs, Peers: o.peers, Events: o.events, Log: log,
+		SemiSync: cfg.SemiSync, Single: cfg.Op.Meta["clone_max"] == "1", RideOut: daemon.RideOut,
+	}
+	return o
+}
+
+// Execute runs the operation's action.
+func (o *Operation) Execute(ctx context.Context) resources.Result {
+	var err error
+	switch o.op.Action {
+	case resources.ActionStart:
+		err = o.start(ctx)
+	case resources.ActionStop:
+		err = o.stop(ctx)
+	case resources.ActionMonitor, "status":
+		if o.op.IsProbe() {
+			o.announceTables(ctx)
+		}
+		return o.monitor(ctx)
+	case resources.ActionPromote:
+		return o.promoteOrWait(ctx)
+	case resources.ActionDemote:
+		err = o.demote(ctx)
+	case resources.ActionReloadAgent: // each operation reads the parameters
+	case resources.ActionNotify:
+		o.notify(ctx)
+	case resources.ActionValidateAll:
+		if _, err = o.server.ConfigureReplication(ctx, o.op.Node); err == nil {
+			err = o.server.CheckDataDir(ctx, o.op)
+		}
+	default:
+		err = ocferr.Unsupported("mysql", o.op.Action)
+	}
+	return ocferr.Result(ctx, err)
+}
+
+// managed tells whether the agent may seed or restart this instance without an order.
+func (o *Operation) managed() bool {
+	return o.cfg.Daemon != nil && o.cfg.Daemon.Manages(o.attrs.Resource())
+}

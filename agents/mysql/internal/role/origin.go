@@ -1,0 +1,92 @@
+package role
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+)
+
+// The rows of the table of terms are the identity of the data: only a descendant of the primary's data has them. This file decides
+// about a server that has no such row yet.
+
+// OriginTable has one row about the first primary: whether it had tables, and their digest if another server had some too.
+const OriginTable = "systole.origin"
+
+// digestWithin is how long the first promotion may read its tables. A larger copy has to be rebuilt.
+const digestWithin = 10 * time.Second
+
+// recordOrigin is for the first promotion. It runs before anything else is written.
+func (o *Operation) recordOrigin(
+	ctx context.Context, c *session.Session, self lineage.Instance, kept map[string]map[string]string,
+) error {
+	has, err := o.server.HasTables(ctx, c)
+	if err != nil {
+		return err
+	}
+	others, err := o.rivals(ctx, kept)
+	if err != nil {
+		return err
+	}
+	var digest string
+	if has && len(others.withTables) > 0 {
+		digest = o.comparer.ContentDigest(ctx, self, min(digestWithin, timing.Remaining(ctx)/2))
+	}
+	return c.Exec(ctx, "CREATE DATABASE IF NOT EXISTS systole",
+		"CREATE TABLE IF NOT EXISTS "+OriginTable+" (had_tables BOOL PRIMARY KEY, digest VARCHAR(64) NOT NULL) ENGINE=InnoDB",
+		fmt.Sprintf("REPLACE INTO %s VALUES (%t, %s)", OriginTable, has, session.Quote(digest)))
+}
+
+// checkOrigin refuses a server that is new to the clone, unless replication will make it equal to the primary.
+func (o *Operation) checkOrigin(
+	ctx context.Context, c *session.Session, self lineage.Instance, primary string, kept map[string]map[string]string,
+) error {
+	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	p := o.peers.Connect(o.peers.Address(primary, kept))
+	defer p.Close()
+	origin, err := p.Rows(ask, "SELECT * FROM "+OriginTable)
+	if err != nil && !session.IsMissing(err) {
+		return err
+	}
+	// Releases up to 1.1.0 record neither origin nor tables, and give no copies.
+	mayHaveOlderData, digest := o.cfg.Daemon != nil && kept[primary][o.attrs.TablesAttr()] == "true", ""
+	if len(origin) > 0 {
+		mayHaveOlderData, digest = option.IsOn(origin[0]["had_tables"]), origin[0]["digest"]
+	}
+	has, err := o.server.HasTables(ask, c)
+	switch {
+	case err != nil, !has && !mayHaveOlderData:
+		return err
+	case !has:
+		return lineage.DivergedError{Node: o.op.Node, Primary: primary,
+			What: "this instance is empty, and the primary has data that is older than its binary log"}
+	}
+	if related, err := relatedByReplication(ask, self, c, p); err != nil || related {
+		return err
+	}
+	if digest != "" && digest == o.comparer.ContentDigest(ctx, self, 2*digestWithin) {
+		return nil
+	}
+	return lineage.DivergedError{Node: o.op.Node, Primary: primary,
+		What: "this instance has tables of its own, and nothing shows that they are a copy of the primary's"}
+}
+
+// relatedByReplication tells whether one of two servers has got its position from the other. [lineage.Joins] has compared the positions,
+// which is enough for MySQL. MariaDB's are not unique: any two servers begin with 0-1-1.
+func relatedByReplication(ctx context.Context, self lineage.Instance, own, other *session.Session) (bool, error) {
+	if unwritten := self.Applied.String() == ""; unwritten || own.Dialect == dialect.MySQL {
+		return !unwritten, nil
+	}
+	for _, c := range []*session.Session{own, other} {
+		if fetched, err := c.Fetched(ctx); err != nil || fetched.String() == self.Applied.String() {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}

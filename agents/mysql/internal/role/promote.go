@@ -1,0 +1,256 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/resources"
+)
+
+// How an instance becomes the primary, and only after it is shown to hold everything.
+
+// promoteOrWait puts a promotion off that has to wait for a backlog, for a start or for a proof. To the cluster it was then never
+// begun. The instance is no candidate until a monitor, which says why, gives it a score again.
+func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
+	err := o.promote(ctx)
+	if !errors.Is(err, errLater) && !errors.Is(err, errUnproven) {
+		return ocferr.Result(ctx, err)
+	}
+	o.log.Warn("the instance is not promoted yet", "reason", err.Error())
+	score := -1
+	if isEmpty(err) || errors.Is(err, errUnproven) || errors.Is(err, server.ErrDetached) {
+		score = attrs.ScoreNever
+	}
+	if err := o.attrs.SetScore(ctx, score); err != nil {
+		o.log.Info("cannot remove the promotion score", "err", err)
+	}
+	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
+}
+
+// errLater marks a promotion that has changed nothing and is to be tried again.
+var errLater = errors.New("not promoted yet")
+
+// errUnproven marks the refusal of [lineage.Judge], which no restart would change.
+var errUnproven = errors.New("not promoted")
+
+// takeOverWithin is how long a promotion waits for a backlog while no primary runs, before the status says why.
+const takeOverWithin = 5 * time.Second
+
+// preparePromotion is the part of a promotion that a backlog must outlive.
+func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*2/3)
+	defer cancel()
+	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
+		return self, err
+	}
+	notes, _, err := o.attrs.Notes(ctx)
+	if err != nil {
+		return self, err
+	}
+	// After a demotion the cluster would give the role back, and take it again. And only the daemon understands "later".
+	within := timing.Remaining(ctx) * 3 / 4
+	if _, last, _ := lineage.Latest(notes); last.Role != lineage.RoleDemoted && resources.Mark(ctx) != "" {
+		within = min(within, takeOverWithin)
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	o.peers.RefreshAccounts(ctx)
+	if err := o.strays.Settle(ctx, c); err != nil {
+		return self, fmt.Errorf("%w: %w", errLater, err)
+	}
+	return o.drain(ctx, c, within)
+}
+
+// promote makes this instance the primary, after it is shown to hold everything.
+func (o *Operation) promote(ctx context.Context) error {
+	if o.Starting() || o.managed() && o.lacksOptions(ctx) {
+		return fmt.Errorf("%w: %w", errLater, server.ErrDetached)
+	}
+	self, err := o.preparePromotion(ctx)
+	if errors.Is(err, errBacklog) || err != nil && o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) {
+		return fmt.Errorf("%w: %w", errLater, err)
+	}
+	if err != nil {
+		return err
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	notes, kept, err := o.attrs.Notes(ctx)
+	if err != nil {
+		return err
+	}
+	if own := notes[o.op.Node]; !self.ReadOnly && own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce) {
+		return o.updateScore(ctx)
+	}
+	if !self.Applied.Covers(self.Received) {
+		if err := o.attrs.Resign(ctx, notes); err != nil {
+			return err
+		}
+	}
+	if err := o.server.AddFlaw(self.Filter); err != nil {
+		return err
+	}
+	self.Received, self.Filter = gtid.Position{}, o.server.Flaw()
+	peers, err := o.attrs.RemainingPeers(ctx)
+	if err != nil {
+		return err
+	}
+	instances := o.gatherInstances(ctx, self, peers, notes, kept)
+	v, err := lineage.Judge(lineage.Facts{Self: o.op.Node, Instances: instances,
+		Notes: o.vouched(ctx, instances, notes), Accept: o.cfg.AcceptDataLoss})
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUnproven, err)
+	}
+	if err := o.checkEmpty(ctx, c, self, notes, kept); err != nil {
+		return fmt.Errorf("%w: %w", errLater, err)
+	}
+	if v.Source != o.op.Node {
+		i := slices.IndexFunc(instances, func(i lineage.Instance) bool { return i.Node == v.Source })
+		if err := o.replicateFrom(ctx, notes[o.op.Node], instances[i], kept); err != nil {
+			return fmt.Errorf("%w: %s has more transactions than this instance, and fetching the missing transactions failed: %w", errUnproven, v.Source, err)
+		}
+		if done, err := c.AwaitPosition(ctx, v.Target, timing.Remaining(ctx)/3); !done {
+			return fmt.Errorf("%w: %s has more transactions than this instance: %w", errLater, v.Source,
+				cmp.Or(err, o.unblock(ctx, c), errBacklog))
+		}
+		if _, err = o.drain(ctx, c, timing.Remaining(ctx)/2); err != nil {
+			return err
+		}
+	}
+	if v.Loss {
+		o.log.Warn("promoted without proof that this instance has every acknowledged write", "reason", v.Proof, "term", v.Term)
+	} else {
+		o.log.Info("promoted", "reason", v.Proof, "term", v.Term)
+	}
+	if err := o.clearFlaw(ctx, kept); err != nil {
+		return err
+	}
+	if err := o.seeder.Discard(); err != nil {
+		o.log.Warn("cannot remove a copy of the former primary's data", "err", err)
+	}
+	return o.becomePrimary(ctx, c, v, kept)
+}
+
+// gatherInstances returns this instance and those that answer. It waits for the silent ones only while there is no proof without them.
+func (o *Operation) gatherInstances(
+	ctx context.Context, self lineage.Instance, silent []string, notes map[string]lineage.Note, kept map[string]map[string]string,
+) []lineage.Instance {
+	_, _, known := lineage.Latest(notes)
+	patience := timing.Remaining(ctx) / 3
+	if known && !o.cfg.AcceptDataLoss { // a refusal loses nothing, and monitors ask again
+		patience = min(patience, timing.AskWithin)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all := []lineage.Instance{self}
+	for within := timing.Briefly; ; within = timing.AskWithin {
+		for _, i := range o.peers.AskAll(ctx, silent, kept, within) {
+			all = append(all, i)
+			silent = slices.DeleteFunc(silent, func(node string) bool { return node == i.Node })
+		}
+		if len(silent) == 0 {
+			return all
+		}
+		_, refusal := lineage.Judge(lineage.Facts{Self: self.Node, Instances: all, Notes: notes})
+		if known && refusal == nil || !retry.Sleep(ctx, timing.AskAgain) {
+			o.log.Warn("instance is not responding", "peer", strings.Join(silent, ","))
+			return all
+		}
+	}
+}
+
+// stillRefused is for the monitor of an instance whose promotion was refused: it says why another would be.
+func (o *Operation) stillRefused(
+	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, kept map[string]map[string]string,
+) error {
+	attributes, _ := o.attrs.Transient(ctx) // a promotion judges for itself
+	if attributes[o.op.Node][o.attrs.ScoreAttr()] != strconv.Itoa(attrs.ScoreNever) {
+		return nil
+	}
+	peers, _ := o.attrs.ActivePeers(ctx)
+	instances := append(o.peers.AskAll(ctx, peers, kept, 2*timing.Briefly), self)
+	if _, err := lineage.Judge(lineage.Facts{Self: self.Node, Instances: instances, Notes: notes,
+		Accept: o.cfg.AcceptDataLoss}); err != nil {
+		return ocferr.Lastingf("%w: %w", errUnproven, err)
+	}
+	return nil
+}
+
+// becomePrimary makes a judged instance the primary. Its row comes first: a crash
+// between row and record leaves a row that nobody else has, on this node alone;
+// the other way round there would be a term of which nobody could say whether
+// something was written in it.
+func (o *Operation) becomePrimary(
+	ctx context.Context, c *session.Session, v lineage.Verdict, kept map[string]map[string]string,
+) error {
+	if err := c.StopApplying(ctx); err != nil {
+		return err
+	}
+	self, err := c.Instance(ctx, o.op.Node)
+	if err != nil {
+		return err
+	}
+	if err := c.AdmitAgent(ctx); err != nil {
+		return err
+	}
+	if len(self.History) == 0 {
+		if err := o.recordOrigin(ctx, c, self, kept); err != nil {
+			return err
+		}
+		if err := c.Exec(ctx,
+			"CREATE TABLE IF NOT EXISTS "+session.TermTable+" (term BIGINT UNSIGNED PRIMARY KEY, node VARCHAR(64) NOT NULL, nonce CHAR(8) NOT NULL, at TEXT NOT NULL) ENGINE=InnoDB",
+			"CREATE TABLE IF NOT EXISTS "+session.BeatTable+" (id INT PRIMARY KEY, beat BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB"); err != nil {
+			return err
+		}
+		if self, err = c.Instance(ctx, o.op.Node); err != nil { // a replica that has the tables and not yet the row has nothing of its own
+			return err
+		}
+	}
+	nonce := make([]byte, 4)
+	rand.Read(nonce) // never fails
+	note := lineage.Note{Role: lineage.RolePrimary, Term: v.Term, Nonce: hex.EncodeToString(nonce), At: self.Applied,
+		State: v.State}
+	if err := errors.Join(c.SetSwitch(ctx, dialect.Waits, false), c.SetSwitch(ctx, dialect.Confirms, false)); err != nil {
+		return err
+	}
+	err = c.Exec(ctx, fmt.Sprintf("INSERT INTO %s VALUES (%d, %s, %s, %s)", session.TermTable, note.Term,
+		session.Quote(o.op.Node), session.Quote(note.Nonce), session.Quote(note.At.String())))
+	if err != nil {
+		return err
+	}
+	if err := o.attrs.WriteNote(ctx, note); err != nil {
+		return err
+	}
+	if err := c.Exec(ctx, "SET GLOBAL read_only=OFF"); err != nil {
+		return err
+	}
+	if err := o.events.Restore(ctx, c, v.Term); err != nil {
+		o.log.Warn("cannot enable all of the former primary's scheduled events on this server", "err", err)
+	}
+	return o.attrs.SetScore(ctx, attrs.ScorePrimary)
+}
+
+// clearFlaw is for a promotion by accept_data_loss: what this instance has is then all there is.
+func (o *Operation) clearFlaw(ctx context.Context, kept map[string]map[string]string) error {
+	if err := o.server.SetFlaw(""); err != nil {
+		return err
+	}
+	return o.attrs.WriteFlawed(ctx, false, kept)
+}

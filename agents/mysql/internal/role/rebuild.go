@@ -1,0 +1,124 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/seed"
+	"systole/agents/mysql/internal/server"
+	"systole/resources"
+)
+
+// When an instance's data is replaced with a copy of the primary's: unasked if it is empty, and otherwise by a command.
+
+// permitInstall tells whether a copy may replace the data now. If so, it gives up the replica's word first.
+func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.Note) (bool, error) {
+	if !o.mayInstallCopy(ctx) {
+		return false, nil
+	}
+	return true, o.attrs.Resign(ctx, notes)
+}
+
+// needsRebuild says why this instance cannot rejoin, and what to do.
+func (o *Operation) needsRebuild(why error) error {
+	return ocferr.WithAdvice(resources.AdviceRebuild, ocferr.Errorf(resources.ErrPerm, "%w; %s", why, o.rebuildAdvice()))
+}
+
+// rebuildAdvice words the advice. A node of release 1.2 or earlier looks for the quoted command.
+func (o *Operation) rebuildAdvice() string {
+	return fmt.Sprintf(`replace its data with "crm database rebuild %s %s"`, o.attrs.Resource(), o.op.Node)
+}
+
+// awaitsCopy tells whether a copy is on its way, or the server has nothing to lose by one. One that has not helped is enough.
+func (o *Operation) awaitsCopy(ctx context.Context) bool {
+	last, _ := o.seeder.Progress()
+	if seed.IsRunning(last) || last.Stage == seed.StageReady {
+		return true
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	has, err := o.server.HasTables(ctx, c)
+	return err == nil && !has && o.managed() && last.Stage != seed.StageInstalled
+}
+
+// cannotRejoin is the monitor's answer for an instance that cannot follow the primary.
+func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string) error {
+	untold := o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false)
+	now, due := o.seeder.Progress()
+	if !o.awaitsCopy(ctx) {
+		return errors.Join(o.needsRebuild(why), untold)
+	}
+	if due || now.From != primary {
+		o.seeder.Begin(primary)
+	}
+	if now.Stage == seed.StageFailed {
+		return ocferr.Lastingf("this instance is empty, and cannot be seeded: %s", now.Error)
+	}
+	now, _ = o.seeder.Progress()
+	return ocferr.Errorf(resources.Degraded, "this instance is being seeded (%v)", now)
+}
+
+// planRebuild is [rpc.TaskPlan].
+func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
+	if !o.managed() {
+		return seed.Seeding{}, fmt.Errorf("%s is unmanaged or in maintenance mode; end that first", o.attrs.String())
+	}
+	primary, err := o.peers.LivePrimary(ctx)
+	return seed.Seeding{From: primary}, err
+}
+
+// rebuild is [rpc.TaskRebuild].
+func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
+	plan, err := o.planRebuild(ctx)
+	if err != nil {
+		return seed.Seeding{}, err
+	}
+	if now, _ := o.seeder.Progress(); now.Stage != seed.StageReady || !o.seeder.HasCopy() {
+		o.seeder.Begin(plan.From)
+	}
+	return o.rebuildProgress(ctx)
+}
+
+// rebuildProgress is [rpc.TaskProgress].
+func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
+	now, _ := o.seeder.Progress()
+	if now.Stage != seed.StageInstalled || o.Starting() {
+		return now, nil
+	}
+	notes, _, err := o.attrs.Notes(ctx) // the command asks again
+	_, last, _ := lineage.Latest(notes)
+	if err == nil && (!o.cfg.SemiSync || lineage.Relies(last, o.op.Node, notes)) && o.ObstacleToSwitch(ctx) == nil {
+		now.Stage = seed.StageDone
+	}
+	return now, nil
+}
+
+// mayInstallCopy tells whether a complete copy waits, and may replace the data now.
+func (o *Operation) mayInstallCopy(ctx context.Context) bool {
+	if !o.seeder.HasCopy() {
+		return false
+	}
+	_, err := o.peers.LivePrimary(ctx)
+	return err == nil
+}
+
+// explainFlaw says what a mark means for this replica; nil if it has none.
+func (o *Operation) explainFlaw(mark string) error {
+	const because = "this replica cannot take over, because "
+	if statement, is := strings.CutPrefix(mark, server.FlawStray); is {
+		return ocferr.Lastingf(because+"it has a change that the primary lacks (%s); %s", statement, o.rebuildAdvice())
+	}
+	if tables, is := strings.CutPrefix(mark, server.FlawDiffers); is {
+		return ocferr.Lastingf(because+"its data differs from the primary's (in %s); %s", tables, o.rebuildAdvice())
+	}
+	if mark == "" {
+		return nil
+	}
+	return ocferr.Lastingf(because+"it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, %s",
+		mark, o.server.FlawFile(), o.rebuildAdvice())
+}

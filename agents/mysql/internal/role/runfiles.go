@@ -1,0 +1,87 @@
+package role
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/nofollow"
+)
+
+// This file keeps what operations have seen of a server's replication.
+
+// runFiles are what one operation leaves for the next, beside the pid file.
+type runFiles struct{ server *server.Server }
+
+// drainedFile says that the server was stopped with no backlog, and how far it was. Like the pid file, it does not outlive a boot.
+func (f runFiles) drainedFile() string { return f.server.PIDFile + ".drained" }
+
+// wasDrained tells whether the last stop left no backlog, and how far the instance was then. It says so once.
+func (f runFiles) wasDrained() (gtid.Position, bool) {
+	text, unread := nofollow.ReadFile(f.drainedFile())
+	at, unparsed := gtid.ParsePosition(string(text))
+	return at, errors.Join(unread, unparsed, os.Remove(f.drainedFile())) == nil
+}
+
+func (f runFiles) replicationThreads(ctx context.Context, c *session.Session) (now threadSet, err error) {
+	p, _ := f.server.Process()
+	threads, err := c.Rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE "+dialect.ReplicaThreads[c.Dialect]+" ORDER BY id")
+	for _, thread := range threads {
+		now = append(now, fmt.Sprintf("%d/%s", p.PID, thread["id"]))
+	}
+	return now, err
+}
+
+func (f runFiles) custodyFile() string { return f.server.PIDFile + ".custody" }
+
+func (f runFiles) recordCustody(now threadSet) error {
+	return nofollow.Replace(f.custodyFile(), []byte(now.String()), 0o600)
+}
+
+// endCustody is for a server that has no backlog and fetches nothing.
+func (f runFiles) endCustody() error { return disk.RemoveIfThere(f.custodyFile()) }
+
+func (f runFiles) custody(ctx context.Context, c *session.Session) (recorded, now threadSet, err error) {
+	text, err := nofollow.ReadFile(f.custodyFile())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	now, err = f.replicationThreads(ctx, c)
+	return strings.Fields(string(text)), now, err
+}
+
+// followingFile names the server process and the promotion for which the agent has last seen replication running.
+func (f runFiles) followingFile() string { return f.server.PIDFile + ".following" }
+
+func (f runFiles) following(primary lineage.Note) string {
+	p, _ := f.server.Process()
+	return fmt.Sprintln(p.PID, primary.Term, primary.Nonce)
+}
+
+func (f runFiles) hasFollowed(primary lineage.Note) bool {
+	text, _ := nofollow.ReadFile(f.followingFile())
+	return string(text) == f.following(primary)
+}
+
+func (f runFiles) noteFollowing(primary lineage.Note) {
+	if !f.hasFollowed(primary) {
+		_ = nofollow.Replace(f.followingFile(), []byte(f.following(primary)), 0o600) // without it, stopped threads are started
+	}
+}
+
+// forgetFollowing is for when the agent itself leaves a thread stopped.
+func (f runFiles) forgetFollowing() {
+	_ = nofollow.Remove(f.followingFile()) // with it, the stopped thread is reported
+}
+
+// newsFile asks the agent's Watch for a monitor.
+func (f runFiles) newsFile() string { return f.server.PIDFile + ".news" }

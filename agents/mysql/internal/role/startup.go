@@ -1,0 +1,237 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"systole/agents/internal/headway"
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/attrs"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/timing"
+	"systole/agents/nofollow"
+	"systole/resources"
+)
+
+// The cluster promotes nobody while an instance starts. A start that would hold up a complete server therefore returns early,
+// and monitors finish it. Until then the instance is degraded, and cannot be promoted.
+
+// phase is how far an unfinished start has come.
+type phase string
+
+const (
+	phaseWaiting    phase = "waiting"    // the server has not been launched
+	phaseCutting    phase = "cutting"    // it recovers, and exits if it cannot cut its log
+	phaseRecovering phase = "recovering" // it recovers
+)
+
+// startup is an unfinished start.
+type startup struct {
+	Phase    phase
+	Patience time.Duration // the start's timeout
+	Since    time.Time     // of the start, or of its last progress
+	Work     headway.Reading
+	Logged   int64 // the size of the error log before
+}
+
+const (
+	// promptStart is how long a start may hold up a server that is ready.
+	promptStart = 2 * time.Second
+	// yieldFor is how long a crashed primary leaves the promotion to a replica.
+	yieldFor = 10 * time.Second
+)
+
+func (o *Operation) startupFile() string {
+	return filepath.Join(o.cfg.Dir, "mysql-starting-"+url.PathEscape(o.attrs.Resource()))
+}
+
+func (o *Operation) unfinishedStart() (st startup, is bool) {
+	if o.cfg.Dir == "" {
+		return st, false
+	}
+	text, err := os.ReadFile(o.startupFile())
+	return st, err == nil && json.Unmarshal(text, &st) == nil
+}
+
+// Starting tells whether a start has returned early, and is not finished yet.
+func (o *Operation) Starting() bool {
+	_, is := o.unfinishedStart()
+	return is
+}
+
+func (o *Operation) forgetStart() error {
+	if o.cfg.Dir == "" {
+		return nil
+	}
+	return disk.RemoveIfThere(o.startupFile())
+}
+
+// postponeStart leaves the rest of a start to the next monitor. It returns why as a warning.
+func (o *Operation) postponeStart(ctx context.Context, st startup, why error) error {
+	text, _ := json.Marshal(st) // it has only numbers, words and a time
+	if err := os.MkdirAll(o.cfg.Dir, 0o755); err != nil {
+		return err
+	}
+	if err := nofollow.Replace(o.startupFile(), text, 0o600); err != nil {
+		return err
+	}
+	return ocferr.Warnings(why, o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false))
+}
+
+// supervised tells whether this is an operation of the daemon, which runs a monitor whenever the agent's Watch asks for one.
+func (o *Operation) supervised(ctx context.Context) bool {
+	return o.cfg.Dir != "" && o.attrs.InCluster() && resources.Mark(ctx) != ""
+}
+
+// start starts the instance read-only.
+func (o *Operation) start(ctx context.Context) error {
+	if o.cfg.Account.Password == "" {
+		return ocferr.Errorf(resources.ErrConfigured, "parameter \"replication_passwd\" of mysql is required in a promotable clone: set it with \"crm resource secret set\"")
+	}
+	if o.supervised(ctx) {
+		o.server.Detach = o.awaitReasonToDetach
+	}
+	err := o.advanceStart(ctx, startup{Phase: phaseWaiting, Patience: cmp.Or(o.op.Timeout, resources.DefaultTimeout),
+		Since: time.Now()})
+	if ocferr.Is(err, resources.Degraded) {
+		o.log.Info("the start continues in the background", "reason", err.Error())
+		return nil
+	}
+	return err
+}
+
+// resumeStart is the monitor of an unfinished start. It returns nil when that is finished. A failure keeps the instance off this node, as
+// that of a start does.
+func (o *Operation) resumeStart(ctx context.Context, st startup) error {
+	if _, _, err := o.attrs.Notes(ctx); err != nil {
+		return clusterFault(err)
+	}
+	patience := timing.Briefly
+	if server.Listens(o.server.Socket) { // it has recovered, and a login may take its time on a busy machine
+		patience = timing.AskWithin
+	}
+	o.server.Detach = func(ctx context.Context) bool { return retry.Sleep(ctx, patience) }
+	err := o.advanceStart(ctx, st)
+	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded {
+		return err
+	}
+	if _, silent := o.server.Ping(ctx); silent == nil && time.Since(st.Since) < st.Patience { // the cluster may have had a hiccup
+		return ocferr.With(resources.Degraded, err)
+	}
+	return ocferr.With(resources.ErrPerm, err)
+}
+
+// reasonToRestart says why the agent restarts a replica without an order; "" if it does not.
+func (o *Operation) reasonToRestart(ctx context.Context) string {
+	switch {
+	case !o.supervised(ctx) || o.op.IsProbe() || o.expectedPromoted() || !o.managed():
+	case o.lacksOptions(ctx):
+		return "to give it the options for replication"
+	case o.mayInstallCopy(ctx):
+		return "with a copy of the primary's data"
+	}
+	return ""
+}
+
+// lacksOptions tells whether the server was already running when it became part of the clone.
+func (o *Operation) lacksOptions(ctx context.Context) bool {
+	if p, running := o.server.Process(); !running || server.HasOption(p, "report-host", o.op.Node) {
+		return false
+	}
+	notes, _, err := o.attrs.Notes(ctx)
+	_, noted := notes[o.op.Node]
+	return err == nil && !noted
+}
+
+// restart stops the server, and leaves its start to the next monitor.
+func (o *Operation) restart(ctx context.Context, why string) error {
+	const patience = 2 * time.Minute // the advised timeout of a start; a monitor does not know the configured one
+	warning := o.postponeStart(ctx, startup{Phase: phaseWaiting, Patience: patience, Since: time.Now()},
+		errors.New("the server is being restarted "+why))
+	return cmp.Or(o.server.Stop(ctx, min(o.prepareStop(ctx), timing.Remaining(ctx)/2)), warning)
+}
+
+// advanceStart takes a start as far as it can go now. It returns a warning if the start is unfinished.
+func (o *Operation) advanceStart(ctx context.Context, st startup) error {
+	if why := o.reasonToWait(ctx, st); why != nil {
+		return o.postponeStart(ctx, st, why)
+	}
+	var err error
+	switch {
+	case o.server.IsRunning() && st.Phase != phaseWaiting:
+		err = o.server.Start(ctx)
+	case st.Phase == phaseRecovering:
+		return o.server.ExitError(server.Output{Logged: st.Logged})
+	default:
+		st.Since, st.Work, st.Logged = time.Now(), 0, disk.Size(o.server.ErrorLog)
+		st.Phase, err = o.launch(ctx, st.Phase)
+	}
+	refusedToCut := err != nil && st.Phase == phaseCutting && ctx.Err() == nil && !o.server.IsRunning()
+	switch {
+	case errors.Is(err, server.ErrDetached):
+		return o.awaitRecovery(ctx, st)
+	case refusedToCut:
+		o.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
+		return o.advanceStart(ctx, st)
+	case err != nil:
+		return err
+	}
+	if err := o.joinClone(ctx); err != nil {
+		return err
+	}
+	return o.forgetStart()
+}
+
+// reasonToWait says why the server is not launched yet. A crashed primary can cut its log only after another has been promoted.
+func (o *Operation) reasonToWait(ctx context.Context, st startup) error {
+	if st.Phase != phaseWaiting || !o.supervised(ctx) || o.server.IsRunning() {
+		return nil
+	}
+	notes, kept, _ := o.attrs.Notes(ctx) // the launch reports what fails here
+	node, last, known := lineage.Latest(notes)
+	crashed := node == o.op.Node && last.Role == lineage.RolePrimary
+	switch {
+	case known && o.server.DiskFull():
+		return ocferr.Lastingf("the server starts as soon as there is room")
+	case crashed && time.Since(st.Since) < yieldFor && o.server.LearnDialect(ctx) == nil &&
+		o.peers.AnotherIsReady(ctx, notes, kept):
+		return errors.New("the server starts as soon as a replica has taken over")
+	}
+	return nil
+}
+
+// awaitRecovery lets a server go on starting for as long as it makes progress.
+func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
+	p, _ := o.server.Process()
+	if work := headway.Read(p.PID); work.Beyond(st.Work) {
+		st.Work, st.Since = work, time.Now()
+	}
+	if time.Since(st.Since) > st.Patience {
+		return fmt.Errorf("the server has not started, and has made no progress for %v (set by op start timeout=); see %s", st.Patience, o.server.ErrorLog)
+	}
+	return o.postponeStart(ctx, st, fmt.Errorf("%w, and may be recovering from a crash; see %s", server.ErrDetached,
+		o.server.ErrorLog))
+}
+
+// awaitReasonToDetach returns true when another server could serve, or the start's time is nearly over. The first promotion has to
+// compare all servers, so no start before it returns early.
+func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
+	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
+	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.Briefly {
+		notes, kept, _ := o.attrs.Notes(ctx)
+		if _, _, known := lineage.Latest(notes); known && (time.Now().After(late) || o.peers.AnotherIsReady(ctx, notes, kept)) {
+			return true
+		}
+	}
+	return false
+}

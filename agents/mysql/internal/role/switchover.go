@@ -1,0 +1,67 @@
+package role
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/seed"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+)
+
+// This file checks a planned switch before it begins.
+
+// switchLag is the longest that a planned switch may have to wait for the backlog.
+const switchLag = time.Second
+
+// ObstacleToSwitch says why a planned promotion of this replica would fail, or keep clients waiting.
+func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
+	notes, kept, err := o.attrs.Notes(ctx)
+	node, last, _ := lineage.Latest(notes)
+	if last.Role != lineage.RolePrimary || node == o.op.Node { // there is nothing to interrupt
+		return err
+	}
+	if copying, _ := o.seeder.Progress(); seed.IsRunning(copying) || copying.Stage == seed.StageReady {
+		return retry.Final(fmt.Errorf("it is receiving a copy of the primary's data (%v)", copying))
+	}
+	if o.Starting() {
+		return server.ErrDetached
+	}
+	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
+		return fmt.Errorf("its server does not answer: %w", err)
+	}
+	if flaw := o.explainFlaw(o.server.Flaw()); flaw != nil {
+		return retry.Final(flaw)
+	}
+	c := o.server.Connect()
+	defer c.Close()
+	if found, err := o.strays.Find(ctx, c); err != nil || found.Count > 0 {
+		return cmp.Or(err, errors.New(`statements were run on the replica that the primary does not have; see "crm health"`))
+	}
+	now, err := c.Replication(ctx)
+	if err != nil {
+		return err
+	}
+	if !now.Fetching || !now.Applying {
+		return errors.New(`its replication has stopped; see "crm health"`)
+	}
+	if _, err := o.peers.PositionAt(ctx, o.peers.Address(o.op.Node, kept)); err != nil {
+		return fmt.Errorf("the other servers could not log in to replicate from it (%w); check its bind-address, or wait for a new password to take effect", err)
+	}
+	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, kept))
+	switch {
+	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err): // a primary that is sick may be the reason for the switch
+		target = now.Received
+	case err != nil:
+		return fmt.Errorf("it cannot log in to the primary: %w", err)
+	}
+	if done, err := c.AwaitPosition(ctx, target, switchLag); !done {
+		return cmp.Or(err, fmt.Errorf("the replica is behind the primary (by %s s), and writes would stop until it has caught up", lagText(now.Lag)))
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package role
+
+import (
+	"context"
+	"time"
+
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/event"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/stray"
+	"systole/agents/mysql/internal/timing"
+	"systole/agents/nofollow"
+)
+
+// This file samples the replication between monitors.
+
+// sample is how replication is at one moment.
+type sample struct {
+	links
+	session.Commits
+	notes map[string]lineage.Note // nil if they were not read
+}
+
+// links are the part of a sample that stays the same while all is well.
+type links struct {
+	source, mark, events, seeding, threads    string
+	strays                                    uint64
+	replicas, delay                           int
+	connected, applying, confirming, readOnly bool
+}
+
+// news tells whether something has changed since an earlier sample, or somebody waits for a monitor: clients of a primary for their
+// commits, or the primary for a member that has lost it.
+func (s sample) news(before sample) bool {
+	return s.links != before.links || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed ||
+		s.Stuck(before.Commits) || s.confirming && !s.connected
+}
+
+// joining tells whether a node has a step to take, or to report, on a replica's way to membership.
+func (s sample) joining(node string, before sample) bool {
+	primary, last, _ := lineage.Latest(s.notes)
+	if primary != node {
+		return s.connected && lineage.ReplicaDuty(node, last, s.notes[node]) != lineage.DutyNone
+	}
+	exposed := func(s sample) bool {
+		return lineage.Plan{Note: s.notes[node]}.Exposure(lineage.Sight{Notes: s.notes}) != nil
+	}
+	return s.replicas > 0 && (exposed(s) || exposed(before))
+}
+
+// settling is for how many samples after the last news the notes are read too.
+const settling = 20
+
+// AwaitNews returns when there is news or ctx is done. A server that does not answer is left to the regular monitor.
+func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
+	err := retry.Until(ctx, timing.SampleInterval, func(ctx context.Context) (err error) {
+		o.server.Dialect, err = o.server.Identify(ctx, p)
+		return err
+	})
+	tick := time.NewTicker(timing.SampleInterval)
+	defer tick.Stop()
+	var before *sample
+	for n := 0; err == nil; n++ {
+		if nofollow.Remove(o.files.newsFile()) == nil {
+			return
+		}
+		if now, err := o.sample(ctx); err == nil {
+			if n < settling && o.cfg.SemiSync {
+				now.notes, _, _ = o.attrs.Notes(ctx) // without them there is no step
+			}
+			if before != nil && (now.news(*before) || now.joining(o.op.Node, *before)) {
+				return
+			}
+			before = &now
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// sample keeps no connection: a crowded server has only one for the agent.
+func (o *Operation) sample(ctx context.Context) (s sample, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	c := o.server.Connect()
+	defer c.Close()
+	if s.Commits, err = c.Commits(ctx); err != nil {
+		return s, err
+	}
+	hosts, err := c.Rows(ctx, dialect.ShowReplicas[c.Dialect])
+	if err != nil {
+		return s, err
+	}
+	now, err := c.Replication(ctx)
+	if err != nil {
+		return s, err
+	}
+	var events string
+	var stray stray.Found
+	var threads threadSet
+	replica, _ := c.IsOn(ctx, dialect.ReadOnly)
+	if replica {
+		_ = o.server.AddFlaw(now.Filter) // it may be gone when the monitor comes, which reports what fails here
+		stray, _ = o.strays.Find(ctx, c)
+		threads, _ = o.files.replicationThreads(ctx, c)
+	} else {
+		events = event.Digest(ctx, c)
+	}
+	confirming, err := c.IsOn(ctx, dialect.Confirms)
+	seeding, _ := o.seeder.Progress()
+	s.links = links{now.Source, o.server.Flaw(), events, seeding.String(), threads.String(), stray.Count, len(hosts),
+		now.Delay, now.Connected, now.Applying, confirming, replica}
+	return s, err
+}

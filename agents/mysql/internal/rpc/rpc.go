@@ -1,0 +1,78 @@
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+)
+
+// Opener has a node's agent answer a request. It returns once the first byte is written.
+type Opener func(ctx context.Context, node string, q Request) (io.ReadCloser, error)
+
+// Client sends requests to the agents of other nodes.
+type Client struct {
+	// Open is nil outside a daemon, where no request may be sent.
+	Open Opener
+	// Resource is named in every request.
+	Resource string
+}
+
+// TableName is a table in a [Request].
+type TableName struct{ Schema, Name string }
+
+// Task says what a [Request] is for.
+type Task string
+
+// The tasks for commands. Their answers are JSON.
+const (
+	TaskPlan     Task = "plan"     // fails if a rebuild would be refused, and answers a Seeding
+	TaskRebuild  Task = "rebuild"  // begins to replace this instance, and answers a Seeding
+	TaskProgress Task = "progress" // answers a Seeding
+	TaskCompare  Task = "compare"  // on the primary; answers a Comparison for each replica
+)
+
+const (
+	TaskOffer    Task = "offer"
+	TaskCopy     Task = "copy"
+	TaskTables   Task = "tables"
+	TaskChecksum Task = "checksum"
+	TaskVouch    Task = "vouch"
+	TaskVerdict  Task = "verdict"
+)
+
+// Request is a task for the instance of a replicated resource on one node.
+type Request struct {
+	Resource  string
+	Task      Task
+	Table     TableName `json:",omitzero"`
+	Different []string  `json:",omitempty"`
+}
+
+// Reply writes the result of find as JSON, or nothing if it fails.
+func Reply[T any](ctx context.Context, w io.Writer, find func(context.Context) (T, error)) error {
+	answer, err := find(ctx)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(answer)
+}
+
+// Stream sends a request. The caller must close the answer.
+func (c Client) Stream(ctx context.Context, node string, q Request) (io.ReadCloser, error) {
+	q.Resource = c.Resource
+	return c.Open(ctx, node, q)
+}
+
+// Ask is for the tasks that take no longer than a look at each table's files.
+func Ask[T any](ctx context.Context, c Client, node string, q Request) (answer T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	body, err := c.Stream(ctx, node, q)
+	if err != nil {
+		return answer, err
+	}
+	defer body.Close()
+	err = json.NewDecoder(body).Decode(&answer)
+	return answer, err
+}

@@ -1,0 +1,178 @@
+package seed
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file keeps track of the copies that a daemon is fetching. It is all in memory: the next daemon begins again.
+
+// Stage is how far a [Seeding] has come; "" if there is none.
+type Stage string
+
+// The stages, in order.
+const (
+	StageCopying   Stage = "copying"
+	StagePreparing Stage = "preparing"
+	StageReady     Stage = "ready"     // the copy is complete; the next monitor or start installs it
+	StageInstalled Stage = "installed" // the server starts, and catches up
+	StageDone      Stage = "done"
+	StageFailed    Stage = "failed" // the data directory is unchanged
+)
+
+// Seeding is the replacement of an instance's data with a copy of the primary's.
+type Seeding struct {
+	Stage Stage
+	From  string
+	// Received and Size are bytes. Size is an estimate.
+	Received, Size int64
+	// Old is the directory with the former data, from StageInstalled on.
+	Old   string
+	Error string
+}
+
+// String goes in steps of a tenth, because each new text of a monitor is an event.
+func (s Seeding) String() string {
+	switch s.Stage {
+	case StageCopying:
+		if s.Size == 0 {
+			return "asking " + s.From + " for a copy"
+		}
+		return fmt.Sprintf("copying %s from %s: %d%%", mebibytes(s.Size), s.From, min(9, s.Received*10/s.Size)*10)
+	case StagePreparing:
+		return "preparing the copy"
+	case StageReady:
+		return "installing the copy"
+	case StageInstalled:
+		return "catching up with the primary"
+	case StageFailed:
+		return "the copy has failed: " + s.Error
+	}
+	return string(s.Stage)
+}
+
+func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }
+
+// IsRunning tells whether a copy is still being fetched or prepared.
+func IsRunning(s Seeding) bool { return s.Stage == StageCopying || s.Stage == StagePreparing }
+
+// Jobs are the latest ones, by resource. The zero value is ready, and safe for concurrent use.
+type Jobs struct {
+	mu   sync.Mutex
+	jobs map[string]*job
+}
+
+// job is one attempt. Jobs.mu guards its state.
+type job struct {
+	Seeding
+	// cancel ends the fetch. It may be called at any stage.
+	cancel context.CancelFunc
+	// ended is closed when the fetch has returned.
+	ended chan struct{}
+	// pause follows a failure. The next job inherits it, and it never exceeds mostPause.
+	pause time.Duration
+	// next is the earliest time for an attempt that nobody has asked for. It counts only in StageFailed.
+	next time.Time
+}
+
+// A copy is work for the primary, so the pause doubles after each one that has begun and failed.
+const leastPause, mostPause = 5 * time.Second, time.Hour
+
+// reporter changes the state of a seeding.
+type reporter func(change func(*Seeding))
+
+// of also tells whether it is time for an attempt that nobody has asked for.
+func (all *Jobs) of(resource string) (_ Seeding, due bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	j := all.jobs[resource]
+	if j == nil {
+		return Seeding{}, true
+	}
+	return j.Seeding, j.Stage == StageFailed && time.Now().After(j.next)
+}
+
+// begin runs fetch in the background, unless a seeding is running.
+func (all *Jobs) begin(resource, from string, fetch func(context.Context, reporter) error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	j := &job{Seeding: Seeding{Stage: StageCopying, From: from}, ended: make(chan struct{}), pause: leastPause}
+	if last := all.jobs[resource]; last != nil {
+		if IsRunning(last.Seeding) {
+			return
+		}
+		j.pause = last.pause
+	}
+	if all.jobs == nil {
+		all.jobs = map[string]*job{}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	all.jobs[resource], j.cancel = j, cancel
+	report := func(change func(*Seeding)) {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		change(&j.Seeding)
+	}
+	go func() {
+		defer close(j.ended)
+		defer cancel()
+		err := fetch(ctx, report)
+		report(func(*Seeding) { j.finish(err) })
+	}()
+}
+
+func (j *job) finish(err error) {
+	switch {
+	case !IsRunning(j.Seeding): // a monitor has installed it already
+	case err == nil:
+		j.Stage = StageReady
+	default:
+		if j.Size > 0 {
+			j.pause = min(2*j.pause, mostPause)
+		}
+		j.Stage, j.Error, j.next = StageFailed, err.Error(), time.Now().Add(j.pause)
+	}
+}
+
+func (all *Jobs) installed(resource, old string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if j := all.jobs[resource]; j != nil {
+		j.Stage, j.Old = StageInstalled, old
+	}
+}
+
+// abandon ends a seeding, and forgets it.
+func (all *Jobs) abandon(resource string) {
+	all.mu.Lock()
+	j := all.jobs[resource]
+	delete(all.jobs, resource)
+	all.mu.Unlock()
+	if j != nil {
+		j.end()
+	}
+}
+
+// AbandonAll ends all seedings, and forgets them.
+func (all *Jobs) AbandonAll() {
+	all.mu.Lock()
+	jobs := all.jobs
+	all.jobs = nil
+	all.mu.Unlock()
+	for _, j := range jobs {
+		j.end()
+	}
+}
+
+// end does not wait for a disk that hangs.
+func (j *job) end() {
+	j.cancel()
+	select {
+	case <-j.ended:
+	case <-time.After(timing.KillGrace):
+	}
+}

@@ -1,0 +1,187 @@
+package seed
+
+import (
+	"archive/tar"
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"mime/multipart"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/nofollow"
+	"systole/agents/process"
+)
+
+// This file fetches a copy of the primary's data into the workspace. It touches neither the server nor its data.
+
+func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) error {
+	w, err := s.workspace()
+	if err != nil {
+		return fmt.Errorf("cannot use the data directory on %s: %w", s.Node, err)
+	}
+	defer w.Close()
+	owner, err := s.Server.Owner()
+	if err := errors.Join(err, w.retire(), w.sweep()); err != nil {
+		return err
+	}
+	o, err := s.acceptOffer(ctx, from)
+	if err != nil {
+		return err
+	}
+	report(func(now *Seeding) { now.Size = o.Size })
+	s.Log.Info("copying the primary's data", "peer", from, "bytes", o.Size)
+	name := copyPartial + rand.Text() // a program of a killed daemon may still be writing to the last one
+	if err := w.mkdir(name, owner); err != nil {
+		return err
+	}
+	defer w.RemoveAll(w.prefix + name)
+	if err := s.download(ctx, from, w.path(name), owner, report); err != nil {
+		return err
+	}
+	report(func(now *Seeding) { now.Stage = StagePreparing })
+	if err := s.prepareCopy(ctx, w.path(name), o); err != nil {
+		return err
+	}
+	return w.rename(name, copyReady)
+}
+
+func (s *Seeder) acceptOffer(ctx context.Context, from string) (o Offer, err error) {
+	series, err := s.copyable(ctx)
+	if err != nil {
+		return o, err
+	}
+	if o, err = rpc.Ask[Offer](ctx, s.Daemons, from, rpc.Request{Task: rpc.TaskOffer}); err != nil {
+		return o, err
+	}
+	if o.Series != series {
+		return o, fmt.Errorf("%s runs %s, but %s has %s: install the same release series", from, o.Series, s.Node, series)
+	}
+	return o, s.needRoom(s.Server.DataDir, o.Size)
+}
+
+func (s *Seeder) download(ctx context.Context, from, dir string, owner disk.Owner, report reporter) error {
+	stream, err := s.Daemons.Stream(ctx, from, rpc.Request{Task: rpc.TaskCopy})
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	count := meter(func(n int64) { report(func(now *Seeding) { now.Received += n }) })
+	return readCopy(io.TeeReader(stream, count), func(data io.Reader) error {
+		if s.Server.Dialect == dialect.MySQL {
+			return untar(data, dir, owner)
+		}
+		return s.unstream(ctx, data, dir)
+	})
+}
+
+// chunk is how much is read or written at once.
+const chunk = 256 << 10
+
+// readCopy reads what SendCopy has written. It succeeds only if the primary has said that the data is complete.
+func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
+	const broken = "the connection to the primary was lost: %w"
+	buffered := bufio.NewReaderSize(stream, chunk)
+	boundary, _ := buffered.ReadSlice('\n') // the next read fails too
+	parts := multipart.NewReader(buffered, strings.TrimSpace(string(boundary)))
+	data, err := parts.NextRawPart()
+	if err != nil {
+		return fmt.Errorf(broken, err)
+	}
+	unpacking := unpack(data)
+	if _, err := io.CopyN(io.Discard, data, chunk); err == nil { // the fault is here, so the rest is of no interest
+		return cmp.Or(unpacking, errors.New("the copy has data behind its end"))
+	}
+	outcome, err := parts.NextRawPart()
+	if err != nil {
+		return fmt.Errorf(broken, err)
+	}
+	failure, err := io.ReadAll(io.LimitReader(outcome, server.MaxTail))
+	switch {
+	case err != nil:
+		return fmt.Errorf(broken, err)
+	case len(failure) > 0:
+		return fmt.Errorf("on the primary: %s", failure)
+	}
+	return unpacking
+}
+
+// pour copies in chunks, although the reader yields little at a time.
+func pour(to io.Writer, from io.Reader) error {
+	buffered := bufio.NewWriterSize(struct{ io.Writer }{to}, chunk) // a file's ReadFrom would bypass the buffer
+	_, err := buffered.ReadFrom(from)
+	return cmp.Or(err, buffered.Flush())
+}
+
+func (s *Seeder) unstream(ctx context.Context, data io.Reader, dir string) error {
+	out, in, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	fed := make(chan error, 1)
+	go func() {
+		defer in.Close()
+		fed <- pour(in, data)
+	}()
+	err = s.runTool(ctx, streamTool, process.Command{Args: []string{"-x", "-C", dir}, Input: out})
+	out.Close()
+	return cmp.Or(err, <-fed)
+}
+
+func untar(data io.Reader, dir string, owner disk.Owner) error {
+	root, err := nofollow.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for archive := tar.NewReader(data); ; {
+		entry, err := archive.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(extract(root, entry, archive), root.Lchown(entry.Name, owner.UID, owner.GID)); err != nil {
+			return err
+		}
+	}
+}
+
+func extract(root *os.Root, entry *tar.Header, content io.Reader) error {
+	if entry.Typeflag == tar.TypeDir {
+		return root.Mkdir(filepath.Clean(entry.Name), 0o750)
+	}
+	f, err := root.OpenFile(entry.Name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(pour(f, content), f.Close())
+}
+
+// prepareCopy makes the files fit for a server, and puts them on the disk.
+func (s *Seeder) prepareCopy(ctx context.Context, dir string, o Offer) error {
+	if s.Server.Dialect == dialect.MariaDB {
+		args := []string{"--defaults-file=" + filepath.Join(dir, "backup-my.cnf"), "--prepare", "--target-dir=" + dir}
+		if err := s.runTool(ctx, backupTool, process.Command{Args: args, Env: []string{"TMPDIR=" + dir}}); err != nil {
+			return err
+		}
+	}
+	if err := s.Server.SaveLogin(dir, o.Login); err != nil {
+		return err
+	}
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry,
+		err error) error {
+		return cmp.Or(err, disk.Sync(path), ctx.Err())
+	})
+}

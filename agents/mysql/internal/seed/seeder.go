@@ -1,0 +1,155 @@
+package seed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/rpc"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/nofollow"
+)
+
+// This file begins, installs and discards the copy of one instance.
+
+// Seeder gives and takes copies for one instance, during one operation or request.
+type Seeder struct {
+	// Node is this node.
+	Node string
+	// Resource is the key of this instance's job.
+	Resource string
+	// Server has the data that is copied or replaced. It is never started or stopped here.
+	Server *server.Server
+	// Jobs outlive the operation. They are nil outside a daemon, where a copy can be installed but not begun.
+	Jobs *Jobs
+	// Daemons reach the donor.
+	Daemons rpc.Client
+	Log     *slog.Logger
+}
+
+// Progress returns the latest seeding, and whether it is time for an attempt that nobody has asked for.
+func (s *Seeder) Progress() (_ Seeding, due bool) {
+	if s.Jobs == nil {
+		return Seeding{}, false
+	}
+	return s.Jobs.of(s.Resource)
+}
+
+// Begin fetches a copy from a node in the background, unless that is already under way.
+func (s *Seeder) Begin(from string) {
+	if now, _ := s.Progress(); now.From != from { // a primary that has died never ends its stream
+		s.Abandon()
+	}
+	own, srv := *s, *s.Server // they outlive the operation
+	own.Server = &srv
+	s.Jobs.begin(s.Resource, from, func(ctx context.Context, report reporter) error { return own.fetchCopy(ctx, from, report) })
+}
+
+// Abandon ends the fetching of a copy. A complete one stays on the disk.
+func (s *Seeder) Abandon() {
+	if s.Jobs != nil {
+		s.Jobs.abandon(s.Resource)
+	}
+}
+
+// HasCopy tells whether a complete copy waits to be installed.
+func (s *Seeder) HasCopy() bool {
+	w, err := s.workspace()
+	if err != nil {
+		return false
+	}
+	defer w.Close()
+	return w.has(copyReady)
+}
+
+// Install runs before each launch, so that no server ever sees half of a copy. It always finishes an
+// interrupted installation, but begins one only if permit agrees, which it may do only for a complete copy.
+func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error {
+	w, err := s.workspace()
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) { // no copy can be there
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	owner, err := s.Server.Owner()
+	if err != nil {
+		return err
+	}
+	finish := func() error {
+		now := time.Now()
+		if w.has(copyClearing) {
+			if err := s.Server.Logs().Retire(set, owner, now); err != nil {
+				return err
+			}
+		}
+		old, err := w.swap(owner, now)
+		if old != "" && s.Jobs != nil {
+			s.Log.Info("replaced the data with a copy of the primary's", "old", old)
+			s.Jobs.installed(s.Resource, old)
+		}
+		return err
+	}
+	if err := finish(); err != nil {
+		return err
+	}
+	if permitted, err := permit(); err != nil || !permitted {
+		return err
+	}
+	if err := w.rename(copyReady, copyClearing); err != nil {
+		return err
+	}
+	return finish()
+}
+
+// Discard is for a promotion, after which this instance has what the copy lacks.
+func (s *Seeder) Discard() error {
+	s.Abandon()
+	w, err := s.workspace()
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	return cmp.Or(w.retire(), w.sweep())
+}
+
+// RestorePosition tells a server that begins with a copy made by mariadb-backup where that ends. The copy
+// has it in a file, of one name before MariaDB 11 and another since; its tables say where the
+// server it was made of had been as a replica.
+func (s *Seeder) RestorePosition(ctx context.Context) error {
+	files, err := filepath.Glob(filepath.Join(s.Server.DataDir, "*_binlog_info"))
+	if err != nil || len(files) == 0 || s.Server.Dialect != dialect.MariaDB {
+		return err
+	}
+	c := s.Server.Connect()
+	defer c.Close()
+	if logged, err := c.Value(ctx, "SELECT @@global.gtid_binlog_pos"); err != nil || logged != "" { // it has gone on since
+		return err
+	}
+	text, err := nofollow.ReadFile(files[0])
+	if err != nil {
+		return err
+	}
+	fields := strings.Fields(string(text)) // file, offset, position
+	end, err := gtid.ParsePosition(strings.Join(fields[min(2, len(fields)):], ""))
+	if err != nil {
+		return fmt.Errorf("%s: %w", files[0], err)
+	}
+	if err := c.Exec(ctx, "SET GLOBAL gtid_slave_pos="+session.Quote(end.String()),
+		"SET GLOBAL gtid_binlog_state="+session.Quote(end.String())); err != nil {
+		return err
+	}
+	return os.Remove(files[0])
+}

@@ -1,0 +1,66 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/space"
+	"systole/agents/mysql/internal/disk"
+	"systole/resources"
+)
+
+// This file notices a disk that fills. On a full one, the server waits for space in every write but still answers queries, and its errors
+// name only the consequences. A full disk is reported, and is never by itself a reason to restart the server.
+
+// leastRoom is the free space, in bytes, below which a file system counts as full.
+const leastRoom = 1 << 20
+
+// DiskFull tells whether there is no room for the data or the binary log.
+func (s Server) DiskFull() bool { return s.fullDir() != "" }
+
+// fullDir is the data directory or that of the binary log, if its file system is full.
+func (s Server) fullDir() string {
+	for _, dir := range s.writtenDirs() {
+		if free, known := disk.Free(dir); known && free < leastRoom {
+			return dir
+		}
+	}
+	return ""
+}
+
+func (s Server) writtenDirs() []string {
+	if record, is := s.Logs().ReadRecord(); is && s.Replicated {
+		return slices.Compact([]string{filepath.Clean(s.DataDir), filepath.Dir(s.Logs().InData(record.Stem))})
+	}
+	return []string{s.DataDir}
+}
+
+// WithRoom adds to the result of an operation that the disk of the data or of the binary log is full, or nearly so.
+func (s Server) WithRoom(op resources.Op, res resources.Result) resources.Result {
+	if op.IsProbe() || op.Action != resources.ActionMonitor && res.Code == resources.OK {
+		return res
+	}
+	fullDir := s.fullDir()
+	if fullDir == "" {
+		var nearlyFull error
+		for _, dir := range s.writtenDirs() {
+			nearlyFull = cmp.Or(nearlyFull, space.Check(dir))
+		}
+		return ocferr.Warn(op, res, nearlyFull)
+	}
+	res.NeedsPerson = true
+	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", fullDir)
+	if res.Reason != "" {
+		full += " (" + res.Reason + ")"
+	}
+	switch res.Reason = full; res.Code {
+	case resources.OK:
+		res.Code = resources.Degraded
+	case resources.RunningPromoted:
+		res.Code = resources.DegradedPromoted
+	}
+	return res
+}

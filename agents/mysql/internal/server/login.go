@@ -1,0 +1,48 @@
+package server
+
+import (
+	"errors"
+	"path/filepath"
+
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/nofollow"
+)
+
+// This file keeps the password of the agent's own account.
+
+const (
+	AgentUser = "systole_agent"
+	// LoginFile has that account's password. It is in the data directory, and so goes wherever the account goes.
+	LoginFile = "systole-login"
+)
+
+// AgentAccount has no password if there is no such account yet.
+func (s Server) AgentAccount() session.Account {
+	password, _ := nofollow.ReadFile(filepath.Join(s.DataDir, LoginFile))
+	return session.Account{User: AgentUser, Password: string(password)}
+}
+
+// logins are the accounts to try, in order.
+func (s Server) logins() []session.Account {
+	if !s.Replicated {
+		return []session.Account{s.Account}
+	}
+	if own := s.AgentAccount(); own.Password != "" {
+		return []session.Account{own, s.Account}
+	}
+	return []session.Account{s.Account}
+}
+
+// SaveLogin stores the password of the agent's account in a data directory, or in a copy of one.
+func (s Server) SaveLogin(dir, password string) error {
+	owner, err := s.Owner()
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(dir, LoginFile)
+	if err := nofollow.Replace(file, []byte(password), 0o600); err != nil {
+		return err
+	}
+	return errors.Join(nofollow.Chown(file, owner.UID, owner.GID), disk.Sync(file), disk.Sync(dir))
+}

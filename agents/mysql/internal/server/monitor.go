@@ -1,0 +1,73 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/internal/silence"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/resources"
+)
+
+// This file applies the rule of package silence to a database server.
+
+// leastRound outlasts the usual pause of a snapshot or a checkpoint.
+const leastRound = 15 * time.Second
+
+// round is how long a server may be silent without progress. A single server gets nearly all of the monitor's time, because its
+// clients would have to wait for a crash recovery. A replicated one has a successor ready.
+func round(ctx context.Context, op resources.Op) time.Duration {
+	if Promotable(op) {
+		return max(leastRound, op.Timeout/3)
+	}
+	return max(silence.Most(ctx), timing.Remaining(ctx)-timing.AskWithin)
+}
+
+// Monitor is the part of a monitor that single and replicated servers share.
+func (s Server) Monitor(ctx context.Context, op resources.Op) (d dialect.Dialect, err error) {
+	if op.Action == resources.ActionNotify { // a move waits for it, and a monitor follows
+		return s.Ping(ctx)
+	}
+	s.AnswerWithin = timing.Remaining(ctx)
+	err = s.Diagnosis.Ping(ctx, round(ctx, op), func(ctx context.Context) (err error) {
+		d, err = s.Ping(ctx)
+		return excused(err)
+	})
+	if err != nil || op.CheckLevel < 10 {
+		return d, err
+	}
+	return d, s.Diagnosis.Page(ctx, round(ctx, op), func(ctx context.Context) error { return excused(s.readTable(ctx)) })
+}
+
+// recovered tells whether a server that was found hung answers again, and so deserves a clean shutdown.
+func (s Server) recovered(ctx context.Context) bool {
+	_, err := s.Ping(ctx)
+	return err == nil
+}
+
+func (s Server) readTable(ctx context.Context) error {
+	c := s.Connect()
+	defer c.Close()
+	err := c.Exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", session.LockWait))
+	if err == nil {
+		_, err = c.Value(ctx, "SELECT COUNT(*) FROM "+s.TestTable)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the table %s: %w", s.TestTable, err)
+	}
+	return nil
+}
+
+// excused marks the answers with which a server says that it is busy.
+func excused(err error) error {
+	switch {
+	case session.IsCrowded(err):
+		return silence.NoRoom(fmt.Errorf(session.NoRoom, err))
+	case session.IsLockTimeout(err):
+		return silence.TurnedAway(fmt.Errorf("another client, such as a backup, holds a lock (%w)", err))
+	}
+	return err
+}

@@ -1,0 +1,206 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/nofollow"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// What is done with the server's program while no server runs: it is found, it is asked, and it creates a database.
+
+// Programs are where distributions have the server.
+var Programs = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
+
+// Program is the server itself, also where its watching script is named.
+func Program(configured string) (string, error) {
+	candidates := Programs
+	switch dir := filepath.Dir(configured); filepath.Base(configured) {
+	case ".":
+	case "mysqld_safe", "mariadbd-safe":
+		candidates = append([]string{filepath.Join(dir, "mariadbd"), filepath.Join(dir, "mysqld")}, Programs...)
+	default:
+		candidates = []string{configured}
+	}
+	i := slices.IndexFunc(candidates, disk.Exists)
+	if i < 0 {
+		return "", ocferr.Errorf(resources.ErrInstalled, "cannot find the database server binary: none of %q exists; install mariadb-server or mysql-server, or set the binary parameter", candidates)
+	}
+	return candidates[i], nil
+}
+
+// Configuration is the option that names the configuration file. It must be the first.
+func (s Server) Configuration() []string {
+	if !disk.Exists(s.Config) {
+		return nil
+	}
+	return []string{"--defaults-file=" + s.Config}
+}
+
+// run runs a program to its end, and returns what it has printed.
+func run(ctx context.Context, path string, args []string, env ...string) (string, error) {
+	exit, err := process.Run(ctx, process.Command{Path: path, Args: args, Env: slices.Concat(Environment, env)})
+	if err != nil {
+		return "", ocferr.With(resources.ErrInstalled, err)
+	}
+	if exit.Code != 0 {
+		return "", fmt.Errorf("%s: exit %d: %s", path, exit.Code, LastError(slices.Concat(exit.Stdout, exit.Stderr)))
+	}
+	return string(exit.Stdout), nil
+}
+
+// Version asks the program, so it also works while no server runs.
+func (s Server) Version(ctx context.Context) (dialect.Dialect, dialect.Version, error) {
+	text, err := run(ctx, s.Program, []string{"--no-defaults", "--version"})
+	if err != nil {
+		return 0, dialect.Version{}, err
+	}
+	d, v, err := dialect.ParseVersion(text)
+	if err != nil {
+		return d, v, ocferr.Errorf(resources.ErrInstalled, "parameter \"binary\" of mysql: %s: %w", s.Program, err)
+	}
+	return d, v, nil
+}
+
+// LearnDialect is for an operation that has no server to ask.
+func (s *Server) LearnDialect(ctx context.Context) (err error) {
+	s.Dialect, _, err = s.Version(ctx)
+	return err
+}
+
+// Settings are those that a server would begin with.
+func (s Server) Settings(ctx context.Context) (option.Settings, error) {
+	text, err := run(ctx, s.Program, append(s.Configuration(), "--print-defaults"))
+	if err != nil {
+		return nil, err
+	}
+	set := option.Settings{}
+	set.AddDefaults(text)
+	set.AddArgs(slices.Concat(s.CloneArgs, s.Args))
+	file := filepath.Join(s.DataDir, "mysqld-auto.cnf")
+	if text, err := nofollow.ReadFile(file); err == nil && option.Normalize(set["persisted-globals-load"]) != "OFF" {
+		if err := set.AddPersisted(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return set, nil
+}
+
+// CheckDataDir warns of a data directory in the configuration file that the default of the parameter outweighs.
+func (s Server) CheckDataDir(ctx context.Context, op resources.Op) error {
+	if op.Params["datadir"] != "" {
+		return nil
+	}
+	set, _ := s.Settings(ctx) // what cannot be read is for a start to report
+	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.DataDir) && !disk.Same(dir, s.DataDir) {
+		return fmt.Errorf("%s has datadir=%s, but the resource's datadir parameter is not set, so the agent starts the server with the default, %s; set the parameter to the correct directory", s.Config, dir, s.DataDir)
+	}
+	return nil
+}
+
+// Install makes the system tables in an empty directory, with the settings of the server that is to open them.
+func (s Server) Install(ctx context.Context, owner disk.Owner) error {
+	entries, err := s.entries()
+	if err != nil {
+		return err
+	}
+	if len(entries) > 0 {
+		return ocferr.Errorf(resources.ErrInstalled,
+			"cannot create a database in %s: the directory must be empty, but it contains non-database files", s.DataDir)
+	}
+	installer, own, err := s.installer(ctx)
+	if err != nil {
+		return err
+	}
+	if err := nofollow.Chown(s.DataDir, owner.UID, owner.GID); err != nil {
+		return fmt.Errorf("cannot change the owner of the mysql data directory: %w", err)
+	}
+	options := slices.Concat(s.Configuration(), s.Args)
+	if installer != s.Program {
+		file, err := os.CreateTemp("", "systole-mysql-*.cnf")
+		if err != nil {
+			return err
+		}
+		defer os.Remove(file.Name())
+		var text string
+		options, text = s.scriptOptions(file.Name())
+		_, err = file.WriteString(text)
+		if err := errors.Join(err, file.Close()); err != nil {
+			return err
+		}
+	}
+	// Instances that are created one by one must all begin with an empty log.
+	args := slices.Concat(options, own, []string{"--datadir=" + s.DataDir, "--user=" + s.User, "--skip-log-bin",
+		"--skip-log-error"})
+	// A server that starts removes temporary tables from the directory it shares with this one.
+	if _, err = run(ctx, installer, args, "TMPDIR="+s.DataDir, "MYSQLD_BOOTSTRAP="+s.Program); err == nil {
+		return nil
+	}
+	entries, unread := s.entries()
+	for _, name := range entries { // the next start would take half a database for a whole one
+		unread = errors.Join(unread, os.RemoveAll(filepath.Join(s.DataDir, name)))
+	}
+	return errors.Join(err, unread)
+}
+
+// scriptOptions are the options for MariaDB's installer, and the text of a file that they name. That script splits its arguments
+// at blanks and expands patterns, so options with either go by the file.
+func (s Server) scriptOptions(file string) (args []string, text string) {
+	args, text = []string{"--defaults-extra-file=" + file}, "[mysqld]\n"
+	if disk.Exists(s.Config) {
+		args, text = []string{"--defaults-file=" + file}, "!include "+s.Config+"\n"+text
+	}
+	for _, arg := range s.Args {
+		if name, value, _ := strings.Cut(arg, "="); strings.ContainsAny(value, " \t\n*?[") {
+			text += strings.TrimPrefix(name, "--") + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(value) + "\"\n"
+		} else {
+			args = append(args, arg)
+		}
+	}
+	return args, text
+}
+
+// entries are the names in the data directory that are not the file system's own.
+func (s Server) entries() (names []string, err error) {
+	entries, err := os.ReadDir(s.DataDir)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the mysql data directory: %w", err)
+	}
+	for _, e := range entries {
+		if e.Name() != "lost+found" && e.Name() != option.HiddenDir {
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}
+
+// installer is the program that creates a database for this server, and its options. MySQL is its own; MariaDB has a script below the same prefix.
+func (s Server) installer(ctx context.Context) (path string, args []string, err error) {
+	d, _, err := s.Version(ctx)
+	if err != nil || d == dialect.MySQL {
+		return s.Program, []string{"--initialize-insecure"}, err
+	}
+	resolved, err := filepath.EvalSymlinks(s.Program)
+	if err != nil {
+		return "", nil, err
+	}
+	prefix := filepath.Dir(filepath.Dir(resolved))
+	for _, name := range []string{"bin/mariadb-install-db", "scripts/mariadb-install-db", "bin/mysql_install_db", "scripts/mysql_install_db"} {
+		if path := filepath.Join(prefix, name); disk.Exists(path) {
+			return path, []string{"--basedir=" + prefix, "--skip-test-db"}, nil
+		}
+	}
+	return "", nil, ocferr.Errorf(resources.ErrInstalled,
+		"cannot find the mariadb-install-db program for %s in %s/bin or %[2]s/scripts; install that program, or create the database by hand", s.Program, prefix)
+}

@@ -1,0 +1,97 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/binlog"
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/option"
+	"systole/resources"
+)
+
+// This file gives a server the options for replication.
+
+// usersSettings are the settings without the agent's options.
+func (s Server) usersSettings(ctx context.Context) (option.Settings, error) {
+	s.CloneArgs = nil
+	return s.Settings(ctx)
+}
+
+// SettleLog gives a server that is about to be launched its log, and returns the settings that it then has.
+func (s *Server) SettleLog(ctx context.Context, joined bool, log *slog.Logger) (option.Settings, error) {
+	users, err := s.usersSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	chosen := s.Logs().Choose(users, joined)
+	if err := s.makeReady(ctx); err != nil { // a new database needs an empty directory
+		return nil, err
+	}
+	if err := s.Logs().RecordLog(chosen); err != nil {
+		return nil, err
+	}
+	if named := s.Logs().LatestLog(binlog.NamedLogs(users, s.Dialect)); named != "" &&
+		s.Logs().InData(named) != s.Logs().InData(chosen.Stem) {
+		log.Info("this data directory keeps another binary log than the configured one", "file", s.Logs().InData(chosen.Stem))
+	}
+	s.Args = slices.DeleteFunc(slices.Clone(s.Args), func(arg string) bool { // these would take the name away again
+		return arg == "--log-bin" || arg == "--log_bin"
+	})
+	s.CloneArgs = slices.DeleteFunc(s.CloneArgs, func(arg string) bool { return strings.HasPrefix(arg, "--log-bin=") })
+	s.CloneArgs = append(s.CloneArgs, chosen.Options()...)
+	return s.Settings(ctx)
+}
+
+// hasPlugins asks the program for the options that it has with them.
+func (s Server) hasPlugins(ctx context.Context, set option.Settings) error {
+	for _, p := range dialect.Traits[s.Dialect].Plugins {
+		args := []string{"--no-defaults", "--plugin-load-add=" + p.File, "--verbose", "--help"}
+		for _, name := range []string{"basedir", "plugin-dir"} {
+			if dir := set[name]; dir != "" {
+				args = append(args, "--"+name+"="+dir)
+			}
+		}
+		help, err := run(ctx, s.Program, args)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(help, p.Option) {
+			return ocferr.Errorf(resources.ErrInstalled,
+				"%s cannot load the plugin %s, which semi-synchronous replication needs: install the plugin, or correct plugin-dir", s.Program, p.File)
+		}
+	}
+	return nil
+}
+
+// ConfigureReplication finds out the dialect and the settings of an instance, and refuses one that could not keep the promise. Programs and files
+// differ from node to node, so that is never ErrConfigured, which would stop the other instances too.
+func (s *Server) ConfigureReplication(ctx context.Context, node string) (option.Settings, error) {
+	d, v, err := s.Version(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if oldest := dialect.Traits[d].Oldest; slices.Compare(v[:], oldest[:]) < 0 {
+		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, but a promotable clone needs %v or later: upgrade the server, or run it as an ordinary resource",
+			s.Program, dialect.ProductName[d], v, oldest)
+	}
+	s.Dialect, s.CloneArgs = d, []string{"--report-host=" + node}
+	for _, o := range option.Required[d] {
+		s.CloneArgs = append(s.CloneArgs, "--"+o.Name+"="+o.Value)
+	}
+	set, err := s.Settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := set.Check(d, option.AtStart); err != nil {
+		return nil, ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters%s)",
+			err, s.Config, dialect.Phrase{"", ", as well as settings saved with SET PERSIST"}[d])
+	}
+	if set["binlog-format"] == "" && d == dialect.MariaDB { // it is MySQL's default; DESIGN.md has the reasons
+		s.CloneArgs = append(s.CloneArgs, "--binlog-format=ROW")
+	}
+	return set, s.hasPlugins(ctx, set)
+}

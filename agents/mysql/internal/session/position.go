@@ -1,0 +1,114 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/lineage"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file asks a server what it holds.
+
+// ServerIDs are those that this node's server may have had before a term.
+func (c *Session) ServerIDs(ctx context.Context, node string, term uint64) ([]string, error) {
+	now, err := c.Value(ctx, "SELECT @@global.server_id")
+	ids := []string{now}
+	for earlier := range term {
+		ids = append(ids, fmt.Sprint(gtid.ServerID(node, earlier)))
+	}
+	return ids, err
+}
+
+// The agent's own database. The term table is replicated with everything else,
+// so holding a row is holding the history up to it.
+const (
+	TermTable = "systole.term"
+	BeatTable = "systole.beat"
+)
+
+// Instance asks a server what it holds.
+func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, error) {
+	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	i := lineage.Instance{Node: node}
+	first, err := c.Rows(ctx, dialect.AskPosition[c.Dialect])
+	if err != nil {
+		return i, err
+	}
+	i.ReadOnly = option.IsOn(first[0]["ro"])
+	if i.Applied, err = gtid.ParseUnion(first[0]["logged"], first[0]["applied"]); err != nil {
+		return i, fmt.Errorf("%s: %w", node, err)
+	}
+	if i.History, err = c.history(ctx); err != nil {
+		return i, err
+	}
+	if n := len(i.History); n > 0 {
+		i.Term, i.Nonce = i.History[n-1].Term, i.History[n-1].Nonce
+	}
+	r, err := c.Replication(ctx)
+	if i.Filter = r.Filter; err == nil && r.Keeps {
+		i.Received = r.Received
+	}
+	return i, err
+}
+
+// history is the table of terms; empty where there is none yet.
+func (c *Session) history(ctx context.Context) (out []lineage.Promotion, err error) {
+	rows, err := c.Rows(ctx, "SELECT term, node, nonce, at FROM "+TermTable+" ORDER BY term")
+	if IsMissing(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		p := lineage.Promotion{Node: row["node"], Nonce: row["nonce"]}
+		if _, err := fmt.Sscan(row["term"], &p.Term); err != nil {
+			return nil, fmt.Errorf("%s: table %s: term %q: %w", c.where, TermTable, row["term"], err)
+		}
+		if p.At, err = gtid.ParsePosition(row["at"]); err != nil {
+			return nil, fmt.Errorf("%s: table %s: %w", c.where, TermTable, err)
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+// Logged is how far the server's log reaches.
+func (c *Session) Logged(ctx context.Context) (all gtid.Position, err error) {
+	for _, query := range dialect.AskLogged[c.Dialect] {
+		text, err := c.Value(ctx, query)
+		if err != nil {
+			return all, err
+		}
+		p, err := gtid.ParsePosition(text)
+		if err != nil {
+			return all, err
+		}
+		all = all.Union(p)
+	}
+	return all, nil
+}
+
+// AwaitPosition waits until the server has applied a position, at most for d.
+func (c *Session) AwaitPosition(ctx context.Context, p gtid.Position, d time.Duration) (done bool, err error) {
+	if p.String() == "" {
+		return true, nil
+	}
+	late, err := c.Value(ctx, dialect.AwaitPosition[c.Dialect], p.String(), max(d, time.Millisecond).Seconds()) // for MySQL 0 is for ever
+	return late == "0", err
+}
+
+// Fetched is how far MariaDB has come as a replica.
+func (c *Session) Fetched(ctx context.Context) (gtid.Position, error) {
+	text, err := c.Value(ctx, "SELECT @@global.gtid_slave_pos")
+	if err != nil {
+		return gtid.Position{}, err
+	}
+	return gtid.ParsePosition(text)
+}

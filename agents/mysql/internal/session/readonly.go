@@ -1,0 +1,96 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file closes a server to writers.
+
+// WhileAdmitted lets the agent write on a server that refuses administrators, and seals it again.
+func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
+	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
+	if err != nil {
+		return err
+	}
+	if !option.IsOn(sealed) {
+		return write()
+	}
+	if err := c.Exec(ctx, dialect.Unseal[c.Dialect]); err != nil {
+		return err
+	}
+	err = write()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.AskWithin)
+	defer cancel()
+	return errors.Join(err, c.RefuseWrites(ctx))
+}
+
+// LockWait is how long, in seconds, writers may hold locks before their
+// connections are ended.
+const LockWait = 2
+
+// LimitLockWait makes the session's statements give up after [LockWait].
+func (c *Session) LimitLockWait(ctx context.Context) error {
+	return c.Exec(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout=%d", LockWait))
+}
+
+// RefuseWrites makes the server as read-only as its version can.
+func (c *Session) RefuseWrites(ctx context.Context) error {
+	err := c.Exec(ctx, dialect.Seal[c.Dialect])
+	if HasCode(err, 1231) { // no such value
+		err = c.Exec(ctx, "SET GLOBAL read_only=ON")
+	}
+	return err
+}
+
+// AdmitAgent lets this agent write its tables on a server that is read-only.
+func (c *Session) AdmitAgent(ctx context.Context) error {
+	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
+	if err != nil || !option.IsOn(sealed) {
+		return err
+	}
+	return c.Exec(ctx, dialect.Unseal[c.Dialect])
+}
+
+// Kill ends the threads that meet a condition.
+func (c *Session) Kill(ctx context.Context, condition string) error {
+	threads, err := c.Rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE "+condition)
+	for _, thread := range threads {
+		_ = c.Exec(ctx, "KILL "+thread["id"]) // it may just have ended
+	}
+	return err
+}
+
+// EndClients ends the connections of all clients there are, and waits until what they had under way
+// is done or undone; a long transaction may go on being undone, and nothing of it stays.
+func (c *Session) EndClients(ctx context.Context) error {
+	var ended map[string]bool
+	for until := time.Now().Add(LockWait * time.Second); ; {
+		users, err := c.Rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND command NOT LIKE 'Binlog Dump%' AND command <> 'Daemon'")
+		if err != nil {
+			return err
+		}
+		if ended == nil {
+			ended = map[string]bool{}
+			for _, u := range users {
+				ended[u["id"]] = true
+				_ = c.Exec(ctx, "KILL "+u["id"]) // it may just have ended
+			}
+		}
+		if time.Now().After(until) || !slices.ContainsFunc(users, func(u map[string]string) bool { return ended[u["id"]] }) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(timing.PollInterval):
+		}
+	}
+}

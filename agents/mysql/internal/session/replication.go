@@ -1,0 +1,155 @@
+package session
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file reads and controls a server's replication.
+
+// StopFetching disconnects a replica from its source. It goes on applying.
+func (c *Session) StopFetching(ctx context.Context) error {
+	if c.Dialect == dialect.MySQL {
+		return c.Exec(ctx, "STOP REPLICA IO_THREAD")
+	}
+	return c.Kill(ctx, "command = 'Slave_IO'")
+}
+
+// StopApplying is for a backlog that is applied or given up. MySQL would wait a minute for the rest of a transaction
+// of which its source has sent a part; killed, its threads roll that back.
+func (c *Session) StopApplying(ctx context.Context) error {
+	stop := dialect.StopReplica[c.Dialect] + " SQL_THREAD"
+	if c.Dialect == dialect.MySQL {
+		soon, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if err := c.Exec(soon, stop); soon.Err() == nil {
+			return err
+		}
+		if err := c.Kill(ctx, "user = 'system user'"); err != nil {
+			return err
+		}
+	}
+	return c.Exec(ctx, stop)
+}
+
+// Seconds reads a lag or delay, which may be unknown.
+func Seconds(lag string) (int, bool) {
+	n, err := strconv.Atoi(lag)
+	return n, err == nil
+}
+
+// Replication is what a server says of itself as a replica.
+type Replication struct {
+	// Configured says that it has a source. Otherwise all other fields are zero.
+	Configured bool
+	// Source is host:port.
+	Source string
+	// Fetching says that it is connected, or trying to connect.
+	Fetching bool
+	// Connected implies Fetching. It stays true for some seconds after the source has died.
+	Connected bool
+	// Applying says that the thread which applies transactions runs.
+	Applying bool
+	// Received is how far it has fetched. That counts only while Keeps is true.
+	Received gtid.Position
+	// Keeps says that it still has its backlog. Otherwise it will throw that away.
+	Keeps bool
+	// Lag is in seconds; "" if it is not known.
+	Lag string
+	// FetchError is the last error of the connection; "" if there is none.
+	FetchError string
+	// Refused says that the source does not have what it asks for next.
+	Refused bool
+	// Denied says that the source refuses the password that it was given.
+	Denied bool
+	// ApplyError may quote a statement with a password, so it must be shortened before it is shown.
+	ApplyError string
+	// ApplyErrno is the number of that error.
+	ApplyErrno string
+	// Filter is the first replication filter that is set; "" if there is none.
+	Filter string
+	// Delay is the number of seconds by which it applies late on purpose.
+	Delay int
+}
+
+// Replication reads the state of the server's first replication channel.
+func (c *Session) Replication(ctx context.Context) (r Replication, err error) {
+	d := c.Dialect
+	rows, err := c.Rows(ctx, dialect.ShowReplica[d])
+	if err != nil || len(rows) == 0 {
+		return r, err
+	}
+	s := rows[0]
+	r = Replication{
+		Configured: true, Source: net.JoinHostPort(s[dialect.ColumnHost[d]], s[dialect.ColumnPort[d]]),
+		Fetching: s[dialect.ColumnFetching[d]] != "No", Connected: s[dialect.ColumnFetching[d]] == "Yes",
+		Applying: s[dialect.ColumnApplying[d]] == "Yes",
+		Lag:      s[dialect.ColumnLag[d]], FetchError: s["Last_IO_Error"],
+		Refused: s["Last_IO_Errno"] == dialect.LostPlace[d], ApplyError: s["Last_SQL_Error"],
+		Denied: s["Last_IO_Errno"] == "1045", ApplyErrno: s["Last_SQL_Errno"],
+	}
+	r.Keeps = r.Fetching || r.Applying || dialect.Traits[d].KeepsBacklog
+	columns := option.Settings{}
+	for column, value := range s {
+		columns.Set(column, value)
+	}
+	r.Filter = columns.Filter()
+	r.Delay, _ = Seconds(s["SQL_Delay"])
+	r.Received, err = gtid.ParsePosition(s[dialect.ColumnReceived[d]])
+	return r, err
+}
+
+// Variables are the present values of the options that must always hold.
+func (c *Session) Variables(ctx context.Context) (option.Settings, error) {
+	var columns []string
+	for _, o := range option.Required[c.Dialect] {
+		if o.Holds == option.Always {
+			columns = append(columns, "@@global."+strings.ReplaceAll(o.Name, "-", "_")+" AS "+Identifier(o.Name))
+		}
+	}
+	rows, err := c.Rows(ctx, "SELECT "+strings.Join(columns, ", "))
+	if err != nil {
+		return nil, err
+	}
+	return rows[0], nil
+}
+
+// Commits are a primary's counters of semi-synchronous replication.
+type Commits struct {
+	Confirmers  int // connections that confirm, also dead ones
+	Waiting     int // now
+	confirmed   int // so far
+	Unconfirmed int // so far, that returned without a confirmation
+}
+
+// Stuck tells whether commits wait, and none was confirmed since an earlier look at which some did.
+func (c Commits) Stuck(before Commits) bool {
+	return c.Waiting > 0 && before.Waiting > 0 && c.confirmed == before.confirmed
+}
+
+// Commits reads the server's counters.
+func (c *Session) Commits(ctx context.Context) (Commits, error) {
+	prefix := dialect.Counters[c.Dialect]
+	rows, err := c.Rows(ctx, "SHOW GLOBAL STATUS LIKE "+Quote(prefix+"%"))
+	n := map[string]int{}
+	for _, row := range rows {
+		n[strings.TrimPrefix(row["Variable_name"], prefix)], _ = strconv.Atoi(row["Value"]) // some are words
+	}
+	return Commits{n["clients"], n["wait_sessions"], n["yes_tx"], n["no_tx"]}, err
+}
+
+// TestWrite writes something: when the commit returns, a replica has everything
+// written before.
+func (c *Session) TestWrite(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timing.ProbeWithin)
+	defer cancel()
+	return c.Exec(ctx, "INSERT INTO "+BeatTable+" VALUES (1, 1) ON DUPLICATE KEY UPDATE beat = beat + 1")
+}

@@ -1,0 +1,294 @@
+package session
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"database/sql"
+	sqldriver "database/sql/driver"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	driver "github.com/go-sql-driver/mysql"
+	"golang.org/x/sys/unix"
+
+	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/timing"
+)
+
+// This file connects to a server, runs statements, and classifies their errors.
+
+// Session asks one server. Every question is bounded by its context.
+type Session struct {
+	DB       *sql.DB // has at most one connection; nil if openErr is set
+	where    string  // the address, for messages
+	Dialect  dialect.Dialect
+	openErr  error        // every question returns it
+	Listener atomic.Int32 // the process behind a local socket, once it is connected
+}
+
+// Close ends the connections.
+func (c *Session) Close() {
+	if c.DB != nil {
+		c.DB.Close()
+	}
+}
+
+// TLS are how instances trust each other.
+type TLS struct {
+	Require       bool
+	CA, Cert, Key string
+}
+
+func (o TLS) config() (*tls.Config, error) {
+	if !o.Require {
+		return nil, nil
+	}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.CA == ""} // as replicas without a CA do
+	if o.CA != "" {
+		pem, err := os.ReadFile(o.CA)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the file named in replication_master_ssl_ca: %w", err)
+		}
+		c.RootCAs = x509.NewCertPool()
+		c.RootCAs.AppendCertsFromPEM(pem)
+	}
+	if o.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(o.Cert, o.Key)
+		if err != nil {
+			return nil, fmt.Errorf("cannot load the files named in replication_master_ssl_cert and replication_master_ssl_key: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	return c, nil
+}
+
+// Open logs in with the first of the accounts that the server accepts.
+func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *Session {
+	c := &Session{where: addr, Dialect: d}
+	cfg := driver.NewConfig()
+	cfg.Net, cfg.Addr = network, addr
+	cfg.Timeout = timing.AskWithin
+	cfg.InterpolateParams = true // one round trip
+	cfg.Logger = quiet{}
+	// The server's defaults for sessions are the site's, and must not change what the agent's statements do.
+	cfg.Params = map[string]string{"sql_mode": escapes, "autocommit": "1", "completion_type": "0", "sql_select_limit": "18446744073709551615"}
+	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		c.Listener.Store(listenerOf(conn))
+		return conn, err
+	}
+	if cfg.TLS, c.openErr = o.config(); c.openErr != nil {
+		return c
+	}
+	logins := make(firstAccepted, len(accounts))
+	for i, a := range accounts {
+		cfg.User, cfg.Passwd = a.User, a.Password
+		if logins[i], c.openErr = driver.NewConnector(cfg); c.openErr != nil {
+			return c
+		}
+	}
+	c.DB = sql.OpenDB(isolated{logins})
+	c.DB.SetMaxOpenConns(1) // SET SESSION holds for what follows
+	return c
+}
+
+// firstAccepted tries one login after the other.
+type firstAccepted []sqldriver.Connector
+
+func (f firstAccepted) Driver() sqldriver.Driver { return f[0].Driver() }
+
+func (f firstAccepted) Connect(ctx context.Context) (conn sqldriver.Conn, err error) {
+	for _, login := range f {
+		if conn, err = login.Connect(ctx); !IsDenied(err) {
+			break
+		}
+	}
+	return conn, err
+}
+
+// isolated gives each connection the one isolation level that works with every binlog_format. The variable's name differs
+// between versions, so it takes a statement.
+type isolated struct{ sqldriver.Connector }
+
+func (i isolated) Connect(ctx context.Context) (sqldriver.Conn, error) {
+	conn, err := i.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.(sqldriver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", nil); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// escapes is the server's own mode, but that a backslash escapes: Quote relies on it.
+const escapes = "TRIM(BOTH ',' FROM REPLACE(REPLACE(@@sql_mode,'NO_BACKSLASH_ESCAPES',''),',,',','))"
+
+// quiet drops the driver's own log: errors are returned.
+type quiet struct{}
+
+func (quiet) Print(...any) {}
+
+// Exec runs statements one after the other.
+func (c *Session) Exec(ctx context.Context, statements ...string) error {
+	if c.openErr != nil {
+		return c.openErr
+	}
+	for _, s := range statements {
+		if _, err := c.DB.ExecContext(ctx, s); err != nil {
+			return fmt.Errorf("%s: %s: %w", c.where, verb(s), err)
+		}
+	}
+	return nil
+}
+
+// verb is the beginning of a statement: what follows may hold a password.
+func verb(statement string) string {
+	words := strings.Fields(statement)
+	return strings.Join(words[:min(3, len(words))], " ")
+}
+
+// Value is the only field of the only row.
+func (c *Session) Value(ctx context.Context, query string, args ...any) (string, error) {
+	if c.openErr != nil {
+		return "", c.openErr
+	}
+	var s sql.NullString
+	if err := c.DB.QueryRowContext(ctx, query, args...).Scan(&s); err != nil {
+		return "", fmt.Errorf("%s: %w", c.where, err)
+	}
+	return s.String, nil
+}
+
+// Rows are an answer's fields by name.
+func (c *Session) Rows(ctx context.Context, query string) (all []map[string]string, err error) {
+	err = c.EachRow(ctx, query, func(row map[string]string) { all = append(all, row) })
+	return all, err
+}
+
+// EachRow is for an answer that may be too long to keep.
+func (c *Session) EachRow(ctx context.Context, query string, take func(map[string]string)) error {
+	if c.openErr != nil {
+		return c.openErr
+	}
+	rows, err := c.DB.QueryContext(ctx, query)
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.where, err)
+	}
+	defer rows.Close()
+	names, err := rows.Columns()
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.where, err)
+	}
+	for rows.Next() {
+		fields := make([]sql.NullString, len(names))
+		into := make([]any, len(names))
+		for i := range fields {
+			into[i] = &fields[i]
+		}
+		if err := rows.Scan(into...); err != nil {
+			return fmt.Errorf("%s: %w", c.where, err)
+		}
+		row := map[string]string{}
+		for i, name := range names {
+			row[name] = fields[i].String
+		}
+		take(row)
+	}
+	return rows.Err()
+}
+
+// Quote makes a string literal, for the statements that take no parameters.
+func Quote(s string) string {
+	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`).Replace(s) + "'"
+}
+
+// HasCode tells whether an error is the server's, with one of the numbers.
+func HasCode(err error, numbers ...uint16) bool {
+	e, ok := errors.AsType[*driver.MySQLError](err)
+	return ok && slices.Contains(numbers, e.Number)
+}
+
+// IsMissing tells whether an error says that a table or database is not there.
+func IsMissing(err error) bool { return HasCode(err, 1049, 1146) }
+
+// IsLockTimeout tells whether a statement gave up waiting for locks.
+func IsLockTimeout(err error) bool { return HasCode(err, 1205) }
+
+// IsCrowded tells whether a login was refused because the server, or the account, has all the connections it may have.
+func IsCrowded(err error) bool { return HasCode(err, 1040, 1203, 1226) }
+
+// NoRoom is the format of the message for an error that [IsCrowded] recognises.
+const NoRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections. Also, do not let applications log in as an administrator, or they may take the connection reserved for administrators"
+
+// IsDenied tells whether a login was refused for its user or password, or the account has expired or is locked. MySQL may tell an unknown user that its plugin is missing.
+func IsDenied(err error) bool { return HasCode(err, 1045, 1698, 1524, 1820, 1862, 3118, 4151) }
+
+// IsOn reads a switch of the server.
+func (c *Session) IsOn(ctx context.Context, variable dialect.Phrase) (bool, error) {
+	value, err := c.Value(ctx, "SELECT @@global."+variable[c.Dialect])
+	return err == nil && option.IsOn(value), err
+}
+
+// SetSwitch sets a switch of the server.
+func (c *Session) SetSwitch(ctx context.Context, variable dialect.Phrase, on bool) error {
+	return c.Exec(ctx, fmt.Sprintf("SET GLOBAL %s=%t", variable[c.Dialect], on))
+}
+
+// Show reads those of some global VARIABLES, or of the STATUS, that this server has.
+func (c *Session) Show(ctx context.Context, what string, names ...string) (map[string]string, error) {
+	rows, err := c.Rows(ctx, "SHOW GLOBAL "+what+" WHERE Variable_name IN "+QuoteAll(names))
+	values := map[string]string{}
+	for _, row := range rows {
+		values[strings.ToLower(row["Variable_name"])] = row["Value"]
+	}
+	return values, err
+}
+
+// QuoteAll makes a list of string literals, in parentheses.
+func QuoteAll(words []string) string {
+	var quoted []string
+	for _, w := range words {
+		quoted = append(quoted, Quote(w))
+	}
+	return "(" + strings.Join(quoted, ", ") + ")"
+}
+
+// ExecUnlogged runs statements on this server alone.
+func (c *Session) ExecUnlogged(ctx context.Context, statements ...string) error {
+	if err := c.Exec(ctx, "SET SESSION sql_log_bin=0"); err != nil {
+		return err
+	}
+	err := c.Exec(ctx, statements...)
+	return errors.Join(err, c.Exec(ctx, "SET SESSION sql_log_bin=1, timestamp=DEFAULT"))
+}
+
+// Identifier quotes a name for a statement.
+func Identifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+// listenerOf is the process that listens at the other end of a local connection; 0 if that is not known.
+func listenerOf(c net.Conn) (pid int32) {
+	local, ok := c.(*net.UnixConn)
+	if !ok {
+		return 0
+	}
+	if raw, err := local.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // then it is not known
+			if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
+				pid = cred.Pid
+			}
+		})
+	}
+	return pid
+}
+
+// Account is how to come to a server.
+type Account struct{ User, Password string }

@@ -1,0 +1,44 @@
+package session
+
+import (
+	"context"
+	"regexp"
+)
+
+// This file lists a server's tables.
+
+// UserTables are the tables, views and sequences that a replica must have too.
+func (c *Session) UserTables(ctx context.Context) ([]Table, error) {
+	return c.Tables(ctx, "table_schema NOT IN "+QuoteAll(BuiltInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE', 'VIEW') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
+}
+
+// SystemSchemas belong to the server itself.
+var SystemSchemas = []string{"mysql", "sys", "information_schema", "performance_schema"}
+
+// Table is a table, a sequence, or a view, which has no engine.
+type Table struct{ Schema, Name, Engine string }
+
+// Tables lists those that meet a condition, sorted.
+func (c *Session) Tables(ctx context.Context, condition string) (found []Table, err error) {
+	rows, err := c.Rows(ctx, "SELECT table_schema AS s, table_name AS t, engine AS e FROM information_schema.tables WHERE "+condition+" ORDER BY 1, 2")
+	for _, row := range rows {
+		found = append(found, Table{row["s"], row["t"], row["e"]})
+	}
+	return found, err
+}
+
+var plainName = regexp.MustCompile(`^[A-Za-z_]\w*\.\w+$`)
+
+// String is the name for a statement.
+func (t Table) String() string {
+	if name := t.Schema + "." + t.Name; plainName.MatchString(name) {
+		return name
+	}
+	return Identifier(t.Schema) + "." + Identifier(t.Name)
+}
+
+// MostNamed is how many tables a warning names.
+const MostNamed = 3
+
+// BuiltInSchemas hold no data of the user's.
+var BuiltInSchemas = append([]string{"systole"}, SystemSchemas...)
