@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/option"
@@ -169,11 +170,13 @@ func (c *clone) fetchCopy(m *machine) {
 	if _, err := runTask[Seeding](c.t.Context(), m, TaskRebuild); err != nil {
 		c.t.Fatal(err)
 	}
-	now := Seeding{Stage: StageCopying}
-	for seed.IsRunning(now) {
-		time.Sleep(timing.PollInterval)
-		now, _ = runTask[Seeding](c.t.Context(), m, TaskProgress)
-	}
+	var now Seeding
+	retry.Until(c.t.Context(), timing.PollInterval, func(ctx context.Context) error {
+		if now, _ = runTask[Seeding](ctx, m, TaskProgress); seed.IsRunning(now) {
+			return fmt.Errorf("still %v", now)
+		}
+		return nil
+	})
 	if now.Stage != StageReady {
 		c.t.Fatal(now)
 	}
