@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func TestLibraryKeepsReleasedSignatures(t *testing.T) {
 		t.Skip("it downloads apidiff and compiles earlier releases: make library runs it")
 	}
 	today := filepath.Join(t.TempDir(), "today")
-	apidiff(t, root, "-w", today, module)
+	apidiff(t, root, "-m", "-w", today, module)
 	for _, commit := range stage.TestedSince(stage.Release100) {
 		t.Run(commit, func(t *testing.T) {
 			source := t.TempDir()
@@ -32,8 +33,9 @@ func TestLibraryKeepsReleasedSignatures(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Setenv("GOFLAGS", "-mod=mod -trimpath -buildvcs=false")
-			apidiff(t, source, "-w", "released", module)
-			for _, change := range libraryChanges(apidiff(t, source, "-incompatible", "released", today)) {
+			apidiff(t, source, "-m", "-w", "released", module)
+			changes := libraryChanges(apidiff(t, source, "-m", "-incompatible", "released", today))
+			for _, change := range followAliases(t, source, changes) {
 				if !slices.Contains(tolerated, change) {
 					t.Errorf("%s; restore what was released", change)
 				}
@@ -42,9 +44,65 @@ func TestLibraryKeepsReleasedSignatures(t *testing.T) {
 	}
 }
 
+var (
+	changedType = regexp.MustCompile(`: changed from (.*) to (.*)$`)
+	// internalName matches the qualifier of a type in an internal package, and captures that package and its parent.
+	internalName = regexp.MustCompile(`((` + module + `/[\w/]+)/internal/\w+)\.`)
+)
+
+// onlyMoved tells whether a change says no more than that types are now declared in internal packages.
+// A signature that names the alias reads the same before and after.
+func onlyMoved(change string) bool {
+	m := changedType.FindStringSubmatch(change)
+	if m == nil {
+		return false
+	}
+	return m[1] == internalName.ReplaceAllString(m[2], "") || m[1] == internalName.ReplaceAllString(m[2], "$2.")
+}
+
+// followAliases makes up for apidiff, which reports a type that has moved behind an alias, and then does not look into
+// it. Such reports are replaced by the differences between the released package and the type's new one.
+func followAliases(t *testing.T, source string, changes []string) []string {
+	t.Helper()
+	parents := map[string]string{}
+	for _, change := range changes {
+		if m := internalName.FindStringSubmatch(change); m != nil && onlyMoved(change) {
+			parents[m[1]] = m[2]
+		}
+	}
+	released := filepath.Join(t.TempDir(), "released")
+	for home, parent := range parents {
+		apidiff(t, source, "-w", released, parent)
+		for line := range strings.Lines(apidiff(t, root, "-allow-internal", "-incompatible", released, home)) {
+			change := strings.TrimSpace(strings.TrimPrefix(line, "- "))
+			name, removed := strings.CutSuffix(change, ": removed")
+			declaredElsewhere := removed && !strings.Contains(name, ".")
+			if !declaredElsewhere {
+				changes = append(changes, home+"."+change)
+			}
+		}
+	}
+	return slices.DeleteFunc(changes, onlyMoved)
+}
+
+func TestLibraryTypesMayMove(t *testing.T) {
+	for change, want := range map[string]bool{
+		"./a.T: changed from T to systole/a/internal/b.T":                       true,
+		"./c.F: changed from func(systole/a.T) to func(systole/a/internal/b.T)": true,
+		"./a.F: changed from func(T) to func(systole/a/internal/b.T, int)":      false,
+		"./a.T: changed from T to systole/a/internal/b.U":                       false,
+		"./a.F: changed from func(T) to func(T)":                                true,
+		"./a.T: removed":                                                        false,
+	} {
+		if got := onlyMoved(change); got != want {
+			t.Errorf("%s: got %t", change, got)
+		}
+	}
+}
+
 func apidiff(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"run", "golang.org/x/exp/cmd/apidiff@" + apidiffVersion, "-m"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"run", "golang.org/x/exp/cmd/apidiff@" + apidiffVersion}, args...)...)
 	var complaints strings.Builder
 	cmd.Dir, cmd.Stderr = dir, &complaints
 	out, err := cmd.Output()
