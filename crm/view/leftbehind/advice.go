@@ -55,8 +55,12 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 	f := readiness.Finding{Key: v.Key(), Node: node}
 	switch {
 	case len(r.Twins) > 0:
+		var dirs []string
+		for _, twin := range r.Twins {
+			dirs = append(dirs, twin[:]...)
+		}
 		f.Remedy = fmt.Sprintf("Move the service to the machine on which it has its data, %s, and delete the unused "+
-			"directories. If each machine needs its own, %s.", FixName, toExcept(v, r.Twins[0][:]))
+			"directories. If each machine needs its own, %s.", FixName, toExcept(v, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
 	case len(r.Traces) > 0:
 		f.Remedy = "Move those files to the service's storage."
