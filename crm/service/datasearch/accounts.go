@@ -70,6 +70,16 @@ func (a *accounts) lookUp(name string) (leftbehind.UID, bool) {
 	return id, known
 }
 
+// namesakes returns the accounts that have the name of a unit.
+func (a *accounts) namesakes(unit string) (ids []leftbehind.UID) {
+	for _, name := range leftbehind.Namesakes(unit, "") {
+		if id, known := a.ids[name]; known {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 func (a *accounts) of(id leftbehind.UID) leftbehind.Account {
 	if _, done := a.judged[id]; !done {
 		a.judged[id] = a.judge(id)

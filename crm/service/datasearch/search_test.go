@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/footprint"
+	"systole/agents/systemd"
 	"systole/crm/view/leftbehind"
 )
 
@@ -120,6 +122,19 @@ func TestRoles(t *testing.T) {
 	} {
 		if id, known := a.lookUp(name); !known || a.of(id).Role != want {
 			t.Errorf("%s: got %+v, want the role %d", name, a.of(id), want)
+		}
+	}
+}
+
+// Between its start and that of its workers, a server must not pass for one that keeps its data as root.
+func TestStartingUnitHasItsAccount(t *testing.T) {
+	m := host(t)
+	m.accounts = parseAccounts(passwd, group)
+	m.accounts.m = m
+	for age, want := range map[time.Duration]string{0: "[0 101]", time.Hour: "[0]"} {
+		d := systemd.Definition{Unit: "bind9.service", Started: time.Now().Add(-age)}
+		if got := m.member(Service{}, d, footprint.Activity{Users: []uint32{0}}).RunsAs; fmt.Sprint(got) != want {
+			t.Errorf("after %v: got %v, want %s", age, got, want)
 		}
 	}
 }

@@ -22,6 +22,8 @@ import (
 const (
 	// How many processes of a unit are read in full. Those of a server's workers are much alike.
 	ownProcesses, neighbourProcesses = 64, 3
+	// settlesWithin is how long a unit may run as root alone before it starts the workers that have its own account.
+	settlesWithin = 10 * time.Second
 	// clockTick is how far the time of a file may lag behind systemd's clock.
 	clockTick = 10 * time.Millisecond
 )
@@ -106,6 +108,9 @@ func (m *machine) member(v Service, d systemd.Definition, activity footprint.Act
 	said := mentionsOf(activity)
 	said.Add(d.Commands)
 	m.readConfiguration(&said, v, slices.Concat(said.Paths, d.Settings), names)
+	if settled := activity.Users != nil && time.Since(d.Started) > settlesWithin; !settled && u.Privileged() {
+		u.RunsAs = sorted(append(u.RunsAs, m.accounts.namesakes(d.Unit)...))
+	}
 	var state []string
 	for _, name := range names {
 		state = append(state, leftbehind.Namesakes(name, stateParents...)...)

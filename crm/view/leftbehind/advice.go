@@ -68,7 +68,7 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 			f.Command = v.Site.Command("--update") + " " + dirs
 			f.Remedy = fmt.Sprintf("Run %q on %s.", f.Command, node)
 		}
-		f.Remedy += fmt.Sprintf(" If they need not fail over, %s.", toExcept(v, Paths(r.Traces)))
+		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", toExcept(v, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
 	case r.Partial:
 		return f.With(readiness.NotChecked, "only the likeliest directories were searched for data that would not move")

@@ -84,7 +84,7 @@ func (w Writer) hasEvidence(f File) bool {
 		return recent || f.Size > 0
 	case isInHome && isDotfile(inHome):
 		return false
-	case w.owns(f) && readiness.Within(f.Path, w.State...):
+	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...):
 		return recent || f.Size > 0
 	case !recent, f.Owner == Root && isInstalled(f):
 		return false

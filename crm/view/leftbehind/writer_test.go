@@ -50,6 +50,7 @@ func TestWrote(t *testing.T) {
 		{"a cache of its own", dns, "/srv/zones/cache/x", bind, recent, false},
 		{"a rotated log", dns, "/srv/zones/query.log.2.gz", bind, recent, false},
 		{"not a log", dns, "/srv/zones/catalog", bind, recent, true},
+		{"state of a worker that has ended", php, "/var/lib/php/sessions/s", alice, old, true},
 		{"a session", php, "/var/lib/php/sessions/s", www, recent, true},
 		{"its package's state", php, "/var/lib/php/modules/gd", Root, recent, false},
 		{"deployed by root", php, "/var/www/index.html", Root, recent, false},
