@@ -10,7 +10,7 @@ import (
 	"systole/agents/process"
 )
 
-// This file asks the journal why a unit is down. systemd itself forgets a unit as soon as it is inactive.
+// This file asks the journal why a unit is down, and when it ran. systemd itself forgets a unit as soon as it is inactive.
 
 // evidenceWithin bounds a question whose answer a recovery waits for.
 const evidenceWithin = 5 * time.Second
@@ -53,13 +53,30 @@ func parseEnding(entries []byte) (end ending) {
 	return end
 }
 
-// journal returns what journalctl prints; nothing if that fails.
+// RunsSince returns when the last ten or so runs of a unit began; zero if the journal does not know.
+func RunsSince(ctx context.Context, unit string) time.Time {
+	var oldest struct {
+		Micros int64 `json:"__REALTIME_TIMESTAMP,string"`
+	}
+	entries := journalctl(ctx, "--lines=50", "--output=json", "--output-fields=UNIT", "_PID=1", "UNIT="+unit)
+	if json.NewDecoder(bytes.NewReader(entries)).Decode(&oldest) != nil {
+		return time.Time{}
+	}
+	return time.UnixMicro(oldest.Micros)
+}
+
+// journal is [journalctl] with the very last lines.
 func journal(ctx context.Context, args ...string) []byte {
-	journalctl, err := exec.LookPath("journalctl")
+	journalctl(ctx, "--sync")
+	return journalctl(ctx, args...)
+}
+
+// journalctl returns what that program prints; nothing if it fails.
+func journalctl(ctx context.Context, args ...string) []byte {
+	path, err := exec.LookPath("journalctl")
 	if err != nil {
 		return nil
 	}
-	_, _ = process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--sync"}}) // for the very last lines
-	exit, _ := process.Run(ctx, process.Command{Path: journalctl, Args: append([]string{"--quiet"}, args...)})
+	exit, _ := process.Run(ctx, process.Command{Path: path, Args: append([]string{"--quiet"}, args...)})
 	return exit.Stdout
 }

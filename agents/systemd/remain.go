@@ -16,6 +16,8 @@ import (
 // A unit that has never been seen with a daemon is left alone.
 
 const (
+	// newcomerAge leaves out what only ends a moment after the start, such as a logger.
+	newcomerAge = 500 * time.Millisecond
 	// A process without a port counts as a daemon at these ages. Type=forking announces one, so it takes less.
 	forkedDaemonAge = 5 * time.Second
 	daemonAge       = 30 * time.Second
@@ -29,13 +31,25 @@ const (
 type occupant string
 
 const (
-	undecided     occupant = ""       // at most a process that may soon end
-	nobody        occupant = "nobody" // long after the start, there was no process
+	undecided     occupant = ""         // at most a process that may soon end
+	nobody        occupant = "nobody"   // long after the start, there was no process
+	newcomer      occupant = "newcomer" // a process that may be a daemon, or a job in the background
+	job           occupant = "job"      // the same, in a unit whose last newcomer has ended young
 	lastingDaemon occupant = "daemon"
 	portServer    occupant = "server" // a daemon with a port
 )
 
-func (o occupant) mustLive() bool { return o == lastingDaemon || o == portServer }
+func (o occupant) isDaemon() bool { return o == lastingDaemon || o == portServer }
+
+func (o occupant) mustLive() bool { return o.isDaemon() || o == newcomer }
+
+// after returns what is known once the processes have been seen again. Only a daemon outweighs earlier runs.
+func (o occupant) after(seen occupant) occupant {
+	if o == undecided || seen.isDaemon() {
+		return seen
+	}
+	return o
+}
 
 // occupancy is what is remembered of one run of a unit.
 type occupancy struct {
@@ -48,12 +62,17 @@ type occupancy struct {
 }
 
 // of returns what holds for the present run. A recovery must bring the server back, whatever the init script says.
+// A unit that starts a job in the background is restarted for it only once.
 func (o occupancy) of(st State) occupancy {
 	switch {
 	case o.Invocation == st.Invocation:
 		return o
 	case o.Occupant == portServer && st.Since.Sub(o.Died).Abs() < recoveryWithin:
 		return occupancy{Invocation: st.Invocation, Occupant: portServer}
+	case o.Occupant.isDaemon() && o.Died.IsZero():
+		return occupancy{Invocation: st.Invocation, Occupant: newcomer}
+	case o.Occupant == job, o.Occupant == newcomer && !o.Died.IsZero():
+		return occupancy{Invocation: st.Invocation, Occupant: job}
 	}
 	return occupancy{Invocation: st.Invocation}
 }
@@ -67,6 +86,8 @@ func (st State) occupant(age time.Duration, listens bool) occupant {
 		return undecided
 	case age >= daemonAge, st.launch.forking && age >= forkedDaemonAge:
 		return lastingDaemon
+	case age >= newcomerAge:
+		return newcomer
 	}
 	return undecided
 }
@@ -89,8 +110,8 @@ func (a *Agent) deserted(st State) bool {
 	switch oldest, found := oldestOf(pids); {
 	case found:
 		now.Oldest, now.Died = oldest, time.Time{}
-		if !now.Occupant.mustLive() {
-			now.Occupant = st.occupant(oldest.Age(), daemon.AnyListens(pids))
+		if !now.Occupant.isDaemon() {
+			now.Occupant = now.Occupant.after(st.occupant(oldest.Age(), daemon.AnyListens(pids)))
 		}
 	case len(pids) > 0: // they have just ended, and may have left others
 	case now.Occupant.mustLive() && now.Died.IsZero():
@@ -107,7 +128,7 @@ func (a *Agent) deserted(st State) bool {
 // processes are those of the control group or, failing that, those that have left it. su(1) moves its command
 // to a login session, where only the environment shows which unit has started it.
 func (a *Agent) processes(st State, known occupancy) []int {
-	if pids := a.members(st); len(pids) > 0 || known.Occupant == nobody {
+	if pids := a.members(st); len(pids) > 0 || known.Occupant == nobody || known.Occupant == job {
 		return pids
 	}
 	if known.Oldest.Lives() {

@@ -12,22 +12,20 @@ import (
 	"systole/resources"
 )
 
-// remaining is an active one-shot unit with one process, which has a port if it is a server.
-func remaining(t *testing.T, isServer bool) (f *fake, cfg Config, kill func()) {
+// remaining is an active one-shot unit with one process, which has a port.
+func remaining(t *testing.T) (f *fake, cfg Config, kill func()) {
 	child := exec.Command("sleep", "60")
-	if isServer {
-		socket, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer socket.Close()
-		file, err := socket.File()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer file.Close()
-		child.ExtraFiles = []*os.File{file}
+	socket, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer socket.Close()
+	file, err := socket.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	child.ExtraFiles = []*os.File{file}
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +44,7 @@ func remaining(t *testing.T, isServer bool) (f *fake, cfg Config, kill func()) {
 }
 
 func TestDeadDaemonInActiveUnit(t *testing.T) {
-	f, cfg, kill := remaining(t, true)
+	f, cfg, kill := remaining(t)
 	kill()
 	synctest.Test(t, func(t *testing.T) {
 		run(t, cfg, "web", resources.ActionMonitor, resources.ErrGeneric)
@@ -57,20 +55,30 @@ func TestDeadDaemonInActiveUnit(t *testing.T) {
 	})
 }
 
-func TestStragglerIsNoDaemon(t *testing.T) {
-	_, cfg, kill := remaining(t, false)
-	kill()
-	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+func TestNextRun(t *testing.T) {
+	for why, c := range map[string]struct {
+		last occupancy
+		want occupant
+	}{
+		"a daemon is restarted by hand": {occupancy{Occupant: lastingDaemon}, newcomer},
+		"a process has ended young":     {occupancy{Occupant: newcomer, Died: time.Now()}, job},
+		"that is known already":         {occupancy{Occupant: job}, job},
+	} {
+		next := c.last.of(State{Invocation: "2"}).Occupant
+		if next != c.want || next.after(newcomer) != c.want || next.after(portServer) != portServer {
+			t.Errorf("%s: %q, want %q until it proves to be a daemon", why, next, c.want)
+		}
+	}
 }
 
 func TestDaemonLeavesItsGroup(t *testing.T) {
-	_, cfg, _ := remaining(t, true)
+	_, cfg, _ := remaining(t)
 	cfg.members = func() []int { return nil }
 	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
 }
 
 func TestDaemonReplacesItself(t *testing.T) {
-	_, cfg, kill := remaining(t, true)
+	_, cfg, kill := remaining(t)
 	kill()
 	synctest.Test(t, func(t *testing.T) {
 		back := time.Now().Add(successorWithin / 2)
@@ -91,9 +99,9 @@ func TestDaemonWithoutPort(t *testing.T) {
 		age  time.Duration
 		want occupant
 	}{
-		"young fork": {forking, 2 * time.Second, undecided},
+		"young fork": {forking, 2 * time.Second, newcomer},
 		"fork":       {forking, 10 * time.Second, lastingDaemon},
-		"straggler":  {State{}, 10 * time.Second, undecided},
+		"straggler":  {State{}, 100 * time.Millisecond, undecided},
 		"one-shot":   {State{}, time.Minute, lastingDaemon},
 		"long job":   {State{MainPID: 9}, time.Hour, undecided},
 	} {

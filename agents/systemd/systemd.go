@@ -57,6 +57,8 @@ type Config struct {
 	StateDir string
 	// Copies may be nil: then a hung instance of a clone fails even if it is the last one.
 	Copies Copies
+	// StartsAfter returns the units of this node that the cluster starts before a resource. Nil means none.
+	StartsAfter func(resource string) []string
 
 	members func() []int // stands in for the control group in tests
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"systole/agents/internal/ocferr"
@@ -78,13 +79,21 @@ func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (re
 		return a.abandonUpgrade(st, fmt.Sprintf("%s took over %g minutes", wait.Awaits, upgradeWithin.Minutes())), true
 	case wait.Awaits == unitStart && st.phase() == stopped:
 		return a.abandonUpgrade(st, st.withLastWords(ctx, "it did not start")), true
-	case finished && expectsRunning(op):
+	case finished && expectsRunning(op) && a.isNext(ctx, bus, op):
 		if err := bus.Queue(ctx, Start, a.unit, InTurn); err != nil {
 			return a.abandonUpgrade(st, err.Error()), true
 		}
 		a.upgrade().write(upgrade{unitStart, time.Now()})
 	}
 	return a.upgrading(op), true
+}
+
+// isNext keeps the order of a group in which the upgrade has stopped several units.
+func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
+	return a.cfg.StartsAfter == nil || !slices.ContainsFunc(a.cfg.StartsAfter(op.Resource), func(unit string) bool {
+		st, err := bus.State(ctx, unitName(unit))
+		return err != nil || st.phase() != running
+	})
 }
 
 // staysIdle says that no package manager is at work, and that none follows at once, as in a script.

@@ -112,3 +112,20 @@ func FuzzParseEnding(f *testing.F) {
 		}
 	})
 }
+
+func TestUpgradeKeepsTheOrder(t *testing.T) {
+	t.Setenv("PATH", "")
+	synctest.Test(t, func(t *testing.T) {
+		f, cfg, lock := underUpgrade(t)
+		cfg.StartsAfter = func(string) []string { return []string{"db"} }
+		recurring(t, cfg, nil)
+		lock.Close()
+		for _, db := range []string{"inactive", "activating", "active"} {
+			f.units["db.service"] = &State{Load: "loaded", Active: db}
+			recurring(t, cfg, nil)
+			if started := f.calls != nil; started != (db == "active") {
+				t.Errorf("while db is %s, systemd was asked %q", db, f.calls)
+			}
+		}
+	})
+}

@@ -12,7 +12,7 @@ import (
 // This file has a monitor run before its time.
 
 // lookAgainAfter is the pace of the monitors while it is open whether a unit's process is a daemon.
-const lookAgainAfter = 2 * time.Second
+const lookAgainAfter = time.Second
 
 // Watch notices the end of a service's main process, or of its oldest if systemd knows no main one.
 func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
@@ -39,7 +39,7 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	case pid == 0:
 		<-ctx.Done()
 		return false
-	case isYoung && st.hidesDeath() && !known.Occupant.mustLive():
+	case isYoung && st.hidesDeath() && !known.Occupant.isDaemon():
 		return retry.Sleep(ctx, lookAgainAfter)
 	}
 	h, err := proc.Open(pid)

@@ -351,7 +351,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
 		Visitors: d.visitors(late).Send, Runs: late.runs,
-		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir)},
+		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir), StartsAfter: late.unitsBefore(d.id.Node)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,

@@ -28,6 +28,7 @@ import (
 	"systole/crm/node/leaseholder"
 	"systole/crm/service/lvs"
 	"systole/crm/status"
+	"systole/crm/view/readiness"
 )
 
 // lateNode is the node before there is one: agents and the guard are made first.
@@ -62,6 +63,16 @@ func (l *lateNode) status() *status.Status {
 }
 
 func (l *lateNode) runs(primitive string) bool { return lvs.Runs(l.status(), primitive) }
+
+// unitsBefore gives the systemd agent of a node the cluster's order, for its starts after a package upgrade.
+func (l *lateNode) unitsBefore(node string) func(resource string) []string {
+	return func(resource string) []string {
+		if n := l.node.Load(); n != nil {
+			return readiness.Read(n.CIB().Root(), time.Now()).UnitsBefore(resource, node)
+		}
+		return nil
+	}
+}
 
 func (l *lateNode) rideOut() time.Duration {
 	if n := l.node.Load(); n != nil {

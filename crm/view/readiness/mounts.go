@@ -199,6 +199,21 @@ func (t ties) order(steps []step, mandatory bool) {
 	}
 }
 
+// UnitsBefore returns the managed units on a node that must have started before a resource does.
+func (c *Cluster) UnitsBefore(resource, node string) (units []string) {
+	n, known := c.s.Node(node)
+	if !known {
+		return nil
+	}
+	before := c.readTies().after.from(resource)
+	for _, i := range n.Active {
+		if r := &c.s.Resources[i]; before[r.BaseID] && r.Managed && IsUnit(agentOf(r)) {
+			units = append(units, agentOf(r).Type)
+		}
+	}
+	return units
+}
+
 // Absences returns a check of the kind [Stray] for each managed unit that the cluster does not run on a node.
 func (c *Cluster) Absences(node string) (duties []Duty) {
 	n, known := c.s.Node(node)
