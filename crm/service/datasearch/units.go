@@ -24,6 +24,8 @@ const (
 	ownProcesses, neighbourProcesses = 64, 3
 	// settlesWithin is how long a unit may run as root alone before it starts the workers that have its own account.
 	settlesWithin = 10 * time.Second
+	// journalWithin bounds all questions to a large journal.
+	journalWithin = 3 * time.Second
 	// clockTick is how far the time of a file may lag behind systemd's clock.
 	clockTick = 10 * time.Millisecond
 )
@@ -43,6 +45,8 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 			running = append(running, m.neighbour(name, pids))
 		}
 	}
+	journal, cancel := context.WithTimeout(ctx, journalWithin)
+	defer cancel()
 	for _, v := range m.Services {
 		definitions, err := define(ctx, v.Units)
 		if err != nil {
@@ -56,7 +60,8 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 			w := leftbehind.Writer{Neighbours: neighbours, Account: m.accounts.of}
 			w.Unit = m.member(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
 			w.Name = v.Units[i]
-			w.Serves = slices.DeleteFunc(w.Serves, func(id leftbehind.UID) bool { return anyUses(neighbours, id) })
+			w.Serves = slices.DeleteFunc(w.Serves, w.NeighbourUses)
+			w.Earlier = systemd.RunsSince(journal, d.Unit)
 			s.writers = append(s.writers, w)
 			s.report.Config = sorted(append(s.report.Config, m.configDirs(m.namesOf(d.Unit, w.Unit))...))
 			for _, dir := range m.stateDirectories(d) {
@@ -66,10 +71,6 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 		all = append(all, s)
 	}
 	return all, nil
-}
-
-func anyUses(units []leftbehind.Unit, id leftbehind.UID) bool {
-	return slices.ContainsFunc(units, func(u leftbehind.Unit) bool { return u.Uses(id) })
 }
 
 // define returns nothing on a machine without systemd.

@@ -16,11 +16,11 @@ import (
 // This file walks the local file systems, the likeliest directories first.
 
 const (
-	// A walk ends at the first of these limits. A plain server has a fifth of those entries outside /usr.
+	// A walk ends at the first of these limits.
 	mostEntries = 100_000
 	walkWithin  = 3 * time.Second
 	// Of one directory, so many names are read, and so many files are judged.
-	mostNames, mostFiles = 10_000, 500
+	mostNames, mostFiles = 10_000, 1000
 	// ranks is how many degrees of likelihood there are. Each is half as likely as the one before.
 	ranks = 48
 )
@@ -36,11 +36,11 @@ type walker struct {
 	queues   [ranks][]string // directories to read, by rank
 	queued   map[string]bool
 	left     int // entries
-	// sampled says that a directory was too large to read in full.
+	// sampled says that a directory in use was too large to read in full.
 	sampled bool
 }
 
-// walk says whether it has seen every file.
+// walk says whether it has stayed within its limits.
 func (m *machine) walk(subjects []*subject, limit int) (complete bool) {
 	w := walker{machine: m, subjects: subjects, queued: map[string]bool{}, left: limit}
 	for _, s := range subjects {
@@ -122,7 +122,8 @@ func (w *walker) read(dir string, rank int) {
 		}
 	}
 	w.left -= 1 + len(below) + min(files, mostFiles)
-	w.sampled = w.sampled || files > mostFiles || len(entries) == mostNames
+	hasNewFiles := slices.ContainsFunc(w.writers, func(u leftbehind.Writer) bool { return u.Since(parent.Modified) })
+	w.sampled = w.sampled || files > mostFiles && hasNewFiles || len(entries) == mostNames
 }
 
 // rankOf favours a directory in which the files of a unit's account begin, or to which more accounts may write.

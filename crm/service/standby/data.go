@@ -100,7 +100,7 @@ func (c *Checker) SameData(ctx context.Context, node string, resources []string)
 	for _, f := range findings {
 		switch p, _ := f.Problem(); f.Verdict {
 		case readiness.Twinned:
-			return errors.New(p.Summary + ": it has both " + f.Detail)
+			return errors.New(p.Summary + ": it has both " + f.Detail + "; " + leftbehind.FixName)
 		case readiness.Unanswered:
 			return errors.New("cannot check " + f.String())
 		}
@@ -117,13 +117,14 @@ func (c *Checker) dataNow(ctx context.Context, resources []string) ([]readiness.
 	return c.searchData(ctx, in, moved), nil
 }
 
-// dataObstacles warns before a planned move. It goes by the last search, because the move may be urgent.
-func (in *inspector) dataObstacles(m readiness.Move) (all []readiness.Obstacle) {
-	for _, v := range in.cluster.DataServices(in.Node) {
-		for _, p := range in.checker.Problems() {
-			if key, _ := readiness.KeyOf(p); key == v.Key() && v.HasAny(m.Stops[in.Node]) {
-				all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
-			}
+// dataObstacles searches before a planned move, which is also the last chance to record what stays behind.
+func (c *Checker) dataObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+	findings, _ := c.dataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
+	for _, f := range findings {
+		if p, faulty := f.Problem(); faulty {
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
+		} else if f.Verdict == readiness.Unanswered {
+			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
 		}
 	}
 	return all

@@ -82,7 +82,7 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 	if unfinished != "" {
 		all = append(all, c.lastKnown(m, in.Node, unfinished)...)
 	}
-	return slices.Concat(all, in.dataObstacles(m), <-promotion), nil
+	return slices.Concat(all, c.dataObstacles(ctx, m), <-promotion), nil
 }
 
 // weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.

@@ -30,7 +30,7 @@ const (
 	udpPortsPath = QuestionsPrefix + "udp-ports"
 	visitorsPath = QuestionsPrefix + "visitors"
 	memoryPath   = QuestionsPrefix + "traces"
-	dataPath     = QuestionsPrefix + "data"
+	dataPath     = QuestionsPrefix + "left-behind"
 )
 
 // answerWithin bounds the wait for a node's round, which goes on afterwards.

@@ -63,17 +63,33 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 			"directories. If each machine needs its own, %s.", FixName, toExcept(v, dirs))
 		return f.With(readiness.Twinned, r.Twins[0].String())
 	case len(r.Traces) > 0:
-		f.Remedy = "Move those files to the service's storage."
-		if dirs := DirsAnswer(v.Listed, r.Traces); dirs != "" && v.Site != (catalog.Site{}) {
-			f.Command = v.Site.Command("--update") + " " + dirs
-			f.Remedy = fmt.Sprintf("Run %q on %s.", f.Command, node)
-		}
+		f.Remedy, f.Command = toAdd(v, node, r.Traces)
 		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", toExcept(v, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
 	case r.Partial:
-		return f.With(readiness.NotChecked, "only the likeliest directories were searched for data that would not move")
+		return f.With(readiness.NotChecked, "the machine has too many files, so only the likeliest directories "+
+			"were searched for data that would not move")
 	}
 	return f.With(readiness.Passed, "")
+}
+
+// toAdd begins on a machine that has some of the data, because an update copies from the active one.
+func toAdd(v readiness.DataService, node string, traces []Trace) (remedy, command string) {
+	source := traces[0].Node
+	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
+	dirs := DirsAnswer(v.Listed, traces)
+	if dirs == "" || v.Site == (catalog.Site{}) {
+		return "Move that data to the service's storage.", ""
+	}
+	command = v.Site.Command("--update") + " " + dirs
+	remedy = fmt.Sprintf("Run %q on %s.", command, source)
+	if source != node {
+		remedy = fmt.Sprintf("Move %s to %s, and run %q there.", v.Name, source, command)
+	}
+	if len(Listable(traces)) < len(traces) {
+		remedy += " The rest cannot be listed, so move it into one of those directories."
+	}
+	return remedy, command
 }
 
 func toExcept(v readiness.DataService, paths []string) string {

@@ -11,14 +11,27 @@ import (
 // HostNamed is the name of such a directory, taken apart.
 type HostNamed struct{ before, host, after string }
 
-// Spellings returns host names as programs use them: whole, and without the domain.
+// longestIndex is the length of the names in a series of directories, such as a to z or 00 to ff.
+const longestIndex = 2
+
+// Spellings returns host names as programs use them: with or without the domain, in either case, and as identifiers.
 func Spellings(hosts ...string) (all []string) {
 	for _, host := range hosts {
 		short, _, _ := strings.Cut(host, ".")
-		all = append(all, host, short, strings.ToLower(host), strings.ToLower(short))
+		for _, name := range []string{host, short} {
+			all = append(all, name)
+			if len(name) <= longestIndex {
+				continue
+			}
+			for _, word := range []string{name, underscores.Replace(name), strings.ReplaceAll(name, "-", "")} {
+				all = append(all, word, strings.ToLower(word), strings.ToUpper(word))
+			}
+		}
 	}
 	return all
 }
+
+var underscores = strings.NewReplacer("-", "_", ".", "_")
 
 // NamedAfter finds the first of some host names that is a word of a directory's name.
 func NamedAfter(name string, hosts []string) (HostNamed, bool) {
@@ -40,7 +53,6 @@ func (h HostNamed) On(host string) string { return h.before + host + h.after }
 
 // IsOneOfSeries says that the name only happens to be a host's, as in directories a to z. peers are the other nodes.
 func (h HostNamed) IsOneOfSeries(siblings, peers []string) bool {
-	const longestIndex = 2
 	return len(h.host) <= longestIndex && slices.ContainsFunc(siblings, func(name string) bool {
 		index := strings.TrimSuffix(strings.TrimPrefix(name, h.before), h.after)
 		isStranger := index != h.host && !slices.Contains(peers, index)

@@ -45,8 +45,10 @@ func IsCommon(dir string) bool { return slices.Contains(commonDirs, dir) }
 // isInstalled says whether a file looks like a program or its configuration, which root edits and upgrades.
 func isInstalled(f File) bool {
 	inSystem := readiness.Within(f.Path, "/etc", "/usr") && !readiness.Within(f.Path, "/usr/local")
-	return inSystem || f.Mode&0o100 != 0 || codeFile.MatchString(f.Path)
+	return inSystem || isCode(f)
 }
+
+func isCode(f File) bool { return f.Mode&0o100 != 0 || codeFile.MatchString(f.Path) }
 
 // Contains says whether a directory is or has one of some paths.
 func Contains(dir string, paths []string) bool {

@@ -42,10 +42,10 @@ func Outside(traces []Trace, patterns ...[]string) []Trace {
 	return slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return readiness.Covers(all, t.File) })
 }
 
-// Dirs returns the fewest directories that have the traces and some listed directories. Beyond a few homes it names
+// Dirs returns the fewest directories that have the traces and some listed directories. For several homes it names
 // /home, which also has the next user's.
 func Dirs(traces []Trace, listed ...string) (outermost []string) {
-	const homes, fewHomes = "/home", 3
+	const homes = "/home"
 	dirs := slices.Clone(listed)
 	for _, t := range traces {
 		if t.Dir != "" && !slices.Contains(dirs, t.Dir) {
@@ -60,7 +60,7 @@ func Dirs(traces []Trace, listed ...string) (outermost []string) {
 			users[user] = true
 		}
 	}
-	if len(users) > fewHomes && Contains(homes, dirs[len(listed):]) {
+	if len(users) > 1 && Contains(homes, dirs[len(listed):]) {
 		dirs = append(dirs, homes)
 	}
 	for _, dir := range dirs {

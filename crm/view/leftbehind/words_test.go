@@ -38,7 +38,8 @@ func FuzzMentions(f *testing.F) {
 
 func TestNamedAfter(t *testing.T) {
 	for name, want := range map[string]string{
-		"rabbit@db1": "rabbit@X", "db1": "X", "db1.example.org-data": "X-data", "node_db1_2": "node_X_2", "db10": "", "mydb1": "",
+		"rabbit@db1": "rabbit@X", "db1": "X", "db1.example.org-data": "X-data", "node_db1_2": "node_X_2",
+		"NODE_DB1": "NODE_X", "db1_example_org": "X", "db10": "", "mydb1": "",
 	} {
 		got := ""
 		if named, ok := NamedAfter(name, Spellings("db1.example.org")); ok {

@@ -50,6 +50,8 @@ type Unit struct {
 	Name string
 	// Started is zero if it has not run since the boot.
 	Started time.Time
+	// Earlier is when its last few runs began; zero if that is not known.
+	Earlier time.Time
 	// RunsAs are the accounts of its processes. Serves are those to which it may switch.
 	RunsAs, Serves []UID
 	// Open are the files that it has open for writing.
@@ -77,7 +79,8 @@ func (w Writer) Wrote(f File) bool {
 }
 
 func (w Writer) hasEvidence(f File) bool {
-	recent := w.Since(f.Modified)
+	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
+	recent := w.Since(f.Modified) || ofEarlierRun
 	inHome, isInHome := w.inHome(f)
 	switch {
 	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
@@ -89,8 +92,7 @@ func (w Writer) hasEvidence(f File) bool {
 	case !recent, f.Owner == Root && isInstalled(f):
 		return false
 	case w.closest(f.Path) != "":
-		forPerson := w.mayActAs(f.Owner) && w.Account(f.Owner).Role == Person
-		return w.owns(f) || forPerson || f.Mode&othersWrite != 0
+		return w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0
 	}
 	return f.Owner != Root && w.ownerSuffices(f)
 }
@@ -109,6 +111,16 @@ func (u Unit) Uses(id UID) bool {
 func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
 
 func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
+
+// maySwitchTo is true for an account whose files nobody else is likely to write.
+func (w Writer) maySwitchTo(id UID) bool {
+	return id != Root && w.Privileged() && w.Account(id).Role != Administrator && !w.NeighbourUses(id)
+}
+
+// NeighbourUses says whether another service works with an account.
+func (w Writer) NeighbourUses(id UID) bool {
+	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool { return n.Uses(id) })
+}
 
 // owns counts root's files only for a unit that has no other account to work with.
 func (u Unit) owns(f File) bool {

@@ -23,7 +23,7 @@ var (
 )
 
 func writer(u Unit) Writer {
-	u.Started = start
+	u.Started, u.Earlier = start, start.Add(-time.Minute)
 	accounts := map[UID]Account{
 		alice: {"/home/alice", Person}, bob: {"/home/bob", Person}, admin: {"/home/admin", Administrator},
 	}
@@ -46,6 +46,10 @@ func TestWrote(t *testing.T) {
 		{"its account's, anywhere", dns, "/srv/zones/zone", bind, recent, true},
 		{"its account's, in /etc", dns, "/etc/bind/zone.jnl", bind, recent, true},
 		{"only installed for its account", dns, "/srv/zones/zone", bind, old, false},
+		{"from before a restart", dns, "/srv/zones/zone", bind, start.Add(-time.Second), true},
+		{"deployed before a restart", dns, "/srv/zones/main.py", bind, start.Add(-time.Second), false},
+		{"a child's in a named place", shop, "/opt/shop/spool/1", backup, recent, true},
+		{"a neighbour's in a named place", shop, "/opt/shop/spool/1", www, recent, false},
 		{"a cache", dns, "/var/cache/bind/keys", bind, recent, false},
 		{"a cache of its own", dns, "/srv/zones/cache/x", bind, recent, false},
 		{"a rotated log", dns, "/srv/zones/query.log.2.gz", bind, recent, false},

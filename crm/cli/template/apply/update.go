@@ -211,7 +211,8 @@ func (s *setup) previewConfiguration(ctx context.Context, u plannedUpdate) error
 	}
 	differences, err := d.Differences(ctx)
 	if err == nil && differences != "" {
-		s.IO.Println("The cluster configuration changes as follows. Resources with new parameters restart, which interrupts the site for a few seconds.")
+		s.IO.Printf("The cluster configuration changes as follows. Resources with new parameters restart, "+
+			"which interrupts the %s for a few seconds.\n", s.template.Noun)
 		s.IO.Printf("%s", differences)
 		err = d.Verify(ctx)
 	}
