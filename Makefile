@@ -34,7 +34,7 @@ NODES      ?=
 TIME       ?= 60s
 FUZZTIME   ?= 30s
 CHECKS     ?= 10000
-LABTIME    ?= $(if $(filter pair,$(RUN)),75m,$(if $(filter systemd,$(RUN)),45m,30m))
+LABTIME    ?= $(if $(filter pair,$(RUN)),75m,$(if $(filter systemd,$(RUN)),60m,30m))
 DEBIAN     ?= bookworm
 # Pacemaker's recorded decisions are not part of this project. The tests that compare with them skip where they are missing.
 RECORDED   ?= ../shared
@@ -47,6 +47,7 @@ ROUTING_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/r
 YEAR_ROOT   = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)
 UPGRADE_ROOT = integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages)
 SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
+OFFICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/office.packages)
 PATRONI_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/patroni.packages)
 CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
@@ -252,13 +253,13 @@ lab: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); patroni=$$($(PATRONI_ROOT));) \
+	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); patroni=$$($(PATRONI_ROOT)); office=$$($(OFFICE_ROOT));) \
 	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
 	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
-	SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
+	SYSTOLE_OFFICE_ROOT=$$office SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)

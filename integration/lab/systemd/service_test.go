@@ -132,15 +132,16 @@ func TestServices(t *testing.T) {
 	say(a, template+"--remove --keep-storage name=smb; smbclient //a/office -U clerk%secret -c 'get new /dev/null'")
 }
 
-// loopDisk gives all machines the same blank disk, until they boot.
+// loopDisk gives all machines the same blank disk.
 func (s *site) loopDisk(t *testing.T) (device string) {
 	image := filepath.Join(t.TempDir(), "disk")
 	must(t, os.WriteFile(image, nil, 0o600))
-	must(t, os.Truncate(image, 64<<20))
+	must(t, os.Truncate(image, 512<<20))
 	out, err := exec.Command("losetup", "--find", "--show", image).Output()
 	must(t, err)
 	device = strings.TrimSpace(string(out))
 	t.Cleanup(func() { must(t, exec.Command("losetup", "--detach", device).Run()) })
-	s.everywhere(t, "mknod "+device+" b $(tr : ' ' </sys/class/block/"+filepath.Base(device)+"/dev)")
+	s.everywhere(t, fmt.Sprintf("echo b %s 600 - - - $(</sys/class/block/%s/dev) >>/etc/tmpfiles.d/disks.conf\n"+
+		"systemd-tmpfiles --create disks.conf", device, filepath.Base(device)))
 	return device
 }
