@@ -81,7 +81,8 @@ func (a *answerPage) name(t reflect.Type) string {
 // heading returns a unique heading for a type. It has the package, because two packages may have a type with the same name.
 // Headings are the targets of links, so all packages of crm's commands go by one name.
 func heading(t reflect.Type) string {
-	pkg := filepath.Base(t.PkgPath())
+	public, _, _ := strings.Cut(t.PkgPath(), "/internal/") // such a type is known by its alias
+	pkg := filepath.Base(public)
 	if pkg == "apply" || strings.HasSuffix(pkg, "cmd") {
 		pkg = "shell"
 	}
