@@ -150,8 +150,8 @@ packed: build
 	rm -rf $(STAGING)
 	$(MAKE) --no-print-directory tree PREFIX=/usr DESTDIR=$(CURDIR)/$(STAGING)
 
-demo: build demo-tool ## a virtual IP and a web server through failures, on three nodes and on a pair, in namespaces (KEEP=1 leaves three nodes up)
-	@bin/systole-demo run $(if $(KEEP),--keep)
+demo: build demo-tool ## a virtual IP and a web server through failures, on three nodes and on a pair, in namespaces (KEEP=1 leaves three nodes up; PICTURE=file.svg)
+	@bin/systole-demo run $(if $(KEEP),--keep) $(if $(PICTURE),--picture $(abspath $(PICTURE)))
 
 demo-down: demo-tool ## end a demo left up by KEEP=1
 	@bin/systole-demo down
@@ -211,7 +211,7 @@ released: build ## every command with every option, on the released programs and
 	SYSTOLE_RELEASED=1 $(SUITE) -v $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/released
 
 .PHONY: library
-library: ## the Go library's signatures, beside those of the releases (RELEASES=latest)
+library: ## the Go library's signatures, beside those of the releases, and a program that fetches it (RELEASES=latest)
 	SYSTOLE_RELEASED=1 $(TEST) -count=1 -v -run TestLibrary $(TESTFLAGS) ./integration/structure
 
 .PHONY: verify verdicts

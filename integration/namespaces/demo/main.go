@@ -57,8 +57,9 @@ func command() *cobra.Command {
 	run := &cobra.Command{Use: "run", Short: "the demo", Args: cobra.NoArgs}
 	keep := run.Flags().Bool("keep", false, "leave the cluster up")
 	broken := run.Flags().String("break", "", "break it on purpose: announce (no announcements) or owners (two owners); the demo must then fail")
+	picture := run.Flags().String("picture", "", "draw the pair's power cut into this SVG file")
 	run.RunE = staged(keep, func(ctx context.Context, o stage.Options) error {
-		return (&story{keep: *keep, broken: *broken}).run(ctx, o)
+		return (&story{keep: *keep, broken: *broken, picture: *picture}).run(ctx, o)
 	})
 
 	chaosCmd := &cobra.Command{Use: "chaos", Short: "seeded faults against real daemons", Args: cobra.NoArgs}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"systole/crm/control/pair"
 	"systole/integration/namespaces/netlab"
@@ -24,7 +25,10 @@ func (s *story) pairActs(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	if s.picture == "" {
+		return nil
+	}
+	return os.WriteFile(s.picture, []byte(s.cut.draw(s.c.Client.Answers())), 0o644)
 }
 
 func (s *story) rebootIdle(ctx context.Context) error {

@@ -29,8 +29,9 @@ const (
 // story is the demo: four things happen to a cluster of three nodes, and four to a pair. After each it shows how long
 // the page was away, and what the cluster says.
 type story struct {
-	keep   bool
-	broken string
+	keep    bool
+	broken  string
+	picture string // the file for a drawing of the pair's power cut, if any
 
 	out   io.Writer
 	bold  func(string) string
@@ -40,6 +41,7 @@ type story struct {
 	c       *stage.Cluster
 	comment func(context.Context, *netlab.Node) (string, error) // asks the serving node after each event
 	outages []string
+	cut     blackout
 }
 
 func (s *story) run(ctx context.Context, o stage.Options) error {
@@ -175,6 +177,7 @@ func (s *story) killWeb(ctx context.Context) error {
 func (s *story) powerCut(ctx context.Context) error {
 	active := s.c.Owner()
 	s.act("The power of %s is cut.", active.Name)
+	s.cut = blackout{time.Now(), active.Name, stage.Other(s.c.Nodes, active).Name}
 	return s.event(ctx, "power cut", func() error { active.PowerCut(); return nil },
 		func(body string) bool { return body != active.Name })
 }

@@ -104,6 +104,13 @@ func (c *Client) Failed() int {
 	return c.failed
 }
 
+// Answers returns the good answers, in order of arrival.
+func (c *Client) Answers() []Answer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return append([]Answer(nil), c.answers...)
+}
+
 // Last returns the newest good answer; false if there was none.
 func (c *Client) Last() (Answer, bool) {
 	c.mu.Lock()
