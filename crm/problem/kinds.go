@@ -54,7 +54,7 @@ var table = []Traits{
 	{Unfenced, Critical, "waits", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, RiskUnfenced,
 		"A node has yet to be fenced, so its resources cannot fail over."},
 	{NodeOffline, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
-		"A node is offline. A clean shutdown counts as [deliberate](../operating/problems.md#when-you-are-notified)."},
+		"A node is offline. A clean shutdown counts as [deliberate](../operating/troubleshooting.md#when-you-are-notified)."},
 	{Machine, Warning, "", OfNodes, BarsDrill, AllowsMove, RiskMachine,
 		"A node's disk is full or hung, or the node is not working properly, is too slow, has lost its address, or keeps being fenced."},
 	{Link, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
@@ -94,7 +94,7 @@ var table = []Traits{
 	{SeparateData, Warning, "data not shared", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"A virtual IP moves between [databases that each have their own data](../templates.md#vip)."},
 	{NoFailover, Warning, "no failover", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A service [would not fail over](../operating/failover.md), " +
+		"A service [would not fail over](../operating/standby.md#would-it-fail-over), " +
 			"or a node with `needs-fencing=false` runs something that needs fencing."},
 	{Versions, Warning, "versions differ", OfResources, BarsDrill, DiscouragesMove, RiskStandby,
 		"The nodes have different releases of a server."},

@@ -109,6 +109,14 @@ func find(matches func(name string) bool) (Server, bool) {
 	return Server{}, false
 }
 
+// All returns all servers, in the order of the table.
+func All() (all []Server) {
+	for _, s := range table {
+		all = append(all, *s)
+	}
+	return all
+}
+
 // Units returns the usual units of all servers of a kind.
 func Units(kind Kind) (names []string) {
 	for _, s := range table {

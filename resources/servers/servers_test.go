@@ -1,9 +1,6 @@
 package servers
 
 import (
-	"cmp"
-	"fmt"
-	"os"
 	"strings"
 	"testing"
 )
@@ -33,16 +30,4 @@ func FuzzLookup(f *testing.F) {
 			t.Errorf("the instances of %q are %q and %q", name, one.Title, two.Title)
 		}
 	})
-}
-
-func TestManualHasTheTable(t *testing.T) {
-	code := func(words []string) string { return strings.ReplaceAll("`"+strings.Join(words, "`, `")+"`", "``", "") }
-	rows := ""
-	for _, s := range table {
-		rows += fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", s.Title, code(s.Units), cmp.Or(s.Risk, "unknown"), code(s.Data), code(s.Config), code(list{s.Test.Flag}))
-	}
-	page, err := os.ReadFile("../../docs/operating/servers.md")
-	if err != nil || !strings.Contains(string(page), "---|\n"+rows+"\n") {
-		t.Errorf("docs/operating/servers.md (%v) must have these rows:\n%s", err, rows)
-	}
 }

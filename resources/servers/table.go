@@ -1,6 +1,6 @@
 package servers
 
-// This file has the table, which docs/operating/servers.md repeats. If a name gains, loses or changes its Risk,
+// This file has the table, the source of docs/reference/servers.md. If a name gains, loses or changes its Risk,
 // crm/control/risk needs a new edition; see its DESIGN.md.
 
 type list = []string

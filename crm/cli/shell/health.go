@@ -31,7 +31,7 @@ type healthAnswer struct {
 	Problems []problem.Problem `json:"problems"`
 	// Failover is what would happen to each running service if its node failed now.
 	Failover []forecast.Service `json:"failover,omitempty"`
-	// Basis is a sentence that says whether Failover rests on checks alone, or also on a drill.
+	// Basis is a sentence that says whether Failover is based on the standby checks alone, or also on a drill.
 	Basis string `json:"basis,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`

@@ -94,7 +94,7 @@ func (all Results) properties() (pairs []*cib.Element) {
 	return pairs
 }
 
-// Basis says in a sentence what the forecast rests on that some services, given by their IDs, would fail over.
+// Basis says in a sentence what the failover forecast of some services, given by their IDs, is based on.
 func (all Results) Basis(names catalog.Index, ids []string) string {
 	var days, untested []string
 	for _, id := range ids {
@@ -105,13 +105,14 @@ func (all Results) Basis(names catalog.Index, ids []string) string {
 		}
 	}
 	if days == nil {
-		return `This rests on checks alone; "crm cluster drill" also tests a real start, the firewall and the network.`
+		return "The forecast is based on the standby checks alone; " +
+			`"crm cluster drill" also tests a real start, the firewall and the network.`
 	}
 	drills := "the drill of "
 	if slices.Min(days) != slices.Max(days) {
 		drills = "the drills since "
 	}
-	text := "This rests on checks, and on " + drills + slices.Min(days)
+	text := "The forecast is based on the standby checks and on " + drills + slices.Min(days)
 	if untested != nil {
 		const shown = 10
 		text += ", which did not include " + plaintext.Some(names.NamesOf(untested), shown)

@@ -104,7 +104,7 @@ func TestAskedAsAClient(t *testing.T) {
 	d.Until(b, "curl -sk https://localhost | grep old")
 	d.Run(a, `cp /etc/nginx/nginx.conf /etc/nginx/nginx.conf.orig; echo '# a' >/etc/nginx/conf.d/local.conf
 crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf'`)
-	d.Until(a, "crm health --check | grep 'rests on checks alone'")
+	d.Until(a, "crm health --check | grep 'standby checks alone'")
 
 	const edit, route = "sleep 1; sed -i s/old/new/ /etc/nginx/conf.d/shop.conf", "ip route replace default via 10.77.0.1"
 	d.Run(a, route+"; "+edit+"; systemctl reload nginx")

@@ -48,6 +48,7 @@ func references(bin string) (map[string]string, error) {
 		"exit-status.md":  exitPage(),
 		"metrics.md":      metricsPage(),
 		"problems.md":     problems,
+		"servers.md":      serversPage(),
 	}
 	if err := agentPages(pages); err != nil {
 		return nil, err
@@ -167,7 +168,7 @@ func exitPage() string {
 	for c := range exit.Codes() {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
-	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below, except for `crm health`, which uses [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). To look up a status, run a command such as `crm_error --exit 105`.\n\n" +
+	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below, except for `crm health`, which uses [the statuses of a Nagios plugin](../operating/troubleshooting.md#for-nagios-and-scripts). To look up a status, run a command such as `crm_error --exit 105`.\n\n" +
 		"`crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` exits with status 113 if [a change did not have the intended effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
