@@ -23,7 +23,7 @@ const (
 // HandOver quiesces the directors of this machine before an address leaves. For as long as the stop is planned, it then waits until
 // their newest connections have ended or have reached the standby, which would otherwise reset them.
 func HandOver(ctx context.Context, dir string, address netip.Addr) {
-	held := control.Quiesced(ctx, dir, address)
+	held := control.QuiesceAll(ctx, dir, address)
 	planned := func() bool { return ctx.Err() == nil && resources.OccasionOf(ctx) == resources.Planned }
 	if held || !planned() || len(control.Resources(dir)) == 0 {
 		return

@@ -17,7 +17,7 @@ import (
 // This file is the relay's process. The agent starts this program again, and agents.RunChild then calls Child.
 
 // ChildName is the value of the environment variable SYSTOLE_CHILD for the relay, and the name of its process.
-const ChildName = "systole-" + string(kind)
+const ChildName = "systole-" + name
 
 const nobody = 65534
 

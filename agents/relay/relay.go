@@ -13,7 +13,10 @@ import (
 	"systole/resources"
 )
 
-const kind resident.Kind = "relay"
+const kind resident.Kind = name
+
+// name has no type, because [ChildName] was released without one.
+const name = "relay"
 
 // Agent starts, monitors and stops relays. Call [Agent.Execute] for each operation, and [Agent.Watch] between monitors. It has no state
 // and is safe for concurrent use.

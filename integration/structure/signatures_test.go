@@ -45,7 +45,9 @@ func TestLibraryKeepsReleasedSignatures(t *testing.T) {
 }
 
 var (
-	changedType = regexp.MustCompile(`: changed from (.*) to (.*)$`)
+	// secondMessage is a remark of apidiff about a change that it also lists.
+	secondMessage = regexp.MustCompile(`! second, different message.*\n\s*first:.*\n\s*second:.*\n`)
+	changedType   = regexp.MustCompile(`: changed from (.*) to (.*)$`)
 	// internalName matches the qualifier of a type in an internal package, and captures that package and its parent.
 	internalName = regexp.MustCompile(`((` + module + `/[\w/]+)/internal/\w+)\.`)
 )
@@ -114,7 +116,7 @@ func apidiff(t *testing.T, dir string, args ...string) string {
 
 // libraryChanges drops the lines of apidiff that are about the insides. A line of an unknown form stays.
 func libraryChanges(report string) (changes []string) {
-	for line := range strings.Lines(report) {
+	for line := range strings.Lines(secondMessage.ReplaceAllString(report, "")) {
 		change := strings.TrimSpace(strings.TrimPrefix(line, "- "))
 		name, named := strings.CutPrefix(strings.Replace(change, "package "+module, ".", 1), "./")
 		if end := strings.IndexAny(name, ".:"); !named || end < 0 || underAny(name[:end], library) {
@@ -126,6 +128,9 @@ func libraryChanges(report string) (changes []string) {
 
 func TestLibraryChanges(t *testing.T) {
 	got := libraryChanges(`- ./crm/cib.(*CIB).Root: changed from func() to func(int)
+! second, different message for obj type systole/crm/node.Config
+  first:  removed
+  second: changed from int to string
 - ./crm/node.Config.Name: removed
 - package systole/agents/vip: removed
 - package systole/crm/store: removed

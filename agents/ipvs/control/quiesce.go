@@ -15,10 +15,11 @@ const quiesceWithin = time.Second
 // is about to leave. A connection whose handshake it cuts short is in nobody's
 // table, and the next director would answer it by a reset. What cannot be reached
 // directs nothing that matters here; the address leaves in any case.
-//
-// held says that there is nothing to wait for: an entrance has let the requests finish, and no standby takes
-// over the rest.
-func Quiesced(ctx context.Context, dir string, address netip.Addr) (held bool) {
+func Quiesced(ctx context.Context, dir string, address netip.Addr) { QuiesceAll(ctx, dir, address) }
+
+// QuiesceAll is [Quiesced] with a result. held says that there is nothing to wait for: an entrance has let the requests
+// finish, and no standby takes over the rest.
+func QuiesceAll(ctx context.Context, dir string, address netip.Addr) (held bool) {
 	for _, resource := range Resources(dir) {
 		ctx, cancel := context.WithTimeout(ctx, quiesceWithin)
 		st, _ := Ask(ctx, Socket(dir, resource), Request{Do: Quiesce, Address: address}) // no answer, no director
