@@ -24,13 +24,14 @@ func (d *daemon) enter(ctx context.Context) error {
 }
 
 // enterAgain asks once more while this node has neither a vote nor a lease. A pair takes a third node out again if it does not get its
-// vote, and the log of that node may never say so.
+// vote, and the log of that node may never say so. An auxiliary asks while it hears no leader.
 func (d *daemon) enterAgain(ctx context.Context) {
 	s := d.node.Store()
 	servers := s.Servers()
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
 	established := i >= 0 && (servers[i].Voter || servers[i].Auxiliary || len(s.Voters()) != 2)
-	if established || d.node.Remaining() > 0 {
+	mayBeTakenOut := !established && d.node.Remaining() <= 0
+	if !mayBeTakenOut && !s.MayBeForgotten() {
 		return
 	}
 	if err := d.admin.Enter(ctx, d.entrant()); err != nil {

@@ -142,14 +142,15 @@ func (m *machine) forgetCluster() {
 }
 
 // enter asks the DC to admit the machine until it is a member, as a daemon does that is not in
-// raft's configuration. It asks again without a lease, because the log of the DC that has admitted it may be discarded.
+// raft's configuration. It asks again without a leader, because the log of the DC that has admitted it may be discarded.
 func (m *machine) enter(d *daemon) {
 	id, admitted := d.Store().ID(), false
 	for d.life.Err() == nil {
-		if slices.ContainsFunc(d.Store().Servers(), func(s store.Server) bool { return s.ID == id }) {
+		listed := slices.ContainsFunc(d.Store().Servers(), func(s store.Server) bool { return s.ID == id })
+		if listed && !d.Store().IsAuxiliary(m.name) {
 			return
 		}
-		asks := !admitted || d.Remaining() <= 0
+		asks := !listed && !admitted || d.Store().MayBeForgotten()
 		if dc := m.c.dc(); asks && dc != nil && dc != m && m.c.net.Reachable(m.addr(), dc.addr()) && m.c.net.Reachable(dc.addr(), m.addr()) {
 			if host := dc.up(); host != nil {
 				ctx, cancel := host.while(d.life)

@@ -49,6 +49,24 @@ func (s *Store) MissesLeap(term uint64) bool {
 	return term >= s.raft.CurrentTerm()+termLeap && s.IsAuxiliary(s.cfg.Node)
 }
 
+// MayBeForgotten says that this node is an auxiliary or a newcomer, and hears no leader. The side of a pair that has
+// admitted it may have lost, so it should ask again (rule A5).
+func (s *Store) MayBeForgotten() bool {
+	_, leader := s.raft.LeaderWithID()
+	isListed := slices.ContainsFunc(s.Servers(), func(v Server) bool { return v.ID == s.ID() })
+	return leader == "" && (!isListed || s.IsAuxiliary(s.cfg.Node))
+}
+
+// overtake makes this leader store the higher term of an auxiliary (rule A5). Raft only steps down, and would learn the
+// term from a vote. Without that, it would need one election for each term in between.
+func (g *gate) overtake(term uint64) {
+	notice := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+	select {
+	case g.ch <- raft.RPC{Command: notice, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-g.ending:
+	}
+}
+
 var errForked = errors.New("this node has applied entries that the leader's log lacks")
 
 // refuseFork gives up the log of an auxiliary that has followed the losing side of a pair (rule A4). Raft would replace or skip

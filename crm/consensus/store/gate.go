@@ -68,6 +68,7 @@ type gate struct {
 	lastIndex  func() uint64 // of this node's log
 	leads      func(id raft.ServerID, term uint64) bool
 	onlyVoter  func() bool
+	auxiliary  func(node string) bool
 	refuseFork func(*raft.AppendEntriesRequest) error
 	withholds  func(from raft.ServerID) bool
 

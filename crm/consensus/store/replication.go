@@ -98,6 +98,9 @@ func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	for pause := askAgain; ; pause = min(2*pause, g.timing.Heartbeat) {
 		err := g.appendOnce(id, a, q, r)
+		if err == nil && r.Term > q.Term && g.auxiliary(nodeOf(id)) && g.leads(id, q.Term) {
+			g.overtake(r.Term)
+		}
 		if err == nil || heartbeat(q) || errors.Is(err, errMute) || !g.leads(id, q.Term) || !g.sleep(pause) {
 			return err
 		}

@@ -166,6 +166,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.behind = s.moreThan
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.onlyVoter = s.OnlyVoter
+	s.gate.auxiliary = s.IsAuxiliary
 	s.gate.refuseFork = s.refuseFork
 	s.gate.withholds = s.withholds
 	s.gate.snapshotAnswered = s.snapshotAnswered

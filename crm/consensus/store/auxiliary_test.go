@@ -1,0 +1,60 @@
+package store
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func withAuxiliary(t *testing.T, voters int) (*cluster, *node) {
+	c := grow(t, voters, rules{})
+	x := c.add("x")
+	x.start(nil)
+	if err := c.dc().AddAuxiliary(t.Context(), x.ID(), x.addr()); err != nil {
+		t.Fatal(err)
+	}
+	c.settle()
+	return c, x
+}
+
+// The auxiliary has heard the side of a pair that drew the higher term, and lost.
+func TestLeaderOvertakesTheTermOfAnAuxiliary(t *testing.T) {
+	for _, voters := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c, x := withAuxiliary(t, voters)
+			const lost = 500 * termLeap
+			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+			if err := x.gate.hand(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: lost}); err != nil {
+				t.Fatal(err)
+			}
+			x.crash()
+			x.reboot()
+			time.Sleep(5 * time.Second)
+			if term := c.dc().DC().Term; term <= lost {
+				t.Fatalf("%d voters are still in term %d", voters, term)
+			}
+			c.dc().must(set("x", "1"))
+			c.sameCIB()
+		})
+	}
+}
+
+func TestAuxiliaryNoticesThatItIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, x := withAuxiliary(t, 2)
+		time.Sleep(time.Minute)
+		if x.MayBeForgotten() {
+			t.Error("it follows the leader, but would ask to be admitted")
+		}
+		c.net.Isolate(x.addr())
+		if err := c.dc().Remove(t.Context(), x.ID()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if !x.MayBeForgotten() {
+			t.Error("no leader knows it, but it would not ask")
+		}
+	})
+}
