@@ -35,22 +35,30 @@ var released = []knowledge{
 	},
 	1: { // release 1.2.0
 		bearable: strings.Fields("ipvs realserver script notify track vrrp relay"),
-		exact: names{
-			None:    strings.Fields("Dummy Delay Route IPsrcaddr ping pingd ClusterMon MailTo"),
-			Address: {"IPaddr2"},
-			Clients: strings.Fields("IPaddr IPv6addr SendArp Stateful website wordpress exportfs"),
-			Data: strings.Fields(`Filesystem drbd LVM LVM-activate ZFS Raid1 mdraid iSCSITarget iSCSILogicalUnit
-				galera sybaseASE VirtualDomain Xen`),
-		},
-		servers: names{
-			None:    strings.Fields("nginx openresty apache2 httpd apache apachectl apache2ctl"),
-			Clients: strings.Fields("haproxy php-fpm squid keepalived"),
-			Data: strings.Fields(`nfs-server nfs-kernel-server nfsserver mariadb mysql mysqld mariadbd percona
-				postgresql postgres postmaster pgsql edb-as postgrespro postgrespro-std postgrespro-ent postgrespro-1c
-				redis-server redis mongod mongodb slapd oracle oracle-xe oracle-free db2`),
-		},
+		exact:    exactSince1, servers: serversSince1,
+	},
+	2: { // release 1.3.0
+		bearable: strings.Fields("ipvs realserver script notify track vrrp relay entrance gate check"),
+		exact:    exactSince1, servers: serversSince1,
 	},
 }
+
+var (
+	exactSince1 = names{
+		None:    strings.Fields("Dummy Delay Route IPsrcaddr ping pingd ClusterMon MailTo"),
+		Address: {"IPaddr2"},
+		Clients: strings.Fields("IPaddr IPv6addr SendArp Stateful website wordpress exportfs"),
+		Data: strings.Fields(`Filesystem drbd LVM LVM-activate ZFS Raid1 mdraid iSCSITarget iSCSILogicalUnit
+				galera sybaseASE VirtualDomain Xen`),
+	}
+	serversSince1 = names{
+		None:    strings.Fields("nginx openresty apache2 httpd apache apachectl apache2ctl"),
+		Clients: strings.Fields("haproxy php-fpm squid keepalived"),
+		Data: strings.Fields(`nfs-server nfs-kernel-server nfsserver mariadb mysql mysqld mariadbd percona
+				postgresql postgres postmaster pgsql edb-as postgrespro postgrespro-std postgrespro-ent postgrespro-1c
+				redis-server redis mongod mongodb slapd oracle oracle-xe oracle-free db2`),
+	}
+)
 
 func (k knowledge) kindOf(id resources.AgentID) Kind {
 	if id.Provider == "systole" && slices.Contains(k.bearable, id.Type) {
