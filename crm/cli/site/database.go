@@ -130,13 +130,37 @@ func arguments(values []string) (all []any) {
 const selectTables = "SELECT table_name FROM information_schema.tables WHERE table_schema = ?"
 
 // create makes an empty database and its user, in place of any with those names.
-func (db server) create(ctx context.Context, a Account) error {
+func (s Site) create(ctx context.Context, db server, a Account) error {
 	return errors.Join(
 		db.exec(ctx, "DROP DATABASE IF EXISTS "+quoted(a.Database)),
 		db.exec(ctx, "CREATE DATABASE "+quoted(a.Database)+" CHARACTER SET utf8mb4"),
-		db.exec(ctx, "CREATE USER IF NOT EXISTS ?@localhost IDENTIFIED BY ?", a.User, a.Password),
-		db.exec(ctx, "ALTER USER ?@localhost IDENTIFIED BY ?", a.User, a.Password),
+		s.provideUser(ctx, db, a),
 		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
+}
+
+// provideUser sets a password only if the user does not have it yet, because a server's policy may refuse its reuse.
+func (s Site) provideUser(ctx context.Context, db server, a Account) error {
+	found, err := db.column(ctx, "SELECT user FROM mysql.user WHERE user = ? AND host = 'localhost'", a.User)
+	switch {
+	case err != nil:
+		return err
+	case len(found) == 0:
+		return db.exec(ctx, "CREATE USER ?@localhost IDENTIFIED BY ?", a.User, a.Password)
+	case s.admits(ctx, a):
+		return nil
+	}
+	return db.exec(ctx, "ALTER USER ?@localhost IDENTIFIED BY ?", a.User, a.Password)
+}
+
+// admits tells whether an account can log in and run a query, which it cannot with an expired password.
+func (s Site) admits(ctx context.Context, a Account) bool {
+	s.Root = a
+	db, err := s.connect(ctx)
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	return db.exec(ctx, "SELECT 1") == nil
 }
 
 // dropScratch first ends the statements of an interrupted trial, which the server would finish while it holds their
@@ -230,7 +254,7 @@ func (s Site) load(ctx context.Context, db server, a Account, path, qualifier st
 		return 0, err
 	}
 	defer file.Close()
-	if err := db.create(ctx, a); err != nil {
+	if err := s.create(ctx, db, a); err != nil {
 		return 0, err
 	}
 	collations := db.collations(ctx)

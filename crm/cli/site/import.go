@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"systole/agents/nofollow"
 	"systole/agents/website"
 	"systole/crm/exit"
+	"systole/crm/service/secret"
 )
 
 // This file brings in a site from another server. It never changes the directory or the dump that it is given.
@@ -51,7 +51,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	}
 	wasAdministrator := slices.Contains(reservedUsers, a.User)
 	if wasAdministrator {
-		a.User, a.Password = plainUser, rand.Text()
+		a.User, a.Password = plainUser, secret.NewPassword()
 	}
 	if err := a.check(); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"systole/crm/exit"
+	"systole/crm/service/secret"
 )
 
 // This file makes an own site of WordPress's files.
@@ -70,7 +71,7 @@ func phpString(s string) string {
 
 // newAccount has the names that the template's create.sh uses.
 func newAccount() Account {
-	return Account{Database: "wordpress", User: "wordpress", Password: rand.Text()}
+	return Account{Database: "wordpress", User: "wordpress", Password: secret.NewPassword()}
 }
 
 // wordpressIn is where the template puts WordPress, in a directory that is laid out like the site's.

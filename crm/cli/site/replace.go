@@ -3,7 +3,6 @@ package site
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"systole/agents/nofollow"
 	"systole/crm/exit"
+	"systole/crm/service/secret"
 )
 
 // This file replaces the site's files and database, in the steps of DESIGN.md. Visitors never see half of each.
@@ -141,7 +141,8 @@ func (s Site) tryDump(ctx context.Context, db server, database string) error {
 	if err := adaptDump(cancellable{ctx, io.Discard}, cancellableReader{ctx, file}, ""); err != nil {
 		return err
 	}
-	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path, database); err != nil {
+	owner := Account{Database: scratch, User: scratch, Password: secret.NewPassword()}
+	if _, err := s.load(ctx, db, owner, path, database); err != nil {
 		return err
 	}
 	tables, err := db.column(ctx, selectTables, scratch)

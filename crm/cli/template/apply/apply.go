@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"os"
@@ -214,7 +213,7 @@ func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []st
 		case !generated:
 			change.Value, err = s.askPassword(ctx, resource)
 		case generate:
-			change.Value, err = cluster.Secret(rand.Text()), nil
+			change.Value, err = cluster.Secret(secret.NewPassword()), nil
 		default:
 			continue
 		}
