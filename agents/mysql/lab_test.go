@@ -375,15 +375,17 @@ func (m *machine) said() string {
 // Whatever a password holds, and whatever mode the server has, it stays one value.
 func TestQuotedText(t *testing.T) {
 	m := newMachine(t, "a")
-	m.params["additional_parameters"] += " --sql-mode=STRICT_TRANS_TABLES,NO_BACKSLASH_ESCAPES,ANSI_QUOTES"
+	m.params["additional_parameters"] += " --sql-mode=NO_BACKSLASH_ESCAPES,ANSI_QUOTES,EMPTY_STRING_IS_NULL" +
+		" --character-set-server=latin1 --collation-server=latin1_bin --skip-character-set-client-handshake" +
+		" --max-statement-time=0.05"
 	m.do(resources.ActionStart, resources.OK)
 	for _, text := range []string{`a'b`, `a\`, `\' OR 1=1 -- `, "new\nline", `"`, "äß"} {
 		if got := m.word("SELECT " + session.Quote(text)); got != text {
 			t.Errorf("%q came back as %q", text, got)
 		}
 	}
-	if got := m.word("SELECT @@sql_mode"); got != "ANSI_QUOTES,STRICT_TRANS_TABLES" {
-		t.Errorf("the agent's own mode is %q", got)
+	if got := m.word("SELECT CONCAT('', CHAR_LENGTH('ä'), SLEEP(0.1))"); got != "10" {
+		t.Errorf("the site's defaults apply to the agent: %q", got)
 	}
 }
 

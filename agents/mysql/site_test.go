@@ -78,6 +78,8 @@ func TestSecureTransportIsNamed(t *testing.T) {
 			a.params["additional_parameters"] += " --ssl-cert=" + pem + " --ssl-key=" + pem + ".key"
 		}
 		a.params["additional_parameters"] += " --require-secure-transport=ON"
+		a.refuses("replication_require_ssl=true")
+		a.ranBefore()
 		a.do(resources.ActionStart, resources.OK)
 		a.do(resources.ActionPromote, resources.OK)
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "replication_require_ssl=true")
@@ -109,6 +111,8 @@ func TestClosedPrimaryNamesTheSetting(t *testing.T) {
 		a, b := c.machines["a"], c.machines["b"]
 		for _, m := range c.machines {
 			m.params["additional_parameters"] += " " + option
+			m.refuses(says)
+			m.ranBefore()
 			m.do(resources.ActionStart, resources.OK)
 		}
 		c.running("a")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/session"
 )
 
@@ -39,7 +38,7 @@ func pin(ctx context.Context, c *session.Session, t session.Table) (pinned, erro
 }
 
 func readChecksum(ctx context.Context, c *session.Session, t session.Table) (sum checksum, err error) {
-	if err := c.Exec(ctx, "SET SESSION time_zone='+00:00', sql_big_selects=1, "+dialect.StatementLimit[c.Dialect]+"=0"); err != nil {
+	if err := c.Exec(ctx, "SET SESSION time_zone='+00:00'"); err != nil {
 		return sum, err
 	}
 	sum.Definition, err = readDefinition(ctx, c, t)

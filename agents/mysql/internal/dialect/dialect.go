@@ -74,7 +74,8 @@ var (
 	ResetLog  = Phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
 	LogBegins = Phrase{"gtid_binlog_state", "gtid_purged"}
 
-	StatementLimit = Phrase{"max_statement_time", "max_execution_time"}
+	// SkipsInitConnect is the privilege of accounts for which init_connect is not run.
+	SkipsInitConnect = Phrase{"CONNECTION ADMIN", "CONNECTION_ADMIN"}
 )
 
 // AskDialect has the number of the dialect for an answer: only MariaDB runs what is in such a comment. VERSION() can be configured.

@@ -103,6 +103,14 @@ func (p Position) Beyond(q Position) bool {
 	return p.set.covers(q.set)
 }
 
+// Outstanding is target without the domains that are applied in full. A former primary's own gtid_domain_id is such a
+// domain, and no replica will ever get beyond it.
+func Outstanding(target, applied Position) Position {
+	target.domains = maps.Clone(target.domains)
+	maps.DeleteFunc(target.domains, func(d uint32, last GTID) bool { return applied.domains[d] == last })
+	return target
+}
+
 // Union is all that either holds.
 func (p Position) Union(q Position) Position {
 	u := Position{map[uint32]GTID{}, p.set.union(q.set)}

@@ -51,6 +51,14 @@ func TestPosition(t *testing.T) {
 }
 
 // The last transaction that a replica has received may not have arrived whole, so it does not count.
+func TestOutstanding(t *testing.T) {
+	target, _ := ParsePosition("1-1-9,2-2-50,3-3-4")
+	applied, _ := ParsePosition("1-1-9,2-2-40,3-7-4")
+	if got := Outstanding(target, applied).String(); got != "2-2-50,3-3-4" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestBeyond(t *testing.T) {
 	target, _ := ParsePosition("0-1-42")
 	for text, want := range map[string]bool{"": false, "0-1-41": false, "0-1-42": false, "0-1-43": true} {

@@ -39,6 +39,7 @@ func (n inspector) checks(op resources.Op, dir string) upkeep.Server {
 	files := func() []string { return n.inputs().all() }
 	checks := map[string]upkeep.Check{
 		"datadir":     {Run: func(ctx context.Context) error { return n.server.CheckDataDir(ctx, op) }, Files: files},
+		"socket":      {Run: func(ctx context.Context) error { return n.server.CheckSocket(ctx, op) }, Files: files},
 		"connections": {Run: n.checkConnections},
 		"release":     {Run: n.checkDataRelease, Files: n.releaseFiles},
 		"settings":    {Run: n.checkSettings},

@@ -6,9 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"strings"
 	"time"
 
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
@@ -57,7 +59,7 @@ func (g *Group) replicationAccount() string { return session.Quote(g.Account.Use
 
 func (g *Group) accountsDigest(ctx context.Context, c *session.Session) string {
 	digest := sha256.New()
-	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount())
+	fmt.Fprintln(digest, g.Login(), g.Server.AgentAccount(), replicationPrivileges(ctx, c))
 	for _, who := range []string{g.replicationAccount(), server.AgentUser + "@localhost"} {
 		definition, _ := c.Rows(ctx, "SHOW CREATE USER "+who) // it may not exist
 		grants, _ := c.Rows(ctx, "SHOW GRANTS FOR "+who)
@@ -73,8 +75,33 @@ func (g *Group) makeAccounts(ctx context.Context, c *session.Session) error {
 	if err := g.makeAgentAccount(ctx, c); err != nil {
 		g.Log.Warn("cannot create the agent's own account; it goes on logging in as test_user", "err", err)
 	}
-	return makeAccount(ctx, c, g.replicationAccount(), g.Login().Password, dialect.Privileges[c.Dialect]+" ON *.*",
-		"SELECT ON systole.*")
+	return g.makeReplicationAccount(ctx, c)
+}
+
+func (g *Group) makeReplicationAccount(ctx context.Context, c *session.Session) error {
+	who := g.replicationAccount()
+	lifetime := c.ExecUnlogged(ctx, "ALTER USER "+who+" PASSWORD EXPIRE NEVER") // first, so that an old password counts
+	if lifetime != nil || !g.hasPassword(ctx, c) {
+		switch err := setPassword(ctx, c, who, g.Login().Password); {
+		case violatesPolicy(err):
+			return fmt.Errorf("the server's password policy refuses replication_passwd; "+
+				"set one that is new and has both cases, digits and punctuation (%w)", err)
+		case err != nil:
+			return err
+		}
+	}
+	return c.ExecUnlogged(ctx, "GRANT "+replicationPrivileges(ctx, c)+" ON *.* TO "+who,
+		"GRANT SELECT ON systole.* TO "+who)
+}
+
+// replicationPrivileges exempt the account from an init_connect that may write. That would fail on every replica, and
+// end the connection.
+func replicationPrivileges(ctx context.Context, c *session.Session) string {
+	statements, _ := c.Value(ctx, "SELECT @@global.init_connect") // the next monitor asks again
+	if option.OnlySets(statements) {
+		return dialect.Privileges[c.Dialect]
+	}
+	return dialect.Privileges[c.Dialect] + ", " + dialect.SkipsInitConnect[c.Dialect]
 }
 
 func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error {
@@ -82,21 +109,12 @@ func (g *Group) makeAgentAccount(ctx context.Context, c *session.Session) error 
 	if now, err := c.Value(ctx, "SELECT CURRENT_USER()"); err != nil || now == who {
 		return err
 	}
-	password := rand.Text() + everyClass
-	if err := makeAccount(ctx, c, who, password); err != nil {
+	password := rand.Text() + strings.Repeat(everyClass, 4) // a policy may ask for several of each
+	if err := setPassword(ctx, c, who, password); err != nil {
 		return err
 	}
 	if err := c.ExecUnlogged(ctx, "GRANT ALL ON *.* TO "+who+" WITH GRANT OPTION"); err != nil {
 		return err
 	}
 	return g.Server.SaveLogin(g.Server.DataDir, password)
-}
-
-func makeAccount(ctx context.Context, c *session.Session, who, password string, grants ...string) error {
-	definition := who + " IDENTIFIED BY " + session.Quote(password) + " PASSWORD EXPIRE NEVER"
-	statements := []string{"CREATE USER IF NOT EXISTS " + definition, "ALTER USER " + definition}
-	for _, grant := range grants {
-		statements = append(statements, "GRANT "+grant+" TO "+who)
-	}
-	return c.ExecUnlogged(ctx, statements...)
 }

@@ -32,21 +32,28 @@ func (g *Group) ChangeMaster(host, port string) string {
 // Address is where a node's instance answers: the node's name, or the attribute
 // that ocf:heartbeat:mysql has for it.
 func (g *Group) Address(node string, kept map[string]map[string]string) string {
-	return net.JoinHostPort(cmp.Or(kept[node][g.Attrs.Resource()+"_mysql_master_IP"], node), g.Port)
+	return net.JoinHostPort(g.host(node, kept), g.Port)
+}
+
+func (g *Group) host(node string, kept map[string]map[string]string) string {
+	return cmp.Or(kept[node][g.Attrs.Resource()+"_mysql_master_IP"], node)
+}
+
+// Link is how the others connect to this node's instance.
+func (g *Group) Link(kept map[string]map[string]string) option.Link {
+	return option.Link{Host: g.host(g.Node, kept), Port: g.Port, TLS: g.TLS.Require}
 }
 
 // LinkObstacle names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
 func (g *Group) LinkObstacle(ctx context.Context, c *session.Session) string {
-	rows, err := c.Rows(ctx, "SELECT @@global.skip_networking AS closed, @@global.port AS port, @@global.require_secure_transport AS tls")
-	switch {
-	case err != nil:
-	case option.IsOn(rows[0]["closed"]):
-		return "skip-networking is set on " + g.Node + ", which prevents replication: remove that setting on all nodes"
-	case rows[0]["port"] != g.Port:
-		return fmt.Sprintf("the server on %s has port=%s, but replication_port is %s: make them the same", g.Node,
-			rows[0]["port"], g.Port)
-	case option.IsOn(rows[0]["tls"]) && !g.TLS.Require:
-		return "require_secure_transport is ON on " + g.Node + ", so replicas must connect over TLS: set replication_require_ssl=true"
+	variables, _ := c.Show(ctx, "VARIABLES", option.LinkVariables...) // then none is found
+	set := option.Settings{}
+	for name, value := range variables {
+		set.Set(name, value)
+	}
+	_, kept, _ := g.Attrs.Notes(ctx) // then the node's name is its address
+	if err := set.LinkObstacle(g.Link(kept)); err != nil {
+		return fmt.Sprintf("on %s, %v", g.Node, err)
 	}
 	return ""
 }

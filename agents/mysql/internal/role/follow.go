@@ -56,6 +56,11 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err := lineage.ActsAsPrimary(primary, last); err != nil {
 		return err
 	}
+	if _, joined := notes[o.op.Node]; !joined {
+		if err := o.checkTableNames(ctx, c, node, kept); err != nil {
+			return err
+		}
+	}
 	if why := haltReason(now, c.Dialect, o.rebuildAdvice()); why != nil && attached && o.files.hasFollowed(last) {
 		return o.leaveHalted(ctx, c, now, notes, why)
 	}

@@ -11,6 +11,7 @@ import (
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/peer"
 	"systole/agents/mysql/internal/timing"
 )
 
@@ -25,7 +26,7 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := o.peers.EnsureAccounts(ctx, timing.Remaining(ctx)); err != nil {
+	if err := o.provideAccounts(ctx); err != nil {
 		return err
 	}
 	if err := o.seeder.RestorePosition(ctx); err != nil {
@@ -47,6 +48,18 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	return o.updateScore(ctx)
 }
 
+// provideAccounts leaves a refused change of the password to the monitors' warnings, except before the first promotion,
+// for which the instances must be able to query each other.
+func (o *Operation) provideAccounts(ctx context.Context) error {
+	err := o.peers.EnsureAccounts(ctx, timing.Remaining(ctx))
+	if errors.Is(err, peer.ErrPasswordKept) {
+		if notes, _, _ := o.attrs.Notes(ctx); len(notes) > 0 {
+			return nil
+		}
+	}
+	return err
+}
+
 // launch starts the server, unless it runs. What it had received and not applied is lost with a restart, so its word does not
 // count any more: that goes on record first. It stands only if the last stop left no backlog.
 func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
@@ -61,6 +74,9 @@ func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 	was, drained := o.files.wasDrained()
 	if o.server.IsRunning() {
 		return phaseRecovering, o.server.Start(ctx)
+	}
+	if err := o.admit(ctx, set); err != nil {
+		return phaseWaiting, err
 	}
 	if !drained {
 		if err := o.attrs.Resign(ctx, notes); err != nil {

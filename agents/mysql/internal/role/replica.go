@@ -11,6 +11,7 @@ import (
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
+	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/seed"
@@ -281,7 +282,7 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 		// Where the primary writes faster than a replica applies, only what was received can reach the target. It counts: the judgement
 		// counts it, too.
 		self, unknown := c.Instance(ctx, o.op.Node)
-		if unknown != nil || !lineage.Reach(self).Beyond(target) {
+		if unknown != nil || !lineage.Reach(self).Beyond(gtid.Outstanding(target, self.Applied)) {
 			return cmp.Or(err, unknown) // the next monitor tries again
 		}
 	}

@@ -109,6 +109,20 @@ func (s Server) CheckDataDir(ctx context.Context, op resources.Op) error {
 	return nil
 }
 
+// CheckSocket warns of a socket in the configuration file that the default of the parameter outweighs.
+func (s Server) CheckSocket(ctx context.Context, op resources.Op) error {
+	if op.Params["socket"] != "" {
+		return nil
+	}
+	set, _ := s.Settings(ctx) // what cannot be read is for a start to report
+	socket := set["socket"]
+	if !filepath.IsAbs(socket) || socket == s.Socket || Listens(socket) {
+		return nil
+	}
+	return fmt.Errorf("local clients may not find the server: %s has socket=%s, but the server listens on %s; "+
+		"set the resource's socket parameter to the path that they use", s.Config, socket, s.Socket)
+}
+
 // Install makes the system tables in an empty directory, with the settings of the server that is to open them.
 func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	entries, err := s.entries()

@@ -77,8 +77,6 @@ func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *
 	cfg.Timeout = timing.AskWithin
 	cfg.InterpolateParams = true // one round trip
 	cfg.Logger = quiet{}
-	// The server's defaults for sessions are the site's, and must not change what the agent's statements do.
-	cfg.Params = map[string]string{"sql_mode": escapes, "autocommit": "1", "completion_type": "0", "sql_select_limit": "18446744073709551615"}
 	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		c.Listener.Store(listenerOf(conn))
@@ -90,17 +88,17 @@ func Open(d dialect.Dialect, network, addr string, o TLS, accounts ...Account) *
 	logins := make(firstAccepted, len(accounts))
 	for i, a := range accounts {
 		cfg.User, cfg.Passwd = a.User, a.Password
-		if logins[i], c.openErr = driver.NewConnector(cfg); c.openErr != nil {
+		if logins[i].Connector, c.openErr = driver.NewConnector(cfg); c.openErr != nil {
 			return c
 		}
 	}
-	c.DB = sql.OpenDB(isolated{logins})
+	c.DB = sql.OpenDB(logins)
 	c.DB.SetMaxOpenConns(1) // SET SESSION holds for what follows
 	return c
 }
 
 // firstAccepted tries one login after the other.
-type firstAccepted []sqldriver.Connector
+type firstAccepted []withOwnDefaults
 
 func (f firstAccepted) Driver() sqldriver.Driver { return f[0].Driver() }
 
@@ -112,25 +110,6 @@ func (f firstAccepted) Connect(ctx context.Context) (conn sqldriver.Conn, err er
 	}
 	return conn, err
 }
-
-// isolated gives each connection the one isolation level that works with every binlog_format. The variable's name differs
-// between versions, so it takes a statement.
-type isolated struct{ sqldriver.Connector }
-
-func (i isolated) Connect(ctx context.Context) (sqldriver.Conn, error) {
-	conn, err := i.Connector.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := conn.(sqldriver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", nil); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
-}
-
-// escapes is the server's own mode, but that a backslash escapes: Quote relies on it.
-const escapes = "TRIM(BOTH ',' FROM REPLACE(REPLACE(@@sql_mode,'NO_BACKSLASH_ESCAPES',''),',,',','))"
 
 // quiet drops the driver's own log: errors are returned.
 type quiet struct{}

@@ -1,0 +1,65 @@
+package role
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/mysql/internal/session"
+	"systole/agents/mysql/internal/timing"
+	"systole/resources"
+)
+
+// This file checks the settings of a server that is new to the clone, before anything is changed. A database that the
+// cluster already runs is not kept down for them.
+
+// admit refuses the first start of a new clone's server if replication could not work.
+func (o *Operation) admit(ctx context.Context, set option.Settings) error {
+	stoppedByAgent := o.op.Action != resources.ActionStart
+	if stoppedByAgent || o.hasRunInClone() {
+		return nil
+	}
+	notes, kept, err := o.attrs.Notes(ctx)
+	if err != nil || len(notes) > 0 {
+		return err
+	}
+	obstacle := set.Conflict()
+	if obstacle == nil && !o.primary.Single {
+		obstacle = set.LinkObstacle(o.peers.Link(kept))
+	}
+	if obstacle == nil {
+		return nil
+	}
+	return ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters)",
+		obstacle, o.server.Config)
+}
+
+func (o *Operation) hasRunInClone() bool {
+	dir := o.server.DataDir
+	return disk.Exists(filepath.Join(dir, server.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
+}
+
+// checkTableNames refuses a primary whose tables this server would look for under other names.
+func (o *Operation) checkTableNames(
+	ctx context.Context, c *session.Session, primary string, kept map[string]map[string]string,
+) error {
+	const ask = "SELECT @@global.lower_case_table_names"
+	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
+	defer cancel()
+	own, err := c.Value(ctx, ask)
+	if err != nil {
+		return err
+	}
+	p := o.peers.Connect(o.peers.Address(primary, kept))
+	defer p.Close()
+	theirs, err := p.Value(ctx, ask)
+	if err != nil || own == theirs {
+		return err
+	}
+	return fmt.Errorf("lower_case_table_names is %s on %s, but %s on %s: give %[2]s the primary's value",
+		own, o.op.Node, theirs, primary)
+}
