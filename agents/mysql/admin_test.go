@@ -74,7 +74,9 @@ func (m *machine) peers() *peer.Group {
 }
 
 func (m *machine) holds(p Position) bool {
-	c := m.session()
+	s, _ := readServer(m.operation()) // with the agent's account, since root's password may have changed
+	s.Dialect = m.dialect
+	c := s.Connect()
 	defer c.Close()
 	self, err := c.Instance(m.t.Context(), m.op.Node)
 	return err == nil && self.Applied.Covers(p)

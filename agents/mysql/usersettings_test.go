@@ -158,3 +158,28 @@ func TestSocketOfTheFileIsOverruled(t *testing.T) {
 		t.Errorf("without the parameter: %v", err)
 	}
 }
+
+// An account from before the cluster has the configured password, which today's policy would refuse.
+func TestOldReplicationAccountIsKept(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		a := newClone(t, "a").machines["a"]
+		before := a.alone("")
+		before.do(resources.ActionStart, resources.OK)
+		before.asRoot("CREATE USER repl IDENTIFIED BY 'old'", dialect.Phrase{
+			"INSTALL SONAME 'simple_password_check'", "INSTALL COMPONENT 'file://component_validate_password'",
+		}[a.dialect], "CREATE USER repl@localhost IDENTIFIED BY '"+strongPassword+"'")
+		before.do(resources.ActionStop, resources.OK)
+		a.but("replication_passwd", "weak").says(resources.ActionStart, resources.ErrGeneric, "replication_passwd")
+		a.but("replication_passwd", "old").do(resources.ActionStart, resources.OK)
+	})
+}
+
+func TestMySQLAccountWithoutItsPlugin(t *testing.T) {
+	a := newClone(t, "a").machines["a"]
+	before := a.alone("--mysql-native-password=ON")
+	before.do(resources.ActionStart, resources.OK)
+	before.exec("CREATE USER repl IDENTIFIED WITH mysql_native_password BY 'old'")
+	before.do(resources.ActionStop, resources.OK)
+	a.do(resources.ActionStart, resources.OK)
+	a.awaitWord("SELECT plugin FROM mysql.user WHERE user = 'repl'", "caching_sha2_password")
+}
