@@ -59,7 +59,7 @@ func TestDatabaseOnSharedDisk(t *testing.T) {
 
 	t.Log("a unit that runs anyway")
 	run(t, standby, strayUnit)
-	until(t, active, "{ crm health --check || true; } | grep -c 'db is running on "+standby.name+" outside'")
+	until(t, active, "{ crm health --check || true; } | grep -c 'store (mariadb) is running on "+standby.name+" outside'")
 	failover("2")
 
 	t.Log("the same beneath a disk that was mounted by hand")
