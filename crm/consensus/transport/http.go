@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"time"
 )
 
 // This file lets nodes send each other HTTP requests through a Fabric.
@@ -11,9 +12,22 @@ import (
 // peerKey is the context key for the peer's name.
 type peerKey struct{}
 
+// connKey is the context key for the stream of a request.
+type connKey struct{}
+
 // ConnContext must be set as http.Server.ConnContext, so that [RequestPeer] works.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	ctx = context.WithValue(ctx, connKey{}, c)
 	return context.WithValue(ctx, peerKey{}, PeerName(c))
+}
+
+// TolerateClient is [Tolerate] for an answer that has not begun. Its end may still be on the way when the handler
+// returns, so the stream keeps the limit, and takes no further request.
+func TolerateClient(w http.ResponseWriter, r *http.Request, stall time.Duration) {
+	if c, known := r.Context().Value(connKey{}).(net.Conn); known {
+		w.Header().Set("Connection", "close")
+		Tolerate(c, stall)
+	}
 }
 
 // RequestPeer returns the verified name of the node that sent a request, or "" if it did not

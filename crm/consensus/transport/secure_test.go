@@ -390,6 +390,49 @@ func TestBurstSharesConnections(t *testing.T) {
 	}
 }
 
+func TestOnlyOneStreamToleratesAStall(t *testing.T) {
+	limit := func(c net.Conn) (millis int) {
+		_ = socketOf(c).Control(func(fd uintptr) {
+			millis, _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+		})
+		return millis
+	}
+	ca := newTestCA(t)
+	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
+	srv := &http.Server{ConnContext: ConnContext, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/copy" {
+			TolerateClient(w, r, time.Minute)
+		}
+		fmt.Fprint(w, limit(r.Context().Value(connKey{}).(net.Conn)))
+	})}
+	go srv.Serve(b.Listener(ProtoRPC))
+	t.Cleanup(func() { srv.Close() })
+	fabric := knowing(t, a, b)
+	client := &http.Client{Transport: RoundTripper(fabric, ProtoRPC)}
+	t.Cleanup(client.CloseIdleConnections)
+	for _, q := range []struct{ path, want string }{{"/copy", "60000"}, {"/order", "3000"}} {
+		resp, err := client.Get("http://b" + q.path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := io.ReadAll(resp.Body); string(got) != q.want {
+			t.Errorf("%s has a limit of %s ms", q.path, got)
+		}
+		resp.Body.Close()
+	}
+	c, err := fabric.Dial(t.Context(), "b", ProtoRPC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	restore := Tolerate(c, time.Minute)
+	during := limit(c)
+	restore()
+	if during != 60000 || limit(c) != 3000 {
+		t.Errorf("a dialled stream has %d ms, and then %d", during, limit(c))
+	}
+}
+
 func TestDeadPeerFailsFast(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"net"
 	"syscall"
 	"time"
@@ -29,4 +30,37 @@ func userTimeout(deadPeer time.Duration) func(byteOrder, address string, c sysca
 		}
 		return set
 	}
+}
+
+// Tolerate lets one stream outlast a peer that takes no data, or is silent, for that long. The usual limit also counts
+// while the receiver's window is closed; restore brings it back. A stream that is closed, or not TCP, is left alone.
+func Tolerate(c net.Conn, stall time.Duration) (restore func()) {
+	sys := socketOf(c)
+	if sys == nil {
+		return func() {}
+	}
+	usual := DefaultDeadPeer
+	_ = sys.Control(func(fd uintptr) { // these calls fail only on a closed socket
+		if millis, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err == nil {
+			usual = time.Duration(millis) * time.Millisecond
+		}
+	})
+	_ = userTimeout(stall)("", "", sys)
+	return func() { _ = userTimeout(usual)("", "", sys) }
+}
+
+// socketOf is nil for a stream without a TCP socket.
+func socketOf(c net.Conn) syscall.RawConn {
+	switch c := c.(type) {
+	case *stream:
+		return socketOf(c.Conn)
+	case *conn:
+		return socketOf(c.Conn)
+	case *tls.Conn:
+		return socketOf(c.NetConn())
+	case *net.TCPConn:
+		sys, _ := c.SyscallConn() // nil on failure
+		return sys
+	}
+	return nil
 }

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"systole/agents/mysql"
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/consensus/transport"
 	"systole/crm/service/cluster"
 	"systole/crm/view/readiness"
 	"systole/resources"
@@ -43,12 +46,38 @@ func Ask[T mysql.Seeding | []mysql.Comparison](ctx context.Context, c *api.Clien
 // Opener returns [mysql.Daemon.Open]. The client takes node names as hosts, and must not be shared: a copy occupies a connection.
 func Opener(peers *http.Client) func(context.Context, string, mysql.Request) (io.ReadCloser, error) {
 	return func(ctx context.Context, node string, q mysql.Request) (io.ReadCloser, error) {
-		answer, err := api.OpenNode(ctx, peers, node, PeerPath, q)
+		open := api.OpenNode
+		if q.IsCopy() {
+			open = openPatiently
+		}
+		answer, err := open(ctx, peers, node, PeerPath, q)
 		if api.ExitCode(err) == api.CodeProtocol {
 			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 		}
 		return answer, err
 	}
+}
+
+// openPatiently is [api.OpenNode] for an answer that may stall.
+func openPatiently(ctx context.Context, peers *http.Client, node, path string, q any) (io.ReadCloser, error) {
+	var used net.Conn
+	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { used = got.Conn }}
+	answer, err := api.OpenNode(httptrace.WithClientTrace(ctx, trace), peers, node, path, q)
+	if err != nil {
+		return nil, err
+	}
+	return patientAnswer{answer, transport.Tolerate(used, stalledAfter)}, nil
+}
+
+// patientAnswer gives its connection the usual timeout back, because a node of release 1.2 keeps it open.
+type patientAnswer struct {
+	io.ReadCloser
+	restore func()
+}
+
+func (a patientAnswer) Close() error {
+	a.restore()
+	return a.ReadCloser.Close()
 }
 
 // Server answers for one node. All fields are required.
@@ -68,8 +97,14 @@ func (s Server) AdminHandler() http.Handler {
 
 // PeerHandler answers other daemons.
 func (s Server) PeerHandler() http.Handler {
-	stream := api.Stream(api.MaxBody, s.answer)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { stream.ServeHTTP(unbuffered{w}, r) })
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		api.Stream(api.MaxBody, func(ctx context.Context, q mysql.Request, out io.Writer) error {
+			if q.IsCopy() {
+				transport.TolerateClient(w, r, stalledAfter)
+			}
+			return s.answer(ctx, q, out)
+		}).ServeHTTP(unbuffered{w}, r)
+	})
 }
 
 // stalledAfter is when a node that takes no more data is given up.

@@ -49,6 +49,9 @@ type Request struct {
 	Different []string  `json:",omitempty"`
 }
 
+// IsCopy tells whether the answer is a copy of the data, which is too costly to lose to a short stall.
+func (q Request) IsCopy() bool { return q.Task == TaskCopy }
+
 // Reply writes the result of find as JSON, or nothing if it fails.
 func Reply[T any](ctx context.Context, w io.Writer, find func(context.Context) (T, error)) error {
 	answer, err := find(ctx)
