@@ -295,8 +295,9 @@ func TestStalledCopyHoldsUpNoClient(t *testing.T) {
 	_, a, _ := newShop(t)
 	out, in := io.Pipe()
 	defer out.Close()
-	go a.agent.Answer(t.Context(), a.operation(), Request{Task: rpc.TaskCopy}, in)
-	for seen := bufio.NewReader(out); ; { // these files are copied under the lock
+	go func() { in.CloseWithError(a.agent.Answer(t.Context(), a.operation(), Request{Task: rpc.TaskCopy}, in)) }()
+	seen := bufio.NewReader(out)
+	for { // these files are copied under the lock
 		text, err := seen.ReadString(0)
 		if err != nil {
 			t.Fatal(err)
@@ -309,6 +310,9 @@ func TestStalledCopyHoldsUpNoClient(t *testing.T) {
 	a.exec("CREATE TABLE shop.u (n INT)")
 	if took := time.Since(began); took < time.Second || took > 20*time.Second {
 		t.Errorf("the client has waited for %v", took)
+	}
+	if rest, err := io.ReadAll(seen); err != nil || !bytes.Contains(rest, []byte("\"failure\"\r\n\r\n\r\n--")) {
+		t.Errorf("the copy is lost: %v, %q", err, rest[max(0, len(rest)-200):])
 	}
 }
 

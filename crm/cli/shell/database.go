@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -27,7 +28,8 @@ func databaseCommands() []*Command {
 			Flags: func(fs *pflag.FlagSet) { fs.BoolP("yes", "y", false, "do not ask for confirmation") },
 			Run:   databaseRebuild, Complete: InTurn(Resources, Nodes), Example: "crm database rebuild db b",
 			Long: "The primary stays in service. The command checks for room, shows the progress, and returns when the replica can take over. " +
-				"If you interrupt it, the copy goes on; run the command again to follow it. Only root may run it."},
+				"If the server does not start on the copy, the old files return. " +
+				"If you interrupt the command, the copy goes on; run it again to follow it. Only root may run it."},
 	}
 }
 
@@ -144,7 +146,8 @@ func (r rebuilding) follow(ctx context.Context) error {
 func (r rebuilding) enter(ctx context.Context, now mysql.Seeding) error {
 	switch now.Stage {
 	case "":
-		return fmt.Errorf(`the rebuild of %v was interrupted by a stop, a promotion or a restart of the daemon; see "crm health", and run the command again`, r)
+		why := cmp.Or(now.Error, "the daemon there has no record of it any more")
+		return fmt.Errorf(`the rebuild of %v has not finished: %s; see "crm health"`, r, display.Folded(why))
 	case mysql.StageFailed:
 		return fmt.Errorf("cannot rebuild %v, so its data is unchanged: %s", r, display.Folded(now.Error))
 	case mysql.StageDone:

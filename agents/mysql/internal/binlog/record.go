@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
+	"slices"
 
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/option"
@@ -18,6 +17,9 @@ import (
 
 // recordFile is in the data directory, and has its [Record]. A copy from the primary has none.
 const recordFile = "systole-binlog"
+
+// StampPrefix begins the name of the file that has the stamp of a log.
+const StampPrefix = ".systole-"
 
 // Record says which log a data directory had at its last launch.
 type Record struct {
@@ -53,7 +55,7 @@ func (s Store) stampFile(l Log) string {
 	if owner, err := s.Owner(); err != nil || disk.Same(dir, s.DataDir) || !owner.MayWrite(dir) {
 		return ""
 	}
-	return dir + ".systole-" + base
+	return dir + StampPrefix + base
 }
 
 func (s Store) stampOf(l Log) string {
@@ -67,33 +69,14 @@ func (s Store) hasOtherStamp(record Record) bool {
 	return stamp != "" && stamp != record.Stamp && stamp != record.FormerStamp
 }
 
-// Retire moves the logs and indexes outside the data directory into a subdirectory of their own, before a copy
-// replaces the data. It can be repeated.
-func (s Store) Retire(set option.Settings, owner disk.Owner, now time.Time) error {
+// Outside lists the files of the binary and relay logs that belong to the data, but are not in its directory.
+func (s Store) Outside(set option.Settings) []string {
 	record, _ := s.ReadRecord()
-	index := cmp.Or(record.Index, set["log-bin-index"])
-	stem := cmp.Or(s.parametersLog(), record.Stem)
-	for _, file := range s.outsideFiles(stem, index, set["relay-log-index"]) {
-		if err := setAside(file, disk.OldName(now), owner); err != nil {
-			return fmt.Errorf("cannot move the old binary log away: %w", err)
-		}
+	own := Log{Stem: cmp.Or(s.parametersLog(), record.Stem), Index: cmp.Or(record.Index, set["log-bin-index"])}
+	files := slices.Concat(s.outsideFiles(own.Stem, own.Index),
+		s.outsideFiles(stemOf(s.Dialect, set["relay-log"]), set["relay-log-index"]))
+	if stamp := s.stampFile(own); own.Stem != "" && disk.Exists(stamp) {
+		files = append(files, stamp)
 	}
-	return nil
-}
-
-// setAside moves only the server's own files, because the server's user could have written the record.
-func setAside(file, subdir string, owner disk.Owner) error {
-	dir, name := filepath.Split(file)
-	root, err := nofollow.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	if info, err := root.Lstat(name); err != nil || disk.OwnerOf(info).UID != owner.UID {
-		return err
-	}
-	if err := root.MkdirAll(subdir, 0o700); err != nil {
-		return err
-	}
-	return errors.Join(root.Rename(name, filepath.Join(subdir, name)), disk.Sync(dir))
+	return files
 }

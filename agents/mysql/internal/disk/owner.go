@@ -37,6 +37,18 @@ func (owner Owner) MayWrite(dir string) bool {
 	return owner.UID == 0 || its.UID == owner.UID || its.GID == owner.GID && mode&0o020 != 0 || mode&0o002 != 0
 }
 
+// MayList goes by a directory's mode.
+func (owner Owner) MayList(info fs.FileInfo) bool {
+	need := fs.FileMode(0o005)
+	switch its := OwnerOf(info); {
+	case its.UID == owner.UID:
+		need = 0o500
+	case its.GID == owner.GID:
+		need = 0o050
+	}
+	return owner.UID == 0 || info.Mode()&need == need
+}
+
 // isUnclaimed tells whether a directory is root's, and has nothing but the sockets of relays, which are open to all,
 // and directories that are unclaimed or the server's.
 func (owner Owner) isUnclaimed(dir string) bool {

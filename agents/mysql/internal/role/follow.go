@@ -20,6 +20,9 @@ import (
 
 // follow makes this instance a replica of the present primary, if there is one.
 func (o *Operation) follow(ctx context.Context) error {
+	if err := o.seeder.Accept(); err != nil { // an undo would lose what is confirmed from here on
+		return err
+	}
 	notes, kept, err := o.attrs.Notes(ctx)
 	if err != nil {
 		return err

@@ -35,6 +35,9 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	if err := o.enterReplicaRole(ctx, set); err != nil {
 		return err
 	}
+	if err := o.seeder.Accept(); err != nil {
+		return err
+	}
 	err = o.follow(ctx)
 	if d, diverged := errors.AsType[lineage.DivergedError](err); diverged {
 		if o.awaitsCopy(ctx) { // its monitor sees to that

@@ -142,6 +142,9 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err := o.clearFlaw(ctx, kept); err != nil {
 		return err
 	}
+	if err := o.seeder.Accept(); err != nil {
+		return err
+	}
 	if err := o.seeder.Discard(); err != nil {
 		o.log.Warn("cannot remove a copy of the former primary's data", "err", err)
 	}

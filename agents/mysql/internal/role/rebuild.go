@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/mysql/internal/attrs"
@@ -22,6 +23,26 @@ func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.
 		return false, nil
 	}
 	return true, o.attrs.Resign(ctx, notes)
+}
+
+// undoRebuild answers a failed start on a copy: the old files return, and the start begins again.
+func (o *Operation) undoRebuild(ctx context.Context, st startup, cause error) error {
+	unhurried, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // the start may have timed out
+	defer cancel()
+	err := o.server.Stop(unhurried, 0)
+	if err == nil {
+		err = o.seeder.Undo(unhurried, cause)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; the old files cannot be put back: %w", cause, err)
+		o.seeder.NoteFailure(err)
+		return err
+	}
+	again := startup{Phase: phaseWaiting, Patience: st.Patience, Since: time.Now()}
+	if !o.supervised(ctx) {
+		return o.tryStart(ctx, again)
+	}
+	return o.postponeStart(unhurried, again, fmt.Errorf("the server is being restarted with its old data: %v", cause))
 }
 
 // needsRebuild says why this instance cannot rejoin, and what to do.
@@ -86,7 +107,7 @@ func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 
 // rebuildProgress is [rpc.TaskProgress].
 func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
-	now, _ := o.seeder.Progress()
+	now := o.seeder.Outcome()
 	if now.Stage != seed.StageInstalled || o.Starting() {
 		return now, nil
 	}

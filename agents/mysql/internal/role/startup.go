@@ -163,6 +163,19 @@ func (o *Operation) restart(ctx context.Context, why string) error {
 
 // advanceStart takes a start as far as it can go now. It returns a warning if the start is unfinished.
 func (o *Operation) advanceStart(ctx context.Context, st startup) error {
+	err := o.tryStart(ctx, st)
+	switch {
+	case err == nil, ocferr.Is(err, resources.Degraded), errors.Is(ctx.Err(), context.Canceled):
+		return err
+	case o.seeder.OnTrial():
+		return o.undoRebuild(ctx, st, err)
+	}
+	o.seeder.NoteFailure(err)
+	return err
+}
+
+// tryStart is advanceStart with the data that is there, or is about to be installed.
+func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	if why := o.reasonToWait(ctx, st); why != nil {
 		return o.postponeStart(ctx, st, why)
 	}
@@ -182,7 +195,7 @@ func (o *Operation) advanceStart(ctx context.Context, st startup) error {
 		return o.awaitRecovery(ctx, st)
 	case refusedToCut:
 		o.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
-		return o.advanceStart(ctx, st)
+		return o.tryStart(ctx, st)
 	case err != nil:
 		return err
 	}

@@ -17,7 +17,7 @@ const soon = 100 * time.Millisecond
 
 // stop stops the server. The stop does not fail when the cluster cannot be told to remove the promotion score.
 func (o *Operation) stop(ctx context.Context) error {
-	o.seeder.Abandon()
+	o.seeder.Abandon("the instance was stopped")
 	if err := o.server.Stop(ctx, o.prepareStop(ctx)); err != nil {
 		return err
 	}

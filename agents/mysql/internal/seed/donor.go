@@ -7,18 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"mime/multipart"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"systole/agents/internal/retry"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
 	"systole/agents/mysql/internal/option"
@@ -26,7 +21,6 @@ import (
 	"systole/agents/mysql/internal/session"
 	"systole/agents/mysql/internal/timing"
 	"systole/agents/nofollow"
-	"systole/agents/process"
 )
 
 // This file is the primary's side of a seeding.
@@ -36,24 +30,88 @@ type Offer struct {
 	Series string // such as "MariaDB 10.11"
 	Size   int64
 	Login  string // the password of the agent's account in it
+	// Format is nil from release 1.2.
+	Format *Format `json:",omitempty"`
+	// Release has the texts of the releaseFiles, by name.
+	Release map[string]string `json:",omitempty"`
 }
 
 // OfferCopy describes the copy that SendCopy would send. For both, the caller must know this server to be the primary.
 func (s *Seeder) OfferCopy(ctx context.Context) (o Offer, err error) {
-	if o.Series, err = s.copyable(ctx); err != nil {
+	set, err := s.runningLayout(ctx)
+	if err != nil {
 		return o, err
 	}
+	if o.Series, err = s.copyable(ctx, set); err != nil {
+		return o, err
+	}
+	o.Format, o.Release = s.dataFormat(set), s.dataRelease()
 	if o.Login = s.Server.AgentAccount().Password; o.Login == "" {
 		return o, fmt.Errorf("the agent has no account of its own on %s: give test_user all privileges, and see the daemon's log", s.Node)
 	}
-	if o.Size, err = s.dataSize(); err != nil || s.Server.Dialect == dialect.MariaDB {
+	if o.Size, err = s.dataSize(set); err != nil || s.Server.Dialect == dialect.MariaDB {
 		return o, err
 	}
 	if cloning.TryLock() { // a daemon that was killed has left its clone behind
 		defer cloning.Unlock()
 		_ = os.RemoveAll(s.cloneDir())
 	}
-	return o, cmp.Or(s.checkEngines(ctx), s.needRoom(filepath.Dir(s.cloneDir()), o.Size))
+	return o, cmp.Or(s.checkEngines(ctx), s.checkTablespaces(ctx), s.needRoom(filepath.Dir(s.cloneDir()), o.Size))
+}
+
+// runningLayout asks the server, because its configuration may have changed since it started.
+func (s *Seeder) runningLayout(ctx context.Context) (option.Settings, error) {
+	names := []string{
+		pageSize, lowerCase, dataFilePath, dataHome, redoHome, undoHome, ariaHome, "tmpdir", "open-files-limit",
+	}
+	for i, name := range names {
+		names[i] = option.VariableName(name)
+	}
+	c := s.Server.Connect()
+	defer c.Close()
+	values, err := c.Show(ctx, "VARIABLES", names...)
+	set := option.Settings{}
+	for name, value := range values {
+		set.Set(name, value)
+	}
+	return set, err
+}
+
+func (s *Seeder) dataFormat(set option.Settings) *Format {
+	format := formatOf(set)
+	for i, file := range format.System {
+		format.System[i].Size = disk.Size(s.spacePath(set, file))
+	}
+	return &format
+}
+
+func (s *Seeder) dataRelease() map[string]string {
+	texts := map[string]string{}
+	for _, name := range releaseFiles {
+		if text, err := nofollow.ReadFile(s.inData(name)); err == nil {
+			texts[name] = string(text)
+		}
+	}
+	return texts
+}
+
+// checkTablespaces refuses those that a local clone would write over their originals. It relocates undo logs.
+func (s *Seeder) checkTablespaces(ctx context.Context) error {
+	c := s.Server.Connect()
+	defer c.Close()
+	spaces, err := c.Rows(ctx, "SELECT tablespace_name AS name, file_name AS file FROM information_schema.files "+
+		"WHERE file_type = 'TABLESPACE' AND file_name LIKE '/%'")
+	for _, space := range spaces {
+		if s.entryOf(space["file"]) == "" {
+			return s.outsideTable(space["name"])
+		}
+	}
+	return err
+}
+
+func (s *Seeder) outsideTable(name string) error {
+	return fmt.Errorf("the table %s is outside the data directory on %s, and cannot be copied: "+
+		"create it without DATA DIRECTORY, or restore a backup of the primary by hand", name, s.Node)
 }
 
 // checkEngines refuses the tables that would be empty in a clone.
@@ -70,21 +128,36 @@ func (s *Seeder) checkEngines(ctx context.Context) error {
 	return err
 }
 
-// dataSize leaves out the logs and temporary files, as a copy does.
-func (s *Seeder) dataSize() (total int64, err error) {
-	err = fs.WalkDir(os.DirFS(s.Server.DataDir), ".", func(path string, e fs.DirEntry, vanished error) error {
-		_, unnumbered := strconv.Atoi(strings.TrimPrefix(filepath.Ext(path), "."))
-		switch {
-		case vanished != nil, unnumbered == nil, path == "ibtmp1", path == "ib_logfile0":
-		case e.IsDir() && (path == option.HiddenDir || strings.HasPrefix(path, "#")):
-			return fs.SkipDir
-		case filepath.Ext(path) == ".isl":
-			return fmt.Errorf("the table %s is outside the data directory, and cannot be copied", strings.TrimSuffix(path, ".isl"))
-		default:
-			total += disk.Size(filepath.Join(s.Server.DataDir, path))
+// dataSize counts what a copy has: tablespaces and databases, also behind links, but no logs or foreign files.
+func (s *Seeder) dataSize(set option.Settings) (total int64, err error) {
+	for _, file := range s.dataFormat(set).System {
+		total += file.Size
+	}
+	for _, p := range s.places(set) {
+		if p.option == undoHome || p.option == ariaHome {
+			for _, path := range p.pathsFor(p.dir) {
+				total += disk.Size(path)
+			}
 		}
-		return nil
-	})
+	}
+	entries, err := os.ReadDir(s.Server.DataDir)
+	for _, e := range entries {
+		name, path := e.Name(), s.inData(e.Name())
+		isTablespace := strings.HasPrefix(name, "undo") || slices.Contains([]string{".ibd", ".ibu"}, filepath.Ext(name))
+		if isTablespace || strings.HasPrefix(name, "aria_log") {
+			total += disk.Size(path)
+		}
+		if strings.HasPrefix(name, "#") || !hasDataFiles(path) {
+			continue
+		}
+		files, _ := os.ReadDir(path) // it may have been dropped
+		for _, file := range files {
+			if table, isLink := strings.CutSuffix(file.Name(), ".isl"); isLink {
+				return 0, s.outsideTable(name + "/" + table)
+			}
+			total += disk.Size(filepath.Join(path, file.Name()))
+		}
+	}
 	return total, err
 }
 
@@ -104,52 +177,6 @@ func (s *Seeder) SendCopy(ctx context.Context, w io.Writer) error {
 		failure = err.Error()
 	}
 	return cmp.Or(parts.WriteField("failure", failure), parts.Close())
-}
-
-// sendBackup streams the output of mariadb-backup.
-func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
-	c := s.Server.Connect()
-	defer c.Close()
-	tmp, err := c.Value(ctx, "SELECT SUBSTRING_INDEX(@@global.tmpdir, ':', 1)")
-	if err != nil {
-		return err
-	}
-	out, in, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	var sent atomic.Int64
-	var unsent error
-	var helpers sync.WaitGroup
-	helpers.Go(func() { cancel(guardClients(ctx, c, &sent)) })
-	helpers.Go(func() {
-		defer out.Close()
-		_, unsent = io.Copy(w, io.TeeReader(out, meter(func(n int64) { sent.Add(n) })))
-	})
-	err = s.runTool(ctx, backupTool, process.Command{
-		Args: []string{"--no-defaults", "--backup", "--stream=mbstream", "--user=" + server.AgentUser,
-			"--socket=" + s.Server.Socket, "--datadir=" + s.Server.DataDir, "--target-dir=" + tmp},
-		Env: []string{"MYSQL_PWD=" + s.Server.AgentAccount().Password, "TMPDIR=" + tmp}, Output: in,
-	})
-	in.Close()
-	cancel(nil)
-	helpers.Wait()
-	return cmp.Or(unsent, err)
-}
-
-// guardClients returns an error when clients wait for the lock of a backup that does not get on.
-func guardClients(ctx context.Context, c *session.Session, sent *atomic.Int64) error {
-	const blocked = "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for backup lock' AND time >= 4 AND user <> '" + server.AgentUser + "'"
-	for before := sent.Load(); retry.Sleep(ctx, time.Second); before = sent.Load() {
-		if sent.Load() > before {
-			continue
-		}
-		if clients, err := c.Value(ctx, blocked); err == nil && clients != "0" {
-			return errors.New("it had stalled, and was holding up the primary's clients")
-		}
-	}
-	return nil
 }
 
 // meter is a writer that only counts.

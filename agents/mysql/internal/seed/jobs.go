@@ -1,6 +1,7 @@
 package seed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -31,7 +32,8 @@ type Seeding struct {
 	// Received and Size are bytes. Size is an estimate.
 	Received, Size int64
 	// Old is the directory with the former data, from StageInstalled on.
-	Old   string
+	Old string
+	// Error says why the seeding has failed or, without a Stage, what has ended it.
 	Error string
 }
 
@@ -64,6 +66,8 @@ func IsRunning(s Seeding) bool { return s.Stage == StageCopying || s.Stage == St
 type Jobs struct {
 	mu   sync.Mutex
 	jobs map[string]*job
+	// abandoned says what became of the last job that is no longer in jobs.
+	abandoned map[string]Seeding
 }
 
 // job is one attempt. Jobs.mu guards its state.
@@ -108,7 +112,7 @@ func (all *Jobs) begin(resource, from string, fetch func(context.Context, report
 		j.pause = last.pause
 	}
 	if all.jobs == nil {
-		all.jobs = map[string]*job{}
+		all.jobs, all.abandoned = map[string]*job{}, map[string]Seeding{}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	all.jobs[resource], j.cancel = j, cancel
@@ -131,25 +135,50 @@ func (j *job) finish(err error) {
 	case err == nil:
 		j.Stage = StageReady
 	default:
-		if j.Size > 0 {
-			j.pause = min(2*j.pause, mostPause)
-		}
-		j.Stage, j.Error, j.next = StageFailed, err.Error(), time.Now().Add(j.pause)
+		j.fail(err)
 	}
 }
 
-func (all *Jobs) installed(resource, old string) {
+func (j *job) fail(err error) {
+	if j.Size > 0 {
+		j.pause = min(2*j.pause, mostPause)
+	}
+	j.Stage, j.Old, j.Error, j.next = StageFailed, "", err.Error(), time.Now().Add(j.pause)
+}
+
+// update changes a resource's job, if there is one. Outside a daemon, all is nil.
+func (all *Jobs) update(resource string, change func(*job)) {
+	if all == nil {
+		return
+	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if j := all.jobs[resource]; j != nil {
-		j.Stage, j.Old = StageInstalled, old
+		change(j)
 	}
 }
 
-// abandon ends a seeding, and forgets it.
-func (all *Jobs) abandon(resource string) {
+// outcome is the latest seeding, even if it was abandoned.
+func (all *Jobs) outcome(resource string) Seeding {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if j := all.jobs[resource]; j != nil {
+		return j.Seeding
+	}
+	return all.abandoned[resource]
+}
+
+// abandon ends a seeding, and keeps only its outcome.
+func (all *Jobs) abandon(resource, why string) {
 	all.mu.Lock()
 	j := all.jobs[resource]
+	switch {
+	case j == nil:
+	case j.Stage == StageFailed:
+		all.abandoned[resource] = j.Seeding
+	default:
+		all.abandoned[resource] = Seeding{Error: cmp.Or(j.Error, why)}
+	}
 	delete(all.jobs, resource)
 	all.mu.Unlock()
 	if j != nil {

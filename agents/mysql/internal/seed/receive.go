@@ -17,6 +17,7 @@ import (
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/server"
 	"systole/agents/nofollow"
@@ -35,7 +36,11 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	if err := errors.Join(err, w.retire(), w.sweep()); err != nil {
 		return err
 	}
-	o, err := s.acceptOffer(ctx, from)
+	set, err := s.Server.ConfigureReplication(ctx, s.Node) // the next launch opens the copy, not the running server
+	if err != nil {
+		return err
+	}
+	o, err := s.acceptOffer(ctx, from, set)
 	if err != nil {
 		return err
 	}
@@ -53,11 +58,17 @@ func (s *Seeder) fetchCopy(ctx context.Context, from string, report reporter) er
 	if err := s.prepareCopy(ctx, w.path(name), o); err != nil {
 		return err
 	}
+	if _, err := s.planFor(set, w.path(name)); err != nil {
+		return err
+	}
 	return w.rename(name, copyReady)
 }
 
-func (s *Seeder) acceptOffer(ctx context.Context, from string) (o Offer, err error) {
-	series, err := s.copyable(ctx)
+func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settings) (o Offer, err error) {
+	if _, err := s.keptNames(set); err != nil {
+		return o, err
+	}
+	series, err := s.copyable(ctx, set)
 	if err != nil {
 		return o, err
 	}
@@ -67,7 +78,33 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string) (o Offer, err err
 	if o.Series != series {
 		return o, fmt.Errorf("%s runs %s, but %s has %s: install the same release series", from, o.Series, s.Node, series)
 	}
-	return o, s.needRoom(s.Server.DataDir, o.Size)
+	if o.Format != nil {
+		if name, value := formatOf(set).misfit(*o.Format); name != "" {
+			return o, fmt.Errorf("%s on %s does not fit the data on %s, which has %s: set it as on %[3]s",
+				option.VariableName(name), s.Node, from, value)
+		}
+	}
+	return o, s.checkRoom(set, o.Size)
+}
+
+// checkRoom also counts the files that a server creates beside a copy. The old temporary files go at the stop.
+func (s *Seeder) checkRoom(set option.Settings, size int64) (err error) {
+	var beside []demand
+	add := func(dir string, d demand) {
+		switch {
+		case d.bytes <= 0:
+		case onOneMount(dir, s.Server.DataDir):
+			beside = append(beside, d)
+		default:
+			err = cmp.Or(err, s.needRoom(dir, 0, d))
+		}
+	}
+	add(s.inData(set[redoHome]), redoLog(set, s.Server.Dialect))
+	for _, file := range temporaryFiles(set) {
+		path := s.spacePath(set, file)
+		add(filepath.Dir(path), demand{tempFilePath, file.Size - disk.Size(path)})
+	}
+	return cmp.Or(err, s.needRoom(s.Server.DataDir, size, beside...))
 }
 
 func (s *Seeder) download(ctx context.Context, from, dir string, owner disk.Owner, report reporter) error {
@@ -177,11 +214,22 @@ func (s *Seeder) prepareCopy(ctx context.Context, dir string, o Offer) error {
 			return err
 		}
 	}
-	if err := s.Server.SaveLogin(dir, o.Login); err != nil {
+	if err := errors.Join(s.Server.SaveLogin(dir, o.Login), s.saveRelease(dir, o)); err != nil {
 		return err
 	}
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry,
 		err error) error {
 		return cmp.Or(err, disk.Sync(path), ctx.Err())
 	})
+}
+
+func (s *Seeder) saveRelease(dir string, o Offer) error {
+	owner, err := s.Server.Owner()
+	for _, name := range releaseFiles {
+		if text, has := o.Release[name]; has && err == nil {
+			file := filepath.Join(dir, name)
+			err = errors.Join(nofollow.Replace(file, []byte(text), 0o644), nofollow.Chown(file, owner.UID, owner.GID))
+		}
+	}
+	return err
 }

@@ -3,25 +3,21 @@ package seed
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
-	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/rpc"
 	"systole/agents/mysql/internal/server"
 	"systole/agents/mysql/internal/session"
 	"systole/agents/nofollow"
 )
 
-// This file begins, installs and discards the copy of one instance.
+// This file begins and discards the copy of one instance.
 
 // Seeder gives and takes copies for one instance, during one operation or request.
 type Seeder struct {
@@ -46,10 +42,22 @@ func (s *Seeder) Progress() (_ Seeding, due bool) {
 	return s.Jobs.of(s.Resource)
 }
 
+// Outcome is Progress for a command, which must also learn what has ended a seeding. It needs Jobs.
+func (s *Seeder) Outcome() Seeding { return s.Jobs.outcome(s.Resource) }
+
+// NoteFailure keeps the error of a start for Outcome, since the stop that follows abandons the seeding.
+func (s *Seeder) NoteFailure(err error) {
+	s.Jobs.update(s.Resource, func(j *job) {
+		if j.Stage == StageReady || j.Stage == StageInstalled {
+			j.Error = err.Error()
+		}
+	})
+}
+
 // Begin fetches a copy from a node in the background, unless that is already under way.
 func (s *Seeder) Begin(from string) {
 	if now, _ := s.Progress(); now.From != from { // a primary that has died never ends its stream
-		s.Abandon()
+		s.Abandon("the primary has changed")
 	}
 	own, srv := *s, *s.Server // they outlive the operation
 	own.Server = &srv
@@ -57,9 +65,9 @@ func (s *Seeder) Begin(from string) {
 }
 
 // Abandon ends the fetching of a copy. A complete one stays on the disk.
-func (s *Seeder) Abandon() {
+func (s *Seeder) Abandon(why string) {
 	if s.Jobs != nil {
-		s.Jobs.abandon(s.Resource)
+		s.Jobs.abandon(s.Resource, why)
 	}
 }
 
@@ -73,50 +81,9 @@ func (s *Seeder) HasCopy() bool {
 	return w.has(copyReady)
 }
 
-// Install runs before each launch, so that no server ever sees half of a copy. It always finishes an
-// interrupted installation, but begins one only if permit agrees, which it may do only for a complete copy.
-func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error {
-	w, err := s.workspace()
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) { // no copy can be there
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	owner, err := s.Server.Owner()
-	if err != nil {
-		return err
-	}
-	finish := func() error {
-		now := time.Now()
-		if w.has(copyClearing) {
-			if err := s.Server.Logs().Retire(set, owner, now); err != nil {
-				return err
-			}
-		}
-		old, err := w.swap(owner, now)
-		if old != "" && s.Jobs != nil {
-			s.Log.Info("replaced the data with a copy of the primary's", "old", old)
-			s.Jobs.installed(s.Resource, old)
-		}
-		return err
-	}
-	if err := finish(); err != nil {
-		return err
-	}
-	if permitted, err := permit(); err != nil || !permitted {
-		return err
-	}
-	if err := w.rename(copyReady, copyClearing); err != nil {
-		return err
-	}
-	return finish()
-}
-
 // Discard is for a promotion, after which this instance has what the copy lacks.
 func (s *Seeder) Discard() error {
-	s.Abandon()
+	s.Abandon("the instance was promoted")
 	w, err := s.workspace()
 	if err != nil {
 		return err

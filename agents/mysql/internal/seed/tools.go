@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/server"
 	"systole/agents/process"
 )
@@ -20,19 +23,13 @@ import (
 
 const backupTool, streamTool = "mariadb-backup", "mbstream"
 
-// placeOptions may put files that belong to the data outside the data directory, where a seeding would not replace them.
-var placeOptions = []string{"innodb-data-home-dir", "innodb-log-group-home-dir", "innodb-undo-directory", "aria-log-dir-path"}
+// releaseFiles say which release of MariaDB has made or upgraded the data. mariadb-backup leaves them out.
+var releaseFiles = []string{"mariadb_upgrade_info", "mysql_upgrade_info"}
 
 // copyable returns the server's kind and release series, or why it can neither give nor take a copy.
-func (s *Seeder) copyable(ctx context.Context) (series string, err error) {
-	set, err := s.Server.ConfigureReplication(ctx, s.Node)
-	if err != nil {
+func (s *Seeder) copyable(ctx context.Context, set option.Settings) (series string, err error) {
+	if err := s.checkPlaces(set); err != nil {
 		return "", err
-	}
-	for _, name := range placeOptions {
-		if dir := filepath.Clean(set[name]); dir != "." && !disk.Same(dir, s.Server.DataDir) {
-			return "", fmt.Errorf("%s on %s names another directory than the data directory; remove that setting, or restore a backup of the primary by hand", name, s.Node)
-		}
 	}
 	if s.Server.Dialect == dialect.MariaDB && !disk.Exists(s.tool(backupTool)) {
 		return "", fmt.Errorf("%s is missing on %s: install the package mariadb-backup", s.tool(backupTool), s.Node)
@@ -42,10 +39,15 @@ func (s *Seeder) copyable(ctx context.Context) (series string, err error) {
 }
 
 // needRoom allows for the data to grow by a tenth, and for the server's logs.
-func (s *Seeder) needRoom(dir string, size int64) error {
-	need := size + size/10 + 32<<20
+func (s *Seeder) needRoom(dir string, size int64, more ...demand) error {
+	need, parts := size+size/10+32<<20, ""
+	for _, d := range more {
+		need += d.bytes
+		parts += fmt.Sprintf("; %s takes %s", option.VariableName(d.option), mebibytes(d.bytes))
+	}
 	if free, known := disk.Free(dir); known && free < need {
-		return fmt.Errorf("the copy needs %s in %s on %s, but only %s are free", mebibytes(need), dir, s.Node, mebibytes(free))
+		return fmt.Errorf("the copy needs %s in %s on %s, but only %s are free%s",
+			mebibytes(need), dir, s.Node, mebibytes(free), parts)
 	}
 	return nil
 }
@@ -75,10 +77,33 @@ func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) er
 	case exit.Signal != 0:
 		return fmt.Errorf("%s was ended by a signal (%v)", name, exit.Signal)
 	}
-	for line := range strings.Lines(string(exit.Stderr)) {
-		if strings.Contains(strings.ToLower(line), "error:") {
-			return fmt.Errorf("%s: %s", name, server.LastError([]byte(line)))
+	return fmt.Errorf("%s: %s", name, lastWords(string(exit.Stderr)))
+}
+
+var (
+	lineStamp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\[\d+\] )?[\d-]{10} +[\d:]{7,8} `) })
+	complaint = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(^|[ \[(])(error|errcode|errno|failed|can't|cannot|denied)\b`)
+	})
+)
+
+// lastWords are a tool's first complaint and its last few, or else its last lines, as one line.
+func lastWords(output string) string {
+	const most = 4
+	var lines, complaints []string
+	for line := range strings.Lines(strings.ToValidUTF8(output, "?")) {
+		line = strings.TrimSpace(lineStamp().ReplaceAllString(line, ""))
+		switch {
+		case line == "", slices.Contains(complaints, line):
+		case complaint().MatchString(line):
+			complaints = append(complaints, line)
+		default:
+			lines = append(lines, line)
 		}
 	}
-	return fmt.Errorf("%s: %s", name, server.LastError(exit.Stderr))
+	if len(complaints) > most {
+		complaints = slices.Delete(complaints, 1, len(complaints)-most+1)
+	}
+	lines = lines[max(0, len(lines)-most):]
+	return cmp.Or(strings.Join(complaints, "; "), strings.Join(lines, "; "), "it printed no message")
 }

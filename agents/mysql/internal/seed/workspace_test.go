@@ -17,11 +17,15 @@ import (
 func TestSwapResumes(t *testing.T) {
 	const old = "d.old-19700101-000000"
 	const swapped = old + "/a=old " + old + "/b=old d/a=new d/c=new d/my.cnf=own"
+	const restored = "d/a=old d/b=old d/my.cnf=own"
 	for before, want := range map[string]string{
 		"d/a=old d/b=old d.seed-clearing/a=new d.seed-clearing/c=new":          swapped,
 		"d.seed-old/a=old d/b=old d.seed-clearing/a=new d.seed-clearing/c=new": swapped,
 		"d.seed-old/a=old d.seed-old/b=old d/a=new d.seed-filling/c=new":       swapped,
 		swapped + " d.seed-filling/my.cnf=new":                                 swapped,
+		"d.seed-old/a=old d.seed-old/b=old d/a=new d.seed-rejecting/c=new":     restored,
+		"d.seed-old/a=old d/b=old d.seed-restoring/a=new":                      restored,
+		"d/a=old d/b=old d.seed-restoring/a=new":                               restored,
 		"d/a=old d.seed-partial-1/a=new":                                       "d.seed-partial-1/a=new d/a=old d/my.cnf=own",
 	} {
 		base, files := t.TempDir(), fstest.MapFS{}
@@ -36,7 +40,11 @@ func TestSwapResumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = w.swap(disk.Owner{UID: os.Getuid(), GID: os.Getgid()}, time.Unix(0, 0))
+		owner := disk.Owner{UID: os.Getuid(), GID: os.Getgid()}
+		err = swap{workspace: w, owner: owner, outsideNow: func() []string { return nil }}.advance()
+		if err == nil && w.isSwapping() {
+			err = w.accept(disk.OldName(time.Unix(0, 0)))
+		}
 		w.Close()
 		found, _ := filepath.Glob(base + "/*/*")
 		slices.Sort(found)

@@ -1,0 +1,135 @@
+package seed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"systole/agents/internal/retry"
+	"systole/agents/mysql/internal/server"
+	"systole/agents/process"
+)
+
+// This file runs mariadb-backup on the primary, and keeps a stalled replica from holding up its clients.
+
+// sendBackup streams the output of mariadb-backup.
+func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
+	command, err := s.backupCommand(ctx)
+	if err != nil {
+		return err
+	}
+	out, in, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var read atomic.Int64
+	var unsent error
+	var helpers sync.WaitGroup
+	urgent := make(chan struct{})
+	helpers.Go(func() { cancel(s.guardClients(ctx, &read, sync.OnceFunc(func() { close(urgent) }))) })
+	helpers.Go(func() {
+		defer out.Close()
+		unsent = forward(w, io.TeeReader(out, meter(func(n int64) { read.Add(n) })), urgent)
+	})
+	command.Output = in
+	err = s.runTool(ctx, backupTool, command)
+	in.Close()
+	cancel(nil)
+	helpers.Wait()
+	return cmp.Or(unsent, err)
+}
+
+// backupCommand reads no option file, whose [client] and [mariabackup] sections are for the user's own backups.
+func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
+	set, unasked := s.runningLayout(ctx)
+	foreign, err := s.foreignDirs()
+	tmp, _, _ := strings.Cut(set["tmpdir"], ":")
+	tmp = s.inData(tmp)
+	args := []string{"--no-defaults", "--backup", "--stream=mbstream", "--user=" + server.AgentUser,
+		"--socket=" + s.Server.Socket, "--datadir=" + s.Server.DataDir, "--target-dir=" + tmp,
+		"--open-files-limit=" + set["open-files-limit"]}
+	if foreign != nil {
+		args = append(args, "--databases-exclude="+strings.Join(foreign, " "))
+	}
+	env := []string{"MYSQL_PWD=" + s.Server.AgentAccount().Password, "TMPDIR=" + tmp}
+	return process.Command{Args: args, Env: env}, cmp.Or(unasked, err)
+}
+
+// guardClients calls hurry when clients wait for the lock of a backup that does not get on. It returns an error if
+// that does not help.
+func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry func()) error {
+	const blocked = "SELECT COUNT(*) FROM information_schema.processlist " +
+		"WHERE state = 'Waiting for backup lock' AND time >= 1 AND user <> '" + server.AgentUser + "'"
+	const mostLooks = 4
+	c := s.Server.Connect()
+	defer c.Close()
+	looks := 0
+	for before := read.Load(); retry.Sleep(ctx, time.Second); before = read.Load() {
+		clients, err := c.Value(ctx, blocked)
+		if err != nil || clients == "0" {
+			looks = 0
+			continue
+		}
+		hurry()
+		looks++
+		if looks >= mostLooks && read.Load() == before {
+			return errors.New("it had stalled, and was holding up the primary's clients")
+		}
+	}
+	return nil
+}
+
+// reserve bounds the memory for a backup's last part, which it writes under its lock.
+const reserve = 64 << 20
+
+// forward copies at the writer's pace. Once urgent is closed, it reads ahead by up to the reserve.
+func forward(to io.Writer, from io.Reader, urgent <-chan struct{}) error {
+	const piece = 64 << 10
+	queue := make(chan []byte, reserve/piece)
+	taken, failed := make(chan struct{}, 1), make(chan error, 1)
+	go func() {
+		defer close(failed)
+		for data := range queue {
+			select {
+			case taken <- struct{}{}:
+			default:
+			}
+			if _, err := to.Write(data); err != nil {
+				failed <- err
+				return
+			}
+		}
+	}()
+	feed := func() error {
+		defer close(queue)
+		for {
+			data := make([]byte, piece)
+			n, err := io.ReadFull(from, data)
+			if err == io.EOF {
+				return nil
+			}
+			if err != nil && err != io.ErrUnexpectedEOF {
+				return err
+			}
+			select {
+			case queue <- data[:n]:
+			case err := <-failed:
+				return err
+			}
+			select {
+			case <-taken:
+			case <-urgent:
+			case err := <-failed:
+				return err
+			}
+		}
+	}
+	return cmp.Or(feed(), <-failed)
+}

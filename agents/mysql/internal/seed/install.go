@@ -1,0 +1,156 @@
+package seed
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/nofollow"
+)
+
+// This file puts a copy on trial, and ends that trial either way.
+
+// Install runs before each launch, so that no server ever sees half of a copy. It always finishes an interrupted
+// exchange, but begins one only if permit agrees, which it may do only for a complete copy. Accept or Undo must follow.
+func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error {
+	return s.inWorkspace(func(w workspace) error {
+		if w.isSwapping() {
+			return s.resume(w, set)
+		}
+		if permitted, err := permit(); err != nil || !permitted {
+			return err
+		}
+		if err := s.writePlan(w, set); err != nil { // the old files are untouched, and can be launched
+			s.fail(err)
+			return errors.Join(w.retire(), w.sweep())
+		}
+		if err := w.rename(copyReady, copyClearing); err != nil {
+			return err
+		}
+		return s.resume(w, set)
+	})
+}
+
+// OnTrial tells whether Undo is possible.
+func (s *Seeder) OnTrial() bool {
+	w, err := s.workspace()
+	if err != nil {
+		return false
+	}
+	defer w.Close()
+	return w.onTrial()
+}
+
+// Accept ends the trial of a copy, if there is one. It must succeed before the server follows or is promoted.
+func (s *Seeder) Accept() error {
+	return s.inWorkspace(func(w workspace) error {
+		if !w.isSwapping() {
+			return nil
+		}
+		p, err := w.readPlan()
+		if err != nil { // only a name depends on it now
+			p.Time = time.Now()
+		}
+		old := disk.OldName(p.Time)
+		if err := w.accept(old); err != nil {
+			return err
+		}
+		s.Log.Info("replaced the data with a copy of the primary's", "old", w.path(old))
+		return nil
+	})
+}
+
+// Undo brings the old files back, and deletes the copy that is on trial. The server must be stopped.
+func (s *Seeder) Undo(ctx context.Context, cause error) error {
+	return s.inWorkspace(func(w workspace) error {
+		if err := w.turnBack(); err != nil {
+			return err
+		}
+		set, err := s.Server.ConfigureReplication(ctx, s.Node)
+		if err != nil {
+			return err
+		}
+		if err := s.resume(w, set); err != nil {
+			return err
+		}
+		s.fail(fmt.Errorf("the copy did not start, and the old files are back: %w", cause))
+		return nil
+	})
+}
+
+func (s *Seeder) fail(err error) {
+	s.Log.Warn("cannot replace the data with a copy of the primary's", "err", err)
+	s.Jobs.update(s.Resource, func(j *job) {
+		j.cancel()
+		j.fail(err)
+	})
+}
+
+// inWorkspace does nothing where no copy can be.
+func (s *Seeder) inWorkspace(work func(workspace) error) error {
+	w, err := s.workspace()
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	return work(w)
+}
+
+// resume takes the remaining steps of an exchange.
+func (s *Seeder) resume(w workspace, set option.Settings) error {
+	if !w.has(planFile) { // release 1.2 has begun it
+		if err := s.writePlan(w, set); err != nil {
+			return err
+		}
+	}
+	p, unread := w.readPlan()
+	owner, err := s.Server.Owner()
+	if err := errors.Join(unread, err); err != nil {
+		return err
+	}
+	x := swap{workspace: w, plan: p, owner: owner, outsideNow: func() []string { return s.outsideFiles(set) }}
+	if err := x.advance(); err != nil {
+		return err
+	}
+	if w.onTrial() && !w.has(copyReady) {
+		s.Jobs.update(s.Resource, func(j *job) { j.Stage, j.Old = StageInstalled, w.path(disk.OldName(p.Time)) })
+	}
+	return nil
+}
+
+// planFor plans the installation of a copy, or says why there can be none.
+func (s *Seeder) planFor(set option.Settings, copyDir string) (plan, error) {
+	kept, inTheWay := s.keptNames(set, copyDir)
+	incoming, err := s.incoming(set, copyDir)
+	p := plan{Time: time.Now(), Kept: kept, Outside: s.outsideFiles(set), Incoming: incoming}
+	return p, cmp.Or(s.checkPlaces(set), inTheWay, err)
+}
+
+func (s *Seeder) writePlan(w workspace, set option.Settings) error {
+	p, err := s.planFor(set, w.path(copyReady))
+	if err != nil {
+		return err
+	}
+	text, _ := json.Marshal(p) // it has only strings and a time
+	return disk.ReplaceDurably(w.path(planFile), text)
+}
+
+func (w workspace) readPlan() (p plan, err error) {
+	text, err := nofollow.ReadFile(w.path(planFile))
+	if err != nil {
+		return p, err
+	}
+	if err := json.Unmarshal(text, &p); err != nil {
+		return p, fmt.Errorf("%s: %w", w.path(planFile), err)
+	}
+	return p, nil
+}
