@@ -344,7 +344,9 @@ func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
 	b.do(resources.ActionPromote, resources.OK)
 	b.exec("INSERT INTO shop.t VALUES (2)")
 	c.running("a", "b")
+	a.mark = "" // a supervised start returns before its verdict if the recovery is slow
 	a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin", "crm database rebuild db a")
+	a.supervise()
 	c.fetchCopy(a)
 	b.exec("INSERT INTO shop.t VALUES (3)")
 	a.do(resources.ActionStart, resources.OK)
