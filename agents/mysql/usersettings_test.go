@@ -183,3 +183,21 @@ func TestMySQLAccountWithoutItsPlugin(t *testing.T) {
 	a.do(resources.ActionStart, resources.OK)
 	a.awaitWord("SELECT plugin FROM mysql.user WHERE user = 'repl'", "caching_sha2_password")
 }
+
+// The agent alters events in a session with its own SQL mode.
+func TestEventKeepsItsMode(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c := newClone(t, "a")
+		c.running("a")
+		a := c.machines["a"]
+		a.do(resources.ActionStart, resources.OK)
+		a.do(resources.ActionPromote, resources.OK)
+		a.shop()
+		a.asRoot("SET sql_mode=ANSI_QUOTES", "CREATE EVENT shop.e ON SCHEDULE EVERY 1 DAY DO DO 1")
+		a.do(resources.ActionDemote, resources.OK)
+		a.do(resources.ActionPromote, resources.OK)
+		if got := a.word("SELECT sql_mode FROM information_schema.events"); got != "ANSI_QUOTES" {
+			t.Errorf("the event's mode is %q", got)
+		}
+	})
+}
