@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"systole/agents/check"
 	"systole/agents/footprint"
 	"systole/crm/control/risk"
 	"systole/crm/view/readiness"
@@ -48,6 +49,8 @@ func (c *Checker) udpPorts(_ context.Context, resource string) ([]uint16, error)
 type frontSockets struct {
 	readiness.Front
 	tcp, udp []socket
+	// checked are the TCP ports of the servers' own checks. One that is forwarded to a container has no socket.
+	checked []uint16
 }
 
 // socket listens at a virtual IP.
@@ -83,7 +86,16 @@ func (in *inspector) socketsAt(resource string) (frontSockets, error) {
 		}
 		return all
 	}
-	return frontSockets{f, atAddress(footprint.Sockets()), atAddress(footprint.UDPListeners())}, nil
+	return frontSockets{f, atAddress(footprint.Sockets()), atAddress(footprint.UDPListeners()), in.checkedPorts(f)}, nil
+}
+
+func (in *inspector) checkedPorts(f readiness.Front) (ports []uint16) {
+	for port, text := range in.cluster.OwnChecks(f) {
+		if spec, err := check.Parse(text); err == nil && spec.AsksTarget() && !spec.Kind.SendsDatagrams() {
+			ports = append(ports, port)
+		}
+	}
+	return ports
 }
 
 func socketOf(l footprint.Listener, f readiness.Front, tenants []readiness.Tenant, fronts []readiness.Front) socket {
@@ -136,6 +148,9 @@ func (f frontSockets) tcpPorts() (ports []port) {
 			numbers = append(numbers, s.Number)
 		}
 		kinds[s.Number] = cmp.Or(kinds[s.Number], s.Server)
+	}
+	if f.Ports == nil {
+		numbers = append(numbers, f.checked...)
 	}
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {

@@ -53,3 +53,13 @@ func TestNeighbourOutsideTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardedPortIsAsked(t *testing.T) {
+	at := frontSockets{checked: []uint16{8080}}
+	if got := at.tcpPorts(); len(got) != 1 || got[0].Number != 8080 {
+		t.Errorf("got %v, want the checked port", got)
+	}
+	if at.Ports = []uint16{}; at.tcpPorts() != nil {
+		t.Errorf("with client-ports=none, got %v", at.tcpPorts())
+	}
+}
