@@ -38,8 +38,12 @@ func (p *Planner) sameNumbers(source inspect.Machine, names []string, k accountK
 				"run %[1]smod %[8]s %[4]s %[2]s there, and chown its files",
 				k.noun, name, k.number, want, source.Node, has, peer.Node, k.option)
 		case !fromPackage:
-			p.Refuse("%s has no %s %s; create it there with the same number as on %s: %[2]sadd %[5]s %[6]s %[3]s",
-				peer.Node, k.noun, name, source.Node, k.option, want)
+			options := k.option + " " + want
+			if k.noun == userKind.noun && source.Groups[name] != "" { // useradd would try to create that group
+				options = "-g " + name + " " + options
+			}
+			p.Refuse("%s has no %s %s; create it there with the same number as on %s: %[2]sadd %[5]s %[3]s",
+				peer.Node, k.noun, name, source.Node, options)
 		}
 	}
 }

@@ -31,6 +31,8 @@ type needs struct {
 	Modules, Programs []string          `json:",omitempty"`
 	Owners            map[string]string `json:",omitempty"` // UIDs by name
 	Groups            map[string]string `json:",omitempty"`
+	// Persons says that the service needs the accounts of all Owners, as a mail server does.
+	Persons bool `json:",omitempty"`
 	// DefaultRoute says that the node of a virtual IP has one.
 	DefaultRoute bool `json:",omitempty"`
 }
@@ -49,8 +51,11 @@ func (c *Checker) needs(ctx context.Context, _ struct{}) (map[string]needs, erro
 	look := func(ctx context.Context) {
 		listeners := footprint.Listeners()
 		cluster := readiness.Read(c.cfg.CIB().Root(), time.Now())
+		personal := cluster.PersonalDirs(c.cfg.Node)
 		for _, t := range cluster.Tenants(c.cfg.Node) {
-			all[t.Resource] = needsOf(ctx, t, listeners)
+			n := needsOf(ctx, t, listeners)
+			n.Persons = slices.Contains(personal, t.MountPoint)
+			all[t.Resource] = n
 		}
 		for _, f := range cluster.Fronts() {
 			all[f.Resource] = needs{DefaultRoute: footprint.HasDefaultRoute(f.Address)}
@@ -133,7 +138,7 @@ func missingSoftware(ctx context.Context, n needs, active string) (lacks []strin
 	return lacks
 }
 
-// firstPerson is UID_MIN of login.defs(5). A service does not need the account of a person who has left a file.
+// firstPerson is UID_MIN of login.defs(5). Most services do not need the account of a person who has left a file.
 const firstPerson = 1000
 
 func otherOwners(n needs, active string) (lacks []string) {
@@ -141,7 +146,7 @@ func otherOwners(n needs, active string) (lacks []string) {
 		there, _ := strconv.Atoi(n.Owners[name])
 		here, err := user.Lookup(name)
 		switch {
-		case err != nil && there < firstPerson:
+		case err != nil && (there < firstPerson || n.Persons):
 			lacks = append(lacks, fmt.Sprintf("the user %s does not exist, but owns shared files as UID %d on %s", name, there, active))
 		case err == nil && here.Uid != n.Owners[name]:
 			lacks = append(lacks, fmt.Sprintf("the user %s has UID %s, but owns shared files as UID %d on %s", name, here.Uid, there, active))

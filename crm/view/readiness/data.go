@@ -19,6 +19,8 @@ type DataService struct {
 	Units, Resources []string
 	// Listed are the directories that move, and Except the exceptions that are set for the service.
 	Listed, Except []string
+
+	exports bool // it has an NFS export
 }
 
 // Key is that of the service's check.
@@ -56,6 +58,8 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 			isVolume := v.Site != (catalog.Site{}) && r.BaseID == v.Site.ID(catalog.Data)
 			switch {
 			case isVolume, !slices.Contains(r.Active, n.Index):
+			case agent.Type == "exportfs":
+				v.exports = true
 			case Mounts(agent):
 				if dir := MountPoint(agent, c.ev.Params(r.Index, n.Index)); dir != "" {
 					v.Listed = append(v.Listed, dir)
@@ -67,6 +71,17 @@ func (c *Cluster) dataService(service catalog.Service, n *status.Node) DataServi
 		}
 	}
 	return v
+}
+
+// PersonalDirs returns the directories in which every owner needs an account on the standby. The template has demanded
+// that at first, except for exports, whose files belong to the clients' accounts.
+func (c *Cluster) PersonalDirs(node string) (dirs []string) {
+	for _, v := range c.DataServices(node) {
+		if v.Site != (catalog.Site{}) && !v.exports {
+			dirs = append(dirs, v.Listed...)
+		}
+	}
+	return dirs
 }
 
 // MountsElsewhere says whether a node runs a resource that may have mounted something in a place that the cluster does

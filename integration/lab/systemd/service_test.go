@@ -73,7 +73,7 @@ func TestServices(t *testing.T) {
 	run(t, a, addAccounts+"; systemctl start counter")
 	count(direct(a))
 	apply := template + "--apply name=counter units=counter.socket dirs=/var/lib/counter address=10.77.0.24 storage=shared:" + s.loopDisk(t)
-	say(a, "! "+apply, "useradd -u 900 counter", "groupadd -g 900 counter", "nothing was changed")
+	say(a, "! "+apply, "useradd -g counter -u 900 counter", "groupadd -g 900 counter", "nothing was changed")
 	run(t, b, addAccounts)
 	say(a, "exec 7>>/var/lib/counter/log; ! "+apply, "is writing to /var/lib/counter/log")
 	count("systemctl -q is-enabled counter; " + direct(a))

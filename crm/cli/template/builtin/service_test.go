@@ -147,7 +147,7 @@ func TestServiceRefusals(t *testing.T) {
 	}{
 		{"", func(c *Cluster, _ *inspect.Machine) { c.Here = "b" }, "from is missing"},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Groups["postgres"] = "111" }, "GID 110 on a but 111 on b"},
-		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Users) }, "useradd -u 105 postgres"},
+		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Users) }, "useradd -g postgres -u 105 postgres"},
 		{"", func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "b has no systemd unit " + pgUnit},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Sites = nil }, "b runs an earlier release"},
 		{"", func(_ *Cluster, b *inspect.Machine) { b.Dirs[pgData] = inspect.Dir{Obstacle: "is a mount point"} }, "on b is a mount point"},
