@@ -105,7 +105,7 @@ func (s Site) renderedFor(c Cluster) (Rendering, error) {
 		return s.inheritedFrom(c.LastPrepared()), nil
 	}
 	for _, m := range c.Machines {
-		if !isOlder(m) {
+		if !IsOlder(m) {
 			continue
 		}
 		frozen, known := s.renderedBy(released.Last)

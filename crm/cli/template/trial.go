@@ -77,7 +77,7 @@ func (s Site) askTrials(c Cluster, q *inspect.Questions) {
 			if t.Unit != "" {
 				q.Units = Union(q.Units, []string{t.Unit})
 			}
-			if t.Unit != "" && isOlder(m) && c.Addresses[node].IsValid() {
+			if t.Unit != "" && IsOlder(m) && c.Addresses[node].IsValid() {
 				question = t.fromOutside(c, node)
 			}
 			if !slices.Contains(q.Trials, question) {
@@ -87,8 +87,8 @@ func (s Site) askTrials(c Cluster, q *inspect.Questions) {
 	}
 }
 
-// isOlder says that a machine has answered, and runs release 1.2.0 or an earlier one.
-func isOlder(m inspect.Machine) bool { return m.Error == "" && !remembers(m) }
+// IsOlder says that a machine has answered, and runs release 1.2.0 or an earlier one.
+func IsOlder(m inspect.Machine) bool { return m.Error == "" && !remembers(m) }
 
 // checkTrials refuses a check that fails, or that a machine could not run.
 func (p *Planner) checkTrials() {
@@ -97,7 +97,7 @@ func (p *Planner) checkTrials() {
 		return
 	}
 	for _, node := range p.Members() {
-		if m := p.Cluster.Machine(node); isOlder(m) {
+		if m := p.Cluster.Machine(node); IsOlder(m) {
 			p.problems = append(p.problems, olderRelease(m))
 		}
 	}
@@ -127,7 +127,7 @@ func (s Site) judgeTrials(c Cluster) (f findings) {
 			switch {
 			case t.Unit == "":
 				f.judgeServer(t, node, resultOf(m, t.question()))
-			case !isOlder(m):
+			case !IsOlder(m):
 				f.judgeUnit(t, node, resultOf(m, t.question()))
 			case m.Units[t.Unit].Active:
 				f.judgeOlder(t, node, resultOf(c.Machine(c.Here), t.fromOutside(c, node)))

@@ -51,7 +51,9 @@ func (s Server) all(ctx context.Context, q Questions) ([]Machine, error) {
 		if node == s.Node {
 			m, err = s.Look(ctx, q)
 		} else {
-			err = api.AskNode(ctx, s.Peers, node, PeerPath, api.MaxBody, q, &m)
+			err = askAnyRelease(q, func(q Questions) error {
+				return api.AskNode(ctx, s.Peers, node, PeerPath, api.MaxBody, q, &m)
+			})
 		}
 		if err != nil {
 			return Machine{Node: node, Error: err.Error()}
@@ -62,6 +64,15 @@ func (s Server) all(ctx context.Context, q Questions) ([]Machine, error) {
 
 // Cluster inspects all members except witnesses, and returns them in the order of their names.
 func Cluster(ctx context.Context, c *api.Client, q Questions) (all []Machine, err error) {
-	err = c.Do(ctx, http.MethodPost, AdminPath, q, &all)
+	err = askAnyRelease(q, func(q Questions) error { return c.Do(ctx, http.MethodPost, AdminPath, q, &all) })
 	return all, err
+}
+
+// askAnyRelease repeats a refused request without the questions that release 1.2.0 does not know.
+func askAnyRelease(q Questions, ask func(Questions) error) error {
+	if err := ask(q); api.ExitCode(err) != api.CodeUsage {
+		return err
+	}
+	q.Trials, q.Writes = nil, nil
+	return ask(q)
 }

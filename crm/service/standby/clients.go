@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/agents/client"
+	"systole/crm/api"
 	"systole/crm/view/readiness"
 	"systole/resources/servers"
 )
@@ -32,7 +33,18 @@ type visit struct {
 	Resource  string
 	Questions []client.Question
 	// MayKnock says that the asker understands [client.Answer.IsKnock], as releases up to 1.2.0 do not.
-	MayKnock bool
+	MayKnock bool `json:",omitempty"`
+}
+
+// visitFrom has a node make a visit. Release 1.2.0 refuses a request that has MayKnock.
+func (c *Checker) visitFrom(ctx context.Context, node string, v visit) ([]client.Answer, error) {
+	knocking := v
+	knocking.MayKnock = true
+	answers, err := ask(ctx, c, node, visitPath, c.visit, knocking)
+	if api.ExitCode(err) == api.CodeUsage {
+		return ask(ctx, c, node, visitPath, c.visit, v)
+	}
+	return answers, err
 }
 
 func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
@@ -80,7 +92,7 @@ func (c *Checker) Survey(ctx context.Context, f readiness.Front, from string) (B
 func (c *Checker) survey(ctx context.Context, f readiness.Front, from string, known []client.Answer, speaksHTTP func(port) bool) (Baseline, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitWithin)
 	defer cancel()
-	b, v := Baseline{Resource: f.Resource, Node: f.Node, Address: f.Address}, visit{Resource: f.Resource, MayKnock: true}
+	b, v := Baseline{Resource: f.Resource, Node: f.Node, Address: f.Address}, visit{Resource: f.Resource}
 	ports, err := ask(ctx, c, f.Node, portsPath, c.ports, f.Resource)
 	for _, p := range ports {
 		if bare := (client.Answer{Port: p.Number}); slices.Contains(known, bare) {
@@ -92,7 +104,7 @@ func (c *Checker) survey(ctx context.Context, f readiness.Front, from string, kn
 	if v.Questions == nil {
 		return b, err
 	}
-	answers, err := ask(ctx, c, from, visitPath, c.visit, v)
+	answers, err := c.visitFrom(ctx, from, v)
 	b.Answers = append(b.Answers, slices.DeleteFunc(answers, func(a client.Answer) bool { return a.Refusal != "" })...)
 	return b, err
 }
@@ -107,11 +119,11 @@ type Regression struct {
 func (c *Checker) Revisit(ctx context.Context, b Baseline, from string) (Regression, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitWithin)
 	defer cancel()
-	v := visit{Resource: b.Resource, MayKnock: true}
+	v := visit{Resource: b.Resource}
 	for _, a := range b.Answers {
 		v.Questions = append(v.Questions, a.Again())
 	}
-	answers, err := ask(ctx, c, from, visitPath, c.visit, v)
+	answers, err := c.visitFrom(ctx, from, v)
 	if err != nil || len(answers) != len(b.Answers) {
 		return Regression{}, cmp.Or(err, errors.New(from+" has not asked all ports"))
 	}
