@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/server"
@@ -101,6 +102,32 @@ func TestFirstStartIsRefused(t *testing.T) {
 	a := newClone(t, "a").machines["a"]
 	a.configured("skip_networking").refuses("skip-networking")
 	a.configured("innodb_read_only").refuses("innodb-read-only")
+}
+
+// An empty database must not serve in place of the one that only the configuration file names.
+func TestDataDirOfTheFileIsNotPassedOver(t *testing.T) {
+	data := t.TempDir()
+	if err := os.CopyFS(data, fstest.MapFS{"shop/t.frm": {}}); err != nil {
+		t.Fatal(err)
+	}
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"].configured("datadir="+data), c.machines["b"]
+	s, err := readServer(a.operation()) // its directory stands in for the default
+	if err != nil {
+		t.Fatal(err)
+	}
+	op := a.but("datadir", "").operation()
+	op.Action, op.Interval = resources.ActionMonitor, 0
+	a.agent.execute(t.Context(), s, op)
+	c.running("b")
+	b.do(resources.ActionStart, resources.OK)
+	c.barred(b, "there is data on a")
+
+	op.Action = resources.ActionStart
+	if got := a.agent.execute(t.Context(), s, op); got.Code != resources.ErrInstalled || s.IsRunning() {
+		t.Errorf("without the parameter: %+v", got)
+	}
+	a.do(resources.ActionStart, resources.OK)
 }
 
 func TestPasswordPolicy(t *testing.T) {

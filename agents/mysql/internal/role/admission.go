@@ -27,6 +27,10 @@ func (o *Operation) admit(ctx context.Context, set option.Settings) error {
 	if err != nil || len(notes) > 0 {
 		return err
 	}
+	if o.passesOverData(ctx) {
+		return ocferr.Errorf(resources.ErrInstalled, "%s has datadir=%s, but the server would start on %s, which has "+
+			"no tables: set the resource's datadir parameter", o.server.Config, set["datadir"], o.server.DataDir)
+	}
 	obstacle := set.Conflict()
 	if obstacle == nil && !o.primary.Single {
 		obstacle = set.LinkObstacle(o.peers.Link(kept))
@@ -36,6 +40,15 @@ func (o *Operation) admit(ctx context.Context, set option.Settings) error {
 	}
 	return ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters)",
 		obstacle, o.server.Config)
+}
+
+// passesOverData tells whether the default of the parameter datadir hides the user's tables behind an empty database.
+func (o *Operation) passesOverData(ctx context.Context) bool {
+	if o.op.Params["datadir"] != "" || o.server.HasTableFiles() || o.hasRunInClone() {
+		return false
+	}
+	set, _ := o.server.Settings(ctx) // what cannot be read is for a start to report
+	return server.Server{DataDir: set["datadir"]}.HasTableFiles()
 }
 
 func (o *Operation) hasRunInClone() bool {

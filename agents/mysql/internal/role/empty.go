@@ -19,7 +19,7 @@ import (
 
 // announceTables is for a probe: the others learn of this node's data even if its server is not going to start.
 func (o *Operation) announceTables(ctx context.Context) {
-	if !o.server.HasTableFiles() {
+	if !o.server.HasTableFiles() && !o.passesOverData(ctx) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(timing.AskWithin, timing.Remaining(ctx)/4))
