@@ -117,3 +117,44 @@ func TestRebuildIsRefusedByName(t *testing.T) {
 		refused(b, "shop/far")
 	})
 }
+
+// Replication works with a different key on each node, and the server even starts on a copy that it cannot decrypt.
+func TestUnreadableCopyIsUndone(t *testing.T) {
+	long(t)
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"], c.machines["b"]
+	c.running("a", "b")
+	setKey := func(m *machine, digit string) {
+		if err := os.WriteFile(m.dir+"/keys", []byte("1;"+strings.Repeat(digit, 64)+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, m := range c.machines {
+		setKey(m, name)
+		m.configure("plugin_load_add=file_key_management\nfile_key_management_filename=" + m.dir + "/keys")
+		m.do(resources.ActionStart, resources.OK)
+	}
+	a.do(resources.ActionPromote, resources.OK)
+	c.withDaemons()
+	a.shop()
+	a.asRoot("INSERT INTO shop.t VALUES (1)", "ALTER TABLE shop.t ENCRYPTED=YES",
+		"CREATE TABLE shop.broken (n INT)", "ALTER TABLE shop.broken DISCARD TABLESPACE",
+		"SET GLOBAL innodb_log_file_size=20971520") // this makes a checkpoint
+	c.level(a, b)
+
+	c.fetchCopy(b)
+	c.level(a, b)
+	got, _ := runTask[Seeding](t.Context(), b, TaskProgress)
+	if !strings.Contains(got.Error, "shop.t") || !strings.Contains(got.Error, "file_key_management_filename") {
+		t.Fatalf("with another key: %#v", got)
+	}
+	b.awaitWord(shopRows, "1")
+
+	setKey(b, "a")
+	c.fetchCopy(b)
+	c.level(a, b)
+	if got, _ := runTask[Seeding](t.Context(), b, TaskProgress); got.Error != "" {
+		t.Fatalf("with the primary's key, and a table that is broken there too: %#v", got)
+	}
+	b.awaitWord(shopRows, "1")
+}

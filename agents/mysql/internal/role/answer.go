@@ -39,6 +39,8 @@ func (o *Operation) Answer(ctx context.Context, q rpc.Request, w io.Writer) (err
 		return rpc.Reply(ctx, w, o.comparer.CompareAll)
 	case rpc.TaskOffer, rpc.TaskCopy:
 		return o.donate(ctx, q.Task, w)
+	case rpc.TaskReadable:
+		return rpc.Reply(ctx, w, func(ctx context.Context) (bool, error) { return o.seeder.IsReadable(ctx, q.Table) })
 	case rpc.TaskTables:
 		return rpc.Reply(ctx, w, o.comparer.TableNames)
 	case rpc.TaskChecksum:

@@ -35,6 +35,9 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	if err := o.enterReplicaRole(ctx, set); err != nil {
 		return err
 	}
+	if err := o.seeder.Verify(ctx, o.peers.LivePrimary); err != nil {
+		return err
+	}
 	if err := o.seeder.Accept(); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ const (
 const (
 	TaskOffer    Task = "offer"
 	TaskCopy     Task = "copy"
+	TaskReadable Task = "readable"
 	TaskTables   Task = "tables"
 	TaskChecksum Task = "checksum"
 	TaskVouch    Task = "vouch"
