@@ -119,10 +119,12 @@ func (ev *Evaluator) agrees(r ResID, n NodeID, entries []entry) bool {
 	})
 }
 
-// Establishes tells whether a resource runs with the parameters of an operation from then on.
+// Establishes tells whether a resource runs with the parameters of an operation from then on. A demotion counts too,
+// because it replaces the start in the history: a restart that is interrupted after it must not be forgotten.
 func Establishes(task string) bool {
 	switch resources.Action(task) {
-	case resources.ActionStart, resources.ActionPromote, resources.ActionMigrateFrom, resources.ActionMonitor:
+	case resources.ActionStart, resources.ActionPromote, resources.ActionDemote, resources.ActionMigrateFrom,
+		resources.ActionMonitor:
 		return true
 	}
 	return false

@@ -95,6 +95,8 @@ func cluster(t interface{ Fatalf(string, ...any) }, text string) *cib.Element {
 			case slices.Contains(words, rsc+"+"):
 				op("start", "0", "0", "0")
 				op("promote", "0", "0", "0")
+			case slices.Contains(words, rsc+"-"): // demoted, which has replaced the start in the history
+				op("demote", "0", "0", "0")
 			case slices.Contains(words, rsc+"!"):
 				op("start", "0", "0", "0")
 				op("monitor", "10000", "0", "7")

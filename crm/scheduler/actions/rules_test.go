@@ -59,6 +59,9 @@ func TestRules(t *testing.T) {
 		{"promotion follows the start, demotion comes before the stop", "n1: leaves a+ | n2:\nprimitive a ocf:heartbeat:Stateful\n" +
 			"clone c a meta promotable=true clone-max=1\nlocation l c role=Promoted 10: n2", "Move a:0 (n1 -> n2 Promoted)",
 			[]string{"a:0_demote_0@n1 a:0_stop_0@n1 a:0_start_0@n2 a:0_promote_0@n2"}},
+		{"a restart for new parameters goes on after the demotion",
+			"n1: a-\nprimitive a ocf:heartbeat:Stateful params state=new\nclone c a meta promotable=true",
+			"Restart a:0 (Unpromoted n1) due to resource definition change", []string{"a:0_stop_0@n1 a:0_start_0@n1"}},
 		{"notified instances hear of it before and after", "n1: | n2: a\nprimitive a ocf:heartbeat:Dummy\nclone c a meta notify=true",
 			"Start a:1 (n1)", []string{"a:0_pre_notify_start_0@n2 a:1_start_0@n1 a:0_post_notify_start_0@n2"}},
 	} {
