@@ -115,16 +115,21 @@ func (ev *Evaluator) agrees(r ResID, n NodeID, entries []entry) bool {
 		if e.recurring() && effective.FindOp(ev.s.Resources[r].Config, string(e.task), e.interval, false) == nil {
 			return true
 		}
-		return (e.recurring() || Establishes(string(e.task))) && ev.CompareDigests(r, n, e.op).Change != Unchanged
+		return (e.recurring() || ShowsParameters(string(e.task), e.op)) && ev.CompareDigests(r, n, e.op).Change != Unchanged
 	})
 }
 
-// Establishes tells whether a resource runs with the parameters of an operation from then on. A demotion counts too,
-// because it replaces the start in the history: a restart that is interrupted after it must not be forgotten.
+// ShowsParameters tells whether an entry of the history has the parameters that its resource runs with. A demotion
+// replaces the start there, and a restart that is interrupted after it must not be forgotten. One that a node has only
+// inferred has no digest, and says nothing.
+func ShowsParameters(task string, op *cib.Element) bool {
+	return Establishes(task) || resources.Action(task) == resources.ActionDemote && op.Get("op-digest") != ""
+}
+
+// Establishes tells whether a resource runs with the parameters of an operation from then on.
 func Establishes(task string) bool {
 	switch resources.Action(task) {
-	case resources.ActionStart, resources.ActionPromote, resources.ActionDemote, resources.ActionMigrateFrom,
-		resources.ActionMonitor:
+	case resources.ActionStart, resources.ActionPromote, resources.ActionMigrateFrom, resources.ActionMonitor:
 		return true
 	}
 	return false

@@ -78,7 +78,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 		}
 		return
 	}
-	if !status.Establishes(task) {
+	if !status.ShowsParameters(task, op) {
 		return
 	}
 	_, canReload := op.Lookup("op-restart-digest")
