@@ -59,7 +59,12 @@ func (s *Store) MayBeForgotten() bool {
 
 // overtake makes this leader store the higher term of an auxiliary (rule A5). Raft only steps down, and would learn the
 // term from a vote. Without that, it would need one election for each term in between.
+//
+// A machine that is alone leaps further. Its peer may be alone too, and would use the next term after a reboot.
 func (g *gate) overtake(term uint64) {
+	if g.onlyVoter() {
+		term += drawLeap()
+	}
 	notice := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
 	select {
 	case g.ch <- raft.RPC{Command: notice, RespChan: make(chan raft.RPCResponse, 1)}:

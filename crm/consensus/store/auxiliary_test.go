@@ -32,8 +32,11 @@ func TestLeaderOvertakesTheTermOfAnAuxiliary(t *testing.T) {
 			x.crash()
 			x.reboot()
 			time.Sleep(5 * time.Second)
-			if term := c.dc().DC().Term; term <= lost {
+			switch term := c.dc().DC().Term; {
+			case term <= lost:
 				t.Fatalf("%d voters are still in term %d", voters, term)
+			case voters == 1 && term < lost+termLeap:
+				t.Fatalf("the only voter is in term %d, which the other machine may use too", term)
 			}
 			c.dc().must(set("x", "1"))
 			c.sameCIB()
