@@ -22,7 +22,7 @@ func TestPair(t *testing.T) {
 		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: a virtual IP may be active on both nodes"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything": {
 			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: two-node-takeover=everything"},
-		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
+		power + "primitive db mysql\nprimitive app systemd:app\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
 			"warning: property: two-node-takeover=everything: if all links", "warning: property: two-node-takeover=everything lets"},
 		"primitive s stonith:fence_scsi meta provides=unfencing":                                     {noProof},
 		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology a: d b: s": {noProof},
