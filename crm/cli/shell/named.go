@@ -32,7 +32,25 @@ func noResource(root *cib.Element, word string) error {
 	if ids := standsFor(root, word); len(ids) > 0 {
 		return exit.Errorf(exit.Usage, "%s matches %s, but this command takes a single resource; name one", word, strings.Join(ids, ", "))
 	}
+	if id := runnerOf(root, word); id != "" {
+		return exit.Errorf(exit.NoSuch, "there is no resource %q; did you mean %s?", word, id)
+	}
 	return exit.Errorf(exit.NoSuch, "there is no resource %q%s", word, didYouMean(word, resourceIDs(root)))
+}
+
+// runnerOf returns the first resource that runs a unit of systemd, or an instance of it; "" if there is none.
+func runnerOf(root *cib.Element, unit string) string {
+	for _, id := range resourceIDs(root) {
+		e, _ := change.Resource(root, id)
+		if e == nil || e.Get("class") != "systemd" {
+			continue
+		}
+		name := strings.TrimSuffix(e.Get("type"), ".service")
+		if family, _, _ := strings.Cut(name, "@"); slices.Contains([]string{name, family}, strings.TrimSuffix(unit, ".service")) {
+			return id
+		}
+	}
+	return ""
 }
 
 // standsFor returns the resources in a tag, or those that fit a pattern.
