@@ -28,6 +28,8 @@ type Design struct {
 
 	Volume       Volume
 	SmallestDisk int64 // in bytes
+	// MayShareDisk says that the template also takes one disk that both machines see.
+	MayShareDisk bool
 
 	// Grows says that the site is meant to get further machines, whose votes must not change what a crash does.
 	Grows bool

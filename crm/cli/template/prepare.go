@@ -169,9 +169,14 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 		}
 	}
 	for _, name := range n.Modules {
-		if !m.Modules[name] {
-			p.Refuse("the kernel on %s does not have the %s module; %s", m.Node, name, moduleRemedy(m))
+		if m.Modules[name] {
+			continue
 		}
+		remedy := moduleRemedy(m)
+		if name == mirrorModule {
+			remedy += ", or specify " + p.unmirrored()
+		}
+		p.Refuse("the kernel on %s does not have the %s module; %s", m.Node, name, remedy)
 	}
 	for _, unit := range n.Units {
 		switch u, has := m.Units[unit]; {

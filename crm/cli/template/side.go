@@ -84,7 +84,7 @@ func (p *Planner) SecondSide(s Side) {
 // MayFormat refuses a disk unless it is blank and fit for the site.
 func (p *Planner) MayFormat(s Side) bool {
 	name, other := s.Storage.Source, p.Opposite(s)
-	remedy := "the machine has no blank disk: add one, or specify storage=SERVER:/EXPORT"
+	remedy := "the machine has no blank disk: add one, or specify " + p.unmirrored()
 	if blank := blankDisks(s.Machine); blank != nil {
 		remedy = "its blank disks are " + strings.Join(blank, ", ")
 	}
@@ -113,6 +113,14 @@ func (p *Planner) MayFormat(s Side) bool {
 		return true
 	}
 	return false
+}
+
+// unmirrored are the answers for storage that needs no disk in each machine.
+func (p *Planner) unmirrored() string {
+	if p.MayShareDisk && p.Storage.IsMirrored() {
+		return "storage=shared:DISK or storage=SERVER:/EXPORT"
+	}
+	return "storage=SERVER:/EXPORT"
 }
 
 // otherSiteOn returns the name of another site that was set up on the disk of a side; "" if there is none.

@@ -91,7 +91,7 @@ func (p *Pair) StorageVariable(c Cluster, kind form.Kind[Source], meaning string
 	return form.Variable{
 		Name: storageVariable, Value: form.Bind(&p.Storage.Source, kind), Meaning: meaning,
 		Default: "/dev/sdb", Asked: form.Required,
-		Find: func() string { return p.each(c, onlyBlankDisk) }, Found: "detected: the only blank disk of each machine",
+		Find: func() string { return p.each(c, onlyBlankDisk) }, Found: "detected: the only blank disk of each machine, to be mirrored",
 	}
 }
 
@@ -180,7 +180,10 @@ func onlyBlankDisk(m inspect.Machine) string {
 	return ""
 }
 
-const firstMirrorPort = 7788
+const (
+	mirrorModule    = "drbd"
+	firstMirrorPort = 7788
+)
 
 // MirrorPort is the TCP port of DRBD's traffic.
 func (s Storage) MirrorPort() uint16 { return uint16(firstMirrorPort + s.Minor) }
@@ -253,7 +256,7 @@ func (d *Design) addStorage(v Values) {
 		d.Packages = append(d.Packages, mkfs)
 	case datastep.Mirrored:
 		d.Packages = append(d.Packages, Package{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, mkfs)
-		d.Modules = append(d.Modules, "drbd")
+		d.Modules = append(d.Modules, mirrorModule)
 		d.Disabled = append(d.Disabled, "drbd")
 		d.Ports = append(d.Ports, Port{Number: p.Storage.MirrorPort()})
 		mirror := File{p.MirrorFile(), common.Render("site.res", v)}

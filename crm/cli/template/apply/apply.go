@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/source"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/lamp"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
@@ -39,9 +40,25 @@ func (s *setup) tellValues() {
 		if len(c.Value) > widestValue {
 			gap = "  "
 		}
+		if slices.Contains(s.asked, c.Name) { // the first answers come before the other values are chosen
+			c.Origin = form.FromPerson
+		}
 		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, c.Value, gap, c.Origin)
 	}
 	table.Flush()
+}
+
+// tellAnswers spares a person the same questions after a refusal.
+func (s *setup) tellAnswers() {
+	var words []string
+	for _, c := range s.choices {
+		if slices.Contains(s.asked, c.Name) {
+			words = append(words, c.Name+"="+c.Value)
+		}
+	}
+	if words != nil {
+		fmt.Fprintf(s.IO.Err, "To keep your answers next time, add: %s\n", strings.Join(words, " "))
+	}
 }
 
 // tell prints all that a person is asked to agree to.

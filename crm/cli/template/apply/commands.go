@@ -188,7 +188,7 @@ func runTemplate(ctx context.Context, c *shell.Call, t *template.Template) error
 
 // setUp makes the site, and then applies or writes it.
 func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
-	if s.choices, err = s.template.Choose(answers, s.Cluster, asker(ctx, s.Call)); err != nil {
+	if s.choices, err = s.template.Choose(answers, s.Cluster, s.asker(ctx)); err != nil {
 		return err
 	}
 	site, err := s.template.Render(answers, s.Cluster, s.Now().Format(time.DateOnly))
@@ -208,6 +208,7 @@ func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
 	plan, err := s.plan(ctx, site)
 	if err != nil {
 		s.tellValues()
+		s.tellAnswers()
 		return fmt.Errorf("%w\nnothing was changed", err)
 	}
 	if s.task != printSite {
@@ -219,6 +220,18 @@ func (s *setup) setUp(ctx context.Context, answers form.Answers) (err error) {
 			"such as fencing; see crm configure show")
 	}
 	return writeOutput(s.Call, site.Output(), secrets)
+}
+
+// asker also notes what was asked.
+func (s *setup) asker(ctx context.Context) form.Question {
+	ask := asker(ctx, s.Call)
+	if ask == nil {
+		return nil
+	}
+	return func(v form.Variable, def string, wrong error) (string, error) {
+		s.asked = append(s.asked, v.Name)
+		return ask(v, def, wrong)
+	}
 }
 
 // asker asks for variables; it is nil if nobody is to be asked.

@@ -15,6 +15,7 @@ import (
 	"systole/crm/cli/clitest"
 	"systole/crm/cli/shell"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/exit"
 	"systole/crm/service/standby"
 )
@@ -162,6 +163,20 @@ func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {
 		}
 		if warnings.String() != want {
 			t.Errorf("got %q, want %q", warnings, want)
+		}
+	}
+}
+
+func TestRefusalKeepsTheAnswers(t *testing.T) {
+	c, said := newCall(t)
+	s := setup{Call: c, asked: []string{"name"}, choices: []form.Choice{
+		{Name: "name", Value: "mail", Origin: "command line"}, {Name: "port", Value: "143", Origin: "detected"},
+	}}
+	s.tellValues()
+	s.tellAnswers()
+	for _, want := range []string{"name=mail  your answer\n", "next time, add: name=mail\n"} {
+		if !strings.Contains(said.String(), want) {
+			t.Errorf("%q lacks %q", said, want)
 		}
 	}
 }

@@ -30,6 +30,7 @@ type setup struct {
 	template *template.Template // for the one site that is meant
 	task     templateTask
 	choices  []form.Choice
+	asked    []string // the variables that a person has answered
 	template.Cluster
 }
 
@@ -66,7 +67,7 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 		err := s.look(ctx, q)
 		return s.Cluster, err
 	}
-	if s.template, err = t.For(answers, s.Cluster, asker(ctx, c), look); err != nil || s.template == t {
+	if s.template, err = t.For(answers, s.Cluster, s.asker(ctx), look); err != nil || s.template == t {
 		return s, err
 	}
 	return s, s.look(ctx, s.template.Questions())

@@ -144,7 +144,10 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	d := template.Design{
 		Configuration: texts.Render("service.crm", v), Afterwards: texts.Render("service.txt", v),
-		Attribute: v.Names().Attribute(), Volume: v.Volume(), SmallestDisk: smallestVolume,
+		Attribute: v.Names().Attribute(), Volume: v.Volume(), SmallestDisk: smallestVolume, MayShareDisk: true,
+	}
+	if unit := v.CheckedUnit(); unit != "" && v.Check == template.AutoCheck && v.Checked() == template.NoCheck {
+		d.Caveat = "The cluster notices if " + unit + " dies, but not if it hangs. For that, add a check such as check=alive."
 	}
 	d.Units = v.memberUnits()
 	if v.Exports != nil {

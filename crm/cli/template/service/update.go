@@ -50,10 +50,12 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		return
 	}
 	pause, resume := p.pause(here, mounted)
-	plan.After = append(plan.After, resume)
 	if slices.Equal(u.From.Named("primitive"), u.To.Named("primitive")) {
+		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
+		plan.After = append(plan.After, resume)
 		return
 	}
+	plan.After = append(plan.After, resume)
 	plan.Before = []template.Step{pause}
 	plan.Undo = []template.Step{resume}
 	if len(dropped) > 0 {

@@ -75,7 +75,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Meaning: `the systemd unit that serves clients on the virtual IP; with "none", the cluster starts and stops ` +
 			`no server, and the check decides where the virtual IP may be`,
 		Default: "nginx", Asked: form.Required,
-		Find: f.unit, Found: "detected: the only such server that runs or is installed",
+		Find: f.unit, Found: "detected: the only web server here; for a container, use none",
 	}, {
 		Name: "runs", Value: form.Bind(&v.Runs, form.OneOf(OnBoth, Once)),
 		Meaning: `where the unit runs: "both" runs it on all machines, so that only the virtual IP moves; ` +
