@@ -158,3 +158,48 @@ func TestUnreadableCopyIsUndone(t *testing.T) {
 	}
 	b.awaitWord(shopRows, "1")
 }
+
+func TestCopyWithAnUnknownEngineIsUndone(t *testing.T) {
+	long(t)
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"], c.machines["b"]
+	c.running("a", "b")
+	b.configure("plugin_dir=LOGS")
+	a.params["accept_nondurable"] = "*"
+	a.do(resources.ActionStart, resources.OK)
+	b.do(resources.ActionStart, resources.OK)
+	a.do(resources.ActionPromote, resources.OK)
+	c.withDaemons()
+	a.shop()
+	a.asRoot("SET sql_log_bin=0", "INSTALL SONAME 'ha_blackhole'", "CREATE TABLE shop.old (n INT) ENGINE=BLACKHOLE")
+	c.level(a, b)
+
+	c.fetchCopy(b)
+	c.level(a, b)
+	if got, _ := runTask[Seeding](t.Context(), b, TaskProgress); !strings.Contains(got.Error, "shop.old") {
+		t.Errorf("%#v", got)
+	}
+}
+
+func TestLogsInTheDataDirectory(t *testing.T) {
+	long(t)
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"], c.machines["b"]
+	c.running("a", "b")
+	b.params["enable_creation"], b.params["datadir"] = "true", filepath.Join(b.dir, "new")
+	for _, m := range c.machines {
+		if err := os.MkdirAll(m.params["datadir"]+"/logs", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		m.configure("ignore_db_dirs=logs\nlog_bin=" + m.params["datadir"] + "/logs/bin")
+		m.do(resources.ActionStart, resources.OK)
+	}
+	a.do(resources.ActionPromote, resources.OK)
+	c.withDaemons()
+	a.shop()
+	c.level(a, b)
+
+	c.fetchCopy(b)
+	c.level(a, b)
+	b.awaitWord("SELECT @@log_bin_basename", b.params["datadir"]+"/logs/bin")
+}

@@ -46,10 +46,13 @@ func (s *Seeder) Verify(ctx context.Context, primary func(context.Context) (stri
 	return ctx.Err()
 }
 
-// storedTables have their rows in the server's own files. A table that cannot be opened may show no engine.
+// storedTables leaves out the engines that might ask another server. A table that cannot be opened shows an engine
+// that this server lacks, or none.
 func storedTables(ctx context.Context, c *session.Session) ([]session.Table, error) {
+	const otherEngines = "SELECT UPPER(engine) FROM information_schema.engines WHERE support IN ('YES', 'DEFAULT') " +
+		"AND UPPER(engine) NOT IN ('INNODB', 'ARIA', 'MYISAM', 'ROCKSDB')"
 	return c.Tables(ctx, "table_schema NOT IN "+session.QuoteAll(session.SystemSchemas)+" AND table_type <> 'VIEW' "+
-		"AND UPPER(IFNULL(engine, '')) IN ('', 'INNODB', 'ARIA', 'MYISAM', 'ROCKSDB')")
+		"AND UPPER(IFNULL(engine, '')) NOT IN ("+otherEngines+")")
 }
 
 func readRow(ctx context.Context, c *session.Session, t session.Table) error {

@@ -125,17 +125,19 @@ func (s Server) CheckSocket(ctx context.Context, op resources.Op) error {
 
 // Install makes the system tables in an empty directory, with the settings of the server that is to open them.
 func (s Server) Install(ctx context.Context, owner disk.Owner) error {
-	entries, err := s.entries()
+	before, err := s.entries()
 	if err != nil {
 		return err
-	}
-	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled,
-			"cannot create a database in %s: the directory must be empty, but it contains non-database files", s.DataDir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {
 		return err
+	}
+	// MariaDB's installer tolerates a directory for the logs or for temporary files.
+	isInTheWay := func(name string) bool { return installer == s.Program || !s.isEmptyDir(name) }
+	if i := slices.IndexFunc(before, isInTheWay); i >= 0 {
+		return ocferr.Errorf(resources.ErrInstalled,
+			"cannot create a database in %s: the directory must be empty, but it contains %q", s.DataDir, before[i])
 	}
 	if err := nofollow.Chown(s.DataDir, owner.UID, owner.GID); err != nil {
 		return fmt.Errorf("cannot change the owner of the mysql data directory: %w", err)
@@ -163,9 +165,16 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	}
 	entries, unread := s.entries()
 	for _, name := range entries { // the next start would take half a database for a whole one
-		unread = errors.Join(unread, os.RemoveAll(filepath.Join(s.DataDir, name)))
+		if !slices.Contains(before, name) {
+			unread = errors.Join(unread, os.RemoveAll(filepath.Join(s.DataDir, name)))
+		}
 	}
 	return errors.Join(err, unread)
+}
+
+func (s Server) isEmptyDir(name string) bool {
+	entries, err := os.ReadDir(filepath.Join(s.DataDir, name))
+	return err == nil && len(entries) == 0
 }
 
 // scriptOptions are the options for MariaDB's installer, and the text of a file that they name. That script splits its arguments
