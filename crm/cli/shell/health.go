@@ -18,6 +18,7 @@ import (
 	"systole/crm/service/standby"
 	"systole/crm/status"
 	"systole/crm/view/readiness"
+	"systole/resources/plaintext"
 )
 
 // This file shows the list of problems: as "crm health", below the status, and above an explanation.
@@ -36,7 +37,8 @@ type healthAnswer struct {
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 
-	captions map[string]string // by the name of a service
+	captions  map[string]string // by the name of a service
+	unchecked []string          // NotChecked for people
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
@@ -79,9 +81,11 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 		outlook = outlook.Without(gap.Resource, gap.Node)
 	}
 	a := healthAnswer{Problems: all, Failover: outlook.Services}
-	for _, f := range slices.Concat(gaps, standby.With(reports, readiness.NotChecked)) {
+	unchecked := slices.Concat(gaps, standby.With(reports, readiness.NotChecked))
+	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
+	a.unchecked = byReason(unchecked)
 	switch {
 	case len(all) > 0:
 		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
@@ -91,6 +95,28 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 		a.State, a.Summary = "OK", "There are no problems"
 	}
 	return a
+}
+
+// byReason has one line for all resources that a node has left out for the same reason.
+func byReason(findings []readiness.Finding) (lines []string) {
+	const shown = 3
+	for i, f := range findings {
+		isAlike := func(other readiness.Finding) bool {
+			return other.Node == f.Node && other.Check == f.Check && other.Detail == f.Detail
+		}
+		if slices.ContainsFunc(findings[:i], isAlike) {
+			continue
+		}
+		var resources []string
+		for _, other := range findings[i:] {
+			if isAlike(other) && other.Resource != "" {
+				resources = append(resources, other.Resource)
+			}
+		}
+		f.Resource = plaintext.Some(resources, shown)
+		lines = append(lines, f.String())
+	}
+	return lines
 }
 
 // describeFailover adds the captions and the basis. There is no basis without a promise, or for a file, which nobody checks.
@@ -151,7 +177,7 @@ func tellHealth(c *Call, a healthAnswer) error {
 		text += "\n" + a.Basis + "\n"
 	}
 	if len(a.NotChecked) > 0 {
-		text += "\nNot checked:\n  " + strings.Join(a.NotChecked, "\n  ") + "\n"
+		text += "\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n"
 	}
 	if !c.IO.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
 		text = strings.ReplaceAll(text, "|", "¦")

@@ -56,3 +56,15 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 		}
 	}
 }
+
+func TestOneReasonIsOneLine(t *testing.T) {
+	var findings []readiness.Finding
+	for _, id := range []string{"r1", "r2", "r3", "r4", "r5"} {
+		f := readiness.Finding{Key: readiness.Key{Resource: id}, Node: "b"}
+		findings = append(findings, f.With(readiness.Unanswered, "a does not answer"))
+	}
+	got := judgeHealth(nil, forecast.Forecast{}, []standby.Report{{Node: "b", Findings: findings}})
+	if len(got.NotChecked) != 5 || len(got.unchecked) != 1 || got.unchecked[0] != "r1, r2, r3 and 2 more on b: a does not answer" {
+		t.Errorf("for programs: %q\nfor people: %q", got.NotChecked, got.unchecked)
+	}
+}
