@@ -3,7 +3,7 @@ rm -f {{template "drop-ins" .}}
 {{- end}}
 {{template "unmask" .}}
 {{- if .Enabled}}
-systemctl --quiet enable {{words .Enabled}}
+systemctl --quiet enable {{words .Enabled}} || SYSTEMCTL_SKIP_SYSV=1 systemctl --quiet enable {{words .Enabled}}
 {{- end}}
 {{- if .Started}}
 # The daemon takes a moment to let the units start without its mounts.

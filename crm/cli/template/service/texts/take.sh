@@ -7,7 +7,8 @@ for unit in {{words .Taken}}; do
 		# Disabling also removes the link to a unit file in another directory.
 		file=$(systemctl show --value --property=FragmentPath "$unit")
 		target=$(readlink "$file" || true)
-		systemctl --quiet --no-reload disable "$unit"
+		# That also runs update-rc.d, which fails for an init script without start links.
+		systemctl --quiet --no-reload disable "$unit" || SYSTEMCTL_SKIP_SYSV=1 systemctl --quiet --no-reload disable "$unit"
 		[ -e "$file" ] || ln -s "$target" "$file"
 	fi
 done
