@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"systole/crm/service/samefiles"
@@ -57,6 +58,41 @@ func (m *machine) configDirs(names []string) (dirs []string) {
 			if f, _ := m.stat(dir); f.Mode.IsDir() {
 				dirs = append(dirs, dir)
 			}
+		}
+	}
+	return dirs
+}
+
+// hasPAMFile says whether PAM has a service with the name of a unit.
+func (m *machine) hasPAMFile(unit string) bool {
+	return slices.ContainsFunc(leftbehind.Namesakes(unit, "/etc/pam.d", "/usr/lib/pam.d"), func(file string) bool {
+		_, exists := m.stat(file)
+		return exists
+	})
+}
+
+// declaredState returns the state directories in the unit files. systemd itself forgets a unit that has stopped.
+func (m *machine) declaredState() []string {
+	const mostFiles = 5000
+	var dirs []string
+	for _, parent := range []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
+		for _, e := range m.list(parent, mostFiles) {
+			if filepath.Ext(e.Name()) == ".service" {
+				dirs = append(dirs, stateIn(string(m.text(filepath.Join(parent, e.Name()))))...)
+			}
+		}
+	}
+	return m.places(dirs)
+}
+
+func stateIn(unitFile string) (dirs []string) {
+	for line := range strings.Lines(unitFile) {
+		key, names, _ := strings.Cut(line, "=")
+		if strings.TrimSpace(key) != "StateDirectory" {
+			continue
+		}
+		for name := range strings.FieldsSeq(names) {
+			dirs = append(dirs, filepath.Join("/var/lib", name))
 		}
 	}
 	return dirs

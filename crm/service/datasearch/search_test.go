@@ -149,3 +149,17 @@ func FuzzAccounts(f *testing.F) {
 		}
 	})
 }
+
+func FuzzStateIn(f *testing.F) {
+	if got := fmt.Sprint(stateIn("[Service]\n#StateDirectory=no\nStateDirectory = a b/c\n")); got != "[/var/lib/a /var/lib/b/c]" {
+		f.Errorf("got %s", got)
+	}
+	f.Add("StateDirectory=../x y\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, dir := range stateIn(text) {
+			if !filepath.IsAbs(dir) {
+				t.Errorf("%q is not absolute", dir)
+			}
+		}
+	})
+}

@@ -47,6 +47,7 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 	}
 	journal, cancel := context.WithTimeout(ctx, journalWithin)
 	defer cancel()
+	declared := m.declaredState()
 	for _, v := range m.Services {
 		definitions, err := define(ctx, v.Units)
 		if err != nil {
@@ -58,6 +59,9 @@ func (m *machine) subjects(ctx context.Context) (all []*subject, _ error) {
 		s := &subject{Service: v}
 		for i, d := range definitions {
 			w := leftbehind.Writer{Neighbours: neighbours, Account: m.accounts.of}
+			w.Declared = slices.DeleteFunc(slices.Clone(declared), func(dir string) bool {
+				return slices.Contains(m.stateDirectories(d), dir)
+			})
 			w.Unit = m.member(v, d, footprint.ActivityOf(processes[d.Unit], ownProcesses))
 			w.Name = v.Units[i]
 			w.Serves = slices.DeleteFunc(w.Serves, w.NeighbourUses)
@@ -122,6 +126,7 @@ func (m *machine) member(v Service, d systemd.Definition, activity footprint.Act
 	u.HomePlaces = sorted(said.HomePaths)
 	if u.Privileged() {
 		u.Serves = m.served(v, said.Accounts)
+		u.LogsIn = m.hasPAMFile(d.Unit)
 	}
 	return u
 }

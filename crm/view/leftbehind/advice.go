@@ -79,7 +79,7 @@ func toAdd(v readiness.DataService, node string, traces []Trace) (remedy, comman
 	traces = slices.DeleteFunc(slices.Clone(traces), func(t Trace) bool { return t.Node != source })
 	dirs := DirsAnswer(v.Listed, traces)
 	if dirs == "" || v.Site == (catalog.Site{}) {
-		return "Move that data to the service's storage.", ""
+		return "Move that data into a directory that fails over, and configure the service to use it there.", ""
 	}
 	command = v.Site.Command("--update") + " " + dirs
 	remedy = fmt.Sprintf("Run %q on %s.", command, source)

@@ -60,6 +60,8 @@ type Unit struct {
 	State []string
 	// Places are the paths that it names, and HomePlaces those that are relative to each user's home.
 	Places, HomePlaces []string
+	// LogsIn says that it has a file for PAM, and so admits the machine's users.
+	LogsIn bool
 }
 
 // Writer is a unit on its machine. Ask [Writer.Wrote] about each file, and [Writer.DirOf] about those that it wrote.
@@ -67,7 +69,9 @@ type Writer struct {
 	Unit
 	// Neighbours are the running units of other services.
 	Neighbours []Unit
-	Account    func(UID) Account
+	// Declared are the state directories in all unit files, also of units that do not run.
+	Declared []string
+	Account  func(UID) Account
 }
 
 // Wrote says whether a file is data of the unit.
@@ -93,6 +97,8 @@ func (w Writer) hasEvidence(f File) bool {
 		return false
 	case w.closest(f.Path) != "":
 		return w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0
+	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person:
+		return w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, ".")
 	}
 	return f.Owner != Root && w.ownerSuffices(f)
 }
@@ -109,6 +115,9 @@ func (u Unit) Uses(id UID) bool {
 
 // Privileged says whether the unit has a process of root.
 func (u Unit) Privileged() bool { return slices.Contains(u.RunsAs, Root) }
+
+// offersHomes is true for a server that logs users in, and does not confine itself to a part of their homes.
+func (u Unit) offersHomes() bool { return u.LogsIn && u.Privileged() && len(u.HomePlaces) == 0 }
 
 func (u Unit) mayActAs(id UID) bool { return u.Privileged() || u.Uses(id) }
 
@@ -155,6 +164,9 @@ func isDotfile(relative string) bool { return relative[0] == '.' && path.Dir(rel
 
 func (w Writer) isNeighbours(f File) bool {
 	ours := w.closest(f.Path)
+	if declared := (Unit{State: w.Declared}).closest(f.Path); len(declared) > len(ours) {
+		return true
+	}
 	return slices.ContainsFunc(w.Neighbours, func(n Unit) bool {
 		isCloser := slices.Contains(n.RunsAs, f.Owner) && len(n.closest(f.Path)) > len(ours)
 		return isCloser || slices.Contains(n.Open, f.Path)

@@ -17,8 +17,9 @@ var (
 
 	dns  = Unit{RunsAs: []UID{bind}, State: []string{"/var/lib/bind"}}
 	php  = Unit{RunsAs: []UID{Root, www}, State: []string{"/var/lib/php"}, Places: []string{"/var/www"}}
-	imap = Unit{RunsAs: []UID{Root, admin}, Serves: []UID{alice}, HomePlaces: []string{"mail"}, Places: []string{"/var/vmail"}}
+	imap = Unit{RunsAs: []UID{Root, admin}, Serves: []UID{alice}, HomePlaces: []string{"mail"}, Places: []string{"/var/vmail"}, LogsIn: true}
 	shop = Unit{RunsAs: []UID{Root}, Places: []string{"/opt/shop", "/etc/shop"}, Open: []string{"/data/db", "/data/db.log"}}
+	ftp  = Unit{RunsAs: []UID{Root}, LogsIn: true}
 	own  = Unit{RunsAs: []UID{admin}, Places: []string{"/home/admin/app"}}
 )
 
@@ -28,7 +29,10 @@ func writer(u Unit) Writer {
 		alice: {"/home/alice", Person}, bob: {"/home/bob", Person}, admin: {"/home/admin", Administrator},
 	}
 	wiki := Unit{RunsAs: []UID{www}, Places: []string{"/srv/web/wiki"}, Open: []string{"/opt/shop/feed"}}
-	return Writer{Unit: u, Neighbours: []Unit{wiki}, Account: func(id UID) Account { return accounts[id] }}
+	return Writer{
+		Unit: u, Neighbours: []Unit{wiki}, Declared: []string{"/var/lib/bind", "/var/lib/report"},
+		Account: func(id UID) Account { return accounts[id] },
+	}
 }
 
 func TestWrote(t *testing.T) {
@@ -61,6 +65,11 @@ func TestWrote(t *testing.T) {
 		{"deployed by an administrator", php, "/var/www/index.html", admin, recent, false},
 		{"another account's", php, "/srv/dumps/all", backup, recent, false},
 		{"a neighbour's with the same account", php, "/srv/web/wiki/page", www, recent, false},
+		{"a stopped unit's with the same account", php, "/var/lib/report/last", www, recent, false},
+		{"an upload after a login", ftp, "/home/bob/scan.pdf", bob, recent, true},
+		{"that user's settings", ftp, "/home/bob/.config/x", bob, recent, false},
+		{"an administrator who could log in", ftp, "/home/admin/todo", admin, recent, false},
+		{"a home, without logins", shop, "/home/bob/scan.pdf", bob, recent, false},
 		{"a folder", imap, "/home/bob/mail/Sent", bob, old, true},
 		{"an administrator's folder", imap, "/home/admin/mail/Sent", admin, recent, true},
 		{"an administrator's work", imap, "/home/admin/notes/todo", admin, recent, false},
