@@ -7,7 +7,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/effective"
+	"systole/crm/model"
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 // Change says how the parameters an operation ran with compare with the present ones.
@@ -68,6 +70,7 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 		d.Change = NeedRestart
 	case !recorded:
 		d.Change = Unknown
+	case isDemotionWithParams(meta.Config): // its digest has those, which say nothing about the running instance
 	case reloads && listedThen && restart != DigestOf(only(params, forcing, true)):
 		d.Change = NeedRestart
 	case then == d.All:
@@ -83,6 +86,10 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 		d.SecureUnchanged = secure == DigestOf(shown)
 	}
 	return d
+}
+
+func isDemotionWithParams(op *model.Op) bool {
+	return op != nil && resources.Action(op.Name) == resources.ActionDemote && op.Source.Child("instance_attributes") != nil
 }
 
 // only are the parameters that are listed, or those that are not.

@@ -62,6 +62,8 @@ func TestRules(t *testing.T) {
 		{"a restart for new parameters goes on after the demotion",
 			"n1: a-\nprimitive a ocf:heartbeat:Stateful params state=new\nclone c a meta promotable=true",
 			"Restart a:0 (Unpromoted n1) due to resource definition change", []string{"a:0_stop_0@n1 a:0_start_0@n1"}},
+		{"the demotion's own parameters restart nothing",
+			"n1: a-\nprimitive a ocf:heartbeat:Stateful op demote interval=0 op_params why=fault\nclone c a meta promotable=true", "", nil},
 		{"notified instances hear of it before and after", "n1: | n2: a\nprimitive a ocf:heartbeat:Dummy\nclone c a meta notify=true",
 			"Start a:1 (n1)", []string{"a:0_pre_notify_start_0@n2 a:1_start_0@n1 a:0_post_notify_start_0@n2"}},
 	} {
