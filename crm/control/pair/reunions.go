@@ -6,9 +6,11 @@ package pair
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64
-	// Splits counts those before which the peer was heard to have gone on by itself.
+	// Splits counts those before which the peer was heard to have gone on by itself. The return of this machine after
+	// a reboot is none.
 	Splits uint64
 
+	acted     bool // this daemon has been together with its peer, apart or alone
 	absent    bool // they have not been together since the last reunion
 	parted    bool // this machine has been on a branch since then
 	peerActed bool
@@ -22,15 +24,18 @@ func (r Reunions) After(d Decision) Reunions {
 	switch {
 	case d.State == Unpaired:
 	case together && r.absent, d.State == Alone && r.parted && !peerActs:
-		next := Reunions{All: r.All + 1, Splits: r.Splits}
-		if r.peerActed {
+		next := Reunions{All: r.All + 1, Splits: r.Splits, acted: true}
+		if r.peerActed && r.acted {
 			next.Splits++
 		}
 		return next
 	case !together:
 		r.absent = true
 		r.parted = r.parted || d.State.Apart()
+		r.acted = r.acted || r.parted || d.State == Alone
 		r.peerActed = r.peerActed || peerActs
+	default:
+		r.acted = true
 	}
 	return r
 }

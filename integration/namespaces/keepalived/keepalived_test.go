@@ -138,6 +138,10 @@ func play(t *testing.T, s site) {
 	for n, step := range steps {
 		seen := both(t, step, theirs, ours)
 		t.Logf("%2d %-45s keepalived %5.2fs  Systole %5.2fs  %s", n+1, step, seen[0].took.Seconds(), seen[1].took.Seconds(), owners(seen[0].holdings))
+		endsSplit := step.part == "eth1" && s.stranded(steps[:n], step.machine)
+		if endsSplit {
+			seen[1].dropReminders(seen[0])
+		}
 		if diff := seen[0].diff(seen[1]); diff != "" {
 			for _, m := range ours.machines {
 				status, _ := cluster.Crm(t.Context(), m.Node, "status")
@@ -145,7 +149,7 @@ func play(t *testing.T, s site) {
 			}
 			t.Fatalf("-keepalived +Systole:\n%s", diff)
 		}
-		if step.part == "eth1" && s.stranded(steps[:n], step.machine) {
+		if endsSplit {
 			seen[1].took = max(0, seen[1].took-timing.Patience) // a documented difference
 		}
 		if seen[1].took > seen[0].took+chance {
@@ -233,6 +237,19 @@ func (o outcome) same(other outcome) bool {
 
 func (o outcome) diff(other outcome) string {
 	return cmp.Diff(o.holdings, other.holdings) + cmp.Diff(o.told, other.told)
+}
+
+// dropReminders allows for a documented difference: after a split, the master runs its programs once more.
+func (o outcome) dropReminders(theirs outcome) {
+	for name, calls := range o.told {
+		last := len(calls) - 1
+		if last != len(theirs.told[name]) || !strings.Contains(strings.ToLower(calls[last]), "master") {
+			continue
+		}
+		if o.told[name] = calls[:last]; last == 0 {
+			delete(o.told, name)
+		}
+	}
 }
 
 // both gives a step to the pairs, and watches them until they are at rest and agree, or patience ends.
