@@ -55,7 +55,7 @@ func (s *Server) findMirrorFiles(ctx context.Context) {
 		name, config := mirrorOf(view.Params(r, nil))
 		said, _ := run(ctx, Script{"mirror-show", []string{config, name}}) // the setup runs it too, and reports a failure
 		here, _ := sideOf(said)
-		if place := definedAt.FindStringSubmatch(here.own); place != nil {
+		if place := definedAt().FindStringSubmatch(here.own); place != nil {
 			s.mirrorFiles.Store(place[1], true)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 
 	"systole/crm/exit"
 )
@@ -73,7 +74,9 @@ func (p *Plan) planMirror(ctx context.Context, params map[string]string) error {
 	return nil
 }
 
-var definedAt = regexp.MustCompile(`(?m)^# defined at (.+):\d+$`)
+var definedAt = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^# defined at (.+):\d+$`)
+})
 
 func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) error {
 	section, missing := s.lacks(name)
@@ -82,7 +85,7 @@ func (p *Plan) planSide(ctx context.Context, node, conf, name string, s side) er
 	if hasQuorum || missing == nil && !runsOtherwise {
 		return nil
 	}
-	place := definedAt.FindStringSubmatch(s.own)
+	place := definedAt().FindStringSubmatch(s.own)
 	if place == nil {
 		return errors.New("drbdadm on " + node + " does not say which file defines it")
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // This file sets one option in a drbd.conf(5), and keeps every other byte. drbdadm judges the result.
@@ -17,12 +18,14 @@ type statement struct {
 	inner      []*statement
 }
 
-var resourceToken = regexp.MustCompile(`#.*|"(?:[^"\\]|\\.)*"|[{};]|[^\s{};"#]+`)
+var resourceToken = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`#.*|"(?:[^"\\]|\\.)*"|[{};]|[^\s{};"#]+`)
+})
 
 func parseResourceFile(text string) statement {
 	open := []*statement{{}}
 	next := &statement{}
-	for _, at := range resourceToken.FindAllStringIndex(text, -1) {
+	for _, at := range resourceToken().FindAllStringIndex(text, -1) {
 		switch token := text[at[0]:at[1]]; token[0] {
 		case '#':
 		case '}':

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"systole/crm/clitext"
@@ -17,7 +18,9 @@ import (
 // settings has the values for each node.
 type settings map[string]map[string]string
 
-var settingName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
+var settingName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
+})
 
 // reserved would change whom a device fences, or how, behind the test's back.
 var reserved = []string{"action", "port", "nodename", "pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_host_argument"}
@@ -43,7 +46,7 @@ func (k Kind) parse(args, nodes []string) (settings, error) {
 		dot := strings.LastIndex(key, ".")
 		node, name := key[:max(dot, 0)], key[dot+1:]
 		switch {
-		case !settingName.MatchString(name) || value == "" || strings.ContainsFunc(value, unicode.IsControl):
+		case !settingName().MatchString(name) || value == "" || strings.ContainsFunc(value, unicode.IsControl):
 			return nil, exit.Errorf(exit.Usage, "setting %d is not of the form NAME=VALUE or NODE.NAME=VALUE", i+1)
 		case given[node] == nil:
 			return nil, exit.Errorf(exit.Usage, "%s: there is no node %q to fence; the nodes are %s", key, node, strings.Join(nodes, ", "))

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/conf"
@@ -56,14 +57,16 @@ func (p *Plan) prepareWatchdogs(ctx context.Context) error {
 	return nil
 }
 
-var watchdogSetting = regexp.MustCompile(`(?m)^[ \t]*watchdog[ \t]*=.*\n?`)
+var watchdogSetting = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[ \t]*watchdog[ \t]*=.*\n?`)
+})
 
 func (p *Plan) planWatchdog(ctx context.Context, node, device string) error {
 	before, err := p.Machines.Read(ctx, node, conf.Path)
 	if err != nil {
 		return err
 	}
-	after := withLine(watchdogSetting.ReplaceAllString(before, ""), "watchdog = "+device)
+	after := withLine(watchdogSetting().ReplaceAllString(before, ""), "watchdog = "+device)
 	p.preparations = append(p.preparations, Step{
 		Node: node, What: "let systoled feed the watchdog " + device, Files: []Edit{{conf.Path, before, after}}, Reloads: true,
 	})

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -207,17 +208,21 @@ func (n inspector) testOptions(ctx context.Context) error {
 }
 
 var (
-	unknownOption = regexp.MustCompile(`\[ERROR\].* unknown (?:variable|option) '-*([^'=]+)`)
-	badValue      = regexp.MustCompile(`Error while setting value .*|(?m)^error: .*`)
+	unknownOption = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`\[ERROR\].* unknown (?:variable|option) '-*([^'=]+)`)
+	})
+	badValue = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`Error while setting value .*|(?m)^error: .*`)
+	})
 )
 
 // refusedOption reads the outcome of testOptions. The program has not loaded the plugins that are installed in the real data
 // directory, so an option counts as unknown only if the running server does not know it either.
 func refusedOption(code int, said string, known func(option string) bool) error {
-	if complaint := badValue.FindString(said); complaint != "" { // for an engine's option, MariaDB still exits with status 0
+	if complaint := badValue().FindString(said); complaint != "" { // for an engine's option, MariaDB still exits with status 0
 		return errors.New(complaint)
 	}
-	unknown := unknownOption.FindAllStringSubmatch(said, -1)
+	unknown := unknownOption().FindAllStringSubmatch(said, -1)
 	for _, m := range unknown {
 		if !known(m[1]) {
 			return fmt.Errorf("unknown variable or option '%s'", m[1]) // its value may be a secret
