@@ -82,7 +82,9 @@ func (c *checker) unfenced() {
 	if u.Accepted != "" {
 		c.add(cib.Warning, "property", "%s", display.Danger(c.conf, time.Now()))
 	}
-	if c.takesOnlyAddresses() || u.Accepted != "" { // they stay behind instead, or the risk has just been named
+	staysBehind := c.takesOnlyAddresses()
+	isRiskNamed := u.Accepted != ""
+	if staysBehind || isRiskNamed {
 		u.Unknown = nil
 	}
 	for _, id := range u.Unknown {

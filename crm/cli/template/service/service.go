@@ -146,8 +146,11 @@ func (v *Values) Design() (template.Design, error) {
 		Configuration: texts.Render("service.crm", v), Afterwards: texts.Render("service.txt", v),
 		Attribute: v.Names().Attribute(), Volume: v.Volume(), SmallestDisk: smallestVolume, MayShareDisk: true,
 	}
-	if unit := v.CheckedUnit(); unit != "" && v.Check == template.AutoCheck && v.Checked() == template.NoCheck {
-		d.Caveat = "The cluster notices if " + unit + " dies, but not if it hangs. For that, add a check such as check=alive."
+	unit := v.CheckedUnit()
+	isUncheckedByDefault := v.Check == template.AutoCheck && v.Checked() == template.NoCheck
+	if unit != "" && isUncheckedByDefault {
+		d.Caveat = "The cluster notices if " + unit + " dies, but not if it hangs. " +
+			"For that, add a check such as check=alive."
 	}
 	d.Units = v.memberUnits()
 	if v.Exports != nil {

@@ -50,12 +50,14 @@ func (v *Values) PlanUpdate(common *template.Planner, u template.Update, plan *t
 		return
 	}
 	pause, resume := p.pause(here, mounted)
-	if slices.Equal(u.From.Named("primitive"), u.To.Named("primitive")) {
+	needsPause := !slices.Equal(u.From.Named("primitive"), u.To.Named("primitive"))
+	if !needsPause {
 		resume.What = "make sure that no earlier update has left " + p.Name + " stopped"
-		plan.After = append(plan.After, resume)
-		return
 	}
 	plan.After = append(plan.After, resume)
+	if !needsPause {
+		return
+	}
 	plan.Before = []template.Step{pause}
 	plan.Undo = []template.Step{resume}
 	if len(dropped) > 0 {
