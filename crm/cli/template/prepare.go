@@ -214,17 +214,23 @@ func (p *Planner) StopUnits(m inspect.Machine, n Needs) {
 		p.Add(m.Node, Step{
 			What: "stop and disable " + list + " (anything currently being served will go offline); " +
 				"the cluster will start the site's own servers instead",
-			Script: "systemctl --quiet disable --now " + list,
+			Script: disable("--now " + list),
 		})
 	}
 	for _, name := range n.Disabled {
 		if m.Units[name].Enabled {
 			p.Add(m.Node, Step{
 				What:   "disable " + name + " without stopping it, because the cluster will start it from now on",
-				Script: "systemctl --quiet disable " + name,
+				Script: disable(name),
 			})
 		}
 	}
+}
+
+// disable returns a script that disables units. systemctl also runs update-rc.d, which fails for an init script without start links.
+func disable(arguments string) string {
+	command := "systemctl --quiet disable " + arguments
+	return command + " || SYSTEMCTL_SKIP_SYSV=1 " + command
 }
 
 // AllowInAppArmor adds the rules that the site's servers lack where a profile confines them.
