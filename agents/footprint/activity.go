@@ -86,3 +86,13 @@ func Mounts() (all []Mount, _ error) {
 	}
 	return all, err
 }
+
+// Aliases returns, for each of some directories, the other paths that lead to its files on this machine.
+func Aliases(dirs []string) (map[string][]string, error) {
+	table, err := mounts.Read()
+	aliases := map[string][]string{}
+	for _, dir := range dirs {
+		aliases[dir] = table.Aliases(dir)
+	}
+	return aliases, err
+}

@@ -24,6 +24,10 @@ type machine struct {
 	accounts *accounts
 	// disks are the mount points of local file systems. Those in closed are never searched.
 	disks, closed []string
+	// storage are the mount points at which storage that moves is mounted now.
+	storage []string
+	// aliases are the other paths to the files of each listed directory.
+	aliases map[string][]string
 }
 
 // localTypes are the file systems that no other machine sees.
@@ -46,6 +50,16 @@ func openMachine(o order) (*machine, error) {
 		} else {
 			m.closed = append(m.closed, mount.Point)
 		}
+		if moving[mount.Device] {
+			m.storage = append(m.storage, mount.Point)
+		}
+	}
+	var listed []string
+	for _, v := range o.Services {
+		listed = append(listed, v.Listed...)
+	}
+	if m.aliases, err = footprint.Aliases(listed); err != nil {
+		return nil, err
 	}
 	for _, dir := range o.MountPoints { // the way there may have a link
 		if real, ok := m.resolve(filepath.Dir(dir)); ok {

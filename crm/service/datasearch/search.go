@@ -2,6 +2,7 @@ package datasearch
 
 import (
 	"slices"
+	"time"
 
 	"systole/crm/view/leftbehind"
 	"systole/crm/view/readiness"
@@ -91,6 +92,25 @@ func (m *machine) note(s *subject, w leftbehind.Writer, f leftbehind.File) {
 		return leftbehind.Dir{Owner: dir.Owner, Mode: dir.Mode, Divided: m.isDivided(s, name)}
 	})
 	s.report.Traces = append(s.report.Traces, t)
+}
+
+// isOriginal recognises a file of a listed directory under another path, such as the source of a bind mount. Once the
+// storage covers that directory, a file that changes there is no longer the one that moves.
+func (m *machine) isOriginal(s *subject, f leftbehind.File) bool {
+	return slices.ContainsFunc(s.Listed, func(dir string) bool {
+		hasDiverged := readiness.Within(dir, m.storage...) && s.changedInThisRun(f)
+		return readiness.Within(f.Path, m.aliases[dir]...) && !hasDiverged
+	})
+}
+
+func (s *subject) changedInThisRun(f leftbehind.File) bool {
+	var started time.Time
+	for _, w := range s.writers {
+		if w.Started.After(started) {
+			started = w.Started
+		}
+	}
+	return !started.IsZero() && f.Modified.After(started)
 }
 
 func (m *machine) isDivided(s *subject, dir string) bool {

@@ -54,6 +54,30 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestListedDirectoryUnderAnotherPath(t *testing.T) {
+	before, after := time.Unix(2, 0), time.Now().Add(time.Hour)
+	for _, c := range []struct {
+		name          string
+		storage, open []string
+		started       time.Time
+		want          int
+	}{
+		{name: "before the storage is mounted", started: before},
+		{name: "left from a run before that", storage: []string{"/srv/listed"}, started: after},
+		{name: "written beside the storage", storage: []string{"/srv/listed"}, started: before, want: 1},
+		{name: "opened by the other path", open: []string{"/data/shop/1"}, started: before, want: 1},
+	} {
+		m := host(t, "/data/shop/1")
+		m.storage, m.aliases = c.storage, map[string][]string{"/srv/listed": {"/data/shop"}}
+		subjects := shop(m, "/data/shop")
+		w := &subjects[0].writers[0]
+		w.Started, w.Earlier, w.Open = c.started, before, c.open
+		if got := m.search(subjects)[0].Traces; len(got) != c.want {
+			t.Errorf("%s: got %+v, want %d traces", c.name, got, c.want)
+		}
+	}
+}
+
 func TestTraceOutlastsRestart(t *testing.T) {
 	m, searcher := host(t, "/srv/data/1"), Searcher{Node: "a", Dir: t.TempDir()}
 	search := func(started time.Time) int {

@@ -140,7 +140,9 @@ func (w *walker) rankOf(name string, parent leftbehind.File, usual int) int {
 func (w *walker) judgeFile(name string) {
 	if f, ok := w.localFile(name); ok {
 		for _, s := range w.subjects {
-			w.judge(s, f)
+			if !w.isOriginal(s, f) {
+				w.judge(s, f)
+			}
 		}
 	}
 }
