@@ -19,18 +19,22 @@ root=/mnt
 mount -n -t tmpfs -o size=90%,mode=755 tmpfs $root
 insmod $modules/kernel/fs/overlayfs/overlay.ko
 cd $root || exit 1
-mkdir -p proc sys dev run tmp lab srv mnt media outside .disk
+mkdir -p proc sys dev run tmp lab srv mnt media outside
 for link in bin sbin lib lib64; do ln -s usr/$link $link; done
+# The disk has the same path before and after pivot_root, so that the mount table names the overlays' layers correctly.
 if [ -n "$LAB_DISK" ]; then
-	mount -n -t ext4 -o noatime,noinit_itable /dev/$LAB_DISK .disk || { echo "lab: /dev/$LAB_DISK cannot be mounted"; exit 1; }
+	mount -n -t ext4 -o noatime,noinit_itable /dev/$LAB_DISK /media || { echo "lab: /dev/$LAB_DISK cannot be mounted"; exit 1; }
+else
+	mount -n --bind media /media
 fi
-mkdir -p .disk/srv
-mount -n --bind .disk/srv srv
+mkdir -p /media/srv
+mount -n --bind /media/srv srv
 for dir in usr etc var opt root home; do
-	mkdir -p $dir .disk/upper/$dir .disk/overlay/$dir
-	mount -n -t overlay overlay -o lowerdir=$LAB_ROOT/$dir,upperdir=$root/.disk/upper/$dir,workdir=$root/.disk/overlay/$dir $root/$dir ||
+	mkdir -p $dir /media/upper/$dir /media/overlay/$dir
+	mount -n -t overlay overlay -o lowerdir=$LAB_ROOT/$dir,upperdir=/media/upper/$dir,workdir=/media/overlay/$dir $root/$dir ||
 		echo "lab: no overlay on /$dir"
 done
+mount -n --move /media media
 mount -n --move /proc proc
 mount -n -t sysfs sysfs sys
 mount -n -t devtmpfs dev dev
