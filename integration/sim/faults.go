@@ -282,13 +282,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 			late: time.Duration(c.rng.IntN(2)*c.rng.IntN(4000)) * time.Millisecond}
 		c.world.mu.Unlock()
 	case handOver:
-		dc := c.dc()
-		if dc == nil {
-			return false
-		}
-		if d := dc.up(); d != nil {
-			go d.Store().HandOver(ctx)
-		}
+		return c.resign(ctx)
 	case restartVoters:
 		return c.restartVoters()
 	case lateAnswer:
@@ -505,4 +499,16 @@ func (c *cluster) heal(ctx context.Context) {
 // upNames returns the machines whose daemon runs.
 func (c *cluster) upNames() []string {
 	return slices.DeleteFunc(slices.Clone(c.names()), func(n string) bool { return c.machines[n].responsive() == nil })
+}
+
+// resign makes the DC pass its role on. It returns false if there is no DC.
+func (c *cluster) resign(ctx context.Context) bool {
+	dc := c.dc()
+	if dc == nil {
+		return false
+	}
+	if d := dc.up(); d != nil {
+		go d.Store().HandOver(ctx)
+	}
+	return true
 }

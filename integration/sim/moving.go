@@ -11,14 +11,17 @@ import (
 	"systole/resources/executor"
 )
 
-// deletedMove deletes a guest from the configuration during its live migration. The target is then told to stop a
-// resource that it was never told to start, and the order has no parameters.
+// deletedMove deletes a guest from the configuration during its live migration. If the DC also changes, nobody orders
+// migrate_from. The target is then told to stop a resource that it was never told to start, and the order has no parameters.
 func (c *cluster) deletedMove(ctx context.Context) bool {
 	rsc, source := c.moving(ctx, 400*time.Millisecond)
 	if source == nil || c.change(ctx,
 		command.Op{Kind: cib.OpReplace, Section: "constraints", Data: c.constraints()},
 		command.Op{Kind: cib.OpDelete, XPath: "//primitive[@id='" + rsc + "']"}) != nil {
 		return false
+	}
+	if c.rng.IntN(2) == 0 {
+		c.resign(ctx)
 	}
 	time.Sleep(time.Second)
 	return true
