@@ -96,6 +96,9 @@ func TestDisturbedMigration(t *testing.T) {
 				if c.world.count("start db a")+c.world.count("start db b") != 1 {
 					t.Errorf("the guest was restarted: %v", c.world.calls)
 				}
+				if c.world.count("migrate_from db b") == 0 {
+					t.Errorf("the migration ended halfway: %v", c.world.calls)
+				}
 				for r := range command.Records(a.CIB()) {
 					if h := r.History("db"); h.LastFailure().Exists() || h.Migration(resources.ActionMigrateTo).Exists() {
 						t.Errorf("the history on %s is not clean: %v", r.Name, c.world.calls)
