@@ -5,11 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -137,6 +135,7 @@ func TestPostgreSQLRecipe(t *testing.T) {
 		t.Logf("%s: the address followed from %s to %s within %.2f s", what, old.name, next.name, took.Seconds())
 		s.judge.Outage(what, since, took, time.Second)
 		writes.await(t)
+		writes.excusePromotion(t, next, since)
 		return next
 	}
 	var switching sync.WaitGroup
@@ -162,9 +161,9 @@ func TestPostgreSQLRecipe(t *testing.T) {
 	}
 	until(t, third, "crm health --check")
 	writes.await(t)
-	t.Logf("%d writes succeeded, and %d met a replica", writes.done.Load(), writes.readOnly.Load())
-	if writes.readOnly.Load() > 0 {
-		t.Error("the address led to a replica")
+	t.Logf("%d writes succeeded", writes.done.Load())
+	for _, r := range writes.refused() {
+		t.Errorf("the address led to the replica %s at %s", r.server, r.at.Format(time.StampMilli))
 	}
 	for _, v := range s.wire.Violations() {
 		t.Error(v)
@@ -191,41 +190,6 @@ func (s *site) leader(t *testing.T, old *machine) (found *machine, since time.Ti
 		return os.ErrNotExist
 	})
 	return found, since
-}
-
-// writer is psql, which connects to the address again and again to write.
-type writer struct{ done, readOnly atomic.Int32 }
-
-func startWriter(t *testing.T) *writer {
-	const insert = "create table if not exists visits (at timestamp); insert into visits values (now())"
-	w := new(writer)
-	var writing sync.WaitGroup
-	t.Cleanup(writing.Wait)
-	writing.Go(func() {
-		for ; t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
-			said, err := exec.CommandContext(t.Context(), "timeout", "3", "chroot", os.Getenv("SYSTOLE_ROOT"),
-				"/usr/lib/postgresql/15/bin/psql", "host=10.77.0.10 user=postgres sslmode=disable connect_timeout=2",
-				"-c", insert).CombinedOutput()
-			if err == nil {
-				w.done.Add(1)
-			} else if strings.Contains(string(said), "read-only") {
-				w.readOnly.Add(1)
-			}
-		}
-	})
-	w.await(t)
-	return w
-}
-
-func (w *writer) await(t *testing.T) {
-	t.Helper()
-	before := w.done.Load()
-	await(t, "a write", func() error {
-		if w.done.Load() < before+2 { // one may have been under way
-			return os.ErrDeadlineExceeded
-		}
-		return nil
-	})
 }
 
 // startAPI stands in for kube-apiserver: it speaks only TLS, and /readyz fails while /run/unready exists.
