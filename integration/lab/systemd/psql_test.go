@@ -46,13 +46,14 @@ func (w *writer) write(t *testing.T) {
 		"/usr/lib/postgresql/15/bin/psql", "host=10.77.0.10 user=postgres sslmode=disable connect_timeout=2",
 		"-qtA", "-v", "ON_ERROR_STOP=1", "-c", hostname, "-c", insert)
 	psql.Stderr = &complaint
-	server, err := psql.Output()
+	said, err := psql.Output()
+	server := strings.TrimSpace(string(said))
 	if err == nil {
 		w.done.Add(1)
 	} else if strings.Contains(complaint.String(), "read-only") {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.refusals = append(w.refusals, refusal{server: strings.TrimSpace(string(server)), at: time.Now()})
+		w.refusals = append(w.refusals, refusal{server: server, at: time.Now()})
 	}
 }
 
@@ -67,14 +68,14 @@ func (w *writer) await(t *testing.T) {
 	})
 }
 
-// excusePromotion forgets the writes that a new primary has refused since its election. Patroni passes /primary as soon
-// as it has the leader's lock, which is before PostgreSQL has left recovery.
-func (w *writer) excusePromotion(t *testing.T, primary *machine, elected time.Time) {
+// excusePromotion forgets the writes that a new primary has refused since it was last seen as a replica. Patroni passes
+// /primary as soon as it has the leader's lock, which is before PostgreSQL has left recovery.
+func (w *writer) excusePromotion(t *testing.T, primary *machine, lastAsReplica time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := len(w.refusals)
 	w.refusals = slices.DeleteFunc(w.refusals, func(r refusal) bool {
-		return r.server == primary.name && r.at.After(elected)
+		return r.server == primary.name && r.at.After(lastAsReplica)
 	})
 	t.Logf("%s refused %d writes while it was being promoted", primary.name, before-len(w.refusals))
 }
