@@ -2,6 +2,7 @@ package scheduler_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -119,6 +120,37 @@ func TestRetryMovesNothing(t *testing.T) {
 					t.Errorf("%s, exit status %d, failures %v: no retry on %s:\n%s", name, code, counts, c.node, plan)
 				}
 			}
+		}
+	}
+}
+
+// The member web has failed for the third time on a, and its pause ends while the member before it is still stopping.
+func TestRetryYieldsToMove(t *testing.T) {
+	const (
+		cluster = "node a\nnode b\nproperty stonith-enabled=false\n@node a\n" +
+			"rsc_defaults resource-stickiness=100 migration-threshold=3 failure-retry=1s\n" +
+			"primitive db ocf:pacemaker:Dummy\nprimitive web ocf:pacemaker:Dummy\nprimitive ip ocf:pacemaker:Dummy\n"
+		group = "group g db web ip\n"
+		b     = "@node b\n"
+	)
+	failed := fmt.Sprintf("@op a db start 0\n@op a web monitor=1000 7 remembered\n@op a web stop 0\n"+
+		"@attr a fail-count-web#monitor_1000 3\n@attr a last-failure-web#monitor_1000 %d\n", world.Now.Unix())
+	for name, c := range map[string]struct{ text, node string }{
+		"group":            {b + group, "b"},
+		"preference":       {b + group + "location l g 500: a\n", "b"},
+		"colocation":       {b + "colocation c inf: web db\n", "b"},
+		"single instance":  {b + group + "clone gs g meta clone-max=1\n", "b"},
+		"stopped member":   {b + "primitive x ocf:pacemaker:Dummy meta target-role=Stopped\ngroup g db web x\n", "b"},
+		"peer is off":      {group, "a"},
+		"peer in standby":  {b + group + "@attr b standby on\n", "a"},
+		"peer is banned":   {b + group + "location l g -inf: b\n", "a"},
+		"member is banned": {b + group + "location l ip -inf: b\n", "a"},
+		"failed there too": {b + group + failedStarts("b", 1, "1"), "a"},
+	} {
+		root := parseWorld(t, cluster+c.text+failed)
+		plan := lines(scheduler.Schedule(root, world.Now.Add(time.Second), scheduler.Options{}))
+		if !regexp.MustCompile(`web(:0)?_start_0@` + c.node).MatchString(plan) {
+			t.Errorf("%s: web does not start on %s:\n%s", name, c.node, plan)
 		}
 	}
 }

@@ -22,6 +22,7 @@ type trial struct {
 func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) trial {
 	t := trial{s: s, options: Options{Memory: memory}}
 	t.without = placeAll(s.WithOnly(nil), t.options)
+	due = slices.DeleteFunc(due, t.needless)
 	t.admitByNode(due)
 
 	pinned := t
@@ -31,6 +32,32 @@ func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) tri
 		return pinned
 	}
 	return t
+}
+
+// needless tells whether a failed primitive can run on another node, and its retry would let nothing more run.
+func (t *trial) needless(x status.Retry) bool {
+	for i := range t.s.Resources {
+		r := &t.s.Resources[i]
+		if r.BaseID == t.s.Resources[x.Res].BaseID && !r.Orphan && !t.without.runs(r) {
+			return false
+		}
+	}
+	with := placeAll(t.s.WithOnly([]status.Retry{x}), t.options)
+	return with.countRunning() <= t.without.countRunning()
+}
+
+// runs tells whether a primitive is to run on some node.
+func (p *Placement) runs(r *status.Resource) bool {
+	return r.Kind == model.Primitive && p.Node[r.Index] != status.NoNode && p.Role[r.Index] > status.RoleStopped
+}
+
+func (p *Placement) countRunning() (count int) {
+	for i := range p.s.Resources {
+		if p.runs(&p.s.Resources[i]) {
+			count++
+		}
+	}
+	return count
 }
 
 // lastChances are the refused retries for which no retry on another node can make up.
