@@ -3,7 +3,6 @@ package template
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,17 +16,9 @@ import (
 func (s Site) Warnings(c Cluster) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	for _, node := range s.Nodes.List() {
-		m := c.Machine(node)
-		nic := NetOf(m, s.Address).Device
-		if nic == "" {
-			nic = cmp.Or(s.NIC, "auto")
+		if NetOf(c.Machine(node), s.Address).Device == "" {
 			warn("%s is outside the subnets of %s on %s; check it for a typo, because clients reach it only if it is "+
-				"routed there", s.Address, nic, node)
-		}
-		if file, ok := m.Networkd[nic]; ok {
-			warn("systemd-networkd on %s removes the virtual IP whenever it reconfigures %s; to prevent that, set "+
-				"KeepConfiguration=static under [Network] in /etc/systemd/network/%s.d/keep.conf, and run networkctl "+
-				"reload", node, nic, path.Base(file))
+				"routed there", s.Address, cmp.Or(s.NIC, "auto"), node)
 		}
 	}
 	if chosen := form.Address.Format(s.Tiebreaker); chosen != s.tiebreakerIn(c) {

@@ -72,8 +72,6 @@ type Machine struct {
 	Profiles []Profile    `json:"profiles"` // of AppArmor
 
 	Distribution string `json:"distribution,omitempty"` // the ID of os-release
-	// Networkd has the .network file of each NIC from which systemd-networkd removes the addresses of other programs.
-	Networkd map[string]string `json:"networkd,omitempty"`
 
 	Answers  string    `json:"answers"` // the template's file in AnswersDir
 	Answered time.Time `json:"answered"`
@@ -157,7 +155,6 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Release = release.Version()
 	m.Profiles = enforcedProfiles(os.DirFS("/"))
 	m.Distribution = setting("ID", "/usr/lib/os-release", "/etc/os-release")
-	m.Networkd = networkd()
 	var errs [5]error
 	m.Hostname, errs[0] = os.Hostname()
 	m.Nets, errs[1] = nets()
@@ -337,4 +334,24 @@ func output(ctx context.Context, path string, args ...string) (string, error) {
 		err = fmt.Errorf("%s: %s", filepath.Base(path), exit.Complaint())
 	}
 	return strings.TrimSpace(string(exit.Stdout)), err
+}
+
+// setting is the last value that some files of KEY=VALUE lines give to a key.
+func setting(key string, files ...string) string {
+	var all strings.Builder
+	for _, file := range files {
+		text, _ := small(file)
+		all.WriteString(text + "\n")
+	}
+	return lastValue(all.String(), key)
+}
+
+func lastValue(text, key string) (last string) {
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(line, "=")
+		if strings.TrimSpace(name) == key {
+			last = strings.Trim(strings.TrimSpace(value), `"'`)
+		}
+	}
+	return last
 }

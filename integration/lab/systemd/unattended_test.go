@@ -138,30 +138,3 @@ func TestUnattended(t *testing.T) {
 	says(t, a, template, 0, "The site is running")
 	s.whole(t)
 }
-
-// TestNetworkdAdvice checks that the template's warning is true, and that its remedy works.
-func TestNetworkdAdvice(t *testing.T) {
-	s := newSite(t, "a", "b")
-	a := s.machines[0]
-	const (
-		preview     = "crm --dry-run template vip --apply address=10.77.0.10 service=nginx"
-		configured  = "networkctl list eth0 | grep configured"
-		reconfigure = "ip address add 10.77.0.99/24 dev eth0; networkctl reconfigure eth0"
-	)
-	run(t, a, `printf '[Match]\nName=eth0\n[Network]\nAddress=10.77.0.11/24\nGateway=10.77.0.1\nLinkLocalAddressing=no\n' > /etc/systemd/network/lan.network
-		systemctl start systemd-networkd`)
-	until(t, a, configured)
-	run(t, a, reconfigure)
-	until(t, a, configured+"; ! ip address | grep 10.77.0.99")
-	s.everywhere(t, "dpkg -i /root/build/*.deb; "+slowMachines+"; crm cluster form 10.77.0.12 10.77.0.11 <<< "+rand.Text()+rand.Text())
-	says(t, a, preview, 0, "systemd-networkd on a", "/etc/systemd/network/lan.network.d/keep.conf")
-
-	run(t, a, `cd /etc/systemd/network; mkdir lan.network.d; printf '[Network]\nKeepConfiguration=static\n' > lan.network.d/keep.conf; networkctl reload`)
-	until(t, a, configured)
-	run(t, a, reconfigure)
-	if strings.Contains(says(t, a, preview, 0), "systemd-networkd") {
-		t.Error("the warning has stayed")
-	}
-	until(t, a, configured)
-	run(t, a, "ip address | grep 10.77.0.99")
-}

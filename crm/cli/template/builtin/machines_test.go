@@ -369,8 +369,6 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.DRBD = arg
 	case "nic":
 		h.Nets[0].Device, h.Nets[2].Device = arg, arg
-	case "networkd":
-		h.Networkd = map[string]string{"ens3": "/run/systemd/network/10-lan.network"}
 	case "shrinks":
 		h.Disks[1].Size /= 2
 	case "runs":

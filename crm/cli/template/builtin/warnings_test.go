@@ -45,7 +45,6 @@ func TestAdvice(t *testing.T) {
 		{usual, ownTiebreaker, "tie-breaker 192.0.2.2 answers"},
 		{usual, ownTiebreaker, "tiebreaker=192.0.2.1 has no effect"},
 		{"vip address=192.0.3.10 interface=ens3", stock, "outside the subnets of ens3 on b"},
-		{usual, func(c *Cluster) { c.Machines[1].Networkd = map[string]string{"ens3": "/run/x.network"} }, "/etc/systemd/network/x.network.d/"},
 		{usualLamp, func(c *Cluster) {
 			c.Machines[0].Distribution = "ubuntu"
 			c.Machines[0].Modules = nil
