@@ -106,7 +106,6 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 	if err != nil {
 		return err
 	}
-	var names []string
 	for _, t := range tables {
 		switch difference, err := c.differenceIn(ctx, t); {
 		case errors.Is(err, errBehind), ctx.Err() != nil:
@@ -115,17 +114,24 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 			found.Skipped = append(found.Skipped, TableFinding{t.String(), err.Error()})
 		case difference != "":
 			found.Different = append(found.Different, TableFinding{t.String(), difference})
-			names = append(names, t.String())
 		default:
 			found.Equal++
 		}
 	}
-	if _, err := c.Attrs.RequirePrimary(ctx); err != nil || names == nil && found.Skipped != nil { // then nothing is proven
+	different, proven := verdictOf(*found)
+	if _, err := c.Attrs.RequirePrimary(ctx); err != nil || !proven {
 		return err
 	}
-	_, err = rpc.Ask[struct{}](ctx, c.Daemons, c.replica,
-		rpc.Request{Task: rpc.TaskVerdict, Different: names[:min(len(names), session.MostNamed)]})
+	_, err = rpc.Ask[struct{}](ctx, c.Daemons, c.replica, rpc.Request{Task: rpc.TaskVerdict, Different: different})
 	return err
+}
+
+// verdictOf names the first tables that differ. That none does is proven only if none was skipped.
+func verdictOf(found Comparison) (different []string, proven bool) {
+	for _, f := range found.Different[:min(len(found.Different), session.MostNamed)] {
+		different = append(different, f.Table)
+	}
+	return different, different != nil || found.Skipped == nil
 }
 
 func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
@@ -153,10 +159,15 @@ func (c comparison) differenceIn(ctx context.Context, t session.Table) (string, 
 		return "", err
 	}
 	second, err := c.sumsOf(ctx, t)
-	if err == nil && second.difference() != "" && t.Engine != "InnoDB" && first != second {
-		err = errors.New("it keeps changing, and only InnoDB tables have snapshots")
+	return second.difference(), cmp.Or(err, checkSteady(t, first, second))
+}
+
+// checkSteady fails if writes may explain why a table has differed twice.
+func checkSteady(t session.Table, first, second checksums) error {
+	if second.difference() != "" && t.Engine != "InnoDB" && first != second {
+		return errors.New("it keeps changing, and only InnoDB tables have snapshots")
 	}
-	return second.difference(), err
+	return nil
 }
 
 func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums, err error) {

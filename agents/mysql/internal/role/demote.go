@@ -50,8 +50,7 @@ func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) erro
 	if err != nil {
 		return err
 	}
-	own := notes[o.op.Node]
-	if own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce) {
+	if own := notes[o.op.Node]; isPromoted(self, notes) {
 		heir := o.peers.AwaitSuccessor(ctx, self.Applied, kept)
 		o.log.Info("demoted", "position", self.Applied.String(), "peer", heir)
 		if err := o.attrs.WriteNote(ctx, lineage.Note{Role: lineage.RoleDemoted, Term: own.Term, Nonce: own.Nonce,

@@ -32,8 +32,8 @@ func (o *Operation) follow(ctx context.Context) error {
 	if err := o.strays.Settle(ctx, c); err != nil {
 		return err
 	}
-	node, last, known := lineage.Latest(notes)
-	if !known || last.Role != lineage.RolePrimary || node == o.op.Node || strings.HasPrefix(o.server.Flaw(), server.FlawStray) {
+	node, last, _ := lineage.Latest(notes)
+	if !hasPrimary(o.op.Node, notes) || strings.HasPrefix(o.server.Flaw(), server.FlawStray) {
 		return nil
 	}
 	now, err := c.Replication(ctx)
@@ -41,9 +41,9 @@ func (o *Operation) follow(ctx context.Context) error {
 		return err
 	}
 	attached := now.Source == o.peers.Address(node, kept)
-	if attached && (now.Fetching && now.Applying && !now.Denied || now.Refused) {
+	if attached && !needsSetup(now) {
 		o.files.noteFollowing(last)
-		return nil // also where it is refused: asking again would make the server forget that
+		return nil
 	}
 	active, err := o.attrs.Active(ctx)
 	if err != nil {
@@ -82,6 +82,17 @@ func (o *Operation) follow(ctx context.Context) error {
 	return nil
 }
 
+// hasPrimary tells whether the record names a primary, and that is not this node.
+func hasPrimary(self string, notes map[string]lineage.Note) bool {
+	node, last, _ := lineage.Latest(notes)
+	return last.Role == lineage.RolePrimary && node != self
+}
+
+// needsSetup tells whether replication does not work. A refusal is left alone, because a new attempt would clear it.
+func needsSetup(now session.Replication) bool {
+	return !now.Refused && (!now.Fetching || !now.Applying || now.Denied)
+}
+
 // replicateFrom has this instance, whose note is own, fetch from another, whose history must hold its own.
 func (o *Operation) replicateFrom(
 	ctx context.Context, own lineage.Note, from lineage.Instance, kept map[string]map[string]string,
@@ -96,7 +107,10 @@ func (o *Operation) replicateFrom(
 	c := o.server.Connect()
 	defer c.Close()
 	if self.Term == 0 {
-		if err := o.checkOrigin(ctx, c, self, from.Node, kept); err != nil {
+		p := o.peers.Connect(o.peers.Address(from.Node, kept))
+		err := o.checkOrigin(ctx, c, p, self, from.Node, kept)
+		p.Close()
+		if err != nil {
 			return err
 		}
 	}

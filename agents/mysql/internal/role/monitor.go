@@ -45,30 +45,41 @@ func (o *Operation) monitor(ctx context.Context) resources.Result {
 	sooner, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*3/4)
 	defer cancel()
 	primary, err := o.monitorRole(sooner)
-	switch {
-	case primary && err != nil:
-		return resources.Result{Code: resources.DegradedPromoted, Reason: err.Error()}
-	case primary:
-		return resources.Result{Code: resources.RunningPromoted}
-	case ocferr.Busy(err) != "":
-		return resources.Result{Code: o.codeWhileBusy(ctx), Reason: err.Error(), Busy: ocferr.Busy(err)}
-	case err == nil, ocferr.Is(err, resources.Degraded):
-		return ocferr.Result(context.WithoutCancel(ctx), err)
-	case session.IsDenied(err): // the server lives, and a restart would not let the agent in
-		notes, _, _ := o.attrs.Notes(ctx)
-		return resources.Result{Code: o.codeFromNotes(notes), Reason: fmt.Errorf(lockedOut, err).Error(), NeedsPerson: true}
-	case session.IsCrowded(err):
-		if code := o.codeWhileBusy(ctx); code != resources.ErrGeneric {
-			return resources.Result{Code: code, Reason: fmt.Errorf(session.NoRoom, err).Error()}
-		}
-	case o.server.IsRunning() && !o.expectedPromoted() && o.peers.MayHaveOnlyCopy(ctx):
-		res := resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
-		if errors.Is(err, silence.ErrHung) {
-			res.Busy = resources.BusyStalled
-		}
+	mayHaveOnlyCopy := func() bool { return o.server.IsRunning() && o.peers.MayHaveOnlyCopy(ctx) }
+	if res, alive := o.resultIfAlive(ctx, primary, err, mayHaveOnlyCopy); alive {
 		return res
 	}
 	return ocferr.Result(sooner, err)
+}
+
+// resultIfAlive turns the outcome of monitorRole into a result, unless that outcome counts as a failure.
+func (o *Operation) resultIfAlive(
+	ctx context.Context, primary bool, err error, mayHaveOnlyCopy func() bool,
+) (res resources.Result, alive bool) {
+	switch {
+	case primary && err != nil:
+		return resources.Result{Code: resources.DegradedPromoted, Reason: err.Error()}, true
+	case primary:
+		return resources.Result{Code: resources.RunningPromoted}, true
+	case ocferr.Busy(err) != "":
+		return resources.Result{Code: o.codeWhileBusy(ctx), Reason: err.Error(), Busy: ocferr.Busy(err)}, true
+	case err == nil, ocferr.Is(err, resources.Degraded):
+		return ocferr.Result(context.WithoutCancel(ctx), err), true
+	case session.IsDenied(err): // the server lives, and a restart would not let the agent in
+		notes, _, _ := o.attrs.Notes(ctx)
+		return resources.Result{Code: o.codeFromNotes(notes), Reason: fmt.Errorf(lockedOut, err).Error(), NeedsPerson: true}, true
+	case session.IsCrowded(err):
+		if code := o.codeWhileBusy(ctx); code != resources.ErrGeneric {
+			return resources.Result{Code: code, Reason: fmt.Errorf(session.NoRoom, err).Error()}, true
+		}
+	case !o.expectedPromoted() && mayHaveOnlyCopy():
+		res = resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
+		if errors.Is(err, silence.ErrHung) {
+			res.Busy = resources.BusyStalled
+		}
+		return res, true
+	}
+	return res, false
 }
 
 // codeWhileBusy is the state of a server that has no connection or no time for the agent, and so cannot be asked for its role. A primary
@@ -104,27 +115,25 @@ func (o *Operation) monitorRole(ctx context.Context) (primary bool, err error) {
 	c := o.server.Connect()
 	defer c.Close()
 	self, err := o.peers.AskSelf(ctx, c)
-	opened := !self.ReadOnly && lineage.IsCopy(self) && !o.expectedPromoted()
-	switch {
+	switch primary := o.isPrimary(self); {
 	case err != nil:
 		return false, err
 	case o.op.IsProbe():
-		return !self.ReadOnly && !opened, nil
-	case opened:
+		return primary, nil
+	case primary: // its error says why writes wait, or why a failover would not work
+		return true, cmp.Or(o.primary.Monitor(ctx, c), o.peers.EnsureAccounts(ctx, timing.AskWithin))
+	case !self.ReadOnly:
 		if err := o.restoreReadOnly(ctx, c); err != nil {
 			return false, err
 		}
-		fallthrough
-	case self.ReadOnly:
-		outdated := o.peers.EnsureAccounts(ctx, timing.AskWithin)
-		return false, cmp.Or(o.monitorReplica(ctx, c), ocferr.Warnings(outdated))
 	}
-	return true, o.monitorPrimary(ctx, c)
+	outdated := o.peers.EnsureAccounts(ctx, timing.AskWithin)
+	return false, cmp.Or(o.monitorReplica(ctx, c), ocferr.Warnings(outdated))
 }
 
-// monitorPrimary returns why writes wait, or why a failover would not work.
-func (o *Operation) monitorPrimary(ctx context.Context, c *session.Session) error {
-	return cmp.Or(o.primary.Monitor(ctx, c), o.peers.EnsureAccounts(ctx, timing.AskWithin))
+// isPrimary tells a primary from a replica on which somebody has turned read_only off.
+func (o *Operation) isPrimary(self lineage.Instance) bool {
+	return !self.ReadOnly && (!lineage.IsCopy(self) || o.expectedPromoted())
 }
 
 // restoreReadOnly is for a replica on which somebody has turned read_only off. It only warns, because a restart would discard the backlog.

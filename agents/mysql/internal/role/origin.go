@@ -42,14 +42,13 @@ func (o *Operation) recordOrigin(
 		fmt.Sprintf("REPLACE INTO %s VALUES (%t, %s)", OriginTable, has, session.Quote(digest)))
 }
 
-// checkOrigin refuses a server that is new to the clone, unless replication will make it equal to the primary.
+// checkOrigin refuses a server that is new to the clone, unless replication will make it equal to the primary at p.
 func (o *Operation) checkOrigin(
-	ctx context.Context, c *session.Session, self lineage.Instance, primary string, kept map[string]map[string]string,
+	ctx context.Context, c, p *session.Session, self lineage.Instance, primary string,
+	kept map[string]map[string]string,
 ) error {
 	ask, cancel := context.WithTimeout(ctx, timing.AskWithin)
 	defer cancel()
-	p := o.peers.Connect(o.peers.Address(primary, kept))
-	defer p.Close()
 	origin, err := p.Rows(ask, "SELECT * FROM "+OriginTable)
 	if err != nil && !session.IsMissing(err) {
 		return err

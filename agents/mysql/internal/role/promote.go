@@ -30,18 +30,24 @@ import (
 // begun. The instance is no candidate until a monitor, which says why, gives it a score again.
 func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 	err := o.promote(ctx)
-	if !errors.Is(err, errLater) && !errors.Is(err, errUnproven) {
+	score, postponed := scoreWhilePostponed(err)
+	if !postponed {
 		return ocferr.Result(ctx, err)
 	}
 	o.log.Warn("the instance is not promoted yet", "reason", err.Error())
-	score := -1
-	if isEmpty(err) || errors.Is(err, errUnproven) || errors.Is(err, server.ErrDetached) {
-		score = attrs.ScoreNever
-	}
 	if err := o.attrs.SetScore(ctx, score); err != nil {
 		o.log.Info("cannot remove the promotion score", "err", err)
 	}
 	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
+}
+
+// scoreWhilePostponed tells whether a promotion's error only puts it off, and which score the instance has meanwhile.
+func scoreWhilePostponed(err error) (score int, postponed bool) {
+	later := errors.Is(err, errLater)
+	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, server.ErrDetached)) {
+		return attrs.ScoreNever, true
+	}
+	return -1, later
 }
 
 // errLater marks a promotion that has changed nothing and is to be tried again.
@@ -96,7 +102,7 @@ func (o *Operation) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if own := notes[o.op.Node]; !self.ReadOnly && own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce) {
+	if !self.ReadOnly && isPromoted(self, notes) {
 		return o.updateScore(ctx)
 	}
 	if !self.Applied.Covers(self.Received) {
@@ -149,6 +155,12 @@ func (o *Operation) promote(ctx context.Context) error {
 		o.log.Warn("cannot remove a copy of the former primary's data", "err", err)
 	}
 	return o.becomePrimary(ctx, c, v, kept)
+}
+
+// isPromoted tells whether an instance's own note calls it the primary of the term that its data has.
+func isPromoted(self lineage.Instance, notes map[string]lineage.Note) bool {
+	own := notes[self.Node]
+	return own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce)
 }
 
 // gatherInstances returns this instance and those that answer. It waits for the silent ones only while there is no proof without them.

@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/mysql/internal/attrs"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/gtid"
 	"systole/agents/mysql/internal/lineage"
 	"systole/agents/mysql/internal/option"
 	"systole/agents/mysql/internal/seed"
 	"systole/agents/mysql/internal/session"
-	"systole/agents/mysql/internal/stray"
 	"systole/agents/mysql/internal/timing"
 	"systole/resources"
 )
@@ -45,87 +43,58 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 		return clusterFault(err)
 	}
 	node, last, _ := lineage.Latest(notes)
-	led := last.Role == lineage.RolePrimary && node != o.op.Node && slices.Contains(active, node)
-	var backlog error
-	if !led { // it may have to take over
-		if backlog = o.applyBacklog(ctx, c, backlogWithin); backlog != nil && !errors.Is(backlog, errBacklog) {
-			return backlog
+	f := replicaFacts{notes: notes, notFollowing: notFollowing, dialect: c.Dialect}
+	f.led = hasPrimary(o.op.Node, notes) && slices.Contains(active, node)
+	if !f.led { // it may have to take over
+		if f.backlog = o.applyBacklog(ctx, c, backlogWithin); f.backlog != nil && !errors.Is(f.backlog, errBacklog) {
+			return f.backlog
 		}
 	}
-	now, err := awaitConnection(ctx, c, led && notFollowing == nil)
-	if err != nil {
+	if f.now, err = awaitConnection(ctx, c, f.led && notFollowing == nil); err != nil {
 		return err
 	}
-	if now.Refused {
-		return o.cannotRejoin(ctx, fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", o.attrs.String(), now.FetchError), node)
+	if f.now.Refused {
+		return o.cannotRejoin(ctx, fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", o.attrs.String(), f.now.FetchError), node)
 	}
-	self, err := o.peers.AskSelf(ctx, c)
-	if err != nil {
+	if f.self, err = o.peers.AskSelf(ctx, c); err != nil {
 		return err
 	}
-	untold := o.attrs.WriteFlawed(ctx, self.Filter != "", kept)
+	untold := o.attrs.WriteFlawed(ctx, f.self.Filter != "", kept)
 	set, err := c.Variables(ctx)
 	if err != nil {
 		return err
 	}
-	unfit := cmp.Or(o.explainFlaw(self.Filter), set.Check(c.Dialect, option.Always))
+	f.unfit = cmp.Or(o.explainFlaw(f.self.Filter), set.Check(c.Dialect, option.Always))
+	if !f.led && f.backlog == nil {
+		f.refused = o.stillRefused(ctx, f.self, notes, kept)
+	}
+	f.empty = o.checkEmpty(ctx, c, f.self, notes, kept)
 
-	score, trouble := scoreOf(self, notes), unfit
-	switch {
-	case backlog != nil:
-		score, trouble = -1, fmt.Errorf("no primary is running, and this replica cannot take over now: %w", backlog)
-	case !led:
-		if refused := o.stillRefused(ctx, self, notes, kept); refused != nil {
-			score, trouble = attrs.ScoreNever, refused
-		}
-	case unfit != nil:
-	case notFollowing != nil:
-		trouble = fmt.Errorf("this replica is not following the primary (%s): %w", node, notFollowing)
-	case !now.Applying:
-		trouble = fmt.Errorf("replication has stopped: %s", cmp.Or(stray.WithoutQuery(now.ApplyError), "no reason is given"))
-	case !now.Connected:
-		trouble = fmt.Errorf("this replica cannot replicate from the primary %s at %s (%s): %s", node, now.Source,
-			cmp.Or(now.FetchError, "no response"), o.peers.LinkAdvice(ctx, c))
-	case !last.Is(self.Term, self.Nonce):
-		trouble = fmt.Errorf("this replica cannot take over, because it has not received the row that records promotion %d in the table %s; either the replica is lagging, or a replication filter excludes that table", last.Term, session.TermTable)
-	case now.Delay > 0: // it loses nothing by that, and stays a member
-		trouble = fmt.Errorf("this replica is configured with a replication delay of %d seconds, which would also delay a failover; set %s=0", now.Delay, dialect.SourceDelay[c.Dialect])
+	v := f.judge(o.cfg)
+	if errors.Is(v.fault, errNoLink) {
+		v.fault = fmt.Errorf("%w: %s", v.fault, o.peers.LinkAdvice(ctx, c))
 	}
-	empty := o.checkEmpty(ctx, c, self, notes, kept)
-	if isEmpty(empty) {
-		score = attrs.ScoreNever
-	}
-	trouble = cmp.Or(trouble, empty)
-	lag, known := session.Seconds(now.Lag)
-	late := known && lag > o.cfg.MaxLag
-	if err := o.attrs.Publish(ctx, score, lagText(now.Lag), !late && trouble == nil); err != nil {
+	if err := o.attrs.Publish(ctx, v.score, lagText(f.now.Lag), v.readable); err != nil {
 		return clusterFault(err)
 	}
 	switch {
-	case o.cfg.EvictLagging && late && led:
-		return fmt.Errorf("%s is %d seconds behind the primary, which is more than max_slave_lag allows", o.attrs.String(), lag)
-	case !led:
-	case unfit != nil:
-		err = o.withdraw(ctx, c, notes, self.Filter != "")
+	case v.evict:
+		return fmt.Errorf("%s is %s seconds behind the primary, which is more than max_slave_lag allows", o.attrs.String(), f.now.Lag)
+	case !f.led:
+	case f.unfit != nil:
+		err = o.withdraw(ctx, c, notes, f.self.Filter != "")
 	default:
-		if err = o.updateMembership(ctx, c, now, notes, kept); err == nil && o.cfg.SemiSync &&
+		if err = o.updateMembership(ctx, c, f.now, notes, kept); err == nil && o.cfg.SemiSync &&
 			!lineage.Relies(last, o.op.Node, notes) {
 			err = o.checkMembership(ctx)
 		}
 	}
 	if copying, _ := o.seeder.Progress(); seed.IsRunning(copying) {
-		trouble = fmt.Errorf("this instance is being rebuilt (%v)", copying)
+		v.fault = fmt.Errorf("this instance is being rebuilt (%v)", copying)
 	}
-	if trouble = cmp.Or(trouble, o.checkLag(lag), err, untold); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
-		return ocferr.With(resources.Degraded, trouble)
-	}
-	return nil
-}
-
-// checkLag does not name the lag, because each new text of a monitor is an event.
-func (o *Operation) checkLag(lag int) error {
-	if limit := min(o.cfg.MaxLag, int(timing.ToleratedLag.Seconds())); lag > max(limit, 0) {
-		return fmt.Errorf(`this replica is more than %d seconds behind the primary, and a failover would wait for it to catch up; "crm status" shows the lag`, limit)
+	// A duty mostly fails for the primary's sake, and a restart would not help.
+	if fault := cmp.Or(v.fault, err, untold); fault != nil {
+		return ocferr.With(resources.Degraded, fault)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ const switchLag = time.Second
 func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
 	notes, kept, err := o.attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
-	if last.Role != lineage.RolePrimary || node == o.op.Node { // there is nothing to interrupt
+	if !hasPrimary(o.op.Node, notes) { // there is nothing to interrupt
 		return err
 	}
 	if copying, _ := o.seeder.Progress(); seed.IsRunning(copying) || copying.Stage == seed.StageReady {
