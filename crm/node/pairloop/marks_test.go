@@ -1,0 +1,82 @@
+package pairloop
+
+import (
+	"testing"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/control/pair"
+)
+
+// A machine that was fenced must not come back armed, or with a claim to what its peer has taken over.
+func TestMarksHoldForOneBoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		incarnation uint64
+		want        bool
+	}{
+		"after a restart": {incarnation(5, 1), true},
+		"after a reboot":  {incarnation(6, 0), false},
+	} {
+		withFixture(t, name, func(t *testing.T, f *fixture) {
+			f.scope = &pair.Scope{Own: map[string]bool{"db": true}}
+			f.must(f.markForBoot(noteArmed, true))
+			f.must(f.markDirty())
+			f.must(f.markProof(time.Minute, time.Now()))
+			f.must(f.saveAmended(amended{Boot: 5, Own: f.scope.Own}))
+
+			m := f.marksAt(c.incarnation)
+			for mark, holds := range map[string]bool{
+				"armed": m.Armed, "dirty": m.Dirty, "fresh": m.Fresh,
+				"owned": m.owned["db"], "amended": m.amended.Own["db"],
+			} {
+				if holds != c.want {
+					t.Errorf("%s is %t, want %t", mark, holds, c.want)
+				}
+			}
+			if m.Waited != time.Minute || m.AloneSince == 0 { // rule P10 needs them after a reboot too
+				t.Errorf("it has waited for %v, and is alone since %d; want 1m and a time", m.Waited, m.AloneSince)
+			}
+		})
+	}
+}
+
+func TestNamesOfTheNotes(t *testing.T) {
+	withFixture(t, "as released", func(t *testing.T, f *fixture) {
+		notes := map[string]uint64{
+			"armed": 5, "dirty": 5, "proven": 5, "alone": 7, "waited": 8, "shared": 9, "outlived": 10,
+		}
+		for name, n := range notes {
+			f.must(f.cfg.Store.SetNote(name, n))
+		}
+		m := f.marksAt(incarnation(5, 1))
+		outlived, err := Outlived(f.cfg.Store)
+		f.must(err)
+		if !m.Armed || !m.Dirty || !m.Fresh || m.AloneSince != 7 || m.Waited != 8 || m.Shared != 9 || outlived != 10 {
+			t.Errorf("got %+v and outlived %d, want %v", m, outlived, notes)
+		}
+	})
+}
+
+// Rule P9.
+func TestBranchTakesResultsOnlyWhenDirtyOnDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind                 command.Kind
+		full, refused, dirty bool
+	}{
+		"a result":                {kind: command.KindResult, dirty: true},
+		"an attribute":            {kind: command.KindAttrs, dirty: true},
+		"a node's state":          {kind: command.KindNode},
+		"a result on a full disk": {kind: command.KindResult, full: true, refused: true},
+	} {
+		withFixture(t, name, func(t *testing.T, f *fixture) {
+			f.disk.Fill(c.full)
+			if err := f.beforeEntry(command.Entry{Kind: c.kind}); (err != nil) != c.refused {
+				t.Errorf("got the error %v, want a refusal: %t", err, c.refused)
+			}
+			onDisk, planless := f.marksAt(incarnation(5, 1)).Dirty, f.Regime().PlansNothing
+			if onDisk != c.dirty || planless != c.dirty {
+				t.Errorf("dirty on the disk: %t, no DC plans: %t; want %t", onDisk, planless, c.dirty)
+			}
+		})
+	}
+}
