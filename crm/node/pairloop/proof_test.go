@@ -3,6 +3,7 @@ package pairloop
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/crm/command"
@@ -44,6 +45,7 @@ func TestOnlyThePeerIsHeard(t *testing.T) {
 			t.Errorf("after b's pulse: got boot %d, lately %t; want 3, true", boot, lately)
 		}
 		time.Sleep(f.cfg.Timing.DetectWithin)
+		synctest.Wait()
 		f.hearBoot("c", 4)
 		f.Overhear("c", 0)
 		if boot, lately := f.Heard("b"); boot != 3 || lately {

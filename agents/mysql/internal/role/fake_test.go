@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/agents/mysql/internal/dialect"
@@ -179,7 +180,8 @@ func (s *fakeServer) QueryContext(ctx context.Context, query string, args []driv
 		if s.applied == s.received {
 			return valueOf("0"), nil
 		}
-		time.Sleep(time.Second) // such tests run in virtual time
+		synctest.Wait() // it panics unless the time is virtual
+		time.Sleep(time.Second)
 		return valueOf("-1"), nil
 	case query == askBlocked && blocked:
 		return valueOf("1"), nil
