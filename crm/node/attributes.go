@@ -244,6 +244,7 @@ func attributesOf(c *cib.CIB) map[attrs.Key]string {
 // as scripts use crm_attribute. With a delay the attribute is written later, or not at all if it gets another
 // value before.
 func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
+	n.checks.latest.Store(name, value)
 	dampen := api.FromDuration(delay)
 	u := api.AttrUpdate{Name: name, Dampen: &dampen}
 	if value != "" {

@@ -187,6 +187,7 @@ type Node struct {
 	right      *leaseholder.Right
 	keeper     *leaseholder.Keeper
 	gateway    *gateway
+	checks     *checkResults
 	heart      *heart
 	driver     *driver
 	intake     *intake

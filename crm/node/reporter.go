@@ -30,6 +30,7 @@ type reporter struct {
 	cib   func() *cib.CIB
 
 	gateway    *gateway
+	checks     *checkResults
 	paramCache *paramCache
 	unmanaged  *unmanaged
 	harmless   func(resources.AgentID) bool
@@ -40,6 +41,9 @@ type reporter struct {
 // report is called by the executor with new results and returns when they are in the log. If it fails, the executor keeps
 // them and calls again. The log recognizes a result that comes twice.
 func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
+	if err := rp.checks.writeBefore(ctx, batch); err != nil {
+		return err
+	}
 	c := rp.cib()
 	e := rp.gateway.entry(command.KindResult)
 	for _, r := range batch {

@@ -123,7 +123,8 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
-	reporter := &reporter{name: n.name, log: n.log, store: n.store, cib: n.cib,
+	n.checks = &checkResults{name: n.name, gateway: n.gateway, active: func() []*executor.Active { return n.exec.Active() }}
+	reporter := &reporter{name: n.name, log: n.log, store: n.store, cib: n.cib, checks: n.checks,
 		gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}
 	e.Sink = reporter.report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
