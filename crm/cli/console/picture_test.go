@@ -1,7 +1,6 @@
 package console
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path"
@@ -15,14 +14,13 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/cli/goldentest"
 	"systole/crm/problem"
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 var at = time.Date(2026, 12, 23, 3, 12, 0, 0, time.UTC)
 
@@ -81,7 +79,7 @@ func TestPictures(t *testing.T) {
 			tt.st.Node = "web-1"
 			got := text(paint(sight{tt.st, tt.cib, problemsOf(tt.cib), ""}, at))
 			golden := filepath.Join("testdata", name+".txt")
-			if *rewrite {
+			if goldentest.Rewrite() {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}

@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"flag"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,9 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"systole/crm/cib"
+	"systole/crm/cli/goldentest"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden file")
 
 func source(t testing.TB, file string) Source {
 	t.Helper()
@@ -72,7 +70,7 @@ func scrape(t testing.TB, s Source) string {
 func TestGolden(t *testing.T) {
 	const golden = "testdata/small.metrics"
 	got := scrape(t, source(t, "testdata/small.xml"))
-	if *update {
+	if goldentest.Rewrite() {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}

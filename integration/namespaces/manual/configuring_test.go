@@ -1,16 +1,15 @@
 package main
 
 import (
-	"flag"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"systole/crm/cli/goldentest"
 )
 
 const configuring = "docs/configuring.md"
-
-var rewrite = flag.Bool("rewrite", false, "write the output of the commands into "+configuring)
 
 // example matches an indented block of commands, and the fenced block with their output if one follows.
 var example = regexp.MustCompile("\n\n((?:    .*\n)+)(\n```text\n((?s:.*?))```\n)?")
@@ -31,15 +30,15 @@ func TestConfiguring(t *testing.T) {
 			return text
 		}
 		shown++
-		if got != want && !*rewrite {
-			t.Errorf("%sprints\n%sbut the page shows\n%sRun this test with -rewrite, and check the text around the output.", commands, got, want)
+		if got != want && !goldentest.Rewrite() {
+			t.Errorf("%sprints\n%sbut the page shows\n%sRun make golden, and check the text around the output.", commands, got, want)
 		}
 		return "\n\n" + commands + "\n```text\n" + got + "```\n"
 	})
 	if all := strings.Count(page, "```text"); shown != all || shown == 0 {
 		t.Errorf("%d of %d outputs were compared: each must directly follow its commands", shown, all)
 	}
-	if *rewrite {
+	if goldentest.Rewrite() {
 		if err := os.WriteFile(configuring, []byte(current), 0o644); err != nil {
 			t.Fatal(err)
 		}

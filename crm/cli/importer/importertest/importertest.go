@@ -2,7 +2,6 @@
 package importertest
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,13 +13,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"systole/agents/ipvs/config"
 	"systole/crm/cib"
+	"systole/crm/cli/goldentest"
 	"systole/crm/cli/importer"
 	"systole/crm/clitext"
 	"systole/crm/service/alerts"
 	"systole/resources/plaintext"
 )
-
-var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // File reads a source from testdata.
 func File(t *testing.T, name string) importer.File {
@@ -52,7 +50,7 @@ func Golden(t *testing.T, r importer.Result, name string) {
 	t.Helper()
 	file := filepath.Join("testdata", name+".golden")
 	got := r.Config.Script("") + "\n" + r.Report.String()
-	if *rewrite {
+	if goldentest.Rewrite() {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +61,7 @@ func Golden(t *testing.T, r importer.Result, name string) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("%s (-want +got); -rewrite accepts it:\n%s", file, diff)
+		t.Errorf("%s (-want +got); make golden accepts it:\n%s", file, diff)
 	}
 }
 
