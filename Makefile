@@ -1,8 +1,9 @@
-# Systole. `make` alone lists what there is; README.md tells the story.
+# Systole. `make` alone lists what a contributor needs, and `make help` everything; README.md tells the story.
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -o pipefail -ec
-.DEFAULT_GOAL := help
+.DEFAULT_GOAL := usage
+.PHONY: $(shell grep -oE '^[a-z-]+:' $(MAKEFILE_LIST) | tr -d :)
 
 export CGO_ENABLED = 0
 
@@ -42,23 +43,21 @@ CASES      ?= $(RECORDED)/scheduler-cases
 export SYSTOLE_CASES ?= $(abspath $(CASES))
 export SYSTOLE_SPEC  ?= $(abspath $(RECORDED)/spec)
 export SYSTOLE_SCORE ?= $(abspath $(RECORDED)/tools/sched_score.py)
-DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
-ROUTING_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/routing.packages)
-YEAR_ROOT   = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/year.packages)
-UPGRADE_ROOT = integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages)
-SERVICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/service.packages)
-OFFICE_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/office.packages)
-PATRONI_ROOT = integration/debian-root bookworm $$(cat integration/lab/systemd/patroni.packages)
-CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
+# $(call root,RELEASE,LIST) makes a Debian root with the packages in a list, and returns its directory.
+root = $$(integration/debian-root $(1) $$(cat integration/lab/systemd/$(2)))
+DEB  = $(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
-SOURCES     = agents cmd conf crm integration resources
-STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-DEADCODE    = go run golang.org/x/tools/cmd/deadcode@v0.51.0
+# It makes some targets one after the other, and goes on after a failure.
+EACH = $(MAKE) --no-print-directory --keep-going -j1
 
 ##@ Using it
 
-help: ## list the targets
+usage:
+	@$(EACH) help | grep -E '^  (build|demo|precommit|test|golden) '
+	@echo 'make help lists all targets.'
+
+help: ## list all targets
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Programs for another architecture (GOARCH=arm64) are built below build/, never into bin/.
@@ -85,7 +84,6 @@ SYSTEM_LIB = $(if $(filter /usr /usr/,$(PREFIX)),/usr/lib,/usr/local/lib)
 UNITS      = $(patsubst /usr/lib,/lib,$(SYSTEM_LIB))/systemd/system
 INSTALLER  = DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' conf/packaging/install.sh
 
-.PHONY: uninstall tree
 install: $(if $(MAY_BUILD),build) ## install below PREFIX (default /usr) in DESTDIR, with the systemd units
 	@$(INSTALLER) check $(PROGRAMS)
 	@tree=$$(mktemp -d); trap 'rm -rf "$$tree"' EXIT; \
@@ -137,7 +135,6 @@ package: packed ## a Debian package in build/ (VERSION=1.0.1~rc1 GOARCH=arm64)
 rpm: packed ## an RPM package in build/ (VERSION=1.0.1~rc1 GOARCH=arm64)
 	conf/packaging/rpm.sh $(STAGING) $(VERSION) $(TARGET_ARCH) $(PACKAGE_DIR)
 
-.PHONY: version release
 release: ## Debian and RPM packages for amd64 and arm64, with SHA256SUMS, in build/release
 	@for p in dpkg-deb rpmbuild; do command -v $$p >/dev/null || { echo "release: $$p is not installed; on Debian: apt-get install dpkg rpm" >&2; exit 1; }; done
 	rm -rf build/release
@@ -162,59 +159,81 @@ demo-tool:
 
 ##@ Proving it
 
-check: ## formatting, vet, staticcheck, dead code, tidy modules
-	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); echo 'remedy: gofmt -w'; exit 1; }
-	go vet ./...
-	$(STATICCHECK) ./...
-	@dead=$$($(DEADCODE) ./...); ! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
-	go mod tidy -diff
+# Tests are chosen by their directory, or by what they link. TESTED has all packages with tests.
+TESTED   = $(patsubst systole/%,./%,$(shell go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+linking  = $$(go list -e -test -f '{{.ImportPath}} {{.Deps}}' ./... | sed -n 's,^systole\(\S*\)\.test .*$(1).*,.\1,p')
+# These check the source tree and the manual, and start go, make or the programs for that.
+TREE     = ./conf/release ./integration/structure ./integration/namespaces/manual
+CLUSTERS = ./crm/node ./integration/sim
+PRODUCT  = $(filter-out ./integration/% $(TREE),$(TESTED))
 
-# With -trimpath the tests use the objects of the build. make check runs vet.
-TEST = go test -trimpath -vet=off -timeout 30m
+# $(call test,PACKAGES,FLAGS) is go test with the rules of integration/verify. With -trimpath it uses the objects of the build.
+test  = go run -trimpath ./integration/verify test $(1) -trimpath -vet=off -timeout $(if $(SYSTOLE_LONG),90m,30m) $(2) $(TESTFLAGS)
 # Go's cache of test results does not see what the programs do that a test starts, so the suites go without it.
-SUITE = SYSTOLE_BUILT=$(CURDIR)/bin $(TEST) -count=1
+suite = SYSTOLE_BUILT=$(CURDIR)/bin $(call test,$(1),-count=1 $(2))
 # Nor does it see the user, the kernel, installed programs or the recorded cases. This pattern skips no test, but is a part of the cache's key.
 MACHINE = -skip "^machine-$$({ id; uname -r; ls -lR /usr/bin /usr/sbin /var/lib/dpkg/status $$SYSTOLE_CASES $$SYSTOLE_SPEC; } 2>&1 | cksum | tr ' ' -)"
-# make verify repeats single tests in this way.
-override TESTFLAGS += $(if $(SYSTOLE_ONLY_TESTS),-run '^($(SYSTOLE_ONLY_TESTS))$$')
 
-test: build ## the quick tests and one failover in namespaces (PKG=./crm/node for all tests of one package)
-ifdef PKG
-	$(SUITE) $(TESTFLAGS) $(PKG)
-else
-	@status=0; \
-	$(TEST) -short -p $$(($$(nproc) + 2)) $(MACHINE) $(TESTFLAGS) $$(integration/packages units) || status=1; \
-	$(SUITE) -short $(TESTFLAGS) $$(integration/packages tree) || status=1; \
-	$(SUITE) -run '^TestPair$$' $(TESTFLAGS) ./integration/namespaces/forming && exit $$status
-endif
+precommit: ## before a commit: make check, the generated files, the structure tests and the quick tests of what has changed
+	@$(EACH) check test-tree test-quick
 
-.PHONY: suites
-suites: build ## what make test leaves out: whole clusters in virtual time and in namespaces, and agents with real servers
-	@$(SUITE) -p 4 $(TESTFLAGS) $$(integration/packages clusters suites)
+check: ## formatting, vet, staticcheck, dead code, tidy modules
+	@GOFLAGS="$$(go env GOFLAGS) -trimpath" $(EACH) gofmt vet staticcheck deadcode tidy
+gofmt:
+	@! gofmt -l agents cmd conf crm integration resources | grep . || { echo 'remedy: gofmt -w'; exit 1; }
+vet:
+	go vet ./...
+	go vet -tags mutants ./integration/sim ./crm/control/pair
+staticcheck:
+	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+deadcode:
+	@dead=$$(go run golang.org/x/tools/cmd/deadcode@v0.51.0 ./...); \
+	! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
+tidy:
+	go mod tidy -diff
+
+test: $(if $(PKG),build) ## the quick tests and one failover in namespaces (PKG=./crm/node for all tests of one package)
+	@$(if $(PKG),$(call suite,$(PKG)),$(EACH) test-quick test-tree test-failover)
+test-quick:
+	@$(call test,$(PRODUCT),-short -p $$(($$(nproc) + 2)) $(MACHINE))
+test-tree: build
+	@$(call suite,$(TREE),-short)
+test-failover: build
+	@$(call suite,./integration/namespaces/forming,-run '^TestPair$$')
+
+# Each package is in one of these groups. They run one after the other, because the last two measure real time.
+suites: ## all tests that need no lab: also whole clusters in virtual time and in namespaces, and agents with real servers
+	@$(EACH) suite-units suite-clusters suite-agents suite-integration
+suite-units:
+	@$(call test,$(filter-out ./agents ./agents/% $(CLUSTERS),$(PRODUCT)),$(MACHINE))
+suite-clusters:
+	@$(call suite,$(CLUSTERS))
+suite-agents:
+	@$(call suite,./agents/...,-p $(if $(SYSTOLE_LONG),1,4))
+suite-integration: build
+	@$(call suite,$(filter-out $(CLUSTERS),$(filter ./integration/% $(TREE),$(TESTED))),$(if $(SYSTOLE_LONG),-p 1))
+
+long: ## make suites with the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld)
+	@SYSTOLE_LONG=1 $(EACH) $(if $(PKG),test,suites)
 
 race: ## the product's tests under the race detector (PKG=./crm/node for one package; needs a C compiler)
-	CGO_ENABLED=1 $(TEST) -count=1 -race $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
-
-long: build ## the tests that take minutes (PKG=./agents/mysql for one package; SYSTOLE_MYSQL=directory of bin/mysqld)
-	SYSTOLE_BUILT=$(CURDIR)/bin PKG='$(PKG)' integration/long $(TESTFLAGS)
+	CGO_ENABLED=1 $(call test,$(or $(PKG),./crm/... ./resources/... ./agents/...),-count=1 -race)
 
 foreign: build ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
-	SYSTOLE_FOREIGN=1 $(SUITE) -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
+	SYSTOLE_FOREIGN=1 $(call suite,./integration/namespaces/foreign,-timeout 60m $(if $(RUN),-run $(RUN)))
 
 UPGRADES = AllAtOnce|RollingUpgradeOfAPair|ChecksAcrossReleases$(if $(filter latest,$(RELEASES)),,|UpgradeMakesAPair|BesideOlderRelease)
 upgrade released library: export SYSTOLE_RELEASES = $(RELEASES)
 
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back (RELEASES=latest for one)
-	SYSTOLE_UPGRADE=1 $(SUITE) -v -p 1 -run '$(UPGRADES)' $(TESTFLAGS) ./integration/namespaces/forming ./integration/namespaces/standby
+	SYSTOLE_UPGRADE=1 $(call suite,./integration/namespaces/forming ./integration/namespaces/standby,-v -p 1 -run '$(UPGRADES)')
 
 released: build ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool; RELEASES=latest)
-	SYSTOLE_RELEASED=1 $(SUITE) -v $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/released
+	SYSTOLE_RELEASED=1 $(call suite,./integration/namespaces/released,-v $(if $(RUN),-run $(RUN)))
 
-.PHONY: library
 library: ## the Go library's signatures, beside those of the releases, and a program that fetches it (RELEASES=latest)
-	SYSTOLE_RELEASED=1 $(TEST) -count=1 -v -run TestLibrary $(TESTFLAGS) ./integration/structure
+	SYSTOLE_RELEASED=1 $(call test,./integration/structure,-count=1 -v -run TestLibrary)
 
-.PHONY: verify verdicts
 verify: ## what has no current verdict in one area of .ci/areas (AREA=pair; AGAIN=TestName repeats a failed test alone; root)
 	@go run ./integration/verify $(if $(AGAIN),-again $(AGAIN) $(AREA),$(or $(AREA),''))
 
@@ -226,21 +245,20 @@ verdicts: ## the table of verdicts, without running anything (AREA=pair; ALL=1 l
 
 # With this overlay for Go's runtime a seed repeats exactly. REPLAY=0 leaves it out.
 OVERLAY  = $(if $(filter 0,$(REPLAY)),,$$(go run ./integration/sim/replay build/replay))
-SIMULATE = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim go test $(OVERLAY) -vet=off -count=1 -timeout 0 -v
+simulate = SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_TRACES=$(CURDIR)/build/sim $(call test,./integration/sim,$(OVERLAY) -count=1 -timeout 0 -v $(1))
 
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=; REPLAY=0 for Go's own runtime; RUN=TestPair for stories)
-	SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) $(SIMULATE) -run '$(or $(RUN),TestSim$$)' $(TESTFLAGS) ./integration/sim
+	SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) $(call simulate,-run '$(or $(RUN),TestSim$$)')
 
 sim-forecast: ## compare the failover forecast with a power cut, in random configurations (SEED= COUNT=)
-	SYSTOLE_SIM_COUNT=$(COUNT) $(SIMULATE) -run 'TestForecast$$' $(TESTFLAGS) ./integration/sim
+	SYSTOLE_SIM_COUNT=$(COUNT) $(call simulate,-run 'TestForecast$$')
 
-.PHONY: sim-replay explore
 sim-replay: ## play three seeds and a failing one twice, and compare their traces (SEED=)
-	$(SIMULATE) -run 'Repeat$$' $(TESTFLAGS) ./integration/sim
+	$(call simulate,-run 'Repeat$$')
 
 sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
-	status=0; $(SIMULATE) -tags mutants -run 'TestMutants$$' $(TESTFLAGS) ./integration/sim || status=1; \
-	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v $(TESTFLAGS) ./crm/control/pair && exit $$status
+	status=0; $(call simulate,-tags mutants -run 'TestMutants$$') || status=1; \
+	$(call test,./crm/control/pair,-tags mutants -count=1 -timeout 2h -v -run 'TestMutants$$') && exit $$status
 
 explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES=60)
 	integration/explore $(or $(MINUTES),60)
@@ -249,23 +267,22 @@ chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= 
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
 
 # Compressing the package would take over a minute, and each machine would have to unpack it.
-lab: export DPKG_DEB_COMPRESSOR_TYPE = none
-lab: PACKAGE_DIR = build/uncompressed
+lab bench-year bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
+lab bench-year: PACKAGE_DIR = build/uncompressed
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
-	$(if $(filter systemd,$(RUN)),routing=$$($(ROUTING_ROOT)); patroni=$$($(PATRONI_ROOT)); office=$$($(OFFICE_ROOT));) \
-	$(if $(WITH_SYSTEMD),root=$$($(DEBIAN_ROOT)); services=$$($(SERVICE_ROOT));) \
-	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$($(CLIENTS_ROOT));) \
-	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$($(UPGRADE_ROOT));) \
+	$(if $(filter systemd,$(RUN)),routing=$(call root,bookworm,routing.packages); patroni=$(call root,bookworm,patroni.packages); office=$(call root,bookworm,office.packages);) \
+	$(if $(WITH_SYSTEMD),root=$(call root,$(DEBIAN),packages); services=$(call root,bookworm,service.packages);) \
+	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh);) \
+	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$(integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages));) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
-	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) \
 	SYSTOLE_OFFICE_ROOT=$$office SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
-		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
+		$(call test,./integration/lab/$(or $(RUN),...),-count=1 -timeout $(LABTIME) -p 1 -v)
 
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
 	$(MAKE) --no-print-directory lab RUN=systemd
 
-.PHONY: platforms
 platforms: package ## Debian's kernels in QEMU: AppArmor, a blacklisted watchdog, arm64 (SYSTOLE_MYSQL=directory of bin/mysqld; root)
 	$(MAKE) --no-print-directory build GOARCH=arm64
 	integration/platforms/run arm64 build/arm64/bin
@@ -277,10 +294,10 @@ lab-full: ## every suite of the lab with every variant of the site, and all tabl
 	grep -E '^(\||.*, detect-within )' build/lab-full.log || true; exit $$status
 
 prop: ## property tests with CHECKS random inputs each, others in each run (SEED=1 draws the same)
-	go test -count=1 -run Prop -timeout 60m $$(grep -rl --include='*_test.go' pgregory.net/rapid $(SOURCES) | xargs -n1 dirname | sort -u | sed 's,^,./,') -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
+	go test -count=1 -run Prop -timeout 60m $(call linking,pgregory.net/rapid) -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
-	go test -count=1 -run Prop -timeout 2h $(TESTFLAGS) ./crm/scheduler/... ./crm/control/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
+	$(call test,./crm/scheduler/... ./crm/control/recheck ./crm/status,-count=1 -run Prop -timeout 2h -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1))
 
 fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
 	go test -run '^$$' -fuzz '^$(TARGET)$$' -fuzztime $(FUZZTIME) $(PKG)
@@ -298,12 +315,12 @@ gen: build ## reference, manual pages and completion scripts, from the tables an
 	go generate ./conf
 	go run ./integration/namespaces/manual
 
-.PHONY: diagrams
 diagrams: ## the manual's pictures, from docs/diagrams/*.dot (needs graphviz)
 	for source in docs/diagrams/*.dot; do dot -Tsvg -o $${source%.dot}.svg $$source || exit; done
 
-golden: ## rewrite golden files, then show what changed
-	go test $$(grep -rl --include=*_test.go cockroachdb/datadriven crm | xargs -n1 dirname | sort -u | sed s,^,./,) -rewrite; git diff --stat
+golden: gen ## rewrite the generated files and all golden files, then show what changed
+	SYSTOLE_BUILT=$(CURDIR)/bin go test -trimpath $(call linking,cockroachdb/datadriven) -rewrite
+	@git diff --stat
 
 cover: ## coverage by package
 	go test -cover ./...
@@ -313,7 +330,6 @@ vuln: ## known vulnerabilities in what we link
 
 ##@ Measuring it
 
-.PHONY: bench-all measurements
 bench-all: build demo-tool ## the figures of docs/performance.md in one run, kept in build/bench-all.log (85 minutes; root)
 	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
 
@@ -350,12 +366,9 @@ bench-scheduler: build ## processor time and memory of scheduling, beside Debian
 bench-failover: build demo-tool ## client outages by cause, with their phases (TRIALS=20 D=350ms; PEERS=1 beside keepalived and Pacemaker, PEERS=pairs or PEERS=fencing only those rows)
 	@bin/systole-demo failover --trials $(or $(TRIALS),20) $(if $(D),--detect-within $(D)) $(if $(filter pairs fencing,$(PEERS)),--$(PEERS),$(if $(PEERS),--peers))
 
-.PHONY: bench-year
-bench-year: export DPKG_DEB_COMPRESSOR_TYPE = none
-bench-year: PACKAGE_DIR = build/uncompressed
 bench-year: package ## a year's kinds of event on pairs with systemd, beside keepalived and Pacemaker (EVENTS='pauses|typo' PAIRS=systole; root)
-	root=$$($(YEAR_ROOT)); sites=$$($(DEBIAN_ROOT)); \
-	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$(CURDIR)/$(PACKAGE_DIR)/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	root=$(call root,$(DEBIAN),year.packages); sites=$(call root,$(DEBIAN),packages); \
+	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$(DEB) \
 	SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_YEAR=1 SYSTOLE_BENCH_EVENTS='$(EVENTS)' SYSTOLE_BENCH_PAIRS='$(PAIRS)' \
 		go test -C integration/lab/systemd -count=1 -timeout 90m -run '^TestYear$$' $(TESTFLAGS) | tee build/bench-year.log
 	$(if $(EVENTS)$(PAIRS),,SYSTOLE_YEAR=1 $(MAKE) lab RUN=pair TESTFLAGS='-run TestYearOfDirectors' | tee -a build/bench-year.log)
@@ -363,8 +376,6 @@ bench-year: package ## a year's kinds of event on pairs with systemd, beside kee
 # Two large hosts have more processes than a kernel allows by default, so the limit is raised until the run ends.
 HOST_PIDS = 131072
 HOST_DEB  = $(filter %.deb,$(FROM))
-.PHONY: bench-host
-bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
 bench-host: $(if $(FROM),,build) ## outages and idle cost on an empty host and on a large one, beside keepalived (ROWS='move|idle' PAIRS=vip SCALE=100 TRIALS=3; FROM=another .deb or bin directory; root)
 	@mkdir -p build
 ifeq ($(HOST_DEB),)
@@ -372,7 +383,7 @@ ifeq ($(HOST_DEB),)
 	$(MAKE) --silent tree PREFIX=/usr DESTDIR=$(CURDIR)/build/bench-host/root PROGRAMS=$(or $(FROM),bin)
 	conf/packaging/deb.sh build/bench-host/root $(VERSION) $(TARGET_ARCH) build/bench-host
 endif
-	root=$$($(YEAR_ROOT)); sites=$$($(DEBIAN_ROOT)); deb=$$(realpath -e $(or $(HOST_DEB),build/bench-host/*.deb)); \
+	root=$(call root,$(DEBIAN),year.packages); sites=$(call root,$(DEBIAN),packages); deb=$$(realpath -e $(or $(HOST_DEB),build/bench-host/*.deb)); \
 	limit=/proc/sys/kernel/pid_max; pids=$$(cat $$limit); \
 	if ((pids < $(HOST_PIDS) && $(or $(SCALE),100) > 25)); then trap "echo $$pids >$$limit" EXIT; echo $(HOST_PIDS) >$$limit; fi; \
 	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$$deb SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_HOST=1 \
@@ -390,5 +401,3 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 
 clean: ## remove what was built
 	rm -rf bin build
-
-.PHONY: long foreign upgrade released verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-forecast sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

@@ -17,7 +17,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 60
     container:
       image: golang:1.26-bookworm
       # The tests make namespaces and mounts, and User-Mode Linux runs its memory from /dev/shm.

@@ -2,136 +2,170 @@ package main
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
 
-// This file reads verdicts from the output of go test -v.
+// This file turns the events of go test -json into verdicts.
 
-type verdict string
+// safetyMark and leftOutMark are the words by which a test says more than go test can.
+const safetyMark = "SAFETY: "
 
-const (
-	passed     verdict = "passed"
-	skipped    verdict = "skipped"    // it belongs to another step; .ci/run fails for any other reason
-	incomplete verdict = "incomplete" // it could not judge, or has left something out
-	failed     verdict = "failed"
-	unsafe     verdict = "unsafe" // a safety rule was broken
-)
+var leftOutMark = regexp.MustCompile(`(?m)^(?: +\w+\.go:\d+: .*|lab: |\|.*|)` +
+	`((?:incomplete: |left out, since|not tested).*)`)
 
-// verdicts go from good to bad.
-var verdicts = []verdict{passed, skipped, incomplete, failed, unsafe}
+// logEntry matches the first line of what a test logs.
+var logEntry = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: (.*)`)
 
-func (v verdict) red() bool { return v == failed || v == unsafe }
+// event is described by go doc test2json.
+type event struct {
+	Action, Package, Test, Output string
+	ImportPath, FailedBuild       string
+	Elapsed                       float64
+}
 
-func worse(a, b verdict) verdict {
-	if slices.Index(verdicts, b) > slices.Index(verdicts, a) {
-		return b
+// testRun is what has happened to a test or a subtest.
+type testRun struct {
+	name     string
+	action   string // the last one, or fail if any of several runs has failed
+	took     time.Duration
+	output   strings.Builder
+	subtests []*testRun // of all levels
+}
+
+func (t *testRun) unfinished() bool {
+	return t.action != "pass" && t.action != "fail" && t.action != "skip"
+}
+
+// packageRun is what has happened to a package. Its testRun has the output that belongs to no test.
+type packageRun struct {
+	testRun
+	tests map[string]*testRun
+}
+
+func (p *packageRun) id(t *testRun) testID { return testID(p.name + " " + t.name) }
+
+func (p *packageRun) test(name string) *testRun {
+	if name == "" {
+		return &p.testRun
 	}
-	return a
-}
-
-// The words by which a test says more than go test can.
-const (
-	safetyMark  = "SAFETY: "
-	leftOutMark = `(?m)^(?: +\w+\.go:\d+: .*|lab: |\|.*|)(?:incomplete: |left out, since|not tested)`
-)
-
-// testID is "DIRECTORY TestName". Subtests count towards their test.
-type testID string
-
-// wholeStep stands for all that a step does outside its tests.
-const wholeStep testID = "(the step)"
-
-func (id testID) split() (dir, name string) {
-	dir, name, _ = strings.Cut(string(id), " ")
-	return dir, name
-}
-
-// judgeTests returns the verdict and duration of each test. The verdict rest is that of the output outside the tests: it is red if a
-// package has ended early, so that some of its tests may not have run.
-func judgeTests(log string) (tests map[testID]attempt, rest verdict) {
-	tests, rest = map[testID]attempt{}, passed
-	leftOut := regexp.MustCompile(leftOutMark)
-	from := 0
-	for _, m := range regexp.MustCompile(`(?m)^(ok  |FAIL)\tsystole/(\S+).*\n`).FindAllStringSubmatchIndex(log, -1) {
-		text, ok, dir := log[from:m[0]], log[m[2]:m[3]] != "FAIL", log[m[4]:m[5]]
-		from = m[1]
-		if finished := strings.Contains(text, "\nFAIL\n") && strings.Contains(text, "--- FAIL"); !ok && !finished {
-			rest = worse(rest, failed)
+	if p.tests[name] == nil {
+		p.tests[name] = &testRun{name: name}
+		parent := &p.testRun
+		if top, _, isSubtest := strings.Cut(name, "/"); isSubtest {
+			parent = p.test(top)
 		}
-		for name, output := range byTest(text) {
-			id := testID(dir + " " + name)
-			a := judgeTest(name, output, leftOut.MatchString(output))
-			if name != "" {
-				tests[id] = attempt{Verdict: worse(tests[id].Verdict, a.Verdict), Took: tests[id].Took + a.Took}
-			} else if leftOut.MatchString(output) {
-				rest = worse(rest, incomplete)
-			}
+		parent.subtests = append(parent.subtests, p.tests[name])
+	}
+	return p.tests[name]
+}
+
+func (p *packageRun) apply(e event) {
+	switch t := p.test(e.Test); e.Action {
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			t.output.WriteString(e.Output)
+		}
+	case "run", "pause", "cont", "pass", "fail", "skip":
+		t.took += time.Duration(e.Elapsed * float64(time.Second))
+		if t.action != "fail" {
+			t.action = e.Action
 		}
 	}
-	return tests, rest
 }
 
-// byTest divides the output of one package. What belongs to no test has the name "".
-func byTest(text string) map[string]string {
-	heading := regexp.MustCompile(`^(?:=== [A-Z]+ *|--- (?:PASS|FAIL|SKIP): |PASS\n|FAIL\n)(\w*)`)
-	lines, name := map[string][]string{}, ""
-	for line := range strings.Lines(text) {
-		if m := heading.FindStringSubmatch(line); m != nil {
-			name = m[1]
+// text returns the output of a test and its subtests. Without all, it leaves out the subtests that have passed.
+func (t *testRun) text(all bool) string {
+	var text strings.Builder
+	for _, sub := range t.subtests {
+		if all || sub.action != "pass" {
+			text.WriteString(sub.text(all))
 		}
-		lines[name] = append(lines[name], line)
 	}
-	outputs := map[string]string{}
-	for name := range lines {
-		outputs[name] = strings.Join(lines[name], "")
-	}
-	return outputs
+	return text.String() + t.output.String()
 }
 
-func judgeTest(name, output string, leftOut bool) (a attempt) {
-	result := "FAIL" // if it never ended
-	if m := regexp.MustCompile(`--- (PASS|FAIL|SKIP): `+name+` \((\S+)\)`).FindAllStringSubmatch(output, -1); m != nil {
-		last := m[len(m)-1] // earlier ones are quoted from a child process
-		result = last[1]
-		a.Took, _ = time.ParseDuration(last[2])
+// failedTests returns the tests that have ended with a failure.
+func (p *packageRun) failedTests() (tests []*testRun) {
+	for _, t := range p.subtests {
+		if t.action == "fail" {
+			tests = append(tests, t)
+		}
 	}
-	onlySkips := strings.Contains(output, "--- SKIP: "+name+"/") && !strings.Contains(output, "--- PASS: "+name+"/")
-	switch {
-	case result == "FAIL" && strings.Contains(output, safetyMark):
-		a.Verdict = unsafe
-	case result == "FAIL":
-		a.Verdict = failed
-	case leftOut:
-		a.Verdict = incomplete
-	case result == "SKIP", onlySkips:
-		a.Verdict = skipped
-	default:
-		a.Verdict = passed
-	}
-	return a
+	return tests
 }
 
-// onlyTestsFailed is the exit status of .ci/run if a step came to its end, and nothing but tests failed.
-const onlyTestsFailed = 3
+// aborted says that a package has failed outside its tests, or before all of them have run.
+func (p *packageRun) aborted() bool {
+	ranAll := strings.Contains("\n"+p.output.String(), "\nFAIL\n") // the last line of testing.M.Run
+	return p.action == "fail" && (!ranAll || p.failedTests() == nil)
+}
 
-// judgeStep returns the verdicts of a run of .ci/run, from its exit status, its own output and that of its tests.
-func judgeStep(status int, log, testLog string) map[testID]attempt {
-	all, rest := judgeTests(testLog)
-	worst := passed
-	for _, a := range all {
-		worst = worse(worst, a.Verdict)
+// judge returns the verdict of each test, and one for wholeStep if there is anything to say about the package itself.
+// A skip fails its test unless maySkip matches "NAME: MESSAGE".
+func (p *packageRun) judge(maySkip *regexp.Regexp) results {
+	all := results{}
+	for _, t := range p.subtests {
+		all[p.id(t)] = t.judge(maySkip, p.action == "fail")
 	}
-	explained := status == 0 || status == onlyTestsFailed && worst.red()
-	switch {
-	case status != 0 && worst != unsafe && strings.Contains(log, safetyMark):
-		rest = unsafe
-	case !explained:
-		rest = failed
-	case strings.Contains(log, "\nleft out, since"):
-		rest = worse(rest, incomplete)
+	output := p.output.String()
+	if p.action == "fail" && strings.Contains(output, safetyMark) {
+		all.add(wholeStep, attempt{Verdict: unsafe, Note: p.name + " broke a safety rule", Excerpt: excerpt(output)})
+	} else if p.aborted() {
+		all.add(wholeStep, attempt{Verdict: failed, Note: p.name + " did not build or finish", Excerpt: excerpt(output)})
+	} else if m := leftOutMark.FindStringSubmatch(output); m != nil {
+		all.add(wholeStep, attempt{Verdict: incomplete, Note: p.name + ": " + m[1]})
 	}
-	all[wholeStep] = attempt{Verdict: rest}
 	return all
+}
+
+func (t *testRun) judge(maySkip *regexp.Regexp, packageFailed bool) attempt {
+	a := attempt{Verdict: passed, Took: t.took}
+	output := t.text(true)
+	leftOut := leftOutMark.FindStringSubmatch(output)
+	broken := t.action == "fail" || packageFailed && t.unfinished() && t.action != "pause"
+	switch forbidden := t.forbiddenSkip(maySkip); {
+	case broken && strings.Contains(output, safetyMark):
+		a.Verdict = unsafe
+	case broken:
+		a.Verdict = failed
+	case forbidden != "":
+		a.Verdict, a.Note = failed, ".ci/skips does not allow the skip "+forbidden
+	case t.unfinished():
+		a.Verdict, a.Note = incomplete, "it did not finish"
+	case leftOut != nil:
+		a.Verdict, a.Note = incomplete, leftOut[1]
+	case t.onlySkips():
+		a.Verdict = skipped
+	}
+	if broken {
+		a.Excerpt = excerpt(t.text(false))
+	}
+	return a
+}
+
+// forbiddenSkip returns "NAME: MESSAGE" for the first skip that maySkip does not match, or "".
+func (t *testRun) forbiddenSkip(maySkip *regexp.Regexp) string {
+	for _, run := range append([]*testRun{t}, t.subtests...) {
+		if run.action != "skip" {
+			continue
+		}
+		skip := run.name + ":"
+		if entries := logEntry.FindAllStringSubmatch(run.output.String(), -1); entries != nil {
+			skip += " " + entries[len(entries)-1][1]
+		}
+		if !maySkip.MatchString(skip) && !strings.Contains(skip, "incomplete: ") {
+			return skip
+		}
+	}
+	return ""
+}
+
+func (t *testRun) onlySkips() bool {
+	for _, sub := range t.subtests {
+		if sub.action == "pass" {
+			return t.action == "skip"
+		}
+	}
+	return t.action == "skip" || t.subtests != nil
 }

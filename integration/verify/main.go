@@ -1,11 +1,14 @@
-// Command verify runs the steps of .ci/run by area, for make verify and make verify-all:
+// Command verify runs tests and the steps of .ci/step, and goes on after a failure:
 //
-//	verify [-show] [-all] [-again TEST] [AREA | STEP]…
+//	verify test PACKAGE… [FLAG…]                        go test, for the Makefile
+//	verify -fresh [AREA | STEP]…                        whole steps, for .ci/run
+//	verify [-show] [-all] [-again TEST] [AREA | STEP]…  for make verify
 //
-// It keeps a verdict for each test, and runs only what has none for today's code. It goes on after a failure.
+// The last form keeps a verdict for each test, and runs only what has none for today's code.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,7 +16,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
 	"strings"
@@ -22,19 +24,26 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := verify(ctx, os.Stdout, os.Args[1:])
-	stop()
-	if err != nil {
+	if err := command(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "verify:", err)
 		os.Exit(1)
 	}
+}
+
+func command(args []string) error {
+	if len(args) > 0 && args[0] == "test" {
+		return goTest(os.Stdout, args[1:])
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	return verify(ctx, os.Stdout, args)
 }
 
 // verify works in the current directory. Without areas it runs all.
 func verify(ctx context.Context, out io.Writer, args []string) error {
 	flags := flag.NewFlagSet("verify", flag.ContinueOnError)
 	show := flags.Bool("show", false, "only print the table")
+	fresh := flags.Bool("fresh", false, "neither use nor store verdicts")
 	all := flags.Bool("all", false, "list each test")
 	again := flags.String("again", "", "repeat only this failed `test`")
 	if err := flags.Parse(args); err != nil {
@@ -44,8 +53,11 @@ func verify(ctx context.Context, out io.Writer, args []string) error {
 	if err != nil {
 		return err
 	}
+	if *fresh {
+		return runFresh(ctx, out, steps)
+	}
 	if *show {
-		return report(out, steps, *all)
+		return reportStored(out, steps, *all)
 	}
 	var touched []step
 	for _, st := range steps {
@@ -61,7 +73,42 @@ func verify(ctx context.Context, out io.Writer, args []string) error {
 			return fmt.Errorf("%s has no failure that may be repeated; after a second failure or a broken safety rule, fix the cause", *again)
 		}
 	}
-	return errors.Join(err, report(out, steps, *all))
+	return errors.Join(err, reportStored(out, steps, *all))
+}
+
+// runFresh runs each step once. An incomplete step does not fail it, because a slow machine is no fault of the code.
+func runFresh(ctx context.Context, out io.Writer, steps []step) error {
+	src, err := readSources()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	records := map[step]record{}
+	var excerpts strings.Builder
+	var red []string
+	for _, st := range steps {
+		var all results
+		if all, err = st.run(ctx, out, out, src.commit); err != nil {
+			break
+		}
+		records[st] = record{}
+		records[st].add(st, all, src)
+		if all.worst().red() {
+			red = append(red, st.name)
+		}
+		for _, id := range slices.Sorted(maps.Keys(all)) {
+			if a := all[id]; a.Excerpt != "" {
+				fmt.Fprintf(&excerpts, "\n== %s: %s: %s\n%s", st.name, id, a.Verdict, a.Excerpt)
+			}
+		}
+	}
+	fmt.Fprint(out, &excerpts)
+	report(out, steps, records, src, false)
+	fmt.Fprintf(out, "\ntotal time: %v\n", time.Since(began).Round(time.Second))
+	if red != nil {
+		return errors.Join(err, fmt.Errorf("these steps have failed: %s", strings.Join(red, ", ")))
+	}
+	return err
 }
 
 type step struct{ area, name string }
@@ -131,7 +178,8 @@ func runIfDue(ctx context.Context, out io.Writer, st step, again string) (ran bo
 	if tests == nil {
 		return false, nil
 	}
-	results, err := run(ctx, out, st, tests, src.commit)
+	env := append(selection(tests), "LABTIME="+cmp.Or(os.Getenv("LABTIME"), labTime))
+	results, err := st.run(ctx, out, io.Discard, src.commit, env...)
 	if err != nil {
 		return false, err
 	}
@@ -145,41 +193,7 @@ func runIfDue(ctx context.Context, out io.Writer, st step, again string) (ran bo
 // labTime lets a lab suite play all its faults on a slow machine too.
 const labTime = "3h"
 
-func run(ctx context.Context, out io.Writer, st step, tests []testID, commit string) (map[testID]attempt, error) {
-	began := time.Now()
-	base := st.file(began.Format("20060102-150405.000"))
-	logFile, testFile := base+".log", base+".tests.log"
-	log, err := os.Create(logFile)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	fmt.Fprintf(out, "%s: running, see %s\n", st.name, logFile)
-	cmd := exec.CommandContext(ctx, ".ci/run", st.name)
-	cmd.Env = slices.Concat([]string{"LABTIME=" + labTime}, os.Environ(), []string{"SYSTOLE_TEST_LOG=" + testFile}, selection(tests))
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	if err := cmd.Run(); ctx.Err() != nil {
-		return nil, errors.New("interrupted; run the command again to resume")
-	} else if cmd.ProcessState == nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(logFile)
-	testText, _ := os.ReadFile(testFile) // some steps have no tests
-	results := judgeStep(cmd.ProcessState.ExitCode(), string(text), string(testText))
-	for id, a := range results {
-		a.Commit, a.Log = commit, testFile
-		if id == wholeStep {
-			a.Took, a.Log = time.Since(began), logFile
-		}
-		results[id] = a
-	}
-	return results, err
-}
-
-// selection is the environment in which .ci/run runs only some tests.
+// selection is the environment in which a step runs only some tests.
 func selection(tests []testID) []string {
 	var dirs, names []string
 	for _, id := range slices.Sorted(slices.Values(tests)) {
@@ -187,5 +201,8 @@ func selection(tests []testID) []string {
 			dirs, names = append(dirs, "./"+dir), append(names, name)
 		}
 	}
-	return []string{"SYSTOLE_ONLY_PACKAGES=" + strings.Join(slices.Compact(dirs), " "), "SYSTOLE_ONLY_TESTS=" + strings.Join(names, "|")}
+	return []string{
+		onlyPackagesEnv + "=" + strings.Join(slices.Compact(dirs), " "),
+		onlyTestsEnv + "=" + strings.Join(names, "|"),
+	}
 }

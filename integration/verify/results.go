@@ -9,20 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/google/renameio/v2"
 )
 
 // This file stores the runs of each test, and says what they amount to.
-
-type attempt struct {
-	Verdict verdict
-	Took    time.Duration
-	Commit  string
-	Code    string // the fingerprint of what it covers
-	Log     string
-}
 
 // record has the runs of a step and its tests, oldest first.
 type record map[testID][]attempt
@@ -35,7 +26,7 @@ func (r record) code(st step, id testID, src *sources) string {
 }
 
 // add stores the verdicts of one run. After a whole step, it forgets the tests that the step no longer has.
-func (r record) add(st step, run map[testID]attempt, src *sources) {
+func (r record) add(st step, run results, src *sources) {
 	if run[wholeStep].Verdict == passed {
 		for id, s := range r.standings(st, src) {
 			if _, ran := run[id]; !ran && (s.old || !s.verdict().red()) {
@@ -44,6 +35,7 @@ func (r record) add(st step, run map[testID]attempt, src *sources) {
 		}
 	}
 	for id, a := range run {
+		a.Excerpt = "" // the log has it
 		r[id] = append(r[id], a)
 	}
 	for id := range run { // only now, because a step's fingerprint depends on its tests
@@ -80,7 +72,10 @@ func (s standing) count(v verdict) (n int) {
 }
 
 // final says that no further run on this code can make the test pass.
-func (s standing) final() bool { return s.count(unsafe) > 0 || s.count(failed) > 1 }
+func (s standing) final() bool {
+	failedTwice := func(a attempt) bool { return a.Repeated && a.Verdict == failed }
+	return s.count(unsafe) > 0 || s.count(failed) > 1 || slices.ContainsFunc(s.runs, failedTwice)
+}
 
 func (s standing) verdict() verdict {
 	if len(s.runs) == 0 {
@@ -91,6 +86,8 @@ func (s standing) verdict() verdict {
 		return unsafe
 	case s.final(), s.count(failed) > 0 && last != passed:
 		return failed
+	case s.count(failed) > 0:
+		return flaky
 	default:
 		return last
 	}

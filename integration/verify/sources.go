@@ -3,6 +3,9 @@ package main
 import (
 	"crypto/sha256"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"maps"
 	"os"
 	"os/exec"
@@ -76,26 +79,42 @@ func (s *sources) add(name, text string) {
 	}
 }
 
-// addGo relies on the layout that gofmt gives a file.
 func (p *goPackage) addGo(name, text string) {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
+	if err != nil {
+		file = &ast.File{} // the compiler will report it
+	}
 	imports := &p.imports
 	if strings.HasSuffix(name, "_test.go") {
 		imports = &p.testImports
-		test := regexp.MustCompile(`func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\) \{(?:.*\}\n|(?s:.*?)\n\}\n)`)
-		for _, m := range test.FindAllStringSubmatch(text, -1) {
-			p.tests[m[1]] = m[0]
+		helpers := text
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && isTest(f) {
+				p.tests[f.Name.Name] = text[files.Position(f.Pos()).Offset:files.Position(f.End()).Offset]
+				helpers = strings.Replace(helpers, p.tests[f.Name.Name]+"\n", "", 1)
+			}
 		}
-		p.helpers = hash(p.helpers, test.ReplaceAllString(text, ""))
+		p.helpers = hash(p.helpers, helpers)
 	} else {
 		p.code = append(p.code, name)
 	}
-	for _, m := range regexp.MustCompile(`"systole/([\w/-]+)"`).FindAllStringSubmatch(text, -1) {
-		*imports = append(*imports, m[1])
+	for _, spec := range file.Imports {
+		if dir, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module); ours {
+			*imports = append(*imports, dir)
+		}
 	}
 	joined := strings.ReplaceAll(text, `..", "`, "../") // the arguments of filepath.Join
-	for _, m := range regexp.MustCompile(`"(\.\./[\w./-]*)`).FindAllStringSubmatch(joined, -1) {
+	for _, m := range pathOutside.FindAllStringSubmatch(joined, -1) {
 		p.reads = append(p.reads, path.Join(path.Dir(name), m[1]))
 	}
+}
+
+var pathOutside = regexp.MustCompile(`"(\.\./[\w./-]*)`)
+
+func isTest(f *ast.FuncDecl) bool {
+	name := f.Name.Name
+	return f.Recv == nil && name != "TestMain" && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
 }
 
 // fingerprint hashes some files, those whose paths have one of some prefixes, and the code of some packages with all that they import.

@@ -10,28 +10,35 @@ import (
 	"time"
 )
 
-// report prints a line for each step, and below it each run of the tests that need attention, or of all tests.
-func report(out io.Writer, steps []step, all bool) error {
+func reportStored(out io.Writer, steps []step, all bool) error {
 	src, err := readSources()
 	if err != nil {
 		return err
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nstep or test\tverdict\ttime\tcommit\tnote")
-	open := 0
+	records := map[step]record{}
 	for _, st := range steps {
-		rec, err := readRecord(st)
-		if err != nil {
+		if records[st], err = readRecord(st); err != nil {
 			return err
 		}
-		if !reportStep(table, st, rec.standings(st, src), all) {
+	}
+	if open := report(out, steps, records, src, all); open > 0 {
+		return fmt.Errorf("%d of %d steps have not passed on today's code", open, len(steps))
+	}
+	return nil
+}
+
+// report prints a line for each step, and below it each run of the tests that need attention, or of all tests.
+// It returns how many steps have not passed.
+func report(out io.Writer, steps []step, records map[step]record, src *sources, all bool) (open int) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	defer table.Flush()
+	fmt.Fprintln(table, "\nstep or test\tverdict\ttime\tcommit\tnote")
+	for _, st := range steps {
+		if !reportStep(table, st, records[st].standings(st, src), all) {
 			open++
 		}
 	}
-	if err := table.Flush(); err != nil || open == 0 {
-		return err
-	}
-	return fmt.Errorf("%d of %d steps have not passed on today's code", open, len(steps))
+	return open
 }
 
 func reportStep(table io.Writer, st step, standings map[testID]standing, all bool) (green bool) {
@@ -51,10 +58,11 @@ func reportStep(table io.Writer, st step, standings map[testID]standing, all boo
 		if id != wholeStep {
 			counts[label(s.verdict(), s.old)]++
 		}
-		troubled := slices.ContainsFunc(s.runs, func(a attempt) bool { return a.Verdict.red() || a.Verdict == incomplete })
+		troubled := slices.ContainsFunc(s.runs, func(a attempt) bool { return a.Verdict.listed() })
 		if all || troubled || s.old && !whole.old {
 			for i, a := range s.runs {
-				fmt.Fprintf(&details, "  %s\t%s\t%v\t%s\trun %d: %s\n", id, label(a.Verdict, s.old), a.Took.Round(10*time.Millisecond), a.Commit, i+1, a.Log)
+				fmt.Fprintf(&details, "  %s\t%s\t%v\t%s\trun %d: %s %s\n",
+					id, label(a.Verdict, s.old), a.Took.Round(10*time.Millisecond), a.Commit, i+1, a.Log, a.Note)
 			}
 		}
 	}
@@ -64,7 +72,7 @@ func reportStep(table io.Writer, st step, standings map[testID]standing, all boo
 	}
 	last := whole.runs[len(whole.runs)-1]
 	fmt.Fprintf(table, "%s: %s\t%s\t%v\t%s\t%s\n%s", st.area, st.name, label(sum, old), last.Took.Round(time.Second), last.Commit, strings.Join(notes, ", "), &details)
-	return sum == passed && !old
+	return (sum == passed || sum == flaky) && !old
 }
 
 func label(v verdict, old bool) string {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,10 +12,41 @@ import (
 	"testing"
 )
 
+// selfEnv has the path of this test program, which is the command verify for the steps that the tests start.
+const selfEnv = "SYSTOLE_VERIFY"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(selfEnv) != "" {
+		main()
+		return
+	}
+	m.Run()
+}
+
+// repository makes a module with these files, and changes to it.
+func repository(t *testing.T, files map[string]string) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(selfEnv, self)
+	t.Chdir(t.TempDir())
+	write(t, ".gitignore", "build")
+	write(t, "go.mod", "module systole")
+	write(t, "build/ran", "")
+	for name, text := range files {
+		write(t, name, text)
+	}
+	const commit = "git init && git -c user.name=a -c user.email=a -c commit.gpgsign=false commit --allow-empty -m a"
+	if out, err := exec.Command("sh", "-c", commit).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
 // script runs real tests in the step suite. The step offline fails outside any test.
 const script = `#!/bin/sh
 [ $1 != offline ] || { printf 'offline ' >>build/ran; exit 100; }
-go test -trimpath -vet=off -count=1 -v -run "$SYSTOLE_ONLY_TESTS" ./suite >$SYSTOLE_TEST_LOG || exit 3
+$SYSTOLE_VERIFY test ./suite -trimpath -vet=off -count=1
 `
 
 // suite has tests that go wrong in each way. All but Broken and Elsewhere would pass in their second run.
@@ -45,16 +77,9 @@ func write(t *testing.T, name, text string) {
 }
 
 func TestVerdicts(t *testing.T) {
-	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{
-		".gitignore": "build", ".ci/run": script, ".ci/areas": "one: suite\ntwo: offline\n",
-		"go.mod": "module systole", "suite/a_test.go": suite, "used/a.go": "package used",
-	} {
-		write(t, name, text)
-	}
-	if out, err := exec.Command("sh", "-c", "git init && git -c user.name=a -c user.email=a -c commit.gpgsign=false commit --allow-empty -m a").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	repository(t, map[string]string{
+		".ci/step": script, ".ci/areas": "one: suite\ntwo: offline\n", "suite/a_test.go": suite, "used/a.go": "package used",
+	})
 	const every = "Broken Elsewhere Flaky Good Starved Twice "
 	for _, round := range []struct {
 		file, text, args, ran, shows string
@@ -64,15 +89,15 @@ func TestVerdicts(t *testing.T) {
 		{ran: every + "offline ", shows: `suite +unsafe +\S+s +[0-9a-f]{7} +2 failed, 1 incomplete, 1 passed, 1 skipped, 1 unsafe`},
 		{ran: "Starved offline ", shows: `offline +failed`},
 		{args: "-again TestFlaky", ran: "Flaky ", shows: `TestFlaky +failed .*\n.*TestFlaky +passed`},
-		{args: "-again TestBroken", ran: "Broken ", shows: `1 failed, 3 passed`},
+		{args: "-again TestBroken", ran: "Broken ", shows: `1 failed, 1 flaky, 2 passed`},
 		{args: "-again TestBroken"},
 		{args: "-again TestTwice"},
 		{file: "used/DESIGN.md", text: "words"},
 		{file: "used/a_test.go", text: "package used"},
-		{file: "suite/a_test.go", text: strings.Replace(suite, `"one"`, `"two"`, 1), args: "-show", shows: `2 passed, 1 passed \(old\)(?s:.*)TestGood +passed \(old\)`},
+		{file: "suite/a_test.go", text: strings.Replace(suite, `"one"`, `"two"`, 1), args: "-show", shows: `1 passed, 1 passed \(old\)(?s:.*)TestGood +passed \(old\)`},
 		{ran: "Good "},
 		{file: "cmd/crm/a.go", text: "package main", args: "one", ran: every, shows: `suite +unsafe (?s:.*)TestTwice +passed`},
-		{file: "typed.md", text: "words", args: "-show", shows: `3 passed \(old\)`},
+		{file: "typed.md", text: "words", args: "-show", shows: `2 passed \(old\)`},
 		{file: "suite/a_test.go", text: strings.Replace(suite, "; t.Fail()", "", 1), args: "one", ran: every, shows: `5 passed, 1 skipped`, green: true},
 		{file: "used/a.go", text: "package used // new", args: "-show one", shows: `suite +passed \(old\)`},
 		{args: "-show offline", shows: `note\ntwo: offline +failed`},
@@ -89,41 +114,6 @@ func TestVerdicts(t *testing.T) {
 			t.Fatalf("%+v: ran %q: %v\n%s", round, ran, err, &out)
 		}
 	}
-}
-
-const (
-	begins = "=== RUN   TestA\n"
-	passes = "--- PASS: TestA (1.00s)\nPASS\nok  \tsystole/a\t1s\n"
-)
-
-func TestWhatHasNotRunHasNotPassed(t *testing.T) {
-	for name, c := range map[string]struct {
-		status       int
-		log, testLog string
-		test, step   verdict
-	}{
-		"all is well":  {0, "", begins + passes, passed, passed},
-		"untested":     {0, "", begins + "    a_test.go:1: a cut: not tested\n" + passes, incomplete, passed},
-		"left out":     {0, "\nleft out, since nobody may", "", "", incomplete},
-		"a panic":      {3, "", begins + "--- FAIL: TestA (1.00s)\npanic: x\nFAIL\tsystole/a\t1s\nFAIL\n", failed, failed},
-		"a timeout":    {1, "", begins + "panic: test timed out\nFAIL\tsystole/a\t1s\nFAIL\n", failed, failed},
-		"a wrong skip": {1, "", begins + strings.Replace(passes, "PASS", "SKIP", 1), skipped, failed},
-		"the demo":     {2, safetyMark, "", "", unsafe},
-	} {
-		got := judgeStep(c.status, c.log, c.testLog)
-		if got["a TestA"].Verdict != c.test || got[wholeStep].Verdict != c.step {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
-}
-
-func FuzzJudge(f *testing.F) {
-	f.Add(begins + passes)
-	f.Fuzz(func(t *testing.T, log string) {
-		if !judgeStep(1, log, log)[wholeStep].Verdict.red() {
-			t.Error("a step that has failed is not red")
-		}
-	})
 }
 
 func TestAStepIsLeftToTheRunThatHasIt(t *testing.T) {
@@ -158,17 +148,50 @@ func TestEveryLabSuiteHasAStep(t *testing.T) {
 	}
 }
 
-// .ci/run has its own order for the gate's steps.
-func TestTheGateRunsItsArea(t *testing.T) {
-	t.Chdir("../..")
-	steps, err := stepsOf([]string{"gate"})
-	text, unread := os.ReadFile(".ci/run")
-	if err := errors.Join(err, unread); err != nil {
-		t.Fatal(err)
+func TestTheGateShowsItsWholeResult(t *testing.T) {
+	repository(t, map[string]string{
+		".ci/areas": "gate: check tests bare good\n",
+		".ci/step": `#!/bin/sh
+case $1 in
+check) printf 'make[1]: *** [Makefile:1: gofmt] Error 1\nmake[1]: *** [Makefile:2: vet] Error 1\n'; exit 2 ;;
+tests) $SYSTOLE_VERIFY test ./... -trimpath -vet=off -count=1 ;;
+bare) echo 'left out, since nobody may' ;;
+esac`,
+		"agents/flaky/a_test.go": failing("os/exec", `if first(t) { t.Error("the first output") }`),
+		"crm/typo/a_test.go":     "package a; var a = b",
+		"crm/wrong/a_test.go":    failing("os", "t.Fail()"),
+	})
+	var out strings.Builder
+	err := verify(t.Context(), &out, []string{"-fresh", "gate"})
+	if err == nil || err.Error() != "these steps have failed: check, tests" {
+		t.Errorf("the result is %v", err)
 	}
-	for _, s := range steps {
-		if !regexp.MustCompile(`(?m)^\t[^#\n]*\brun ([a-z-]+ )*` + s.name + `[ ;\n]`).Match(text) {
-			t.Errorf("the gate in .ci/run does not run %s", s.name)
+	before, table, _ := strings.Cut(out.String(), "\nstep or test ")
+	for _, row := range []string{
+		`gate: check +failed`, `\(the step\) +failed .* make gofmt; make vet`, `gate: tests +failed`,
+		`agents/flaky TestA +flaky`, `crm/wrong TestA +failed`, `crm/typo did not build`,
+		`gate: bare +incomplete`, `gate: good +passed`,
+	} {
+		if !regexp.MustCompile(row).MatchString(table) {
+			t.Errorf("the table lacks %s:\n%s", row, &out)
 		}
+	}
+	if !regexp.MustCompile(`: failed\n(?s:.*)undefined: b(?s:.*)TestA: flaky\n.*the first output`).MatchString(before) {
+		t.Errorf("the causes are not above the table:\n%s", &out)
+	}
+	if err := verify(t.Context(), &out, []string{"-fresh", "bare", "good"}); err != nil {
+		t.Errorf("nothing has failed, but: %v", err)
+	}
+	if stored, _ := filepath.Glob(resultsDir + "/*.json"); stored != nil {
+		t.Errorf("verdicts are stored in %v", stored)
+	}
+}
+
+func TestWhatAStepDoesOutsideItsTests(t *testing.T) {
+	if a := judgeStep("demo: "+safetyMark, true); a.Verdict != unsafe {
+		t.Errorf("a broken safety rule is %s", a.Verdict)
+	}
+	if all, _, _ := readStep(strings.NewReader(reportMark+`{"a TestA":`), io.Discard); !all.worst().red() {
+		t.Errorf("results that are cut off give %v", all)
 	}
 }

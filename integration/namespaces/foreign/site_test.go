@@ -50,7 +50,7 @@ func begin(t *testing.T, programs ...string) *site {
 	}
 	for _, p := range programs {
 		if _, err := os.Stat(p); err != nil {
-			t.Fatalf("%v; the step foreign of .ci/run names the packages", err)
+			t.Fatalf("%v; the step foreign of .ci/step names the packages", err)
 		}
 	}
 	if err := syscall.Mount("disks", disks, "tmpfs", 0, "mode=755"); err != nil {
