@@ -9,6 +9,7 @@ import (
 	"systole/agents/vip"
 	"systole/crm/command"
 	"systole/crm/consensus/transport"
+	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/service/claim"
 	"systole/crm/service/secret"
@@ -51,6 +52,11 @@ func (n claimingNode) Announced() []problem.Problem { return n.d.node.Announced(
 
 func (n claimingNode) Remind(ctx context.Context, instance string) (resources.Result, error) {
 	return n.d.node.Executor().Remind(ctx, instance)
+}
+
+func (n claimingNode) Apart() bool {
+	report, paired := n.d.node.Pair()
+	return paired && report.State.Secluded() && report.Facts.Takeover > pair.Nothing
 }
 
 func (n claimingNode) Sight() claim.Sight {

@@ -38,6 +38,8 @@ type Node interface {
 	// Announced returns the open problems.
 	Announced() []problem.Problem
 	Sight() Sight
+	// Apart says whether the other machine of a pair may hold this node's addresses too.
+	Apart() bool
 }
 
 // Config is what a [Claimer] needs.

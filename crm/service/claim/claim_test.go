@@ -29,6 +29,7 @@ type world struct {
 	active              []*executor.Active
 	code                resources.Code // of the agent
 	refuses, hangs      bool
+	apart               bool
 	calling             bool
 	log                 []string
 }
@@ -78,6 +79,8 @@ func (w *world) Remaining() time.Duration {
 }
 
 func (w *world) Manages(string) bool { return locked(w, func() bool { return !w.unmanaged }) }
+
+func (w *world) Apart() bool { return locked(w, func() bool { return w.apart }) }
 
 func (w *world) Active() []*executor.Active {
 	return locked(w, func() []*executor.Active { return w.active })
@@ -219,6 +222,38 @@ func TestUnansweredAddressIsClaimedRarely(t *testing.T) {
 		w.at(10, func() { w.open = []problem.Problem{unanswered("vip", "a")} })
 		w.at(200, func() { w.open = nil })
 	})
+}
+
+func TestTheTwoOfASplitPairTakeTurns(t *testing.T) {
+	story(t, "call 0s, call 40s, call 1m40s, call 2m40s", func(w *world) {
+		w.do("start")
+		w.at(10, func() { w.apart = true })
+		w.at(170, func() { w.apart = false })
+	})
+	story(t, "call 10s, call 1m10s, call 2m10s", func(w *world) {
+		unanswered := problem.Problem{Kind: problem.Unanswered, Subject: "vip", Nodes: []string{"a"}}
+		w.at(10, func() { w.apart, w.open = true, []problem.Problem{unanswered} })
+		w.do("start")
+		w.at(160, func() { w.open = nil })
+		w.at(170, func() { w.apart = false })
+	})
+}
+
+func TestPeerThatStaysOffCostsFewCalls(t *testing.T) {
+	var s schedule
+	var calls int
+	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for now := began; now.Sub(began) < 48*time.Hour; now = now.Add(time.Second) {
+		s.followSplit(true, now)
+		if s.isDue(now) {
+			s.begin()
+			s.succeed(now)
+			calls++
+		}
+	}
+	if perHour := calls / 48; perHour != 12 {
+		t.Errorf("%d calls an hour, want 12", perHour)
+	}
 }
 
 func TestWhatIsAReunion(t *testing.T) {

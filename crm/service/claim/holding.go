@@ -57,7 +57,9 @@ func (h *holding) run(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		h.schedule.followAnswers(h.unanswered.Load(), time.Now())
+		apart := h.cfg.Node.Apart()
+		h.schedule.followSplit(apart, time.Now())
+		h.schedule.followAnswers(h.unanswered.Load() && !apart, time.Now())
 		if h.schedule.isDue(time.Now()) && h.mayCall() {
 			h.call(ctx)
 			tick.Reset(lookEvery) // pauses count from here

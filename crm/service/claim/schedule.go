@@ -15,6 +15,8 @@ const (
 	overdueAfter = 3 * time.Second
 	// A successful call has not helped an address that stays unanswered, so further ones are rare.
 	firstRepeat, rarestRepeat = 30 * time.Second, 5 * time.Minute
+	// splitRepeat is the shortest pause while a pair is apart. Both machines may call, and each call may move the route.
+	splitRepeat = time.Minute
 )
 
 // schedule is that of one address on its holder.
@@ -25,6 +27,8 @@ type schedule struct {
 
 	repeatAt    time.Time // for an unanswered address
 	repeatPause time.Duration
+
+	parted time.Time // when the pair was first seen apart; zero while it is not
 }
 
 // isDue says whether a call may begin.
@@ -72,5 +76,25 @@ func (s *schedule) followAnswers(unanswered bool, now time.Time) {
 		s.due = now
 		s.repeatPause = min(max(2*s.repeatPause, firstRepeat), rarestRepeat)
 		s.repeatAt = now.Add(s.repeatPause)
+	}
+}
+
+// followSplit asks for calls while a pair is apart. The pause is a tenth of that time, within its limits. A machine
+// that has not called since the parting waits only half of it, so that the two take turns. The caller skips it during
+// a call.
+func (s *schedule) followSplit(apart bool, now time.Time) {
+	switch {
+	case !apart:
+		s.parted = time.Time{}
+		return
+	case s.parted.IsZero():
+		s.parted = now
+	}
+	next := s.ended.Add(min(max(now.Sub(s.parted)/10, splitRepeat), rarestRepeat))
+	if s.ended.Before(s.parted) {
+		next = s.parted.Add(splitRepeat / 2)
+	}
+	if s.due.IsZero() && !now.Before(next) {
+		s.due = now
 	}
 }
