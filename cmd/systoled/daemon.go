@@ -166,7 +166,9 @@ func (d *daemon) openNetwork() error {
 	if err := d.wire.ListenAlso(more); err != nil {
 		d.log.Warn("cannot listen on an additional cluster link's address yet", "err", err)
 	}
-	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: append([]string{first}, more...), Peers: known})
+	own := append([]string{first}, more...)
+	d.wire.SendFrom(own)
+	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: own, Peers: known})
 	return nil
 }
 
@@ -263,7 +265,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
-		Watchdog: d.watchdogTime(), Wire: wire{d.log, &d.networks},
+		Watchdog: d.watchdogTime(), Wire: wire{d.log, &d.networks, d.wire},
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
 	}
@@ -301,7 +303,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	data := &datasearch.Searcher{Node: d.id.Node, CIB: d.node.CIB, Dir: d.conf.ClusterDir}
-	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks}, Data: data}
+	inspected := inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks, d.wire}, Data: data}
 	machine := inspect.Server{Local: inspected, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}

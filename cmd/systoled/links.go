@@ -41,6 +41,7 @@ func (n network) Use(addrs []string) error {
 		_ = n.d.wire.ListenAlso(before[1:]) // as it was
 		return err
 	}
+	n.d.wire.SendFrom(addrs)
 	n.Announce(addrs)
 	return nil
 }

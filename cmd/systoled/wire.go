@@ -9,6 +9,7 @@ import (
 	"systole/agents/check/probe"
 	"systole/agents/netquery"
 	"systole/agents/vip"
+	"systole/crm/consensus/transport"
 	"systole/crm/control/pair"
 	"systole/crm/node/ethernet"
 )
@@ -17,6 +18,7 @@ import (
 type wire struct {
 	log      *slog.Logger
 	networks *vip.Networks
+	links    *transport.Secure
 }
 
 func (w wire) Attachment(params map[string]string, hosts []string) pair.Attachment {
@@ -49,9 +51,12 @@ func (w wire) Announce(params map[string]string) {
 	}
 }
 
-func (wire) Ping(ctx context.Context, host string) bool {
+// Ping avoids a virtual IP as its source: the answer might go to the peer, or be blocked by the guard.
+func (w wire) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
-	ask, err := probe.New(check.Check{Target: netip.AddrPortFrom(addr, 0), Spec: check.Spec{Kind: check.Ping}})
+	spec := check.Spec{Kind: check.Ping}
+	spec.Source = w.links.Source(addr)
+	ask, err := probe.New(check.Check{Target: netip.AddrPortFrom(addr, 0), Spec: spec})
 	return err == nil && ask(ctx).OK
 }
 

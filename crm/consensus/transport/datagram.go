@@ -41,7 +41,11 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	default:
 		return fmt.Errorf("cannot send to %s: there is no channel %d", addr, ch)
 	}
-	err = s.portFor(to.Addr()).udp.send(packet, to)
+	port, from := s.portFor(to.Addr()), netip.Addr{}
+	if port.bind.Addr().IsUnspecified() {
+		from = s.sources.get(to.Addr())
+	}
+	err = port.udp.send(packet, from, to)
 	switch {
 	case err == nil:
 		s.counters.sent.Add(1)

@@ -77,7 +77,7 @@ func (s *Secure) ListenAlso(addrs []string) error {
 	return errors.Join(errs...)
 }
 
-// portFor is the port that sends to an address: one for all addresses, which leaves the choice to the routing table, or the nearest one.
+// portFor is the port that sends to an address: one for all addresses, or the nearest one.
 func (s *Secure) portFor(to netip.Addr) *port {
 	ports := *s.ports.Load()
 	if len(ports) == 1 || ports[0].bind.Addr().IsUnspecified() {

@@ -38,7 +38,8 @@ type Secure struct {
 	sender   Sender
 	deadPeer time.Duration
 	ports    atomic.Pointer[[]*port] // that of Options.Bind first
-	opening  sync.Mutex              // held while the trust's opener is used
+	sources  sources
+	opening  sync.Mutex // held while the trust's opener is used
 
 	trust    atomic.Pointer[trust]
 	counters counters
@@ -207,7 +208,11 @@ func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.
 	default:
 	}
 	to, _ := netip.ParseAddrPort(addr) // dial reports a bad address
-	c, err := dial(ctx, dialling{&s.trust.Load().Credentials, s.portFor(to.Addr()).bind.Addr(), s.deadPeer, s.sender.Run}, addr, name, p)
+	from := s.portFor(to.Addr()).bind.Addr()
+	if from.IsUnspecified() {
+		from = s.Source(to.Addr())
+	}
+	c, err := dial(ctx, dialling{&s.trust.Load().Credentials, from, s.deadPeer, s.sender.Run}, addr, name, p)
 	if err != nil {
 		return nil, err
 	}

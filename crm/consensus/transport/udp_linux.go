@@ -34,23 +34,44 @@ func newUDPSocket(c *net.UDPConn) (*udpSocket, error) {
 	return u, err
 }
 
-// send hands a datagram to the kernel. If the kernel cannot take it at once, it is lost.
-func (u *udpSocket) send(packet []byte, to netip.AddrPort) error {
+// send hands a datagram to the kernel. If the kernel cannot take it at once, it is lost. The kernel chooses the source
+// address if from is the zero value, or is no longer on this machine.
+func (u *udpSocket) send(packet []byte, from netip.Addr, to netip.AddrPort) error {
 	if to.Addr().Zone() != "" || !u.v6 && !to.Addr().Unmap().Is4() {
 		_, err := u.WriteToUDPAddrPort(packet, to) // handles zones, and gives a clear error for the wrong family
 		return err
 	}
 	var name unix.RawSockaddrInet6 // the larger of the two
-	size := u.encode(&name, to)
+	data, control := unix.Iovec{Base: unsafe.SliceData(packet)}, packetInfo(from)
+	data.SetLen(len(packet))
+	message := unix.Msghdr{
+		Name: (*byte)(unsafe.Pointer(&name)), Namelen: u.encode(&name, to),
+		Iov: &data, Iovlen: 1, Control: unsafe.SliceData(control),
+	}
+	message.SetControllen(len(control))
 	var errno syscall.Errno
 	err := u.conn.Control(func(fd uintptr) {
-		_, _, errno = unix.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(packet))), uintptr(len(packet)),
-			unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, uintptr(unsafe.Pointer(&name)), size)
+		const flags = unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
+		_, _, errno = unix.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&message)), flags)
 	})
-	if err == nil && errno != 0 {
-		return errno
+	switch {
+	case err != nil, errno == 0:
+		return err
+	case from.IsValid() && (errno == syscall.ENETUNREACH || errno == syscall.EINVAL):
+		return u.send(packet, netip.Addr{}, to)
 	}
-	return err
+	return errno
+}
+
+// packetInfo returns the control message that sets a datagram's source address; nil for the zero value.
+func packetInfo(from netip.Addr) []byte {
+	switch {
+	case from.Is4():
+		return unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4()})
+	case from.Is6():
+		return unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16()})
+	}
+	return nil
 }
 
 // receive waits for a datagram, and calls take for it and for those behind it, up to a total of most. A datagram that is
@@ -81,7 +102,7 @@ func (u *udpSocket) receive(buf []byte, most int, take func(packet []byte, from 
 }
 
 // encode writes an address in the kernel's form and returns its length.
-func (u *udpSocket) encode(name *unix.RawSockaddrInet6, to netip.AddrPort) uintptr {
+func (u *udpSocket) encode(name *unix.RawSockaddrInet6, to netip.AddrPort) uint32 {
 	if u.v6 {
 		*name = unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: byteOrder(to.Port()), Addr: to.Addr().As16()}
 		return unix.SizeofSockaddrInet6

@@ -34,7 +34,7 @@ func TestUDPSocket(t *testing.T) {
 			port := func(s *udpSocket) uint16 { return s.LocalAddr().(*net.UDPAddr).AddrPort().Port() }
 			to := netip.AddrPortFrom(netip.MustParseAddr(c.from), port(there))
 			for _, text := range []string{"one", "", "three"} {
-				if err := here.send([]byte(text), to); err != nil {
+				if err := here.send([]byte(text), netip.Addr{}, to); err != nil {
 					t.Fatal(err)
 				}
 				buf := make([]byte, 100)
