@@ -38,6 +38,7 @@ type machine struct {
 	boot    int
 	guard   *kernelGuard
 	offside bool // it is cut off from the clients' network
+	noPings bool // its firewall drops pings, and ARP still works
 	starts  int  // how many it has seen
 	stops   int
 	falls   int                // how often it has lost its power, or its guard has silenced an address

@@ -88,6 +88,7 @@ func (c *cluster) plugAll() {
 	c.world.divided, c.world.dropsPings = false, false
 	for _, m := range c.machines {
 		m.offside, m.noCarrier, m.lan.pulled = false, false, false
+		m.noPings, m.lan.blocked = false, false
 	}
 }
 

@@ -19,8 +19,9 @@ const (
 
 // lanPort is a machine's part in that. The world's lock guards it.
 type lanPort struct {
-	pulled bool
-	frames chan frame // from either network; nil until a daemon listens
+	pulled  bool
+	blocked bool       // its switch port forwards nothing, but keeps the carrier
+	frames  chan frame // from either network; nil until a daemon listens
 }
 
 type frame struct {
@@ -44,7 +45,7 @@ func (w *world) deviceOf(ip string) string {
 
 // passesFrames says whether frames could reach the peer on a device. The caller holds the world's lock.
 func (m *machine) passesFrames(device string) bool {
-	pulled := device == lanDevice && m.lan.pulled
+	pulled := device == lanDevice && (m.lan.pulled || m.lan.blocked)
 	return !m.offside && !m.c.world.divided && !pulled
 }
 

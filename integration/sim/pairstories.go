@@ -39,6 +39,7 @@ func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
 	finds := []homecoming{soundNetwork, lateCarrier, wasRemoved}
 	if c.tieBreaker {
 		all = append(all, switchReboots(dc, either), deafActive(dc), gatewayDropsPings(dc, victim))
+		all = append(all, firewalled(dc, either))
 		finds = append(finds, latePort)
 	}
 	if c.world.hasLAN {

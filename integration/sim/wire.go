@@ -21,7 +21,7 @@ func (x wire) Stations(ctx context.Context, params map[string]string, _ bool) (a
 	w := x.m.c.world
 	w.mu.Lock()
 	for _, m := range w.answering(thing{address, params[param[address]]}) {
-		if m != x.m && !x.m.offside {
+		if m != x.m && x.m.passesFrames(w.deviceOf(params[param[address]])) {
 			all = append(all, pair.Station{MAC: m.name})
 		}
 	}
@@ -41,7 +41,7 @@ func (wire) Has(string) bool { return false }
 func (x wire) Ping(ctx context.Context, _ string) bool {
 	w := x.m.c.world
 	w.mu.Lock()
-	offside := x.m.offside || w.dropsPings
+	offside := x.m.offside || x.m.noPings || w.dropsPings
 	w.mu.Unlock()
 	if offside {
 		<-ctx.Done()

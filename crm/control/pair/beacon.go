@@ -67,3 +67,6 @@ type Sighting struct {
 
 // recent allows for a lost beacon, and for a peer with a longer detect-within.
 func (s Sighting) recent() bool { return s.Seen && s.Age <= 1500*time.Millisecond }
+
+// Runs says whether the peer runs the address at a place, as far as a recent beacon tells.
+func (s Sighting) Runs(place int) bool { return s.recent() && s.Holds.With(place) == s.Holds }

@@ -18,9 +18,12 @@ type Station struct {
 
 // Probe is what came of asking for one address.
 type Probe struct {
-	IP string
+	// ID is that of the resource.
+	ID, IP string
 	// Here and Peers say which machine runs it. Unchecked says that it has duplicate_check=off.
 	Here, Peers, Unchecked bool
+	// Used says that either machine has run it since the two parted, InBeacon that the peer's beacon says it does.
+	Used, InBeacon bool
 	// Asked is false if the question could not be sent.
 	Asked    bool
 	Stations []Station
@@ -160,6 +163,9 @@ func (g Segment) Judge(probes []Probe, reach Reach) Survey {
 	}
 	s.Vacant = s.Vacant && s.Addresses == Unanswered
 	s.Masked = holds && !visible
+	if s.Addresses == Answered {
+		s.Vacancy = g.vacancy(probes, reach)
+	}
 	return s
 }
 
@@ -205,7 +211,12 @@ func (r Report) obstacle() string {
 	if c == (Claim{}) || !wouldStart || r.Shown() != ShownWaiting {
 		return ""
 	}
-	return fmt.Sprintf(" %s is not taking over, because %s answers for the virtual IP %s and may be %s.", r.Node, c.MAC, c.IP, r.Peer)
+	result := "is not taking over"
+	if r.Facts.Vacancy.Vacant != "" {
+		result = "takes over no data, and only virtual IPs that are free"
+	}
+	return fmt.Sprintf(" %s %s, because %s answers for the virtual IP %s and may be %s.",
+		r.Node, result, c.MAC, c.IP, r.Peer)
 }
 
 // Notes are the parts of the sentence that a brief status must not drop.

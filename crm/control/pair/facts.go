@@ -77,6 +77,7 @@ type Facts struct {
 	// Due says that an attempt to fence is to run now (rule P13).
 	Due bool
 	// Survey is the newest one, but a network that has been away counts only after a while. Without a tie-breaker, TieBreaker is Answered.
+	// Its Vacancy is the one that has lasted for long enough (rule P25).
 	Survey
 	// Spared says that this machine keeps its services although no tie-breaker answers (rules P14 and P22).
 	Spared bool

@@ -25,14 +25,14 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	own, promoted := s.primitives(d.View)
 	givenUp := s.givenUp(d)
 	if command.RecordOf(c, s.Self).Attribute("shutdown") != "" { // what would be unmanaged here must stop too
-		s.Takes = Nothing
+		s.Takes, s.Vacancy = Nothing, Vacancy{}
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
 	hidden := s.inTheWayElsewhere(c, d)
 	stranded := d.Colocated.From(hidden)
 	maps.Copy(hidden, s.inTheWayHere(c, d, givenUp))
 
-	startable := s.limited(d.View, d.within(s.Takes))
+	startable := s.withVacated(d, d.within(s.Takes))
 	meta := map[string][2]string{}
 	constraints := cmp.Or(c.Section("constraints"), cib.New("constraints"))
 	for _, id := range division.PrimitivesIn(d.View.Config.Resources...) {

@@ -145,6 +145,7 @@ type Machine struct {
 	stops        peerStops
 	parting      parting
 	takeover     takeover
+	vacancy      vacancyTimer
 	soloRideOut  soloRideOut
 	comparison   comparison
 	reachability reachabilityMeter
@@ -195,6 +196,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	f.Spared = (m.takeover.spared(o) || m.soloRideOut.holds) && !f.Withdrawn
 	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
 	m.comparison.judge(elapsed, m.takeover.bound(o, *m.timing), was, o, &f, *m.timing)
+	f.Vacancy = m.vacancy.follow(elapsed, was, o, f, *m.timing)
 	m.state = was.After(f)
 	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))

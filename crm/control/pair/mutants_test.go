@@ -32,6 +32,10 @@ const (
 	yields      = "crm/control/pair.TestWhoGivesWay"
 	onTwo       = "crm/control/pair.TestWhoServesOnTwoNetworks"
 	twoNetworks = "crm/control/pair.TestEveryStoryOnTwoNetworks"
+	vacates     = "crm/control/pair.TestWhatAVacancyLetsAMachineTake"
+	lasts       = "crm/control/pair.TestWhenAVacancyCounts"
+	firewall    = "integration/sim.TestPeerTakesWhatAnIsolatedMachineGivesUp"
+	blockedPort = "integration/sim.TestBlockedPortIsNoVacancy"
 	begins      = "crm/control/pair.TestAttemptBeginsOnlyWithTimeToFinish"
 )
 
@@ -85,6 +89,13 @@ var mutants = []mutant{
 	{"networks: data comes back at once", "comparison.go", "&& f.Takeover == Everything:", "&& false:", twoNetworks},
 	{"networks: an outdone machine fences", "comparison.go", " || f.Outdone", "", onTwo},
 	{"networks: it fences before it listens", "machine.go", " || m.comparison.listens()", "", onTwo},
+
+	{"vacancy: any answer vetoes everything", "scope.go", "base.Vacancy = f.Vacancy", "", firewall},
+	{"vacancy: a group is torn apart", "vacancy.go", " || tied[id]", " || (false && tied[id])", vacates},
+	{"vacancy: data is taken", "vacancy.go", "d.movable(Addresses, taker)", "d.movable(Everything, taker)", vacates},
+	{"vacancy: a restart counts", "vacancy.go", "v.lasted == wait && ", "", lasts},
+	{"vacancy: a yielded machine vetoes data", "vacancy.go", " && takeover == Addresses", "", lasts},
+	{"vacancy: a beacon does not count", "vacancy.go", " && !p.InBeacon", "", blockedPort},
 
 	{"old proof is trusted", "state.go", "s == Listening && !f.mayResume()", "false", inTime},
 	{"a removal is not heeded", "state.go", "case f.Disowned:", "case false:", "crm/control/pair.TestOusted"},

@@ -27,13 +27,15 @@ type Scope struct {
 	Takes, GivesUp Reach
 	// Contested says that another host has answered for one of its addresses, so it gives up even those that the peer should not have taken.
 	Contested bool
+	// Vacancy lets it take some resources although Takes is Nothing, and keep them despite GivesUp (rule P25).
+	Vacancy Vacancy
 	Limit
 }
 
 // Equal compares two scopes of one machine.
 func (s Scope) Equal(other Scope) bool {
 	sameReach := s.Takes == other.Takes && s.GivesUp == other.GivesUp && s.Contested == other.Contested
-	return sameReach && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
+	return sameReach && s.Vacancy == other.Vacancy && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
 }
 
 // Limit narrows what a machine takes or gives up during the ride-out.
@@ -49,13 +51,19 @@ func (s Scope) limited(v *effective.View, some ids) ids {
 		return some
 	}
 	quick := division.Reprieve(v, division.Pair).Quick
-	disputed := s.Takes > Nothing && quick.Digest() != s.PeersQuick
+	disputed := s.GivesUp == Nothing && quick.Digest() != s.PeersQuick
 	maps.DeleteFunc(some, func(id string, _ bool) bool { return disputed || !quick.Has(id) })
 	return some
 }
 
 // movable returns the primitives that this machine takes.
-func (s Scope) movable(d dependencies) ids { return s.limited(d.View, d.movable(s.Takes, s.Self)) }
+func (s Scope) movable(d dependencies) ids { return s.withVacated(d, d.movable(s.Takes, s.Self)) }
+
+// withVacated adds what rule P25 allows to some primitives, and limits them.
+func (s Scope) withVacated(d dependencies, some ids) ids {
+	maps.Copy(some, d.vacated(s.Vacancy, s.Self))
+	return s.limited(d.View, some)
+}
 
 // Scope returns the scope that follows an earlier one in a state. ripe says that the peer's give-up bound is over.
 func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
@@ -69,6 +77,9 @@ func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
 	case s.givesUp():
 		base.GivesUp = f.Takeover
 		base.Contested = contested
+	}
+	if s.takesVacant(f.Takeover) {
+		base.Vacancy = f.Vacancy
 	}
 	if f.Without == OwnOnly {
 		base.Takes = Everything
@@ -103,7 +114,8 @@ func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	case !configured, s.MustStop(v, op.Instance):
 		return false
 	}
-	takes := s.Takes.Covers(v, r) && s.limited(v, ids{r.ID: true})[r.ID]
+	covered := s.Takes.Covers(v, r) || (s.Vacancy.Vacant != "" && readDependencies(v).vacated(s.Vacancy, s.Self)[r.ID])
+	takes := covered && s.limited(v, ids{r.ID: true})[r.ID]
 	return takes || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
 }
 
@@ -148,10 +160,10 @@ func (s Scope) TakeAgain(c *cib.CIB, takeover Reach, now time.Time) command.Entr
 
 // givenUp returns the primitives that must not run here.
 func (s Scope) givenUp(d dependencies) ids {
-	ceded := d.ceded(s.GivesUp, s.Peer)
+	ceded, vacated := d.ceded(s.GivesUp, s.Peer), d.vacated(s.Vacancy, s.Self)
 	all := d.Where(func(r effective.Resource) bool {
 		contested := s.Contested && risk.Of(r.Agent()) == risk.Address && s.GivesUp.Covers(d.View, r)
-		return ceded[r.ID] || contested
+		return (ceded[r.ID] && !vacated[r.ID]) || (contested && !s.Vacancy.Vacant.Has(r.ID))
 	})
 	return s.limited(d.View, all)
 }

@@ -25,6 +25,8 @@ type Survey struct {
 	Addresses Answer
 	// Vacant says that the peer had addresses, and nobody answers for them.
 	Vacant bool
+	// Vacancy has the addresses one by one. It is zero unless Addresses is Answered.
+	Vacancy Vacancy
 	// Claimed says that somebody else answers for an address of this machine.
 	Claimed bool
 	// InUse is an answer that has made Addresses Answered.

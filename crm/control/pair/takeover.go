@@ -139,10 +139,11 @@ func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation,
 	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {
 		k.out = 0
 	}
-	k.takesAll = s == Provisional && (k.takesAll || k.out == o.leavesFor() || !f.Armed)
+	takes := s == Provisional || (s == Waiting && f.Vacancy.Vacant != "")
+	k.takesAll = takes && (k.takesAll || k.out == o.leavesFor() || !f.Armed)
 	k.cedesAll = s.givesUp() && (k.cedesAll || o.keepsFor(t) == 0)
 	switch {
-	case s == Provisional && !k.takesAll:
+	case takes && !k.takesAll:
 		return Limit{OnlyQuick: true, PeersQuick: o.PeerPromise.RideOut.Quick}
 	case s.givesUp():
 		return Limit{OnlyQuick: !k.cedesAll}

@@ -25,6 +25,19 @@ type sighted struct {
 	at     time.Duration // on the clock; 0 for never
 }
 
+func (s sighted) asOf(now time.Duration) pair.Sighting {
+	if s.at == 0 {
+		return pair.Sighting{}
+	}
+	return pair.Sighting{Seen: true, Age: max(0, now-s.at), Beacon: s.beacon}
+}
+
+func (p *Partner) sighting() pair.Sighting {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sighted.asOf(p.cfg.Clock())
+}
+
 // station has no devices if all addresses share one, because there is nothing to compare then.
 func (at attachments) station(self, peer string) station {
 	s := station{own: pair.CallSignOf(self, at.virtual()), peers: pair.CallSignOf(peer, at.virtual())}

@@ -51,9 +51,7 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	if n.pinged > 0 {
 		o.Ping = pair.Ping{Answered: true, Age: max(0, now-n.pinged)}
 	}
-	if n.sighted.at > 0 {
-		o.Sighting = pair.Sighting{Seen: true, Age: max(0, now-n.sighted.at), Beacon: n.sighted.beacon}
-	}
+	o.Sighting = n.sighted.asOf(now)
 	o.Committed = p.cfg.Store.Committed()
 	o.WriteAge = p.cfg.Store.WriteAge()
 	o.Leased, o.Policy = p.cfg.Right.Granting()

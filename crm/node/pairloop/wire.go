@@ -50,20 +50,22 @@ type address struct {
 	id          string
 	params      map[string]string
 	here, peers bool
+	recorded    bool // the CIB has it on either machine
 }
 
 // addresses lists those that should run on one machine, in the order of the configuration.
 func (p *Partner) addresses(peer string) (all []address) {
 	c := p.Known(p.cfg.Store.Snapshot()).CIB
 	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
-	onAuxiliaries := p.onAuxiliaries(c)
+	own, onAuxiliaries := command.RecordOf(c, p.cfg.Name).MayRun(), p.onAuxiliaries(c)
 	for _, r := range v.Resources() {
 		_, cloned := v.Cloned(r)
 		if r.Kind == model.Primitive && risk.Of(r.Agent()) == risk.Address && !cloned && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			here := slices.ContainsFunc(p.cfg.Executor.Active(), func(a *executor.Active) bool { return a.ID == r.ID })
 			peers := slices.Contains(there, r.ID)
 			if here || peers || !slices.Contains(onAuxiliaries, r.ID) {
-				all = append(all, address{r.ID, v.Params(r, v.Node(p.cfg.Name)), here, peers})
+				recorded := peers || slices.Contains(own, r.ID)
+				all = append(all, address{r.ID, v.Params(r, v.Node(p.cfg.Name)), here, peers, recorded})
 			}
 		}
 	}
@@ -84,7 +86,7 @@ func (p *Partner) onAuxiliaries(c *cib.CIB) (ids []string) {
 func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	t := p.cfg.Timing
 	tieBreakers := settings.TieBreakers
-	grace := firstGrace
+	grace, used := firstGrace, map[string]bool{}
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
 		before := p.attach(p.addresses(peer), tieBreakers)
 		resolved := p.resolve(ctx, before.neighbours(), grace)
@@ -92,6 +94,11 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 		addresses := p.addresses(peer)
 		g := p.segment()
 		probes := p.ask(ctx, addresses, g, settings.Takeover)
+		sighting := p.sighting()
+		for i, a := range addresses {
+			used[a.id] = used[a.id] || a.recorded
+			probes[i].Used, probes[i].InBeacon = used[a.id], sighting.Runs(i)
+		}
 		s := g.Judge(probes, settings.Takeover)
 		s.TieBreaker = tieBreaker
 		s.Neighbour = resolved()
@@ -304,7 +311,10 @@ func (p *Partner) probe(ctx context.Context, a address, verify bool) pair.Probe 
 		p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
 	}
 	unchecked := a.params["duplicate_check"] == "off"
-	return pair.Probe{IP: a.params["ip"], Here: a.here, Peers: a.peers, Unchecked: unchecked, Asked: err == nil, Stations: stations}
+	return pair.Probe{
+		ID: a.id, IP: a.params["ip"], Here: a.here, Peers: a.peers, Unchecked: unchecked,
+		Asked: err == nil, Stations: stations,
+	}
 }
 
 // announceAll wins the clients back after somebody else has had this machine's addresses.

@@ -1,0 +1,96 @@
+package pair
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"systole/crm/control/division"
+	"systole/crm/effective"
+	"systole/crm/lease"
+)
+
+// This file takes the addresses that the peer has given up while it answers for others (rule P25).
+
+// Vacancy divides the address resources. The zero value lets a machine take nothing.
+type Vacancy struct {
+	// Vacant are those that have been in use, and for which nobody answers now.
+	Vacant lease.Primitives
+	// Occupied are those that the peer may have.
+	Occupied lease.Primitives
+}
+
+// vacancy is [Survey.Vacancy]. An address that could not be asked for is occupied.
+func (g Segment) vacancy(probes []Probe, reach Reach) Vacancy {
+	var vacant, occupied []string
+	for _, p := range probes {
+		free := p.Asked && !p.InBeacon && g.claimant(p, reach) == ""
+		switch {
+		case p.Here && !p.Peers:
+		case !free:
+			occupied = append(occupied, p.ID)
+		case p.Peers, p.Used:
+			vacant = append(vacant, p.ID)
+		}
+	}
+	return Vacancy{lease.PrimitivesOf(vacant...), lease.PrimitivesOf(occupied...)}
+}
+
+// vacancyTimer delays a vacancy until the surveys have agreed on it for long enough.
+type vacancyTimer struct {
+	seen     Vacancy
+	lasted   time.Duration
+	accepted Vacancy
+}
+
+// vacancyWait outlasts the restart of an address, and two surveys.
+func vacancyWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
+
+// follow returns [Facts.Vacancy]. An address stays vacant there, because this machine may have started it.
+func (v *vacancyTimer) follow(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) Vacancy {
+	wait := vacancyWait(t)
+	switch {
+	case f.Takeover == Nothing, f.Outclaimed, f.GivesWay, !was.takesVacant(f.Takeover):
+		*v = vacancyTimer{}
+		return Vacancy{}
+	case was == Yielded: // the peer goes first
+		wait += t.Patience + o.leavesFor()
+	}
+	v.lasted = min(v.lasted+min(elapsed, t.DetectWithin), wait) // a pause of this machine confirms nothing
+	connected := f.connected() && f.Neighbour != Unanswered
+	if v.seen != o.Survey.Vacancy || !f.peerIsOut() || !connected {
+		v.seen, v.lasted = o.Survey.Vacancy, 0
+	}
+	if vacant := v.accepted.Vacant.Union(v.seen.Vacant); v.lasted == wait && vacant != "" {
+		v.accepted = Vacancy{vacant, v.seen.Occupied}
+	}
+	return v.accepted
+}
+
+// takesVacant is false for a machine that has given up data, because its answer would keep the peer from taking that.
+func (s State) takesVacant(takeover Reach) bool {
+	return s == Newcomer || s == Waiting || (s == Yielded && takeover == Addresses)
+}
+
+// vacated returns what a node takes in a vacancy: all that it would take with Addresses, except for what is tied to an
+// occupied address. It takes nothing unless that leaves a vacant address.
+func (d dependencies) vacated(v Vacancy, taker string) ids {
+	if v.Vacant == "" {
+		return nil
+	}
+	movable := d.movable(Addresses, taker)
+	free := d.Where(func(r effective.Resource) bool { return movable[r.ID] && !d.Replicated(r) })
+	ties := division.Edges{}
+	for id := range free { // no tie leads through a resource that stays, or that runs on both
+		ties[id] = slices.Concat(d.Prerequisites[id], d.Dependents[id])
+	}
+	occupied := d.Where(func(r effective.Resource) bool { return v.Occupied.Has(r.ID) })
+	tied := ties.From(occupied)
+	maps.DeleteFunc(free, func(id string, _ bool) bool { return occupied[id] || tied[id] })
+	for id := range free {
+		if v.Vacant.Has(id) {
+			return free
+		}
+	}
+	return nil
+}

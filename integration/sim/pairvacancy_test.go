@@ -1,0 +1,21 @@
+package sim
+
+import "testing"
+
+func TestPeerTakesWhatAnIsolatedMachineGivesUp(t *testing.T) {
+	for name, o := range map[string]Options{
+		"addresses":         duo(addressesAndGateway, firewalled(activeOne, true)),
+		"everything":        duo(withEverything, firewalled(idleOne, true)),
+		"the taker reloads": duo(addressesAndGateway, takerRestarts(false)),
+		"the taker reboots": duo(addressesAndGateway, takerRestarts(true)),
+	} {
+		o.deadlines.tied = true
+		tellOnce(t, name, o)
+	}
+}
+
+func TestBlockedPortIsNoVacancy(t *testing.T) {
+	o := duo(addressesAndGateway, blockedLAN)
+	o.lan = true
+	tellOnce(t, "addresses", o)
+}
