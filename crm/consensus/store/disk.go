@@ -113,6 +113,26 @@ func (d *disk) DeleteRange(first, last uint64) error {
 	return d.write(func() error { return d.LogStore.DeleteRange(first, last) })
 }
 
+// GetLog stops the store if the entry is damaged.
+func (d *disk) GetLog(index uint64, l *raft.Log) error {
+	err := d.LogStore.GetLog(index, l)
+	if errors.Is(err, errDamaged) {
+		d.fail(err)
+	}
+	return err
+}
+
+// raftLog is the log as raft reads it. Raft would panic at a damaged entry, so its goroutine ends, as in [disk.must].
+type raftLog struct{ *disk }
+
+func (r raftLog) GetLog(index uint64, l *raft.Log) error {
+	err := r.disk.GetLog(index, l)
+	if errors.Is(err, errDamaged) && r.live.Load() {
+		runtime.Goexit()
+	}
+	return err
+}
+
 // The first three keys are raft's. keyVote replaces two of them, see disk.
 var (
 	keyTerm     = []byte("CurrentTerm")

@@ -126,11 +126,17 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		want            error
 		says            string
 	}{
-		{"both meta pages are garbage", broken(overwrite(0, 8192)), "a", ErrCorrupt, "join it again"},
-		{"cut short", broken(func(dir string) { os.Truncate(filepath.Join(dir, logFile), 8192) }), "a", ErrCorrupt, "join it again"},
-		{"empty", broken(func(dir string) { os.WriteFile(filepath.Join(dir, logFile), []byte("hello"), 0o600) }), "a", ErrCorrupt, "join it again"},
-		{"every page is garbage but the first two", broken(overwrite(8192, 32768)), "a", ErrCorrupt, "join it again"},
-		{"the log is gone", broken(func(dir string) { os.Remove(filepath.Join(dir, logFile)) }), "a", ErrMissing, "restore the log file"},
+		{"both meta pages are garbage", broken(overwrite(0, 8192)), "a", ErrCorrupt, "join again"},
+		{"cut short", broken(func(dir string) { os.Truncate(filepath.Join(dir, logFile), 8192) }), "a", ErrCorrupt, "join again"},
+		{"empty", broken(func(dir string) { os.WriteFile(filepath.Join(dir, logFile), []byte("hello"), 0o600) }), "a", ErrCorrupt, "join again"},
+		{"every page is garbage but the first two", broken(overwrite(8192, 32768)), "a", ErrCorrupt, "join again"},
+		{"the log is gone", broken(func(dir string) { os.Remove(filepath.Join(dir, logFile)) }), "a", ErrMissing, "join again"},
+		{"the log has no bytes", broken(func(dir string) { os.Truncate(filepath.Join(dir, logFile), 0) }), "a", ErrMissing, "join again"},
+		{"the log and the snapshots are gone", broken(func(dir string) {
+			os.Remove(filepath.Join(dir, logFile))
+			os.RemoveAll(filepath.Join(dir, snapshotDir))
+			os.Mkdir(filepath.Join(dir, snapshotDir), 0o700)
+		}), "a", ErrMissing, "join again"},
 		{"of another node", used, "b", nil, "belongs to node a, not b"},
 		{"a bad name", used, "a/b", nil, "slash"},
 		{"in use", held, "a", ErrLocked, "another systoled"},

@@ -31,8 +31,8 @@ var (
 	ErrFull = errors.New("the file system has too little free space for the store")
 	// ErrLocked means that another process has the store open.
 	ErrLocked = errors.New("the store is in use by another process")
-	// ErrMissing means that raft.db is gone although the directory was in use.
-	ErrMissing = errors.New("the store's log is missing")
+	// ErrMissing means that raft.db is gone or empty although the directory was in use.
+	ErrMissing = errors.New("the store's log is missing or empty")
 )
 
 // NotLeaderError says that this node does not lead. Leader and Addr name the leader, if this node knows it.
@@ -67,7 +67,8 @@ type EntryError struct {
 }
 
 func (e *EntryError) Error() string {
-	return fmt.Sprintf("this version of systoled cannot apply log entry %d: %v; upgrade this node", e.Index, e.Err)
+	return fmt.Sprintf("this version of systoled cannot apply log entry %d: %v; upgrade this node. "+
+		"If no node has a newer release, %s is damaged. %s", e.Index, e.Err, logFile, joinAgain)
 }
 
 func (e *EntryError) Unwrap() error { return e.Err }

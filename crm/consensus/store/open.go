@@ -8,14 +8,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"systole/crm/cib"
@@ -34,8 +31,6 @@ const (
 const (
 	// keepSnapshots is how many snapshots stay on the disk: one more than needed, in case the newest is damaged (reserve.go).
 	keepSnapshots = 2
-	// minFree is how much room a store needs to start, with its spare room: enough for a few snapshots and some growth of the log.
-	minFree = 32 << 20
 	// lockWait is how long to wait until an old process has closed the log.
 	lockWait = 3 * time.Second
 )
@@ -65,10 +60,10 @@ func openFiles(cfg *Config) (files, error) {
 	if err != nil {
 		return files{}, err
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, keepSnapshots, raftLogger(cfg.Log))
+	snaps, err := openSnapshots(cfg.Dir, cfg.Log)
 	if err != nil {
 		bolt.Close()
-		return files{}, fmt.Errorf("cannot open %s: %w", filepath.Join(cfg.Dir, snapshotDir), err)
+		return files{}, explain(filepath.Join(cfg.Dir, snapshotDir), err)
 	}
 	if err := dropDamaged(filepath.Join(cfg.Dir, snapshotDir), snaps, bolt, cfg.Log); err != nil {
 		bolt.Close()
@@ -81,75 +76,28 @@ func openFiles(cfg *Config) (files, error) {
 	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop, dropEntries: bolt.DeleteRange}, nil
 }
 
-// checkDir makes the directory if needed and checks that the store can work there.
+// checkDir makes the directory if needed, and refuses one that has lost its log. The directory of the snapshots is
+// made after the log, so it shows that there was one.
 func checkDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot create the store's directory: %w", err)
-	}
-	if r, known := roomIn(dir); known && r.short() {
-		return fmt.Errorf("%s: %w: only %d MiB available, %d MiB needed; free up some space there",
-			dir, ErrFull, r.free>>20, (minFree-r.spare)>>20)
+		return explain(dir, err)
 	}
 	log := filepath.Join(dir, logFile)
-	if _, err := os.Stat(log); !errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if old, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); len(old) > 0 {
-		return fmt.Errorf("%s: %w, but there are snapshots in %s: restore the log file, or move the store's whole directory out of the way and join this node to the cluster again",
-			log, ErrMissing, filepath.Join(dir, snapshotDir))
+	if _, err := os.Stat(filepath.Join(dir, snapshotDir)); err == nil && isEmpty(log) {
+		return fmt.Errorf("%s: %w. %s", log, ErrMissing, joinAgain)
 	}
 	return nil
 }
 
-// openBolt opens the log. Before that it reads every page that is in use, because bbolt would crash the whole
-// process if it found a damaged page later.
-func openBolt(path string) (*raftboltdb.BoltStore, error) {
-	if err := readable(path); err != nil {
-		return nil, explain(path, err)
-	}
-	s, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-		// The free list is rebuilt at the start: one page less to write for each commit.
-		NoFreelistSync: true,
-		FreelistType:   bbolt.FreelistMapType,
-		Timeout:        lockWait,
-	}})
-	if err != nil {
-		return nil, explain(path, err)
-	}
-	return s, nil
-}
-
-// readable reads everything in the file and returns an error if a page is damaged.
-func readable(path string) (err error) {
-	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return nil // bbolt creates it
-	}
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%v", p)
-		}
-	}()
-	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockWait})
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	return db.View(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			var sum byte
-			return b.ForEach(func(k, v []byte) error {
-				for i := 0; i < len(v); i += 4096 {
-					sum ^= v[i] // touch the page
-				}
-				return nil
-			})
-		})
-	})
+// isEmpty says whether a file is missing or has no content.
+func isEmpty(path string) bool {
+	info, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 }
 
 // explain adds the cause and the remedy to an error of the log's file.
 func explain(path string, err error) error {
+	err = withErrno(err)
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
 		return fmt.Errorf("%s: %w: is another systoled running? Stop it first", path, ErrLocked)
@@ -162,9 +110,22 @@ func explain(path string, err error) error {
 	}
 }
 
+// withErrno restores a cause of which raft or bbolt has kept only the text, so that it is not taken for damage.
+func withErrno(err error) error {
+	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.ENOMEM} {
+		if text, found := strings.CutSuffix(err.Error(), errno.Error()); found {
+			return fmt.Errorf("%s%w", text, errno)
+		}
+	}
+	return err
+}
+
+// joinAgain is the remedy for a lost log.
+const joinAgain = `Run "crm cluster remove" for this node on another one, move this node's cluster directory ` +
+	`(/var/lib/systole) out of the way, and join again. If this is the only node, use "crm cluster restore" instead`
+
 func corrupt(path string, err error) error {
-	return fmt.Errorf("%s: %w (%v). The other nodes have all the data: move the directory %s out of the way, remove this node from the cluster, and join it again. If this is the only node, restore a backup with \"crm cluster restore\"",
-		path, ErrCorrupt, err, filepath.Dir(path))
+	return fmt.Errorf("%s: %w (%w). %s", path, ErrCorrupt, err, joinAgain)
 }
 
 // raftID returns this store's raft id. A new store gets a new id, which it keeps. So a node that has lost its store
@@ -177,12 +138,12 @@ func raftID(cfg *Config, f files) (raft.ServerID, error) {
 	}
 	if len(id) > 0 {
 		if node := NodeOf(string(id)); node != cfg.Node {
-			return "", fmt.Errorf("the store in %s belongs to node %s, not %s: start the daemon with the right directory or node name", cfg.Dir, node, cfg.Node)
+			return "", corrupt(filepath.Join(cfg.Dir, logFile), fmt.Errorf("it belongs to node %s, not %s", node, cfg.Node))
 		}
 		return raft.ServerID(id), nil
 	}
 	if last, err := f.log.LastIndex(); err != nil || last > 0 {
-		return "", fmt.Errorf("the log in %s was not written by systoled: %w", cfg.Dir, ErrCorrupt)
+		return "", corrupt(filepath.Join(cfg.Dir, logFile), errors.New("the log has no raft id"))
 	}
 	id = newID(cfg.Node, cfg.Incarnation)
 	if err := f.stable.Set(keyID, id); err != nil {

@@ -18,6 +18,10 @@ const (
 	// spareRoom is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
 	// thousand small entries.
 	spareRoom = 16 << 20
+	// minFree is the room, with the spare room, below which the node warns: a few snapshots and some growth of the log.
+	minFree = 32 << 20
+	// metadataRoom is the most that ext4 counts as free and does not even give to root.
+	metadataRoom = 16 << 20
 	// roomInterval is how often the spare room is filled up and the free space is checked.
 	roomInterval = 10 * time.Second
 )
@@ -34,7 +38,7 @@ func roomIn(dir string) (r room, known bool) {
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
 		return room{}, false
 	}
-	r.free = int64(fs.Bavail) * int64(fs.Bsize)
+	r.free = freeFor(os.Geteuid(), fs)
 	var log unix.Stat_t
 	if unix.Stat(filepath.Join(dir, logFile), &log) == nil {
 		r.spare = max(0, log.Blocks*512-log.Size)
@@ -42,7 +46,16 @@ func roomIn(dir string) (r room, known bool) {
 	return r, true
 }
 
-// short says that a store must not start with so little room, and that one that runs must warn.
+// freeFor returns how many bytes a user can write. Root can also use the file system's reserved blocks.
+func freeFor(uid int, fs unix.Statfs_t) int64 {
+	free := int64(fs.Bavail) * int64(fs.Bsize)
+	if uid != 0 {
+		return free
+	}
+	return max(free, int64(fs.Bfree)*int64(fs.Bsize)-metadataRoom)
+}
+
+// short says that the node must warn.
 func (r room) short() bool { return r.free+r.spare < minFree }
 
 // allocateSpare gives the log's file its spare room, without changing its size.
@@ -96,6 +109,6 @@ func roomWarning(dir string) string {
 	if !known || !r.short() {
 		return ""
 	}
-	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free, plus %d MiB reserved by the store). Free some space. The daemon keeps running only until the reserved space is used up, and it cannot be restarted until you have freed space.",
+	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free, plus %d MiB reserved by the store). Free some space. The daemon keeps running only until the reserved space is used up.",
 		dir, r.free>>20, r.spare>>20)
 }

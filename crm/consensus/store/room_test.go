@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/integration/sim/fabric"
 )
 
 const smallDir = "SYSTOLE_TEST_SMALL_DIR"
@@ -33,7 +38,7 @@ func TestFullFileSystem(t *testing.T) {
 		}
 		return
 	}
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=40m"); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=40m,nr_inodes=20"); err != nil {
 		t.Skip(err)
 	}
 	for _, last := range []bool{false, true} { // the second start must count the reserve as room
@@ -66,5 +71,49 @@ func TestFullFileSystem(t *testing.T) {
 			t.Errorf("the warning is %q", w)
 		}
 		stop()
+	}
+	for i := range 20 { // the last ones fail
+		_ = os.WriteFile(filepath.Join(dir, fmt.Sprint("inode", i)), nil, 0o600)
+	}
+	s, stop := solo(t, dir, nil)
+	defer stop()
+	active(t, s)
+	if _, err := s.Propose(t.Context(), set("x", "started without a free block or inode")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFreeSpaceOfRoot(t *testing.T) {
+	for _, c := range []struct {
+		name                  string
+		uid                   int
+		free, available, want uint64 // in MiB
+	}{
+		{"full for ordinary accounts", 0, 116, 0, 100},
+		{"for one of them", 1000, 116, 0, 0},
+		{"ext4 is full for root", 0, 16, 0, 0},
+		{"no reserved blocks", 0, 40, 40, 40},
+	} {
+		if got := freeFor(c.uid, unix.Statfs_t{Bsize: 1 << 20, Bfree: c.free, Bavail: c.available}); got != int64(c.want<<20) {
+			t.Errorf("%s: %d MiB, want %d", c.name, got>>20, c.want)
+		}
+	}
+}
+
+// Raft writes its term when it starts. If that fails for lack of space, the store is not damaged.
+func TestFullDiskAtStartIsNoDamage(t *testing.T) {
+	f := fabric.New(1).Attach("a:1", "a")
+	defer f.Close()
+	cfg := Config{Memory: NewMemory(), Node: "a", Fabric: f, Timing: fastTiming(t), Clock: Boottime}
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	s.Run(ctx)
+	cfg.Memory.Fail(syscall.ENOSPC)
+	if _, err := Open(cfg); !errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt) {
+		t.Errorf("opened with %v, want %v", err, ErrFull)
 	}
 }

@@ -113,7 +113,7 @@ func Open(cfg Config) (s *Store, err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil { // raft panics if its term cannot be written, or a log entry is missing
-			s, err = nil, corrupt(filepath.Join(cfg.Dir, logFile), fmt.Errorf("%v", p))
+			s, err = nil, explain(filepath.Join(cfg.Dir, logFile), fmt.Errorf("%v", p))
 		}
 		if err != nil {
 			f.close()
@@ -178,7 +178,7 @@ func Open(cfg Config) (s *Store, err error) {
 			return nil, err
 		}
 	}
-	if s.raft, err = raft.NewRaft(rc, s.machine, s.disk, s.disk, f.snaps, s.gate); err != nil {
+	if s.raft, err = raft.NewRaft(rc, s.machine, raftLog{s.disk}, s.disk, f.snaps, s.gate); err != nil {
 		trans.Close()
 		return nil, corrupt(filepath.Join(cfg.Dir, logFile), err)
 	}

@@ -1,0 +1,177 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+
+	"systole/integration/sim/fabric"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// entryKinds has one entry of each kind, from index 1.
+func entryKinds(term uint64) []*raft.Log {
+	servers := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "a/1", Address: "a:1"}}})
+	logs := []*raft.Log{
+		{Type: raft.LogConfiguration, Data: servers},
+		{Type: raft.LogCommand, Data: []byte(`{"ip":"192.0.2.10"}`), AppendedAt: time.Unix(1e9, 123)},
+		{Type: raft.LogCommand, Extensions: encodeMark("a"), AppendedAt: time.Unix(1e9, 0).UTC()},
+		{Type: raft.LogNoop},
+	}
+	for i, l := range logs {
+		l.Index, l.Term = uint64(i+1), term
+	}
+	return logs
+}
+
+func TestEachFlippedBitOfAnEntryIsNoticed(t *testing.T) {
+	b, err := openBolt(filepath.Join(t.TempDir(), logFile))
+	check(t, err)
+	defer b.Close()
+	check(t, b.StoreLogs(entryKinds(1)))
+	check(t, b.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket(logBucket).ForEach(func(key, stored []byte) error {
+			for bit := range 8 * (len(key) + len(stored)) {
+				both := slices.Concat(key, stored)
+				both[bit/8] ^= 1 << (bit % 8)
+				k, v := both[:len(key)], both[len(key):]
+				if verifyEntry(k, v) == nil || decodeEntry(k, v, new(raft.Log)) == nil {
+					t.Errorf("entry %x is accepted with bit %d flipped", key, bit)
+				}
+			}
+			return verifyEntry(key, stored)
+		})
+	}))
+}
+
+// Releases up to 1.3.0 use raft-boltdb. Each side must read what the other has written, also over its own entries.
+func TestEarlierReleasesShareTheFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), logFile)
+	type file interface {
+		raft.LogStore
+		raft.StableStore
+		Close() error
+	}
+	earlier := func() (file, error) { return raftboltdb.NewBoltStore(path) }
+	present := func() (file, error) { return openBolt(path) }
+	for i, open := range []func() (file, error){earlier, present, earlier, present} {
+		f, err := open()
+		check(t, err)
+		if term := uint64(i); term > 0 {
+			for _, want := range entryKinds(term) {
+				var got raft.Log
+				check(t, f.GetLog(want.Index, &got))
+				if diff := cmp.Diff(*want, got); diff != "" {
+					t.Errorf("round %d: %s", i, diff)
+				}
+			}
+			if got, err := f.GetUint64(keyTerm); got != term {
+				t.Errorf("round %d: term %d, %v", i, got, err)
+			}
+		}
+		check(t, errors.Join(f.StoreLogs(entryKinds(uint64(i+1))), f.SetUint64(keyTerm, uint64(i+1)), f.Close()))
+	}
+}
+
+// overwrite changes a text wherever a file has it, in place.
+func overwrite(t *testing.T, path, from, to string) {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	if !bytes.Contains(b, []byte(from)) {
+		t.Fatalf("%s does not have %q: %v", path, from, err)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	check(t, err)
+	_, err = f.Write(bytes.ReplaceAll(b, []byte(from), []byte(to)))
+	check(t, errors.Join(err, f.Close()))
+}
+
+func TestOpenRefusesChangedBytes(t *testing.T) {
+	term := string(keyTerm) + "\x00"
+	for from, to := range map[string]string{"192.0.2.10": "192.0.2.18", "logs": "lngs", term: string(keyTerm) + "\x01"} {
+		dir := t.TempDir()
+		s, stop := solo(t, dir, testCIB())
+		active(t, s)
+		_, err := s.Propose(t.Context(), set("x", "192.0.2.10"))
+		check(t, errors.Join(err, stop()))
+		overwrite(t, filepath.Join(dir, logFile), from, to)
+		f := fabric.New(1).Attach("a:1", "a")
+		defer f.Close()
+		cfg := Config{Dir: dir, Node: "a", Fabric: f, Timing: fastTiming(t), Clock: Boottime}
+		if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("with %q, Open returns %v", to, err)
+		}
+	}
+}
+
+// A newcomer needs the whole log, of which an entry was damaged after the leader's start.
+func TestDamagedEntryIsNotSent(t *testing.T) {
+	network := fabric.New(1)
+	ended := make(chan error, 2)
+	run := func(cfg Config) *Store {
+		f := network.Attach(cfg.Node+":1", cfg.Node)
+		cfg.Fabric, cfg.Timing, cfg.Clock = f, fastTiming(t), Boottime
+		s, err := Open(cfg)
+		check(t, err)
+		done := make(chan struct{})
+		go func() { ended <- s.Run(t.Context()); close(done) }()
+		t.Cleanup(func() { f.Close(); <-done })
+		return s
+	}
+	dir := t.TempDir()
+	a, b := run(Config{Dir: dir, Node: "a", Bootstrap: testCIB()}), run(Config{Node: "b"})
+	active(t, a)
+	_, err := a.Propose(t.Context(), set("x", "192.0.2.10"))
+	check(t, err)
+	damaged := a.Snapshot().Index
+	overwrite(t, filepath.Join(dir, logFile), "192.0.2.10", "192.0.2.18")
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	_ = a.AddNonvoter(ctx, b.ID(), "b:1") // the store may stop before it answers
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+	}
+	if !errors.Is(err, ErrCorrupt) || b.LastIndex() >= damaged {
+		t.Errorf("the leader has ended with %v, and the newcomer has %d entries", err, b.LastIndex())
+	}
+}
+
+// The state comes from the older snapshot and the log if the newest one's metadata has changed.
+func TestChangedSnapshotMetadata(t *testing.T) {
+	for from, to := range map[string]string{
+		`"Suffrage":0`: `"Suffrage":1`, `"a:1`: `"c:1`, `"Term":2`: `"Term":3`, `"Size":`: `"Sizd":`, `"Version":1`: `"Version":0`,
+	} {
+		t.Run(to, func(t *testing.T) {
+			dir := grown(t, 1)
+			paths, _ := filepath.Glob(filepath.Join(dir, snapshotDir, "*", "meta.json"))
+			overwrite(t, paths[0], from, to)
+			s, stop := solo(t, dir, nil)
+			defer stop()
+			if _, err := os.Stat(paths[0]); err == nil {
+				t.Fatal("the snapshot is still there")
+			}
+			active(t, s)
+			if got := value(s.Snapshot().CIB, "x"); got != fmt.Sprint(5) {
+				t.Errorf("x is %q, want 5", got)
+			}
+		})
+	}
+}
