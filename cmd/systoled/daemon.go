@@ -114,6 +114,7 @@ func (d *daemon) run(ctx context.Context) error {
 	}
 	defer local.Close()
 
+	_, noteErr := os.Stat(d.watchdogNote())
 	if err := d.openWatchdog(); err != nil {
 		return err
 	}
@@ -125,6 +126,9 @@ func (d *daemon) run(ctx context.Context) error {
 		}
 		return d.deputy.takeOver()
 	})
+	if needsRepair(err) && errors.Is(noteErr, os.ErrNotExist) {
+		return errors.Join(err, d.disarmWatchdog())
+	}
 	if err != nil {
 		return err
 	}
@@ -141,14 +145,11 @@ func (d *daemon) identify() (err error) {
 		return fmt.Errorf("detect-within: %w", err)
 	}
 	if d.dir, err = cluster.OpenDir(d.conf.ClusterDir); err != nil {
-		return err
+		return unusable{err}
 	}
 	d.id = d.dir.Identity()
-	return nil
+	return checkRecord(d.state())
 }
-
-// unusable is a fault that a second start would find again.
-type unusable struct{ error }
 
 // openWire opens the port for the other nodes. Nothing is sent yet.
 func (d *daemon) openWire() (err error) {
@@ -232,6 +233,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	}
 	if err := d.restoreEvents(); err != nil {
 		return err
+	}
+	for _, err := range d.dir.Ignored() {
+		d.log.Warn("a state file is ignored", "err", err)
 	}
 	first, err := d.firstCIB()
 	if err != nil {
@@ -442,8 +446,11 @@ func (d *daemon) reload(c transport.Credentials) error {
 
 func (d *daemon) firstCIB() (*cib.CIB, error) {
 	doc, err := d.dir.FirstCIB()
-	if err != nil || doc == nil {
-		return nil, err
+	if err != nil {
+		return nil, unusable{err}
+	}
+	if doc == nil {
+		return nil, nil
 	}
 	return cib.ParseCIB(doc)
 }

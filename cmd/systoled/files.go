@@ -22,6 +22,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/consensus/store"
 	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/node"
@@ -137,7 +138,10 @@ type rightWords [4]uint64
 
 const rightSize = int(unsafe.Sizeof(rightWords{}))
 
-// Load implements leaseholder.Store.
+// longestLease is more than any lease or restart grant. A file with a later end is damaged.
+const longestLease = 24 * time.Hour
+
+// Load implements leaseholder.Store. It takes a damaged file for a missing one.
 func (f *rightFile) Load() (leaseholder.Kept, bool) {
 	b, err := os.ReadFile(f.path)
 	if err != nil || len(b) != rightSize {
@@ -145,6 +149,9 @@ func (f *rightFile) Load() (leaseholder.Kept, bool) {
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
 	k := leaseholder.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
+	if k.End < 0 || k.End > store.Boottime()+longestLease {
+		return leaseholder.Kept{}, false
+	}
 	beside := f.loadSpared(k.Incarnation)
 	k.Spared = beside.Spared
 	k.Reprieve = beside.Reprieve
@@ -171,6 +178,9 @@ func (f *rightFile) open() error {
 		return err
 	}
 	defer file.Close()
+	if err := file.Truncate(int64(rightSize)); err != nil { // nobody would load a longer file
+		return err
+	}
 	if err := unix.Fallocate(int(file.Fd()), 0, 0, int64(rightSize)); err != nil { // a hole could fail when it is written, with a signal
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -37,5 +38,22 @@ func TestRightFile(t *testing.T) {
 	}
 	if k, ok := (&rightFile{path: path + "2"}).Load(); ok {
 		t.Errorf("a torn file: %+v", k)
+	}
+}
+
+func TestDamagedRightFile(t *testing.T) {
+	for _, size := range []int{rightSize, 100} {
+		f := &rightFile{path: filepath.Join(t.TempDir(), "lease")}
+		if err := os.WriteFile(f.path, bytes.Repeat([]byte("x"), size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if k, ok := f.Load(); ok {
+			t.Errorf("%d bytes of garbage: %+v", size, k)
+		}
+		want := leaseholder.Kept{Incarnation: 7, End: time.Hour}
+		err := f.Save(want)
+		if got, _ := f.Load(); got != want {
+			t.Errorf("saved over %d bytes of garbage: %+v, %v", size, got, err)
+		}
 	}
 }

@@ -19,13 +19,13 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"systole/agents"
 	"systole/conf"
 	"systole/conf/release"
 	"systole/crm/consensus/store"
 	"systole/crm/exit"
-	"systole/crm/service/cluster"
 	"systole/crm/service/datasearch"
 )
 
@@ -86,16 +86,18 @@ func run(args []string, stdout, stderr io.Writer) int {
 		bequeathSignal(signals)
 		err = beginAnew(log)
 	}
-	switch _, lasting := errors.AsType[unusable](err); {
+	switch {
 	case err == nil:
 		return int(exit.OK)
-	case lasting || errors.Is(err, cluster.ErrNoCluster):
+	case needsRepair(err) && !d.mustFeedWatchdog():
 		complain(stderr, err.Error())
 		return int(exit.Config)
-	default:
-		log.Error("the daemon is exiting with an error", "err", err)
-		return int(exit.Of(err))
 	}
+	log.Error("the daemon is exiting with an error", "err", err)
+	if d.node == nil && isTransient(err) || needsRepair(err) {
+		time.Sleep(retryDelay)
+	}
+	return int(exit.Of(err))
 }
 
 func envOr(name, otherwise string) string {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -36,6 +37,20 @@ func (d *daemon) openWatchdog() (err error) {
 		return err
 	}
 	return os.WriteFile(d.watchdogNote(), []byte(d.conf.Watchdog+"\n"), 0o644)
+}
+
+// disarmWatchdog undoes openWatchdog after a failed start, or each boot would end in a reset. It must not be called if
+// an earlier daemon has left the device armed.
+func (d *daemon) disarmWatchdog() error {
+	if d.watchdog == nil || d.mustFeedWatchdog() {
+		return nil
+	}
+	return errors.Join(d.watchdog.Disarm(), os.Remove(d.watchdogNote()))
+}
+
+// mustFeedWatchdog says whether only restarts of the daemon can prevent a reset after each boot.
+func (d *daemon) mustFeedWatchdog() bool {
+	return d.watchdog != nil && (d.node != nil || watchdog.MayStayArmed(d.conf.Watchdog))
 }
 
 // tryWatchdog says why openWatchdog would fail after the running daemon, or leave that one's device to reset the machine.

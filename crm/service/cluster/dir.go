@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -72,6 +73,7 @@ type Dir struct {
 	members  []Member
 	links    Addresses
 	certs    certificates
+	ignored  []error
 }
 
 // OpenDir reads and checks the directory of a node. Its errors say which file
@@ -89,11 +91,15 @@ func OpenDir(path string) (*Dir, error) {
 	}
 	steps := []func() error{
 		d.readIdentity, d.readTrust, d.readCertificate, d.readCAKey,
-		func() error { return d.readJSON(fileFormer, &d.former) },
-		func() error { return d.readJSON(fileTokens, &d.tokens) },
+		func() error { return readDispensable(d, fileFormer, &d.former, "secrets may have to be fetched again") },
+		func() error {
+			return readDispensable(d, fileTokens, &d.tokens, "unused join tokens are no longer valid")
+		},
 		func() error { return d.readJSON(fileMembers, &d.members) },
-		func() error { return d.readJSON(fileLinks, &d.links) },
-		func() error { return d.readJSON(fileIssued, &d.certs) },
+		func() error {
+			return readDispensable(d, fileLinks, &d.links, `check the links in "crm cluster status"`)
+		},
+		func() error { return readDispensable(d, fileIssued, &d.certs, "it is fetched from the other nodes") },
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -141,7 +147,7 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist) && !required:
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s is missing: restore the file, or remove this node (run \"crm cluster remove\" on another node) and join again", path)
+		return nil, fmt.Errorf("%s is missing: %s", path, d.remedy(name))
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("no permission to read %s: run the command as the file's owner (root)", path)
 	case err != nil:
@@ -152,7 +158,45 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 
 // broken explains a file that cannot be understood.
 func (d *Dir) broken(name string, err error) error {
-	return fmt.Errorf("%s is damaged (%w): restore the file, or remove this node (run \"crm cluster remove\" on another node) and join again", d.file(name), err)
+	return fmt.Errorf("%s is damaged (%w): %s", d.file(name), err, d.remedy(name))
+}
+
+// remedy is the least drastic way to replace a file that the node needs.
+func (d *Dir) remedy(name string) string {
+	switch name {
+	case fileTrust, fileMembers:
+		return "restore the file, or copy it from another node"
+	case fileFirstCIB:
+		return fmt.Sprintf(`move %s out of the way, and create or restore the cluster again`, d.path)
+	}
+	return fmt.Sprintf(`restore the file, or run "crm cluster remove" for this node on another one, `+
+		`move %s out of the way, and join again`, d.path)
+}
+
+// Ignored explains each damaged file that was read so far, and that the node can do without.
+func (d *Dir) Ignored() []error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.ignored)
+}
+
+func (d *Dir) ignore(name string, err error, effect string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.ignored = append(d.ignored, fmt.Errorf("%s is damaged (%w): %s; you can delete the file", d.file(name), err, effect))
+}
+
+// readDispensable takes a damaged file for a missing one.
+func readDispensable[T any](d *Dir, name string, into *T, effect string) error {
+	b, err := d.read(name, false)
+	if err != nil || b == nil {
+		return err
+	}
+	if err := json.Unmarshal(b, into); err != nil {
+		*into = *new(T)
+		d.ignore(name, err, effect)
+	}
+	return nil
 }
 
 func (d *Dir) readJSON(name string, into any) error {
@@ -176,6 +220,9 @@ func (d *Dir) readIdentity() error {
 	}
 	if err := CheckName(d.identity.Node); err != nil {
 		return d.broken(fileIdentity, err)
+	}
+	if d.identity.Addr == "" || d.identity.ClusterID == "" {
+		return d.broken(fileIdentity, errors.New("it is incomplete"))
 	}
 	return nil
 }
@@ -235,11 +282,9 @@ func (d *Dir) readCAKey() error {
 	if err != nil || b == nil {
 		return err
 	}
-	ca, err := caFrom(d.trust, b)
-	if err != nil {
-		return d.broken(fileCAKey, err)
+	if d.ca, err = caFrom(d.trust, b); err != nil {
+		d.ignore(fileCAKey, err, "it is fetched from another voter")
 	}
-	d.ca = ca
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -277,7 +278,14 @@ func TestOpenDirSaysWhatIsWrong(t *testing.T) {
 			t.Fatal(err)
 		}
 		change(path)
-		_, err := OpenDir(path)
+		d, err := OpenDir(path)
+		if err != nil {
+			return err
+		}
+		if ignored := d.Ignored(); ignored != nil {
+			return fmt.Errorf("ignored: %s", strings.TrimPrefix(ignored[0].Error(), path+"/"))
+		}
+		_, err = d.FirstCIB()
 		return err
 	}
 	write := func(name, text string) func(string) {
@@ -301,8 +309,14 @@ func TestOpenDirSaysWhatIsWrong(t *testing.T) {
 		{"damaged identity", write(fileIdentity, "{"), "identity.json is damaged"},
 		{"damaged trust", write(fileTrust, `{"cluster_id":"x"}`), "trust.json is damaged"},
 		{"damaged certificate", write(fileNode, "x"), "node.pem is damaged"},
-		{"damaged CA key", write(fileCAKey, "x"), "ca.key is damaged"},
-		{"damaged tokens", write(fileTokens, "x"), "tokens.json is damaged"},
+		{"identity without address", write(fileIdentity, `{"node":"n1","cluster_id":"x"}`), "identity.json is damaged"},
+		{"damaged members", write(fileMembers, ""), "copy it from another node"},
+		{"damaged first CIB", write(fileFirstCIB, "<cib"), "first-cib.xml is damaged"},
+		{"damaged CA key", write(fileCAKey, "x"), "ignored: ca.key is damaged"},
+		{"damaged tokens", write(fileTokens, "x"), "ignored: tokens.json is damaged"},
+		{"empty links", write(fileLinks, ""), "ignored: links.json is damaged"},
+		{"truncated certificates", write(fileIssued, `{"n1":`), "ignored: issued.json is damaged"},
+		{"damaged former keys", write(fileFormer, "[1]"), "ignored: former-keys.json is damaged"},
 	}
 	for _, r := range rows {
 		err := broken(t, r.change)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/consensus/transport"
 )
 
@@ -76,7 +78,14 @@ func (d *Dir) FirstCIB() ([]byte, error) {
 	if !d.Identity().Bootstrap {
 		return nil, nil
 	}
-	return d.read(fileFirstCIB, true)
+	doc, err := d.read(fileFirstCIB, true)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := cib.ParseCIB(bytes.Clone(doc)); err != nil {
+		return nil, d.broken(fileFirstCIB, err)
+	}
+	return doc, nil
 }
 
 // FirstEvents are the events that a restored cluster begins with, nil for others.
@@ -84,7 +93,7 @@ func (d *Dir) FirstEvents() (events []api.HistoryEvent, err error) {
 	if !d.Identity().Bootstrap {
 		return nil, nil
 	}
-	err = d.readJSON(fileFirstEvents, &events)
+	err = readDispensable(d, fileFirstEvents, &events, "the backup's history of events is lost")
 	return events, err
 }
 
