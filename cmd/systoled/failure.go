@@ -39,7 +39,7 @@ func needsRepair(err error) bool {
 	return (isUnusable || isUnknownEntry || isDamaged) && !isTransient(err)
 }
 
-// checkRecord refuses a damaged list of what runs here. Without it, those resources would be neither monitored nor stopped.
+// checkRecord refuses a damaged list of what runs here. Those resources would be neither monitored nor stopped.
 func checkRecord(record executor.FileStore) error {
 	text, err := record.Load()
 	if err != nil || text == nil || json.Valid(text) {

@@ -21,7 +21,7 @@ var (
 	logBucket    = []byte("logs") // entries in MessagePack, by index
 	stableBucket = []byte("conf")
 
-	entryCodec = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+	entryCodec = newEntryCodec()
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	errDamaged = errors.New("it has changed since it was written")
@@ -32,6 +32,12 @@ const (
 	checksumTag  = "CRC1"
 	checksumSize = len(checksumTag) + crc32.Size
 )
+
+func newEntryCodec() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.TimeNotBuiltin = true
+	return h
+}
 
 func appendChecksum(key, value []byte) []byte {
 	return binary.BigEndian.AppendUint32(append(value, checksumTag...), checksum(key, value))
@@ -186,7 +192,8 @@ func (b boltStore) StoreLogs(logs []*raft.Log) error {
 func (b boltStore) DeleteRange(first, last uint64) error {
 	return b.Update(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(logBucket).Cursor()
-		for key, _ := c.Seek(encodeNumber(first)); key != nil && binary.BigEndian.Uint64(key) <= last; key, _ = c.Next() {
+		end := encodeNumber(last)
+		for key, _ := c.Seek(encodeNumber(first)); key != nil && bytes.Compare(key, end) <= 0; key, _ = c.Next() {
 			if err := c.Delete(); err != nil {
 				return err
 			}

@@ -138,7 +138,8 @@ func raftID(cfg *Config, f files) (raft.ServerID, error) {
 	}
 	if len(id) > 0 {
 		if node := NodeOf(string(id)); node != cfg.Node {
-			return "", corrupt(filepath.Join(cfg.Dir, logFile), fmt.Errorf("it belongs to node %s, not %s", node, cfg.Node))
+			err := fmt.Errorf("it belongs to node %s, not %s", node, cfg.Node)
+			return "", corrupt(filepath.Join(cfg.Dir, logFile), err)
 		}
 		return raft.ServerID(id), nil
 	}

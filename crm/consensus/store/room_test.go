@@ -94,7 +94,8 @@ func TestFreeSpaceOfRoot(t *testing.T) {
 		{"ext4 is full for root", 0, 16, 0, 0},
 		{"no reserved blocks", 0, 40, 40, 40},
 	} {
-		if got := freeFor(c.uid, unix.Statfs_t{Bsize: 1 << 20, Bfree: c.free, Bavail: c.available}); got != int64(c.want<<20) {
+		fs := unix.Statfs_t{Bsize: 1 << 20, Bfree: c.free, Bavail: c.available}
+		if got := freeFor(c.uid, fs); got != int64(c.want<<20) {
 			t.Errorf("%s: %d MiB, want %d", c.name, got>>20, c.want)
 		}
 	}

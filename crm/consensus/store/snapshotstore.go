@@ -49,7 +49,8 @@ func (s snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	if err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(filepath.Join(s.dir, sink.ID()+".tmp", checksumFile(index, term, c, ci)), nil, 0o600); err != nil {
+	path := filepath.Join(s.dir, sink.ID()+".tmp", checksumFile(index, term, c, ci))
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return sink, nil

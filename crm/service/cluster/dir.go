@@ -183,7 +183,8 @@ func (d *Dir) Ignored() []error {
 func (d *Dir) ignore(name string, err error, effect string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.ignored = append(d.ignored, fmt.Errorf("%s is damaged (%w): %s; you can delete the file", d.file(name), err, effect))
+	err = fmt.Errorf("%s is damaged (%w): %s; you can delete the file", d.file(name), err, effect)
+	d.ignored = append(d.ignored, err)
 }
 
 // readDispensable takes a damaged file for a missing one.
