@@ -88,7 +88,7 @@ func goList(args ...string) ([]string, error) {
 }
 
 // run runs go test once, and prints what go test would print. It returns the packages that have ended, and an error
-// only if go test has failed for another reason than one of them.
+// if others have not, or if go test has failed for another reason than one of them.
 func (t tester) run(packages []string, env ...string) (ended []*packageRun, err error) {
 	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, packages, t.flags)...)
 	cmd.Env = slices.Concat(os.Environ(), env, []string{reportEnv + "=", maySkipEnv + "=", onlyPackagesEnv + "="})
@@ -102,19 +102,22 @@ func (t tester) run(packages []string, env ...string) (ended []*packageRun, err 
 	}
 	ended, unfinished := t.read(pipe)
 	err = cmd.Wait()
-	if !unfinished && slices.ContainsFunc(ended, func(p *packageRun) bool { return p.action == "fail" }) {
+	if unfinished != nil {
+		return ended, errors.Join(err, fmt.Errorf("go test has no result for %s", strings.Join(unfinished, ", ")))
+	}
+	if slices.ContainsFunc(ended, func(p *packageRun) bool { return p.action == "fail" }) {
 		err = nil
 	}
 	return ended, err
 }
 
-func (t tester) read(events io.Reader) (ended []*packageRun, unfinished bool) {
+func (t tester) read(events io.Reader) (ended []*packageRun, unfinished []string) {
 	verbose := slices.Contains(t.flags, "-v")
 	running, buildOutput := map[string]*packageRun{}, map[string]string{}
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return ended, len(running) > 0
+			return ended, slices.Sorted(maps.Keys(running))
 		}
 		var e event
 		if json.Unmarshal(line, &e) != nil {

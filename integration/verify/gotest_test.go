@@ -78,9 +78,12 @@ func TestExitStatusWithoutAStep(t *testing.T) {
 	repository(t, map[string]string{
 		"agents/flaky/a_test.go": failing("os/exec", "if first(t) { t.Fail() }"),
 		"crm/wrong/a_test.go":    failing("os", "t.Fail()"),
+		// go test exits with status 0, but its events have no result for the package.
+		"crm/silent/a_test.go": `package a; import "testing"; func TestMain(*testing.M) { println("--- SKIP: TestMain") }`,
 	})
 	for args, green := range map[string]bool{
-		"./agents/flaky": true, "./crm/wrong": false, "./missing": false, "./agents/flaky -count=x": false,
+		"./agents/flaky": true, "./crm/wrong": false, "./crm/silent": false,
+		"./missing": false, "./agents/flaky -count=x": false,
 	} {
 		if err := goTest(io.Discard, strings.Fields(args+" -trimpath -vet=off")); (err == nil) != green {
 			t.Errorf("%s: %v", args, err)

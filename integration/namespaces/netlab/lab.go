@@ -71,7 +71,8 @@ func Suite(run func() int) int {
 	case inside:
 		return run()
 	case code == Refused:
-		fmt.Println("--- SKIP: TestMain (0.00s)\n    needs to make namespaces")
+		// go test -json needs all of these lines to report a skip.
+		fmt.Println("=== RUN   TestMain\n    lab.go:1: needs to make namespaces\n--- SKIP: TestMain (0.00s)\nPASS")
 		return 0
 	}
 	return code
