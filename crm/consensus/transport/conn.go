@@ -171,6 +171,7 @@ func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, e
 		},
 	}
 	if err := c.open(ctx, d, addr, cfg); err != nil {
+		err = markAnswer(err, name, c.cert, d.creds)
 		if name == "" {
 			return nil, fmt.Errorf("cannot connect to %s (protocol %s): %w", addr, p, err)
 		}

@@ -46,6 +46,8 @@ type peer struct {
 	edition  uint32  // of that run's addresses
 	disowns  bool    // it takes this machine for a copy
 
+	heard time.Time // see Peer.Heard
+
 	examining bool                // another run claims the name; see claim.go
 	copies    map[uint64]sighting // by run
 }
@@ -205,7 +207,7 @@ func (m *Mesh) Peer(node string) (out Peer) {
 		}
 	}
 	if p := m.peers[node]; p != nil {
-		out.Copy, out.Disowns = p.copy(), p.disowns
+		out.Heard, out.Copy, out.Disowns = p.heard, p.copy(), p.disowns
 		for _, l := range p.links {
 			out.Links = append(out.Links, Link{l.addr, p.state(l), l.heard})
 		}
@@ -278,6 +280,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 		}
 		return true
 	}
+	p.hear(d.Sender, now)
 	l := p.linkFrom(d.Addr)
 	if d.Sender.Run != p.run && l == nil && !m.rules.anyRun {
 		return false // if it is the member after a restart, its probes will show that
@@ -287,6 +290,13 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 		p.countBeat(l, now)
 	}
 	return true
+}
+
+// hear notes a datagram with the peer's name. The caller holds the lock.
+func (p *peer) hear(from Sender, now time.Time) {
+	if _, isCopy := p.copies[from.Run]; !isCopy {
+		p.heard = now
+	}
 }
 
 // Close implements Fabric.

@@ -233,7 +233,11 @@ func (m *Mesh) takeProbe(d Datagram, now time.Time) {
 	}
 	m.mu.Lock()
 	answer := probe{kindAnswer, q.number, m.edition, m.own}
-	switch p := m.marks[d.Sender.Mark]; {
+	p := m.marks[d.Sender.Mark]
+	if p != nil {
+		p.hear(d.Sender, now)
+	}
+	switch {
 	case p == nil:
 	case q.kind != kindAsk:
 		m.takeAnswer(p, q, d, now)

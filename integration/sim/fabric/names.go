@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"time"
 
 	"systole/crm/consensus/transport"
 )
@@ -32,10 +33,15 @@ func (n *Node) Peers() []string {
 func (n *Node) Peer(node string) transport.Peer {
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()
-	if addr := n.net.homes[node]; addr != "" {
-		return transport.Peer{Links: []transport.Link{{Addr: addr, State: n.linkState(addr)}}}
+	addr := n.net.homes[node]
+	if addr == "" {
+		return transport.Peer{}
 	}
-	return transport.Peer{}
+	p := transport.Peer{Links: []transport.Link{{Addr: addr, State: n.linkState(addr)}}}
+	if p.Links[0].State == transport.LinkUp {
+		p.Heard = time.Now()
+	}
+	return p
 }
 
 // linkState is up if a probe by datagram would be answered. The caller holds the lock.
