@@ -231,7 +231,7 @@ func removeFlags(fs *pflag.FlagSet) {
 	fs.StringP("cluster-node", "c", "", "the `NODE` to remove (for crmsh compatibility)")
 	fs.BoolP("yes", "y", false, "ignored (for crmsh compatibility); this command never prompts")
 	fs.BoolP("force", "F", false, "remove the node even if it is online or is not a known member")
-	fs.Bool("distrust", false, "also replace the CA and the cluster key, in case the removed node has kept copies of them")
+	fs.Bool("distrust", false, "also replace the CA and the cluster key, in case the removed node has kept copies of them; absent nodes must then join again")
 }
 
 func clusterRemove(ctx context.Context, c *shell.Call) error {
@@ -251,7 +251,7 @@ func clusterRemove(ctx context.Context, c *shell.Call) error {
 
 func rotateFlags(fs *pflag.FlagSet) {
 	fs.Bool("ca", false, "also replace the CA and all certificates")
-	fs.Bool("force", false, "proceed even if some nodes do not respond")
+	fs.Bool("force", false, "proceed even if some nodes do not respond; with --ca, they must then join again")
 }
 
 func clusterRotate(ctx context.Context, c *shell.Call) error {

@@ -43,7 +43,7 @@ type RemoveRequest struct {
 type RotateRequest struct {
 	// CA replaces the CA and every certificate too.
 	CA bool `json:"ca,omitempty"`
-	// Force goes on although some nodes do not answer; they fetch the new keys when they return.
+	// Force goes on although some nodes do not answer; they fetch a new key when they return, but must join again after a new CA.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -232,15 +232,9 @@ func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 		others = append(others, Member{Name: name, Addr: addr})
 	}
 	others = slices.DeleteFunc(everywhere(others, old.Links), func(m Member) bool { return m.Addr == "" || slices.Contains(self, m.Addr) })
-	alive := answering(ctx, others, func(ctx context.Context, m Member) error {
-		c, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{})
-		if errors.Is(err, transport.ErrWrongCA) {
-			return nil
-		}
-		if err == nil {
-			c.Close()
-		}
-		return err
+	alive := answering(ctx, others, func(ctx context.Context, m Member) bool {
+		_, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{}) // no CA has that fingerprint
+		return errors.Is(err, transport.ErrWrongCA)
 	})
 	if len(alive) > 0 {
 		return refuse(api.CodeUnsafe, "refused: nodes of the original cluster are still running (%s), so restoring the backup here would run their resources twice. To add this node to that cluster, run \"crm cluster join HOST\". To start over, stop systoled on those nodes first. To restore anyway, use crm -F", strings.Join(alive, ", "))

@@ -244,7 +244,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 			return report, err
 		}
 		rotation, err := s.rotate(ctx, RotateRequest{CA: true, Force: true})
-		report.Done = append(report.Done, rotation.Done...)
+		report.Done = append(report.Done[:1], rotation.Done...) // the rotation has the last word on absent nodes
 		return report, err
 	})
 }

@@ -110,8 +110,8 @@ func (w *world) set(name string, change func(*Member)) {
 	w.members[name] = m
 }
 
-// start runs what is in a directory, and lets it into the cluster.
-func (w *world) start(path string) *testNode {
+// open runs what is in a directory.
+func (w *world) open(path string) *testNode {
 	w.t.Helper()
 	dir, err := OpenDir(path)
 	if err != nil {
@@ -142,6 +142,14 @@ func (w *world) start(path string) *testNode {
 	w.mu.Lock()
 	w.nodes[n.name] = n
 	w.mu.Unlock()
+	return n
+}
+
+// start is open, and lets the node into the cluster.
+func (w *world) start(path string) *testNode {
+	w.t.Helper()
+	n := w.open(path)
+	id := n.dir.Identity()
 	if id.Bootstrap {
 		w.set(n.name, func(m *Member) { m.Addr, m.RaftID, m.Online = id.Addr, "n1/1", true })
 		return n

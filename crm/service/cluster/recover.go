@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -117,22 +114,24 @@ func namedLost(others []Member, lost []string) error {
 }
 
 func nobodyAnswers(ctx context.Context, d *Dir, members []Member) error {
-	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) error { return sayHello(ctx, d.Credentials(), m) })
+	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) bool {
+		return respondsAt(ctx, d.Credentials(), m)
+	})
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: these nodes cannot be declared lost, because they are still responding: %s. If a majority of the nodes is up, no recovery is needed: just start systoled here. Otherwise, stop systoled on those nodes first", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: these nodes cannot be declared lost, because they are still responding: %s. If a majority of the nodes is up, no recovery is needed: start systoled here, and see \"crm cluster status\". Otherwise, stop systoled on those nodes first", strings.Join(alive, ", "))
 	}
 	return nil
 }
 
-// answering asks all members at once and names those for which hello is nil.
-func answering(ctx context.Context, members []Member, hello func(context.Context, Member) error) (alive []string) {
+// answering asks all members at once and names those that respond.
+func answering(ctx context.Context, members []Member, responds func(context.Context, Member) bool) (alive []string) {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range members {
 		wg.Go(func() {
-			if err := hello(ctx, m); err == nil {
+			if responds(ctx, m) {
 				mu.Lock()
 				defer mu.Unlock()
 				alive = append(alive, m.Name)
@@ -144,25 +143,12 @@ func answering(ctx context.Context, members []Member, hello func(context.Context
 	return slices.Compact(alive)
 }
 
-// sayHello is nil if the node answers.
-func sayHello(ctx context.Context, creds transport.Credentials, m Member) error {
-	client := http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return transport.DialPeer(ctx, creds, m.Addr, m.Name, transport.ProtoRPC)
-		},
-	}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+m.Name+PeerPrefix+verbHello, bytes.NewReader([]byte("{}")))
-	if err != nil {
-		return err
+// respondsAt says whether a member's daemon answers at its address. Any other node of the cluster counts too, because
+// the cluster is then running without this node.
+func respondsAt(ctx context.Context, creds transport.Credentials, m Member) bool {
+	c, err := transport.DialPeer(ctx, creds, m.Addr, m.Name, transport.ProtoRPC)
+	if err == nil {
+		c.Close()
 	}
-	resp, err := client.Do(req)
-	if err != nil {
-		// It refuses this node, but it lives: that counts.
-		if errors.Is(err, transport.ErrRevoked) {
-			return nil
-		}
-		return err
-	}
-	return resp.Body.Close()
+	return transport.Answered(err) || errors.Is(err, transport.ErrWrongNode)
 }

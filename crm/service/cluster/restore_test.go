@@ -270,3 +270,60 @@ func TestPairIsNotWarnedOfItsVotes(t *testing.T) {
 		t.Errorf("warnings: %s", got)
 	}
 }
+
+// A node that has missed the replacement of the CA is told to join again, and cannot recover while the others run.
+func TestNodeWithTheOldCA(t *testing.T) {
+	w, a, b, c := three(t)
+	c.stop()
+	_, err := a.server.rotate(t.Context(), RotateRequest{CA: true})
+	wantRefusal(t, err, api.CodeTemporary, "--force, after which the absent nodes must join again")
+	report, err := a.server.rotate(t.Context(), RotateRequest{CA: true, Force: true})
+	said := strings.Join(report.Done, "\n")
+	if err != nil || strings.Contains(said, "fetch") || strings.Count(said, "crm cluster remove n3") != 1 {
+		t.Errorf("report: %s, %v", said, err)
+	}
+
+	back := w.open(c.dir.Path())
+	w.dc = ""
+	got := strings.Join(back.server.Warnings(t.Context()), "\n")
+	if !strings.Contains(got, "Node n3 is locked out") || strings.Contains(got, "recover") || len(back.server.JoinProblems()) != 1 {
+		t.Errorf("warnings on n3: %s", got)
+	}
+	if got := strings.Join(a.server.Warnings(t.Context()), "\n"); strings.Contains(got, "locked out") {
+		t.Errorf("warnings on n1, which has the new CA: %s", got)
+	}
+	back.stop()
+
+	recoverOnN3 := func() error {
+		_, err := Recover(t.Context(), RecoverOptions{Dir: c.dir.Path(), Lost: []string{"n1", "n2"}, Now: w.now(),
+			Servers: func() ([]Member, error) { return w.list(), nil }, Rebuild: func() error { return nil }})
+		return err
+	}
+	wantRefusal(t, recoverOnN3(), api.CodeUnsafe, "still responding: n1, n2.")
+	a.stop()
+	b.stop()
+	if err := recoverOnN3(); err != nil {
+		t.Errorf("with the others off: %v", err)
+	}
+}
+
+func TestRecoverIsRefusedForAnUnknownMember(t *testing.T) {
+	w, a, b, c := three(t)
+	a.stop()
+	b.stop()
+	servers := w.list()[:2]
+	servers[1].Addr = c.fabric.Addr()
+	_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: []string{"n2"}, Now: w.now(),
+		Servers: func() ([]Member, error) { return servers, nil }, Rebuild: func() error { return nil }})
+	wantRefusal(t, err, api.CodeUnsafe, "still responding")
+}
+
+func TestDistrustPromisesNothingToAnAbsentNode(t *testing.T) {
+	_, a, b, _ := three(t)
+	b.stop()
+	report, err := a.server.remove(t.Context(), RemoveRequest{Node: "n3", Force: true, Distrust: true})
+	said := strings.Join(report.Done, "\n")
+	if err != nil || strings.Contains(said, "will ") || !strings.Contains(said, "join n2 again") {
+		t.Errorf("report: %s, %v", said, err)
+	}
+}

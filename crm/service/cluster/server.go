@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -47,6 +48,7 @@ type Server struct {
 	disowned  atomic.Bool                                     // one of them has gone on without this one; see disowned.go
 	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported
 	waiting   atomic.Pointer[string]                          // why this node is not admitted yet; see waiting.go
+	oldCA     atomic.Pointer[time.Time]                       // when a node with a newer CA last refused this one
 	removing  sync.Map                                        // the node that is being taken out, and must not enter before it is revoked
 	reloading sync.Mutex                                      // keeps Reload calls in the order of what they hand over
 }
@@ -152,7 +154,11 @@ func asker(ctx context.Context) string {
 
 // peer asks another node.
 func (s *Server) peer(ctx context.Context, node, verb string, in, out any) error {
-	return api.AskNode(ctx, s.o.Peers, node, PeerPrefix+verb, maxPeerBody, in, out)
+	err := api.AskNode(ctx, s.o.Peers, node, PeerPrefix+verb, maxPeerBody, in, out)
+	if errors.Is(err, transport.ErrOldCA) {
+		s.oldCA.Store(new(time.Now()))
+	}
+	return err
 }
 
 // An election takes well under dcPatience; whoever asks during one waits, and is

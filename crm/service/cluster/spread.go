@@ -126,7 +126,7 @@ func (s *Server) pull(ctx context.Context) error {
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
-		case errors.Is(err, transport.ErrRevoked):
+		case errors.Is(err, transport.ErrDisowned):
 			refused++
 			return
 		case err != nil:
@@ -196,6 +196,7 @@ type trustStep struct {
 
 func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority, steps []trustStep) (Report, error) {
 	var report Report
+	var late, withOldCA []lateNode
 	for i, step := range steps {
 		if step.name == stepUse && ca != nil { // not before: it replaces the key that still issues
 			key, err := encodeKey(ca.key)
@@ -206,24 +207,36 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 				return report, err
 			}
 		}
-		late, err := s.spread(ctx, step.make(s.o.Dir.Trust()), "")
-		if err != nil {
+		var err error
+		if late, err = s.spread(ctx, step.make(s.o.Dir.Trust()), ""); err != nil {
 			return report, err
+		}
+		if step.name == stepUse && r.CA {
+			withOldCA = late
 		}
 		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
 		if len(late) > 0 && !r.Force && !last {
-			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. Run the command again when all nodes are responding, or repeat it with --force",
-				describeLate(late), i+1, len(steps), step.name)
-		}
-		for _, l := range late {
-			report.Done = append(report.Done, fmt.Sprintf("During the \"%s\" step of the key rotation, node %s did not respond; it will fetch the new keys when it is back.", step.name, l.node))
+			forced := "--force"
+			if r.CA {
+				forced += ", after which the absent nodes must join again"
+			}
+			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. Run the command again when all nodes are responding, or repeat it with %s",
+				describeLate(late), i+1, len(steps), step.name, forced)
 		}
 	}
-	what := "cluster key"
+	what, where := "cluster key", "all nodes"
+	for _, l := range late {
+		where = "all other nodes"
+		outcome := "it will fetch the new keys when it is back"
+		if slices.ContainsFunc(withOldCA, func(o lateNode) bool { return o.node == l.node }) {
+			outcome = "it is locked out by the new CA. " + s.joinAgain(l.node)
+		}
+		report.Done = append(report.Done, fmt.Sprintf("During the key rotation, node %s did not respond; %s.", l.node, outcome))
+	}
 	if r.CA {
 		what = "cluster key, CA and all certificates"
 	}
-	report.Done = append(report.Done, fmt.Sprintf("Replaced the %s on all nodes (generation %d).", what, s.o.Dir.Trust().Generation))
+	report.Done = append(report.Done, fmt.Sprintf("Replaced the %s on %s (generation %d).", what, where, s.o.Dir.Trust().Generation))
 	return report, s.record(ctx, "rotate-keys", "%s", what)
 }
 

@@ -110,12 +110,10 @@ func (s *Server) seeForItself(ctx context.Context, members []Member) (refused bo
 		err := s.peer(ctx, m.Name, verbHello, struct{}{}, nil)
 		mu.Lock()
 		defer mu.Unlock()
-		if errors.Is(err, transport.ErrRevoked) {
+		if errors.Is(err, transport.ErrDisowned) {
 			refused = true
 		}
-		if err == nil {
-			alive[m.Name] = true
-		}
+		alive[m.Name] = transport.Answered(err)
 	})
 	for i := range members {
 		members[i].Online = alive[members[i].Name]

@@ -3,12 +3,13 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"systole/crm/api"
 	"systole/crm/problem"
 )
 
-// This file tells the administrator of a new node why the cluster has not admitted it yet.
+// This file tells the administrator of a node why the cluster does not admit it.
 
 // noteWaiting keeps an answer to [Server.Enter] if it is the DC's reason to wait.
 func (s *Server) noteWaiting(err error) {
@@ -17,8 +18,29 @@ func (s *Server) noteWaiting(err error) {
 	}
 }
 
-// JoinWarnings has one sentence while the DC keeps this node waiting.
+// lockedOut says whether the other nodes have replaced the CA without this one. Each round of [Server.Run] finds that again.
+func (s *Server) lockedOut() bool {
+	refused := s.oldCA.Load()
+	if refused == nil || time.Since(*refused) > 4*keepInterval {
+		return false
+	}
+	dc, active := s.o.Host.DC()
+	waitsAlone := dc == s.o.Dir.Identity().Node && !active
+	return dc == "" || waitsAlone
+}
+
+// joinAgain is what a node must do that has missed the replacement of the CA.
+func (s *Server) joinAgain(node string) string {
+	return fmt.Sprintf(`Stop systoled on %s and delete %s there, run "crm cluster remove %[1]s" on another node, `+
+		"and join %[1]s again with a new token", node, s.o.Dir.Path())
+}
+
+// JoinWarnings has one sentence while the DC keeps this node waiting, or the other nodes refuse its certificate.
 func (s *Server) JoinWarnings() []string {
+	if s.lockedOut() {
+		self := s.o.Dir.Identity().Node
+		return []string{"Node " + self + " is locked out, because the cluster has replaced the CA without it. " + s.joinAgain(self) + "."}
+	}
 	sentence := s.waiting.Load()
 	if sentence == nil {
 		return nil
@@ -29,9 +51,13 @@ func (s *Server) JoinWarnings() []string {
 // JoinProblems has the same as a problem.
 func (s *Server) JoinProblems() (all []problem.Problem) {
 	self := s.o.Dir.Identity().Node
+	summary := "Node " + self + " is waiting to join the cluster"
+	if s.lockedOut() {
+		summary = "Node " + self + " must join the cluster again"
+	}
 	for _, sentence := range s.JoinWarnings() {
 		all = append(all, problem.Problem{Kind: problem.Machine, Subject: "join", SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Summary: "Node " + self + " is waiting to join the cluster", Cause: sentence, Nodes: []string{self}})
+			Summary: summary, Cause: sentence, Nodes: []string{self}})
 	}
 	return all
 }
