@@ -9,7 +9,7 @@ func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 	return withoutDC(c, c.Root().With("have-quorum", "0"), unheard)
 }
 
-// WithoutDC returns a copy of a CIB for display: dc-uuid is empty, and unheard nodes are offline.
+// WithoutDC returns a copy of a CIB for display: dc-uuid is empty, and unheard nodes are offline, or unclean if they ran resources.
 // The attribute dc-uuid must never be missing, because crmsh would crash. It is always there in a running Pacemaker, too.
 func WithoutDC(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
 	return withoutDC(c, c.Root(), unheard)
@@ -21,7 +21,11 @@ func withoutDC(c *cib.CIB, root *cib.Element, unheard func(node string) bool) *c
 		at := root.IndexFunc(func(e *cib.Element) bool { return e == status })
 		for i, state := range status.Children() {
 			if r := ReadRecord(state); r.Exists() && unheard(r.Name) {
-				status = status.ReplaceChild(i, state.With("in_ccm", "false").With("crmd", "offline").With("join", "down"))
+				state = state.With("in_ccm", "false").With("crmd", "offline").With("join", "down")
+				if len(r.MayRun()) > 0 { // without fencing, they would be shown as stopped
+					state = state.With(attrUnproven, "true")
+				}
+				status = status.ReplaceChild(i, state)
 			}
 		}
 		root = root.ReplaceChild(at, status)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
@@ -48,10 +49,11 @@ func (l *lookout) watch() watch {
 // verdict is the outcome of judging the cluster once.
 type verdict struct {
 	judgement
-	of   *cib.CIB
-	plan *controller.Snapshot
-	at   time.Time
-	took time.Duration
+	of    *cib.CIB
+	plan  *controller.Snapshot
+	alive []string // the lost nodes that answered
+	at    time.Time
+	took  time.Duration
 }
 
 // run announces problems until ctx is done.
@@ -59,6 +61,7 @@ func (l *lookout) run(ctx context.Context) {
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name })
 	var last, timing verdict
 	for w := following; wake.Next(ctx, announceEvery); {
+		l.view.liveness.poll(ctx, l.lost())
 		if l.view.right.RidesOut() || l.regime().RidingOut { // a hiccup wakes nobody
 			continue
 		}
@@ -82,6 +85,19 @@ func (l *lookout) run(ctx context.Context) {
 		}
 		l.history.announce(ctx, news, w != cutOff)
 	}
+}
+
+// lost returns the nodes that an administrator might be asked to confirm as off.
+func (l *lookout) lost() (nodes []string) {
+	if r := l.regime(); r.Waits {
+		return []string{r.Report.Peer}
+	}
+	for r := range command.Records(l.cib()) {
+		if !r.Online && !r.Gone() && r.Name != l.name {
+			nodes = append(nodes, r.Name)
+		}
+	}
+	return nodes
 }
 
 func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
@@ -130,6 +146,7 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	}
 	s := l.store.Snapshot()
 	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
+	v.alive = l.view.liveness.answering()
 	holds := judgeEvery
 	if last.outdated {
 		holds = forecastEvery
@@ -139,7 +156,7 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	}) {
 		holds = judgeWorkEvery
 	}
-	unchanged := w != cutOff && v.of == last.of && v.plan == last.plan && age < holds
+	unchanged := w != cutOff && v.of == last.of && v.plan == last.plan && slices.Equal(v.alive, last.alive) && age < holds
 	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}

@@ -95,7 +95,7 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.regime())
 	}
 	if err != nil {
-		remedy := lostQuorum
+		remedy := d.gateway.noDCRemedy()
 		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
 			remedy = "; the DC " + dc + " does not answer over TCP: check its firewall and the MTU, and try again"
 		}

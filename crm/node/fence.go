@@ -47,6 +47,7 @@ type fences struct {
 	power      *fencing.Switchboard
 	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
 	proofs     proofs
+	liveness   *liveness
 	gateway    *gateway
 	configured *configured
 	heart      *heart

@@ -102,9 +102,16 @@ func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correct
 }
 
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
-// fence device.
+// fence device. Both the node that is asked and the DC try the target, because only one of them may reach it.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
+	isOther := target != f.name && f.gateway.fabric.Peer(target).Addr() != ""
+	if isOther && f.liveness.answersNow(ctx, target) { // first, because the node may come back in that time
+		return answers
+	}
+	if ctx.Err() != nil { // the node was not tried for long enough
+		return failed(context.Cause(ctx))
+	}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
 	if f.regime().Needs(target) { // there is no DC to ask

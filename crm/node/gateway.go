@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -319,13 +320,19 @@ func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) 
 	case err != nil && doubt != nil:
 		return p, &api.Error{Code: api.CodeTemporary, Message: "cannot tell whether the change was made; check before trying again: " + doubt.Error()}
 	case errors.Is(err, errNoDC):
-		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + lostQuorum}
+		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + g.noDCRemedy()}
 	}
 	return p, failed(err)
 }
 
-// lostQuorum is added to errors when no majority came back in time.
-const lostQuorum = "; bring back a majority of the voters (crm cluster status lists them), or, if they are permanently lost, see crm cluster recover"
+// noDCRemedy is added to errors when no DC came back in time.
+func (g *gateway) noDCRemedy() string {
+	isAuxiliary := func(s store.Server) bool { return s.Node == g.name && s.Auxiliary }
+	if slices.ContainsFunc(g.store.Servers(), isAuxiliary) {
+		return `; this node has no vote, so run "crm health" on a node that has one`
+	}
+	return `; bring back a majority of the voters ("crm cluster status" lists them, and shows what to do)`
+}
 
 // entry makes a log entry in the name of the daemon.
 func (g *gateway) entry(kind command.Kind) command.Entry {

@@ -30,6 +30,7 @@ type host struct {
 	regime func() pair.Regime
 
 	witness    bool
+	liveness   *liveness
 	gateway    *gateway
 	documents  *documents
 	electorate *electorate

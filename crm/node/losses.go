@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"systole/crm/cib"
@@ -17,12 +18,12 @@ const fencingIsNews = 24 * time.Hour
 
 // lossWarnings returns sentences about lost nodes: which resources wait for the proof that the node is silent, and until when,
 // and why a node was fenced.
-func lossWarnings(c *cib.CIB, now time.Time) []string {
+func lossWarnings(c *cib.CIB, now time.Time, answering []string) []string {
 	var out []string
 	for r := range command.Records(c) {
 		if r.Unproven && len(r.MayRun()) > 0 {
 			services := display.ServiceNames(c.Configuration(), r.MayRun(), now)
-			out = append(out, waitSentence(r.Name, plaintext.Some(services, namesShown), r.ProofBy))
+			out = append(out, waitSentence(r.Name, plaintext.Some(services, namesShown), r.ProofBy, slices.Contains(answering, r.Name)))
 		}
 		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
 			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s This notice disappears automatically %.0f hours after the fencing.",
@@ -32,7 +33,11 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 	return out
 }
 
-func waitSentence(node, resources string, proofBy time.Time) string {
+func waitSentence(node, resources string, proofBy time.Time, answers bool) string {
+	if proofBy.IsZero() && answers {
+		return fmt.Sprintf("Node %s is running, but has lost contact with the DC. The cluster therefore cannot start %s elsewhere. "+
+			"Check the addresses and the firewall (TCP and UDP), or power the node off.", node, resources)
+	}
 	if proofBy.IsZero() {
 		return fmt.Sprintf("Node %s is lost and may still be running %s. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and then run \"stonith_admin --confirm %s\".", node, resources, node)
 	}

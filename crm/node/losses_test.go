@@ -24,10 +24,10 @@ func TestLossWarnings(t *testing.T) {
 		`Node c is lost and may still be running fs. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and then run "stonith_admin --confirm c".`,
 		"Node d was fenced at 2026-01-02 03:04:05 UTC: is its disk full? This notice disappears automatically 24 hours after the fencing.",
 	}
-	if got := lossWarnings(c, time.Unix(1767323100, 0)); !slices.Equal(got, want) {
+	if got := lossWarnings(c, time.Unix(1767323100, 0), nil); !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
-	if got := lossWarnings(c, time.Unix(1767323100, 0).Add(48*time.Hour)); len(got) != 2 {
+	if got := lossWarnings(c, time.Unix(1767323100, 0).Add(48*time.Hour), nil); len(got) != 2 {
 		t.Errorf("two days later the fencing is still news: %q", got)
 	}
 }

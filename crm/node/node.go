@@ -186,6 +186,7 @@ type Node struct {
 	exec       *executor.Executor
 	right      *leaseholder.Right
 	keeper     *leaseholder.Keeper
+	liveness   *liveness
 	gateway    *gateway
 	checks     *checkResults
 	heart      *heart

@@ -37,6 +37,7 @@ type overview struct {
 	gateway   *gateway
 	right     *leaseholder.Right
 	vetting   *vetting
+	liveness  *liveness
 	heart     *heart
 	sight     sight
 	unmanaged *unmanaged
@@ -142,7 +143,7 @@ func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 // warnings are sentences about what is wrong with the cluster now.
 func (o *overview) warnings(ctx context.Context) []string {
 	out := append(o.cfg.Warnings(ctx), lease.Warnings(o.timing, o.measured())...)
-	return append(out, lossWarnings(o.cib(), time.Now())...)
+	return append(out, lossWarnings(o.cib(), time.Now(), o.liveness.answering())...)
 }
 
 func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {

@@ -110,7 +110,11 @@ func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), hu
 }
 
 // regime returns the rules under which the node works at this moment, as one of two or of a majority.
-func (n *Node) regime() pair.Regime { return n.partner.Regime() }
+func (n *Node) regime() pair.Regime {
+	r := n.partner.Regime()
+	r.Report.PeerAnswers = n.liveness.answered(r.Report.Peer)
+	return r
+}
 
 // known completes a snapshot, for a daemon that has read its log but could not apply it.
 func (n *Node) known(s store.Snapshot) store.Snapshot { return n.partner.Known(s) }
@@ -152,7 +156,11 @@ func (n *Node) routePair(mux *http.ServeMux) {
 func (n *Node) tellOfPair(ctx context.Context) {
 	for reports := range n.pairNews.Batches(ctx) {
 		for _, r := range reports {
-			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: withOutlook(r, n.cib()).Sentence()}
+			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name}
+			if pair.Waits(r.Shown()) {
+				r.PeerAnswers = n.liveness.try(ctx, r.Peer)
+			}
+			e.Desc = withOutlook(r, n.cib()).Sentence()
 			if r.Trouble() {
 				e.RC = 1
 			}

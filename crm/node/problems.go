@@ -14,6 +14,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/consensus/store"
+	"systole/crm/consensus/transport"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/lease"
@@ -88,6 +89,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startsWithin
 	l.mu.Unlock()
 	f.RidingOut = v.right.RidesOut()
+	f.Answering = v.liveness.answering()
 	f.Past = l.history.events.Past(f.Now)
 	if r := l.regime(); r.Paired {
 		f.Pair = &r.Report
@@ -177,7 +179,7 @@ func (l *lookout) whoIsSilent(ctx context.Context, asked func(store.Server) bool
 	}
 	wait.Wait()
 	for i, err := range failures {
-		if _, answered := errors.AsType[*refusal](err); err != nil && !answered {
+		if _, refused := errors.AsType[*refusal](err); !refused && !transport.Answered(err) {
 			silent = append(silent, others[i].Node)
 		}
 	}

@@ -57,7 +57,11 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 			lost = time.Time{}
 		case lost.IsZero():
 			lost = time.Now()
-		case time.Since(lost) >= proofWait+proofDue(s.CIB, name):
+		case time.Since(lost) < proofWait+proofDue(s.CIB, name):
+		case h.liveness.answered(name):
+			return nil, &api.Error{Code: api.CodeUnsafe,
+				Message: fmt.Sprintf("node %s was not removed, because it is still running: power it off, then try again", name)}
+		default:
 			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still be running resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove the node", name, name)}
 		}
 		select {

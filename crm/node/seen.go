@@ -8,6 +8,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/consensus/membership"
 	"systole/crm/consensus/store"
+	"systole/crm/consensus/transport"
 	"systole/crm/control/controller"
 	"systole/crm/node/leaseholder"
 	"systole/crm/transition"
@@ -24,6 +25,7 @@ type sight struct {
 	right  *leaseholder.Right
 	exec   *executor.Executor
 	gossip func() map[string]string
+	fabric transport.Fabric
 }
 
 func (s sight) hasQuorum() bool { return s.store.DC().Active || s.right.Remaining() > 0 }
@@ -65,12 +67,17 @@ func (s sight) of(copied store.Snapshot) *cib.CIB {
 	return command.WithoutQuorum(c, s.unheard())
 }
 
-// unheard tells the nodes that gossip does not hear now.
+// heardWithin is longer than the pause between two probes of a link.
+const heardWithin = 30 * time.Second
+
+// unheard tells the nodes that gossip does not hear now. The gossip of a new daemon knows nobody yet, so the links decide then.
 func (s sight) unheard() func(node string) bool {
 	gossip := s.gossip()
 	return func(node string) bool {
-		opinion, known := gossip[node]
-		return known && opinion != string(membership.StateAlive)
+		if opinion, known := gossip[node]; known {
+			return opinion != string(membership.StateAlive)
+		}
+		return node != s.name && time.Since(s.fabric.Peer(node).Heard) > heardWithin
 	}
 }
 

@@ -30,6 +30,7 @@ import (
 func New(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	n := &Node{cfg: cfg, name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, log: cfg.Log}
+	n.liveness = &liveness{fabric: cfg.Fabric, detectWithin: cfg.Timing.DetectWithin}
 	if cfg.Alerts != nil {
 		n.alerts = alerts.NewTeller()
 	}
@@ -162,7 +163,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	history := &history{name: n.name, log: n.log, store: n.store, cib: n.cib,
 		events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, regime: n.regime,
-		proofs: n.partner, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
+		proofs: n.partner, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: untold}
 	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
 	courier := &courier{name: n.name, cib: n.cib,
@@ -175,14 +176,14 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
 	sight := sight{name: n.name, store: n.store, known: n.known,
-		right: n.right, exec: n.exec, gossip: cfg.Gossip}
+		right: n.right, exec: n.exec, gossip: cfg.Gossip, fabric: cfg.Fabric}
 	n.api = backend{
 		attributes: &attributes{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
 			gateway: n.gateway, due: make(chan struct{}, 1)},
 		documents: &documents{name: n.name, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
 			gateway: n.gateway, configured: configured, sight: sight, amend: n.partner.Amend},
 		overview: &overview{name: n.name, started: n.started, timing: n.timing, log: n.log, store: n.store, cib: n.cib, known: n.known, regime: n.regime,
-			cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
+			liveness: n.liveness, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
 		history: history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.api.lookout = &lookout{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, regime: n.regime,
@@ -193,6 +194,6 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	n.revivals = revivals{name: n.name, log: n.log, store: n.store, cib: n.cib, record: n.record,
 		gateway: n.gateway, configured: configured, exec: n.exec, lookup: cfg.Lookup}
 	n.host = &host{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
-		witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
+		witness: cfg.Witness, liveness: n.liveness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
 		departure: n.departure, heard: heard, vetting: vetting, withhold: n.heart.withhold, suspects: func() []string { return n.Controller().Suspects }}
 }

@@ -67,6 +67,7 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 	}
 	if c.aboutNow() {
 		all, _ := c.Source.Problems(ctx) // the answer stands without them
+		dropConfirmations(answer.Fencings, all)
 		against := dropUnready(&answer, q, all)
 		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
 			return p.Kind != problem.NoQuorum && !against[p.ID()] && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
@@ -78,6 +79,16 @@ func explainResource(ctx context.Context, c *Call) (explain.Answer, error) {
 		}
 	}
 	return answer, nil
+}
+
+// dropConfirmations removes each command that the daemon's problems do not offer. Only the daemon knows whether a lost node answers.
+func dropConfirmations(fencings []explain.Fencing, problems []problem.Problem) {
+	for i, f := range fencings {
+		offers := func(p problem.Problem) bool { return p.Fix == problem.Fix{Action: problem.Confirm, Target: f.Node} }
+		if len(problems) > 0 && !slices.ContainsFunc(problems, offers) {
+			fencings[i].Command = ""
+		}
+	}
 }
 
 // dropUnready removes the suggestions that would move anything to a node that is not ready for it, and returns the IDs of the problems that say so.

@@ -28,6 +28,8 @@ type Report struct {
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
+	// PeerAnswers says that the peer's daemon is running, although the pair is apart. A confirmation would be refused.
+	PeerAnswers bool
 	// Uncovered says that two-node-takeover does not cover all resources.
 	Uncovered bool
 }
@@ -146,19 +148,36 @@ func (r Report) whoStops() string {
 	return ""
 }
 
+// confirmAdvice is the format of the advice to confirm that the peer is off.
+const confirmAdvice = `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
+
+// orIfAlive returns advice that ends in a confirmation, unless the peer answers.
+func (r Report) orIfAlive(advice string) string {
+	if r.PeerAnswers {
+		return "%[2]s is still running, so repair the connection: check the addresses of both nodes and the firewall (TCP and UDP)."
+	}
+	return advice
+}
+
+// nextStep is the format of what happens next while the pair waits, or what a person can do.
+func (r Report) nextStep() string {
+	resolve := r.orIfAlive(`To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`)
+	switch {
+	case r.Failure != "":
+		return "Fencing has failed (%[3]s) and is being retried. " + resolve
+	case r.State.mayFence(r.Facts):
+		return "%[1]s will fence %[2]s. " + r.orIfAlive("If the fence device has lost power too, "+confirmAdvice+".")
+	case r.Facts.Fencing:
+		return `To resolve this, bring %[2]s back, or run "stonith_admin --reboot %[2]s" on %[1]s. ` +
+			r.orIfAlive("If fencing fails, "+confirmAdvice+".")
+	}
+	return resolve
+}
+
 // Sentence says where the pair stands, and what happens next or what a person can do.
 func (r Report) Sentence() string {
 	f := r.Facts
-	next := `To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
-	switch {
-	case r.Failure != "":
-		next = "Fencing has failed (%[3]s) and is being retried. " + next
-	case r.State.mayFence(f):
-		next = `%[1]s will fence %[2]s. If the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
-	case f.Fencing:
-		next = `To resolve this, bring %[2]s back, or run "stonith_admin --reboot %[2]s" on %[1]s. ` +
-			`If fencing fails, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
-	}
+	next := r.nextStep()
 	var text string
 	switch s := r.State; {
 	case r.Shown() == ShownTogether && r.Maintenance:
@@ -190,13 +209,13 @@ func (r Report) Sentence() string {
 			text = "%[2]s may still return within ride-out. "
 		}
 		text += "%[1]s takes over everything in " + r.TakesIn.String() + ", unless %[2]s responds. Until then, %[2]s has time to stop its resources. " +
-			`To take over sooner, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
+			r.orIfAlive("To take over sooner, "+confirmAdvice+".")
 		if r.Failure != "" {
 			text += " Fencing has failed (%[3]s) and is being retried."
 		}
 	case s.Apart() && f.RidingOut:
-		text = "%[1]s has lost contact with %[2]s, which may still return within ride-out. %[1]s refuses configuration changes. If %[2]s has died, " +
-			`make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`
+		text = "%[1]s has lost contact with %[2]s, which may still return within ride-out. %[1]s refuses configuration changes. " +
+			r.orIfAlive(`If %[2]s has died, make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`)
 	case s == Provisional:
 		text = "%[1]s is running alone, and has no proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:
@@ -211,11 +230,11 @@ func (r Report) Sentence() string {
 		if s == Isolated && f.Takeover > Nothing {
 			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
-		text += "Check the network on %[1]s. If that network is working, "
+		advice := "Check the network on %[1]s. If that network is working, "
 		if f.Fencing {
-			text += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
+			advice += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
 		}
-		text += `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
+		text += r.orIfAlive(advice + confirmAdvice + ".")
 	case s == Yielded && f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has stopped " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:

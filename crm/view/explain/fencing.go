@@ -12,7 +12,7 @@ import (
 type Fencing struct {
 	Node string `json:"node"`
 	// Command is the command that confirms that the node is off. It is safe to run only after an administrator has checked
-	// the machine.
+	// the machine. It is empty while "crm health" does not offer it, as for a node that still responds.
 	Command string `json:"command"`
 }
 

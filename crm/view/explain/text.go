@@ -67,6 +67,9 @@ func (a Answer) accounts(b *strings.Builder) {
 
 func (a Answer) remedies(b *strings.Builder) {
 	for _, f := range a.Fencings {
+		if f.Command == "" {
+			continue
+		}
 		write(b, "", "If the cluster keeps waiting for "+f.Node+", make sure that the node is powered off, and only then confirm the fencing:")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(f.Command))
 	}

@@ -125,8 +125,9 @@ func (c *cluster) pairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: r.Peer + " is not responding", Cause: r.Sentence(), Nodes: []string{r.Node, r.Peer}, Fix: confirm(r.Peer)}
-	if r.Facts.Contact == pair.InTouch {
+	if r.Facts.Contact == pair.InTouch || r.PeerAnswers {
 		p.Summary = r.Peer + " responds, but the pair is still apart"
+		p.Fix = problem.Fix{}
 	}
 	for _, v := range c.services {
 		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice

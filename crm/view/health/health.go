@@ -41,6 +41,8 @@ type Facts struct {
 	// Silent are the voters that do not answer a node without quorum or without a DC. For a machine of a pair that is apart,
 	// they are the auxiliaries that do not.
 	Silent []string
+	// Answering are the lost nodes whose daemons still answer this node.
+	Answering []string
 	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
 	Departed []string
 	// Starting says that the daemon has only just started, and has not had quorum yet.
@@ -125,6 +127,10 @@ func (c *cluster) sees(n status.NodeID) bool {
 
 // add notes a problem. Its command, or that of its fix, takes the place of %s in the remedy.
 func (c *cluster) add(p problem.Problem) {
+	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon would refuse it
+		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
+		p.Fix = problem.Fix{}
+	}
 	p.Command = cmp.Or(p.Fix.Command(), p.Command)
 	if p.Command != "" {
 		p.Remedy = strings.Replace(p.Remedy, "%s", `"`+p.Command+`"`, 1)

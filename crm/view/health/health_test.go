@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0,
 //	                         forget a (its history), unproven a, outdated a (its release)
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
-//	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)]
+//	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)] [answering=(a,b)]
 //	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -71,6 +72,7 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	f, attempts, state := Facts{Now: now}, problem.Attempts{Reason: "the BMC does not answer", GivenUp: d.HasArg("given-up")}, ""
 	d.MaybeScanArgs(t, "node", &f.Node)
 	d.MaybeScanArgs(t, "silent", &f.Silent)
+	d.MaybeScanArgs(t, "answering", &f.Answering)
 	d.MaybeScanArgs(t, "departed", &f.Departed)
 	d.MaybeScanArgs(t, "auxiliaries", &f.Auxiliaries)
 	d.MaybeScanArgs(t, "unled", &f.Unled)
@@ -89,6 +91,7 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
 	if d.MaybeScanArgs(t, "pair", &state) {
 		f.Pair = &pair.Report{Node: f.Node, Peer: "a", State: map[string]pair.State{"waiting": pair.Waiting, "alone": pair.Alone}[state], Facts: pair.Facts{Armed: true}}
+		f.Pair.PeerAnswers = slices.Contains(f.Answering, "a")
 	}
 	if d.HasArg("later") {
 		f.Now = now.Add(time.Minute)

@@ -17,6 +17,12 @@ import (
 
 func confirm(node string) problem.Fix { return problem.Fix{Action: problem.Confirm, Target: node} }
 
+// answers says whether the daemon of a node is known to be running.
+func (c *cluster) answers(node string) bool {
+	n, known := c.s.Node(node)
+	return slices.Contains(c.Answering, node) || known && n.Online && !c.cutOff
+}
+
 func (c *cluster) nodes() {
 	for _, id := range c.s.NodesByName {
 		switch n := &c.s.Nodes[id]; {
