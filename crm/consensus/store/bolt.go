@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -79,7 +80,13 @@ type boltStore struct{ *bbolt.DB }
 
 // openBolt opens or creates the log. Before that it reads every page that is in use, because bbolt would crash the
 // whole process if it found a damaged page later.
-func openBolt(path string) (boltStore, error) {
+func openBolt(path string) (_ boltStore, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			err = corrupt(path, fmt.Errorf("%v", p))
+		}
+	}()
 	isNew := isEmpty(path)
 	if !isNew {
 		if err := verify(path); err != nil {
@@ -108,13 +115,7 @@ func openBolt(path string) (boltStore, error) {
 }
 
 // verify reads everything in the file, and returns an error if a page or an entry is damaged.
-func verify(path string) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%v", p)
-		}
-	}()
+func verify(path string) error {
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockWait})
 	if err != nil {
 		return err
@@ -131,10 +132,20 @@ func verify(path string) (err error) {
 		if err := log.ForEach(verifyEntry); err != nil {
 			return err
 		}
-		return stable.ForEach(func(key, stored []byte) error {
-			checksum(key, stored) // it touches the pages
-			return nil
-		})
+		return cmp.Or(verifyPages(log), verifyPages(stable))
+	})
+}
+
+// verifyPages checks that a search finds each key, and that the bucket fits into the file.
+func verifyPages(b *bbolt.Bucket) error {
+	if s := b.Stats(); int64(s.BranchAlloc+s.LeafAlloc) > b.Tx().Size() {
+		return errors.New("a page is too long")
+	}
+	return b.ForEach(func(key, stored []byte) error {
+		if found := b.Get(key); checksum(key, found) != checksum(key, stored) { // it also touches the pages
+			return errors.New("the keys are out of order")
+		}
+		return nil
 	})
 }
 

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -117,6 +118,38 @@ func TestOpenRefusesChangedBytes(t *testing.T) {
 		cfg := Config{Dir: dir, Node: "a", Fabric: f, Timing: fastTiming(t), Clock: Boottime}
 		if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("with %q, Open returns %v", to, err)
+		}
+	}
+}
+
+// Bbolt would crash in a goroutine of its own if it met these pages.
+func TestOpenRefusesDamagedPages(t *testing.T) {
+	const flagsAt, overflowAt, headerSize, elementSize, branchFlag = 8, 12, 16, 16, 1
+	for name, damage := range map[string]func(page []byte){
+		"length": func(page []byte) { page[overflowAt+2] ^= 0x10 },
+		"key": func(page []byte) {
+			second := page[headerSize+elementSize:]
+			second[binary.NativeEndian.Uint32(second)+7]++
+		},
+	} {
+		path := filepath.Join(t.TempDir(), logFile)
+		b, err := openBolt(path)
+		check(t, err)
+		var logs []*raft.Log
+		for i := range uint64(60) {
+			logs = append(logs, &raft.Log{Index: i + 1, Data: make([]byte, os.Getpagesize()/10)})
+		}
+		check(t, errors.Join(b.StoreLogs(logs), b.Close()))
+		file, err := os.ReadFile(path)
+		check(t, err)
+		for page := range slices.Chunk(file, os.Getpagesize()) {
+			if binary.NativeEndian.Uint16(page[flagsAt:]) == branchFlag {
+				damage(page)
+			}
+		}
+		check(t, os.WriteFile(path, file, 0o600))
+		if verify(path) == nil {
+			t.Errorf("a branch page with another %s is accepted", name)
 		}
 	}
 }
