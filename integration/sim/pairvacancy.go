@@ -22,7 +22,7 @@ func (m *machine) allowPings(allowed bool) {
 	m.noPings = !allowed
 }
 
-// mustTakeWhatIsGivenUp checks that the services come to run once each, with the given-up ones on the taker, and stay so.
+// mustTakeWhatIsGivenUp checks that each service runs once, on the taker if it is given up, and that this lasts.
 func (c *cluster) mustTakeWhatIsGivenUp(taker *machine) {
 	misplaced := func(s service) bool {
 		on := c.world.where(s.id)
@@ -38,8 +38,8 @@ func (c *cluster) mustTakeWhatIsGivenUp(taker *machine) {
 	}
 }
 
-// firewalled is the story of an active machine that reaches neither its peer nor the tie-breaker, and still answers ARP.
-// Later it may reach the tie-breaker again.
+// firewalled is the story of an active machine that reaches neither its peer nor the tie-breaker, and still answers
+// ARP. Later it may reach the tie-breaker again.
 func firewalled(dc role, pingsReturn bool) story {
 	return func(c *cluster, ctx context.Context) {
 		active, idle := c.cast(ctx, dc)
@@ -61,6 +61,7 @@ func takerRestarts(reboots bool) story {
 		if reboots {
 			idle.powerOff()
 		} else {
+			defer c.unstopped(idle.name+" reloads", idle.name)()
 			c.restart(ctx, idle)
 		}
 		idle.comeBack(time.Now().Add(time.Second))
@@ -69,7 +70,7 @@ func takerRestarts(reboots bool) story {
 	}
 }
 
-// blockedLAN is the story of an idle machine whose port on the LAN forwards nothing. The addresses there seem vacant to it.
+// blockedLAN is the story of an idle machine whose port on the LAN forwards nothing. Its addresses seem vacant.
 func blockedLAN(c *cluster, ctx context.Context) {
 	_, idle := c.cast(ctx, activeOne)
 	defer c.untouched("only the idle machine's port is blocked", c.names()...)()
