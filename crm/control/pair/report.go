@@ -241,6 +241,9 @@ func (r Report) Sentence() string {
 		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. %[1]s is waiting. " + next
 	case f.Contact == InTouch:
 		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
+	case f.Vacancy.Vacant != "": // the obstacle says what it takes
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. " +
+			"%[1]s keeps its resources running, and refuses configuration changes. " + next
 	case f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
 			" unless %[2]s makes contact or answers on a virtual IP. %[1]s refuses configuration changes. " + next

@@ -1,6 +1,7 @@
 package pair
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -110,5 +111,14 @@ func TestWhenAVacancyCounts(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: it counts after %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestReportOfAVacancy(t *testing.T) {
+	s := Survey{InUse: Claim{"192.0.2.21", "02:00:00:00:00:01"}, Vacancy: Vacancy{"vip", "ip"}}
+	r := Report{Node: "b", Peer: "a", State: Waiting, Facts: Facts{Armed: true, Takeover: Addresses, Survey: s}}
+	got := r.Sentence()
+	if !strings.Contains(got, "only virtual IPs that are free, because") || strings.Contains(got, "unless") {
+		t.Errorf("got %q", got)
 	}
 }
