@@ -40,7 +40,7 @@ func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
 		if n.state == lost && silencedAt < provenAt {
 			return deadline{silencedAt, silenced, NodeSilenced}, d.proves(n)
 		}
-		return deadline{provenAt, proven, NodeProven}, d.proves(n)
+		return deadline{provenAt, timedOut, NodeProven}, d.proves(n)
 	}
 	return deadline{}, false
 }

@@ -18,7 +18,8 @@ const (
 	// its services.
 	NodeLost
 	// NodeProven: the node's lease and the give-up bound are over, so everything that may run only
-	// once is silent there (rules N3 and N4). It never comes if the node's policy lets services go on.
+	// once is silent there (rules N3 and N4). It never comes if the node's policy lets services go on. The caller
+	// decides whether that is enough, so the detector waits for nothing: the node's next beat makes it ready.
 	NodeProven
 	// NodeSilenced: the node's lease and the DC's own give-up bound (Timing.GiveUp) are over, so the addresses
 	// that the node's kernel guard silences are silent. It comes before NodeProven if the node's own bound is longer.
@@ -91,7 +92,7 @@ type watched struct {
 	stopping            stopNotice
 	// losses counts how often the node was missed in this term.
 	losses int
-	// recordBy is when the CIB must have the fencing that has made the state proven; 0 if none has.
+	// recordBy is when the CIB must have the fencing that has made the state fenced; 0 if none has.
 	recordBy time.Duration
 }
 
@@ -104,7 +105,8 @@ const (
 	lapsed
 	lost
 	silenced
-	proven // until the CIB says gone
+	timedOut // its lease and its give-up bound are over
+	fenced   // until the CIB says gone
 	left
 )
 
@@ -141,19 +143,14 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 	if n.change && r == n.asked {
 		n.change = false
 	}
-	switch {
-	case n.state == proven && !gone:
-		// the proof is not in the CIB yet
-	case n.state == proven:
-		n.gone, n.state, n.recordBy = true, waiting, 0
-	default:
-		n.gone = gone
+	n.gone = gone
+	if gone && (n.state == timedOut || n.state == fenced) {
+		n.state, n.recordBy = waiting, 0
 	}
 }
 
 // Fencing sets whether only fencing proves that a lost node is silent (stonith-enabled). Then the end of its lease
-// is not proof, and a lost node that comes back before it was fenced is ready again. Nodes that were
-// proved silent before stay so, because the DC may already have started their services elsewhere.
+// is not reported, and a lost node that is stopping its services gets time for that (rule R5).
 func (d *Detector) Fencing(on bool) { d.fencing = on }
 
 // proves says whether the end of the node's lease will prove that the node is silent.
@@ -175,7 +172,7 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 	n.fence = max(n.fence, incarnation)
 	n.ended = min(n.beat.Incarnation, n.fence)
 	if n.beat.Incarnation <= n.fence && n.state != left {
-		n.state, n.recordBy = proven, d.looked+recordWithin
+		n.state, n.recordBy = fenced, d.looked+recordWithin
 		if n.gone { // the CIB had it before this call
 			n.state, n.recordBy = waiting, 0
 		}
@@ -234,8 +231,8 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		n.last = now
 	}
 	switch {
-	case n.state == proven:
-		return nil, false // no answer before the CIB has the proof
+	case n.state == fenced:
+		return nil, false // no answer before the CIB has the fencing
 	case b.Leaving:
 		if n.state != left {
 			n.state = left

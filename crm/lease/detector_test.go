@@ -319,18 +319,24 @@ func TestDetectorSilencesBeforeItProves(t *testing.T) {
 	}
 }
 
+// With unfenced-takeover=confirm, the CIB never gets the proof.
+func TestNodeReturnsAlthoughItsTimeoutWasNotAccepted(t *testing.T) {
+	d := newDCTest(t, "")
+	d.beat(hour, 7, stopping)
+	if got := d.run(hour, hour+time.Second); got["proven"] == 0 {
+		t.Fatalf("findings: %v, want proven", got)
+	}
+	d.Expect("n", stopping, false)
+	if _, ok := d.beat(hour+2*time.Second, 7, stopping); !ok {
+		t.Error("the node gets no lease")
+	}
+	d.want(d.kinds(hour+2*time.Second), "ready")
+}
+
 func TestDetectorAfterProof(t *testing.T) {
 	d := newDCTest(t, "")
 	d.beat(hour, 7, stopping)
 	d.run(hour, hour+time.Second)
-	if _, ok := d.beat(hour+2*time.Second, 7, stopping); ok {
-		t.Error("granted after its death was proven")
-	}
-	d.Expect("n", stopping, false) // the CIB before the proof was committed
-	if _, ok := d.beat(hour+2*time.Second, 7, stopping); ok {
-		t.Error("granted by a CIB that lags behind")
-	}
-	d.want(d.kinds(hour + 2*time.Second))
 	d.Expect("n", stopping, true)
 	if _, ok := d.beat(hour+2*time.Second, 7, stopping); ok {
 		t.Error("granted although the CIB says it is gone")
@@ -540,6 +546,6 @@ func TestDetectorIdleAfterFencing(t *testing.T) {
 func (d *dcTest) Unsettled() []string {
 	return slices.DeleteFunc(slices.Clone(d.names), func(name string) bool {
 		n := d.nodes[name]
-		return n.gone || n.state == ready || n.state == proven || n.state == left
+		return n.gone || n.state == ready || n.state == timedOut || n.state == fenced || n.state == left
 	})
 }

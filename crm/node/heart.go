@@ -21,7 +21,6 @@ import (
 	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/crm/options"
-	"systole/crm/service/events"
 )
 
 // heart sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
@@ -464,7 +463,6 @@ func (h *heart) event(e lease.Event) controller.Event {
 		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
 	case lease.NodeProven:
-		h.log.Log(context.Background(), events.LevelFact, "the lost node's resources are now known to be stopped", "node", e.Node, "silent", e.Silent)
 		return controller.NodeProven{Node: e.Node}
 	case lease.NodeLeft:
 		return controller.NodeLeft{Node: e.Node}

@@ -165,7 +165,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeSilenced:
 		c.member(e.Node).apply(isSilenced)
 	case NodeProven:
-		c.member(e.Node).apply(isProven)
+		c.nodeTimedOut(e.Node)
 	case NodeLeft:
 		c.nodeLeft(e.Node)
 	case NodeRemoved:

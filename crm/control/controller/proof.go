@@ -101,6 +101,14 @@ func NeedsProofFor(doc *cib.CIB, node string, now time.Time) (ids []string) {
 	return ids
 }
 
+// nodeTimedOut notes that a lost node has had the time to stop everything. Only [Controller.findProof] decides whether that is proof.
+func (c *Controller) nodeTimedOut(node string) {
+	c.member(node).apply(isProven)
+	if c.proofFor(node) == ByTimeout {
+		c.logEvent(Info, "the lost node's resources are now known to be stopped", "node", node)
+	}
+}
+
 // excuse treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
 func (c *Controller) excuse(node string) {
 	l := c.lifeOf(node)
