@@ -68,6 +68,7 @@ func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Resul
 	}
 	running := !res.Failed(op) && res.Code != resources.NotRunning
 	switch {
+	case expected && r.leaseExpired(): // the process guard removes an address then, and the lease may come back without a stop
 	case !running || op.Action == resources.ActionStop:
 		r.held.Delete(instance(op))
 	case op.Action == resources.ActionStart || expected && !known:
@@ -78,6 +79,8 @@ func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Resul
 	}
 	return res
 }
+
+func (r *restorer) leaseExpired() bool { return r.cfg.Lease != nil && r.cfg.Lease.Remaining() <= 0 }
 
 // putBack restores a resource, and returns the result that its monitor has in the end.
 func (r restoring) putBack(ctx context.Context, op resources.Op, h *holding, failure resources.Result) resources.Result {
@@ -93,7 +96,7 @@ func (r restoring) putBack(ctx context.Context, op resources.Op, h *holding, fai
 		if !r.cfg.Manages(instance(op)) {
 			return retry.Final(errors.New("the resource is not managed"))
 		}
-		if r.cfg.Lease != nil && r.cfg.Lease.Remaining() <= 0 {
+		if r.leaseExpired() {
 			return errors.New("the node lease has expired")
 		}
 		return h.restore(ctx)

@@ -124,6 +124,21 @@ func TestAddressIsNotPutBack(t *testing.T) {
 	}
 }
 
+// The process guard removes an address when the lease ends, and an auxiliary may get its lease back without a stop.
+func TestAddressIsPutBackWhenTheLeaseReturns(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	h := newHost(t, "ocf:systole:IPaddr2", map[string]string{"ip": "192.0.2.77", "duplicate_check": "off"})
+	h.op.Timeout = 100 * time.Millisecond
+	h.address(netlink.AddrDel, w.Near, "192.0.2.77/24")
+	h.lease = 0
+	h.expect(resources.ActionMonitor, time.Second, resources.NotRunning)
+	h.lease, h.op.Timeout = time.Hour, time.Minute
+	h.expect(resources.ActionMonitor, time.Second, resources.OK)
+}
+
 func TestRouteIsNotPutBackWithoutALease(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return

@@ -163,6 +163,12 @@ func (g *Guard) Renew(remaining time.Duration) {
 	g.tell()
 }
 
+// Flush returns when the kernel has been given the end of the last [Guard.Renew], or when ctx is done. Renew itself does not
+// wait for that in a new daemon, or where frames do not work.
+func (g *Guard) Flush(ctx context.Context) {
+	_ = g.ask(ctx, func() error { return nil }) // Run renews before it answers a call
+}
+
 // tell gives the end to the kernel by frames, or leaves that to Run. The caller holds mu.
 func (g *Guard) tell() {
 	if g.sendFrames() == nil {

@@ -274,7 +274,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Metrics: metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
 	}
 	if d.guard != nil {
-		c.Guard = d.guard
+		c.Guard, c.FlushGuard = d.guard, d.guard.Flush
 		c.Timing.GiveUp = max(c.Timing.GiveUp, d.guard.Bound())
 	}
 	if d.watchdog != nil {

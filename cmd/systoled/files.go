@@ -155,6 +155,7 @@ func (f *rightFile) Load() (leaseholder.Kept, bool) {
 	beside := f.loadSpared(k.Incarnation)
 	k.Spared = beside.Spared
 	k.Reprieve = beside.Reprieve
+	k.Deferrable = beside.Deferrable
 	return k, k.Incarnation > 0 // or a daemon was killed before it wrote
 }
 
@@ -165,7 +166,7 @@ func (f *rightFile) Save(k leaseholder.Kept) error {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
-	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.Reprieve})
+	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.Reprieve, k.Deferrable})
 	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}

@@ -15,6 +15,7 @@ type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared
 	Reprieve    lease.Reprieve
+	Deferrable  lease.Primitives
 }
 
 func (f *rightFile) sparedPath() string { return f.path + "-spared" }

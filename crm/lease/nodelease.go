@@ -134,7 +134,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	}
 	answered := n.asked[i]
 	if g.Prolongs() {
-		return n.prolong(now, answered, g.Length)
+		return n.prolong(now, answered, g)
 	}
 	n.heard = now
 	n.asked = n.asked[i+1:] // the answer to an older beat cannot make the lease longer

@@ -5,7 +5,8 @@ import "time"
 // This file lets the machines of a pair prolong the leases of their auxiliaries while there is no DC (rules A2 and A3 in
 // crm/control/pair/DESIGN.md).
 
-// Prolong answers a beat in nobody's name. The caller must know that no node has a DC lease.
+// Prolong answers a beat in nobody's name. The caller must know that no node has a DC lease. If it also knows that no DC has
+// taken anything from the node, it may clear Interim; only then does the grant bring back a lease that has ended (rule A7).
 func Prolong(b Beat, t Timing) Grant {
 	return Grant{Term: b.Term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: t.NodeLease, Interim: true, RidesOut: true}
 }
@@ -14,9 +15,10 @@ func Prolong(b Beat, t Timing) Grant {
 func (g Grant) Prolongs() bool { return g.DC == "" }
 
 // prolong lets a lease last longer, by no more than a DC has granted. It confirms nothing, and is no sign of a DC.
-func (n *NodeLease) prolong(now time.Duration, answered asked, length time.Duration) bool {
-	end := answered.sent + min(length, n.usual)
-	if n.end == 0 || end <= n.end {
+func (n *NodeLease) prolong(now time.Duration, answered asked, g Grant) bool {
+	end := answered.sent + min(g.Length, n.usual)
+	staysEnded := n.end == 0 || n.end <= now && g.Interim
+	if staysEnded || end <= n.end {
 		return false
 	}
 	n.end = end

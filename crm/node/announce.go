@@ -70,6 +70,7 @@ func (l *lookout) run(ctx context.Context) {
 			w, last = now, verdict{}
 		}
 		l.noteQuorum(ctx)
+		l.noteServing(ctx)
 		last = l.look(w, last)
 		if time.Since(timing.at) >= judgeEvery {
 			timing.found = l.slow()

@@ -120,7 +120,8 @@ func (h *heart) promiseTo(m lease.Renew) {
 	}
 	dc, term := h.right.DC()
 	from := store.NodeOf(m.Leader)
-	if h.detector != nil || term != m.Term || dc != from || h.right.MustSettle() {
+	isOwnDC := h.detector == nil && term == m.Term && dc == from
+	if !isOwnDC || h.keepsGrant || h.right.MustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}

@@ -2,11 +2,14 @@ package node
 
 import (
 	"slices"
+	"time"
 
+	"systole/crm/cib"
+	"systole/crm/control/controller"
 	"systole/crm/lease"
 )
 
-// This file is the part of the heart that keeps auxiliaries serving while their pair has no DC (rules A2 and A3 in
+// This file is the part of the heart that keeps auxiliaries serving while their pair has no DC (rules A2, A3 and A7 in
 // crm/control/pair/DESIGN.md). It runs under the heart's lock, and must never wait.
 
 // prolong answers the beat of an auxiliary if no DC can.
@@ -17,8 +20,28 @@ func (h *heart) prolong(b lease.Beat) {
 		return
 	}
 	if h.regime().Prolongs && h.store.VotesUnbound() {
-		h.replies = append(h.replies, reply{b.Node, true, lease.Prolong(b, h.timing)})
+		g := lease.Prolong(b, h.timing)
+		g.Interim = !h.mayResume(b.Node)
+		h.replies = append(h.replies, reply{b.Node, true, g})
 	}
+}
+
+// intactNodes is the answer of [controller.Intact] for one CIB.
+type intactNodes struct {
+	of    *cib.CIB
+	names []string
+}
+
+// mayResume says whether an auxiliary may go on after a gap in its lease. Only a branch is sure to have the whole log.
+func (h *heart) mayResume(auxiliary string) bool {
+	snap := h.store.Snapshot()
+	if !snap.Apart {
+		return false
+	}
+	if h.intact.of != snap.CIB {
+		h.intact = intactNodes{snap.CIB, controller.Intact(snap.CIB, h.auxiliaries(), time.Now())}
+	}
+	return slices.Contains(h.intact.names, auxiliary)
 }
 
 // allowForProlonging makes the detector wait anew for the auxiliaries if the DC lease may have had a gap since the last call.

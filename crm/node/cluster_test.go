@@ -62,9 +62,10 @@ type testNode struct {
 	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
 
-	journal         events.Storage // of its next daemon; may be nil
-	watchdogRideOut atomic.Int64   // what its device may add
-	watchdogStuck   atomic.Bool    // the device takes no new timeout
+	journal         events.Storage        // of its next daemon; may be nil
+	watchdogRideOut atomic.Int64          // what its device may add
+	watchdogStuck   atomic.Bool           // the device takes no new timeout
+	flushGuard      func(context.Context) // of its next daemon; may be nil
 	*Node
 	stop  context.CancelFunc
 	ended chan error
@@ -409,7 +410,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Alerts:  n.c.told(n.name),
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
-		Deputy: n.note, Wire: testWire{n}, Events: n.journal,
+		FlushGuard: n.flushGuard, Deputy: n.note, Wire: testWire{n}, Events: n.journal,
 		AllowWatchdog: func(span time.Duration) error {
 			if n.watchdogStuck.Load() {
 				return os.ErrInvalid

@@ -51,6 +51,7 @@ type bound struct {
 	store       diskReport
 	cib         func() *cib.CIB
 	regime      func() pair.Regime
+	harmless    func(resources.AgentID) bool
 
 	right      *leaseholder.Right
 	keeper     *leaseholder.Keeper

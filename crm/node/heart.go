@@ -50,7 +50,8 @@ type heart struct {
 	changed   func() // the CIB is another one
 	remember  func(command.Told)
 
-	requestRideOut func() // it may take long
+	requestRideOut func()                // it may take long
+	flushGuard     func(context.Context) // see Config.FlushGuard
 
 	next  leaseholder.Alarm // for this node's next beat
 	hurry chan struct{}     // a promise has changed: send a beat at once
@@ -66,6 +67,7 @@ type heart struct {
 
 	mu          sync.Mutex // protects the fields below
 	beating     bool       // between the beginning and the end of run
+	keepsGrant  bool       // a new daemon has a restart grant, and cannot do without it yet
 	snap        store.Snapshot
 	options     options.Options // of snap
 	rideOut     time.Duration   // of snap
@@ -77,6 +79,7 @@ type heart struct {
 	contact     time.Duration   // on Clock, when the DC was last heard
 	granted     granted
 	leasedUntil time.Duration // on Clock, the end of the DC lease when the detector was last asked
+	intact      intactNodes   // of the branch
 	replies     []reply       // to the beats that are being read
 	giveUp      time.Duration // the bound to promise
 	handsOff    bool          // the last answer of unmanaged
@@ -148,6 +151,10 @@ func (h *heart) begin() {
 	h.giveUp, h.handsOff = h.bound(), h.unmanaged()
 	h.snap, h.dc = h.store.Snapshot(), h.store.DC()
 	h.learn()
+	h.keepsGrant = h.right.Remaining() > h.timing.NodeLease
+	if h.keepsGrant {
+		h.workers.Go(func() { h.returnRestartGrant(h.life) })
+	}
 	h.follow()
 	h.beat()
 }
@@ -269,6 +276,9 @@ func (h *heart) nextBeat() lease.Beat {
 // beat sends a beat to the DC, or to all nodes as long as the DC does not answer.
 func (h *heart) beat() {
 	h.next.Set(h.right.Pace())
+	if h.keepsGrant && h.detector == nil {
+		return
+	}
 	b := h.nextBeat()
 	if h.detector != nil { // this node is the DC: it answers its own beat, so that its record is kept too
 		m, ok := h.detector.Beat(h.clock(), b, true)

@@ -96,6 +96,8 @@ type Config struct {
 	// Guard silences addresses when the lease ends, even if this process hangs or is
 	// dead; nil means that there is none.
 	Guard leaseholder.Guard
+	// FlushGuard returns when the kernel has what Guard was told last; nil means that it always has.
+	FlushGuard func(context.Context)
 	// Wire lets a machine of a pair ask its networks; nil means that it cannot.
 	Wire Wire
 	// Watchdog is the time-out of this machine's watchdog; 0 without one.

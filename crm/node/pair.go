@@ -41,6 +41,7 @@ type half struct {
 // pulses is told of all datagrams, and of each beat.
 type pulses interface {
 	Tick()
+	AwaitFirstPulse(context.Context)
 	Hear(from string, payload []byte) (taken bool)
 	Overhear(from string, incarnation uint64)
 }

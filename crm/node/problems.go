@@ -49,12 +49,14 @@ type lookout struct {
 
 	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
 	book    problem.Book
-	silent  []string // the voters that did not answer when they were last asked; nil with a DC
-	quorate bool     // at some time in this run of the daemon
+	silent  []string            // the voters that did not answer when they were last asked; nil with a DC
+	serving map[string][]string // see health.Facts
+	quorate bool                // at some time in this run of the daemon
 }
 
 // Problems implements api.Backend.
 func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
+	l.noteServing(ctx)
 	found := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found
 	return l.shown(slices.Concat(found, l.own(), l.slow())), nil
 }
@@ -87,6 +89,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	f := health.Facts{Node: l.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings, Departed: l.history.events.Departed()}
 	l.mu.Lock()
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startsWithin
+	f.Serving = l.serving
 	l.mu.Unlock()
 	f.RidingOut = v.right.RidesOut()
 	f.Answering = v.liveness.answering()

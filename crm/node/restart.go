@@ -129,3 +129,19 @@ func (d *departure) othersStay() bool {
 	}
 	return true
 }
+
+// returnRestartGrant lets a new daemon send its first beat, which gives the restart grant back. The DC may rely on that beat
+// at once. So the kernel must have the shorter lease before, and the peer must have a pulse: beats alone look like a release
+// without pairs.
+func (h *heart) returnRestartGrant(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.right.Remaining()-h.timing.NodeLease)
+	defer cancel()
+	h.pulses.AwaitFirstPulse(ctx)
+	h.flushGuard(ctx)             // its first renewal is slow, and must not use up the shorter lease
+	h.do(func() { h.nextBeat() }) // shortens the lease, and is not sent
+	h.flushGuard(ctx)
+	h.do(func() {
+		h.keepsGrant = false
+		h.beat()
+	})
+}

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"systole/crm/command"
 	"systole/crm/control/controller"
 )
 
@@ -116,6 +118,37 @@ func TestEachBootHasAHigherNumber(t *testing.T) {
 			if n.incarnation>>controller.RestartBits <= before>>controller.RestartBits {
 				t.Errorf("boot %d came after boot %d, %v later", n.incarnation>>controller.RestartBits, before>>controller.RestartBits, time.Since(at))
 			}
+		}
+	})
+}
+
+// The DC relies on the beat that gives a restart grant back, so the kernel must have the shorter lease before.
+func TestRestartGrantIsKeptUntilTheGuardHasTheShorterLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 3, noFencing...)
+		c.until("settled", c.settled)
+		time.Sleep(5 * time.Second) // their votes and records settle
+		n := c.nodes["c"]
+		if err := n.Restart(t.Context(), 30*time.Second); err != nil {
+			t.Fatal(err)
+		}
+		n.kill()
+		var flushed []time.Duration
+		restarting := func() bool { return command.RecordOf(c.nodes["a"].CIB(), "c").Restarting() }
+		made := make(chan struct{})
+		n.flushGuard = func(context.Context) {
+			<-made
+			flushed = append(flushed, n.Remaining())
+			time.Sleep(halfSecond().Beat * 2)
+			if !restarting() {
+				t.Error("the grant was given back while the kernel was being told")
+			}
+		}
+		n.daemon(nil)
+		close(made)
+		c.until("the grant is given back", func() bool { return !restarting() })
+		if len(flushed) != 2 || flushed[0] < 20*time.Second || flushed[1] > halfSecond().NodeLease {
+			t.Errorf("the guard was flushed with %v left; want the grant, and then an ordinary lease", flushed)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/control/division"
 	"systole/crm/effective"
@@ -30,6 +31,15 @@ func (b *bound) requestRideOut() {
 		rideOut = b.configured.rideOut(snap.CIB, layout)
 	}
 	b.right.Request(b.budget(snap.CIB).Shorten(rideOut), snap.Logged)
+	b.right.Defer(b.deferrable(snap.CIB), snap.Logged)
+}
+
+// deferrable returns the resources whose stop may wait for a DC. Only an auxiliary of a pair has any.
+func (b *bound) deferrable(c *cib.CIB) (ids lease.Primitives) {
+	if b.store.IsAuxiliary(b.name) && len(b.store.Voters()) <= pairSize {
+		b.configured.with(c, func(v *effective.View) { ids = division.Deferrable(v, b.harmless) })
+	}
+	return ids
 }
 
 // LinkPatience is for how long the link of an address may be down before that is a failure: the ride-out, if data is tied to the address.

@@ -84,7 +84,7 @@ func (s sight) unheard() func(node string) bool {
 // unreported returns an entry with the stops and demotions on this node that the CIB lacks. It is never committed.
 func (s sight) unreported(c *cib.CIB) command.Entry {
 	roles := map[string]executor.Role{}
-	for _, a := range s.exec.Active() {
+	for _, a := range s.answering() {
 		roles[command.ResultOf(a.Op, "").Resource] = a.Role
 	}
 	e, record := command.OwnEntry(command.KindResult, s.name, time.Now()), command.RecordOf(c, s.name)

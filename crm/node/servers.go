@@ -69,6 +69,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathReload, handle(n.intake.takeReload))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
 	mux.Handle("POST "+pathUnfinished, handle(n.driver.inquirer.answer))
+	mux.Handle("POST "+pathServing, handle(n.api.overview.sight.takeServing))
 	n.routePair(mux)
 	mux.Handle("POST "+pathAttribute, handle(func(r *http.Request, w attrWish) (int, any) {
 		w.Update.User = r.FormValue("user")

@@ -85,6 +85,9 @@ func (c *Config) setDefaults() {
 	if c.Alarm == nil {
 		c.Alarm = leaseholder.NewTimerAlarm()
 	}
+	if c.FlushGuard == nil {
+		c.FlushGuard = func(context.Context) {}
+	}
 	if c.Wire == nil {
 		c.Wire = noWire{}
 	}
@@ -145,11 +148,11 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		strays: strays, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
 	untold := wake.NewQueue[command.Told]()
 	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, regime: n.regime,
-		right: n.right, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
+		right: n.right, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry, harmless: cfg.harmless}
 	n.heart = &heart{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, regime: n.regime,
 		pulses: n.partner, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
-		requestRideOut: bound.requestRideOut, remember: untold.Post,
+		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, remember: untold.Post,
 		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,
 		timeout: cfg.Watchdog, allow: cfg.AllowWatchdog, gateway: n.gateway}

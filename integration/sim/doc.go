@@ -41,6 +41,8 @@
 // fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
 // crash, all within 45 s and the ride-out (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
+// A machine may also die while nobody confirms that (unconfirmed.go). What still runs must then outlast pauses and reloads.
+//
 // In another story, several services have slow operations while they are moved, migrated, stopped and crashed, and while the DC changes and
 // daemons reload (tangle.go). Order and colocation must hold whenever an operation begins, none may begin twice or be cut short (parts.go), and
 // an unrelated service must recover within a second.

@@ -22,6 +22,7 @@ const (
 	control     = "crm/control/controller."
 	migration   = "crm/node.TestDisturbedMigration/"
 	interlock   = "control/interlock/interlock.go"
+	unconfirmed = "integration/sim.TestUnconfirmedCrash/a_farm,"
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
@@ -66,6 +67,10 @@ var edits = []edit{
 	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_for_good")},
 	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory("an_old_log")},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.cut = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
+	{"A6 an auxiliary stops by itself", "node/rideout.go", "b.right.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
+	{"A6 a DC's grant opens the guard", "node/leaseholder/right.go", "r.deferring() && !g.Prolongs()", "false", "crm/node/leaseholder.TestDeferredStops"},
+	{"A7 nothing is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "true", unconfirmed},
+	{"A7 what was taken is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "false", farmStory("a_replaced_director")},
 	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},
 	{"auxiliaries wait for the peer", "consensus/store/alone.go", " && !s.IsAuxiliary(nodeOf(from))", "", farmStory("a_lone_boot")},
 	{"a branch waits for auxiliaries", "control/controller/nodes.go", "c.apart && slices.Contains(c.auxiliaries, name)", "false", farmStory("a_takeover")},
@@ -95,7 +100,7 @@ var edits = []edit{
 	{"a spent migration stays", "control/controller/controller.go", "c.forgetSpentMigrations(sent)", "false", control + "TestSpentMigrationIsForgotten"},
 	{"news ends a migration halfway", "control/controller/controller.go", "finishMigrations(p.Graph)", "", migration + "target_banned"},
 	{"a guest is not pinned", "control/controller/controller.go", "c.pins(sent)", "c.pins(nil)", migration + "new_DC_and_back"},
-	{"a reload does not wait", "node/restart.go", "defer cancel()", "defer cancel()\nif pause > 0 { return d.obtainGrant(ctx, pause) }", migration + "source_reloads"},
+	{"a reload does not wait", "node/restart.go", "grantWait))", "grantWait))\nif pause > 0 { return d.obtainGrant(ctx, pause) }", migration + "source_reloads"},
 }
 
 func farmStory(name string) string { return "integration/sim.TestFarm/" + name + ",_swapped_false" }

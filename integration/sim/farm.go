@@ -95,7 +95,11 @@ var mishaps = []mishap{shutdown, crash, coldStart}
 // anyFarmStory draws one that needs auxiliaries.
 func (c *cluster) anyFarmStory(withDC bool) story {
 	off := auxiliariesOff(c.rng.IntN(len(c.auxiliaries)+1), c.rng.IntN(2) == 0, draw(c, mishaps), withDC)
-	return draw(c, []story{off, off, directorCut(withDC), pairPartsUnderDirector, loneBoot, votesReturn})
+	all := []story{off, off, directorCut(withDC), pairPartsUnderDirector, loneBoot, votesReturn}
+	if len(c.auxiliaries) > 1 {
+		all = append(all, replacedDirectorReturns)
+	}
+	return draw(c, all)
 }
 
 // auxiliariesOff is the story of a pair that must survive what it would alone, while some auxiliaries are off. One that holds the
@@ -179,6 +183,22 @@ func directorLosesDC(c *cluster, _ context.Context) {
 	c.part(c.holder(), c.minority(true)[:1])
 	time.Sleep(c.rideOut + 10*time.Second)
 	c.holder()
+}
+
+// replacedDirectorReturns is the story of an auxiliary whose address has moved, and that returns while the two are apart. It must not
+// go on with what it ran.
+func replacedDirectorReturns(c *cluster, ctx context.Context) {
+	c.stick(ctx)
+	c.world.setDevices(deviceFaults{fails: 1})
+	holder, a := c.holder(), c.machines[c.names()[0]]
+	reconnect := c.net.Suspend(holder.addr())
+	if !c.until(worksWithin, func() bool { return c.runsElsewhere(director.id, holder) }) {
+		c.fail("the address stays on %s: %s", holder.name, c.describe())
+	}
+	c.part(a, []*machine{c.peer(a)})
+	time.Sleep(3 * c.timing.DetectWithin)
+	reconnect()
+	time.Sleep(3 * time.Second)
 }
 
 // oldLogBesideDirector is the story of a machine that boots with an old log, and reaches only the auxiliary that its peer has lost.

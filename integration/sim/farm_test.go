@@ -17,6 +17,7 @@ func TestFarm(t *testing.T) {
 		"cut from the DC":        {auxiliaries: 2, mode: withFencing, story: directorCut(true)},
 		"cut for good":           {auxiliaries: 2, mode: withFencing, story: directorLosesDC},
 		"cut without fencing":    {auxiliaries: 2, mode: &mode{}, story: directorCut(true)},
+		"a replaced director":    {auxiliaries: 2, mode: withFencing, story: replacedDirectorReturns},
 		"an old log":             {auxiliaries: 2, mode: withFencing, story: oldLogBesideDirector},
 		"a lone boot":            {auxiliaries: 1, mode: withFencing, story: loneBoot},
 		"the votes return":       {auxiliaries: 2, mode: withFencing, story: votesReturn},

@@ -172,7 +172,7 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		}
 	case !orderly && c.proofFor(name) == NoProof: // see excuse
 		s.Expected = true
-	case orderly, m.life == proven && c.proofFor(name) == ByTimeout:
+	case orderly, m.life == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
 		s.Clear = true
 	default:
 		s.Expected, s.Unproven = true, !c.fencing()

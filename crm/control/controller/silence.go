@@ -2,8 +2,12 @@ package controller
 
 import (
 	"slices"
+	"time"
 
+	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/activity"
+	"systole/crm/status"
 )
 
 // This file lets resources of a lost node start elsewhere before the others, if the end of the node lease alone has
@@ -19,6 +23,26 @@ const silencedReason = "the node's lease has expired, so the resource is no long
 // has no call number, because no executor has run it.
 func isPresumedStop(op command.Operation) bool {
 	return stoppedUnordered(op) && op.Call() < 0
+}
+
+// Intact returns those of some nodes from which no DC has taken anything: they are online, no stop was recorded in their absence,
+// and none of their results was forgotten.
+func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
+	s := status.Unpack(doc.Root(), now)
+	reader := activity.Read(s)
+	return slices.DeleteFunc(slices.Clone(nodes), func(name string) bool {
+		r := command.RecordOf(doc, name)
+		node, known := s.Node(name)
+		if !known || !r.Online {
+			return true
+		}
+		for h := range r.Histories() {
+			if isPresumedStop(h.Last()) {
+				return true
+			}
+		}
+		return slices.ContainsFunc(reader.On(node), func(i activity.Instance) bool { return i.Unprobed })
+	})
 }
 
 // writeSilence lets some resources of a lost node start elsewhere early. What the end of the lease has silenced is

@@ -50,13 +50,14 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
-	if cfg.Clock() < due {
+	if cfg.Clock() < due && !k.defers(ctx) {
 		k.stopQuick(ctx)
 	}
 	if !inChargeAt(ctx, cfg, kept, due) {
 		cancel()
 		return <-ended
 	}
+	r.endDeferral() // no daemon is left that could hear a DC
 	needed := !k.exec.Loaded(ctx) || len(k.exec.Unspared()) > 0
 	if needed {
 		cfg.Log.Warn("the daemon has died and this node's lease has expired; the deputy process is now applying no-quorum-policy to this node's resources")

@@ -1,6 +1,7 @@
 package leaseholder
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -23,6 +24,8 @@ type Keeper struct {
 	done  lease.Policy  // what has been carried out since the lease ended
 	since time.Duration // the end of that ride-out
 	limit time.Duration // the instant at which force is used; 0 for none
+	// deferredUntil is when the stops were last deferred. Their time counts from then.
+	deferredUntil time.Duration
 }
 
 // NewKeeper makes the keeper of a right. It does nothing before Run.
@@ -70,6 +73,9 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	}
 	if s.end == 0 {
 		return time.Hour
+	}
+	if k.defers(ctx) {
+		return min(lookAgain, cmp.Or(k.right.UntilDue(), lookAgain))
 	}
 	if k.cfg.Clock() < s.over {
 		return k.stopQuick(ctx)
@@ -122,7 +128,7 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 		}
 		fallthrough
 	default:
-		err = k.stop(ctx, s.due, s.policy == lease.PolicyDemote)
+		err = k.stop(ctx, max(s.due, k.deferredUntil), s.policy == lease.PolicyDemote)
 	}
 	k.right.stopFailed.Store(err != nil)
 	if err != nil && ctx.Err() == nil {

@@ -21,7 +21,7 @@ type lapse struct {
 // owed is the lapse that the keeper has to answer now. It needs the lock.
 func (r *Right) owed() lapse {
 	s := r.state()
-	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves()
+	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves() && s.deferrable == ""
 	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.quickDone {
 		r.lapse = lapse{end: s.end, quick: s.rideOut.Quick}
 	}
@@ -56,7 +56,7 @@ func (r *Right) Spares(instance string) bool {
 	s := r.state()
 	r.mu.Unlock()
 	ridesOut := s.rideOut.Span > 0 && r.cfg.Clock() < s.over && !quick.Has(instance)
-	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance)
+	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance) || s.deferrable.Has(instance)
 }
 
 // Request takes the ride-out to ask for from the CIB at the index. It changes nothing while the node rides out, or has not caught up with

@@ -76,6 +76,8 @@ type Kept struct {
 	Spared lease.Spared
 	// Reprieve is the ride-out that follows End.
 	Reprieve lease.Reprieve
+	// Deferrable are the resources of an auxiliary whose stop waits for a DC.
+	Deferrable lease.Primitives
 }
 
 // Right is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
@@ -106,6 +108,7 @@ type Right struct {
 	curfew      time.Duration // see Curfew
 	resting     bool          // see Rest
 	lapse       lapse
+	deferral    deferral
 	quickDone   time.Duration // the last end whose quick resources have stopped
 }
 
@@ -118,6 +121,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 	r := &Right{cfg: cfg, incarnation: incarnation, moved: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
 	r.lease.AdoptReprieve(kept.Reprieve)
+	r.deferral.resources = kept.Deferrable
 	if kept != (Kept{}) {
 		if kept.Held || kept.Spared != (lease.Spared{}) {
 			r.spared = kept.Spared
@@ -141,7 +145,7 @@ func (r *Right) MustSettle() bool {
 }
 
 func (r *Right) unsettled() bool {
-	return r.lapse.failed || (r.ended() && !r.fulfils(r.done, r.state().policy))
+	return r.lapse.failed || (r.ended() && !r.deferring() && !r.fulfils(r.done, r.state().policy))
 }
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
@@ -263,6 +267,7 @@ func (r *Right) Order(dc string, term, beat uint64) error {
 
 // Hello acknowledges a new DC's term. If it returns true, the caller must send a beat at once.
 func (r *Right) Hello(h lease.Hello) bool {
+	r.endDeferral()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lease.Hello(r.cfg.Clock(), h)
@@ -326,6 +331,10 @@ func (r *Right) DC() (name string, term uint64) {
 // keeps resources would open the guard.
 func (r *Right) Granted(g lease.Grant) {
 	r.change(func() {
+		if r.deferring() && !g.Prolongs() { // the DC may have started the resources elsewhere
+			r.deferral.ended = true
+			return
+		}
 		g.Interim = g.Interim || r.lapse.end > 0
 		r.lease.Granted(r.cfg.Clock(), g)
 	})
@@ -360,6 +369,7 @@ func (r *Right) change(f func()) {
 	now := r.cfg.Clock()
 	if after.end > now {
 		r.done, r.heldBack = lease.NoPolicy, 0
+		r.deferral.ended = false
 	}
 	if 0 < before.end && before.end <= now && now < after.end {
 		r.lapses.Add(1)
@@ -375,15 +385,16 @@ func (r *Right) change(f func()) {
 
 // standing is what guard and keeper must know: when the right ends, and what happens then.
 type standing struct {
-	end     time.Duration
-	over    time.Duration // the end of the ride-out
-	due     time.Duration // since when the policy has to be carried out: over, or later
-	usual   time.Duration // length of the leases granted
-	policy  lease.Policy
-	index   uint64 // of the CIB of the newest policy promised
-	rests   bool
-	spared  lease.Spared
-	rideOut lease.Reprieve
+	end        time.Duration
+	over       time.Duration // the end of the ride-out
+	due        time.Duration // since when the policy has to be carried out: over, or later
+	usual      time.Duration // length of the leases granted
+	policy     lease.Policy
+	index      uint64 // of the CIB of the newest policy promised
+	rests      bool
+	spared     lease.Spared
+	rideOut    lease.Reprieve
+	deferrable lease.Primitives
 }
 
 // Tick is called every beat where no grant comes, now and then elsewhere: an end that has
@@ -432,7 +443,7 @@ func (r *Right) state() standing {
 		end = r.lapse.end
 		rideOut.Quick = r.lapse.quick
 	}
-	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, rideOut}
+	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, rideOut, r.deferrable(policy)}
 }
 
 func (r *Right) wake() { wake.Nudge(r.moved) }
@@ -445,6 +456,7 @@ func (r *Right) tell(s standing) {
 		return
 	}
 	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.rideOut}
+	kept.Deferrable = s.deferrable
 	if s.due > s.over {
 		kept.End = s.due
 		kept.Reprieve = lease.Reprieve{}

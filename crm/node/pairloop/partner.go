@@ -194,6 +194,14 @@ func (p *Partner) Tick() {
 	}
 }
 
+// AwaitFirstPulse returns when this run of the daemon has sent a pulse, or at once if the node is in no pair.
+func (p *Partner) AwaitFirstPulse(ctx context.Context) {
+	p.await(ctx, func() bool {
+		seat, _ := seatOf(p.cfg.Store)
+		return seat == pair.NoPair || p.sent.Seq > 0
+	})
+}
+
 // change sets fields under the lock, and has the loop look at them.
 func (p *Partner) change(set func()) {
 	p.mu.Lock()

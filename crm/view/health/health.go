@@ -43,6 +43,8 @@ type Facts struct {
 	Silent []string
 	// Answering are the lost nodes whose daemons still answer this node.
 	Answering []string
+	// Serving has the primitives that each auxiliary has reported as working, while the pair has no DC.
+	Serving map[string][]string
 	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
 	Departed []string
 	// Starting says that the daemon has only just started, and has not had quorum yet.

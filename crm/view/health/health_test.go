@@ -33,7 +33,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a REASON, done web_stop_0@a=0,
 //	                         forget a (its history), unproven a, outdated a (its release)
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
-//	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)] [answering=(a,b)]
+//	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)] [answering=(a,b)] [c-serves=(web,ip)]
 //	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -76,6 +76,9 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "departed", &f.Departed)
 	d.MaybeScanArgs(t, "auxiliaries", &f.Auxiliaries)
 	d.MaybeScanArgs(t, "unled", &f.Unled)
+	var served []string
+	d.MaybeScanArgs(t, "c-serves", &served)
+	f.Serving = map[string][]string{"c": served}
 	if d.HasArg("failures") || d.HasArg("fencings") {
 		var failures, fencings int
 		d.MaybeScanArgs(t, "failures", &failures)

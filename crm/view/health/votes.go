@@ -76,9 +76,9 @@ func votingFarm(spare []string) problem.Problem {
 	}
 }
 
-// keptByAuxiliary says whether a service last ran on an auxiliary, which keeps it while the pair is apart.
+// keptByAuxiliary says whether an auxiliary reports that it still provides a service while the pair is apart.
 func (c *cluster) keptByAuxiliary(v *service) bool {
-	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Auxiliaries, node) && !c.isSilent(node) })
+	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Serving[node], v.name) })
 }
 
 func (c *cluster) isSilent(node string) bool { return slices.Contains(c.Silent, node) }
@@ -110,9 +110,11 @@ func (c *cluster) pairIsApart() {
 		p.Remedy = `Run "crm health" on ` + answering[0] + ". If that waits for you, make sure that " + lost +
 			` is off, and run "` + confirm(lost).Command() + `" on ` + answering[0] + "."
 	}
-	isHeard := func(node string) bool { return !c.isSilent(node) }
+	anywhere := func(string) bool { return true }
+	isAnswering := func(node string) bool { return slices.Contains(answering, node) }
 	for _, v := range c.services {
-		if c.lastRanOn(v, c.isSilent) && !c.lastRanOn(v, isHeard) && !v.instances[0].FenceDevice {
+		served := c.lastRanOn(v, isAnswering) || c.keptByAuxiliary(v)
+		if c.lastRanOn(v, anywhere) && !served && !v.instances[0].FenceDevice {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}

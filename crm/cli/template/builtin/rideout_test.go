@@ -9,8 +9,12 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/controller"
 	"systole/crm/control/division"
+	"systole/crm/control/risk"
 	"systole/crm/effective"
+	"systole/resources"
 )
 
 // quickIn lists what moves before the fencing.
@@ -100,5 +104,24 @@ func TestUpdateAppliesTheMirrorsTimeoutsOnBothMachines(t *testing.T) {
 		}
 		wantInOrder(t, scriptsOf(updatePlan(t, u, c).Before), "drbdadm --dry-run adjust site")
 		c.Machines[0].Answers, c.Machines[0].Rendered = u.Finish().File.Text, new(u.Finish().Record.Text)
+	}
+}
+
+// One resource that cannot wait would end the deferral of all, and the machine would stay idle while the pair is apart.
+func TestFurtherMachinesOfAFarmOutlastAHiccup(t *testing.T) {
+	harmless := func(id resources.AgentID) bool { return risk.Of(id) == risk.None || risk.Of(id) == risk.Address }
+	for _, changes := range []string{"webs=a,b,c", "webs=c", "webs=a,b directors=b,c"} {
+		doc, err := cib.FromRoot(runningFarm(t, changes))
+		if err != nil {
+			t.Fatal(err)
+		}
+		deferrable := division.Deferrable(effective.Read(doc.Root(), time.Now()), harmless)
+		runs := command.RecordOf(doc, "c").MayRun()
+		if len(runs) == 0 || slices.ContainsFunc(runs, func(id string) bool { return !deferrable.Has(id) }) {
+			t.Errorf("%s: c runs %v, and may defer the stops of %s", changes, runs, deferrable)
+		}
+		if len(controller.Intact(doc, []string{"c"}, time.Now())) == 0 {
+			t.Errorf("%s: c could not resume", changes)
+		}
 	}
 }

@@ -1,0 +1,67 @@
+package leaseholder
+
+import (
+	"context"
+
+	"systole/crm/lease"
+)
+
+// This file lets an auxiliary of a pair defer its stops until it hears a DC, because only a DC could start its resources again
+// (rule A6 in crm/control/pair/DESIGN.md). It must never let a DC's grant open the guard before those stops.
+
+// deferral is what may keep running after the end of the lease.
+type deferral struct {
+	resources lease.Primitives // empty on other nodes
+	ended     bool             // the stops are due as usual, until there is a lease again
+}
+
+// Defer takes the resources whose stop may be deferred from the CIB at the index. Like [Right.Request], it changes nothing
+// without a lease, or before the node has caught up.
+func (r *Right) Defer(resources lease.Primitives, index uint64) {
+	r.change(func() {
+		if index >= r.index && !r.expired() {
+			r.deferral.resources = resources
+		}
+	})
+}
+
+// deferrable returns the resources whose stop is deferred under a policy. It needs the lock.
+func (r *Right) deferrable(policy lease.Policy) lease.Primitives {
+	if r.deferral.ended || policy != lease.PolicyStop || r.held > 0 {
+		return ""
+	}
+	return r.deferral.resources
+}
+
+// Deferring says that the lease has ended and the stops are deferred. Guarded addresses are then configured, but silent.
+func (r *Right) Deferring() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.deferring()
+}
+
+// deferring needs the lock.
+func (r *Right) deferring() bool { return r.expired() && r.state().deferrable != "" }
+
+// endDeferral makes the deferred stops due.
+func (r *Right) endDeferral() {
+	r.change(func() {
+		if r.deferring() {
+			r.deferral.ended = true
+		}
+	})
+}
+
+// defers says whether there is nothing to stop yet. It ends the deferral if a resource is due that cannot wait, because its stop
+// may need the others to stop first.
+func (k *Keeper) defers(ctx context.Context) bool {
+	if !k.right.Deferring() {
+		return false
+	}
+	if k.exec.Loaded(ctx) && len(k.exec.Unspared()) == 0 {
+		k.deferredUntil = k.cfg.Clock()
+		return true
+	}
+	k.right.endDeferral()
+	return false
+}

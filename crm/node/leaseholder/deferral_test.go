@@ -1,0 +1,49 @@
+package leaseholder
+
+import (
+	"testing"
+	"time"
+
+	"systole/crm/lease"
+)
+
+func TestDeferredStops(t *testing.T) {
+	timing := halfSecond()
+	grant := func(r *Right) {
+		r.Granted(lease.Grant{DC: "a", Term: 1, Node: "x", Incarnation: 1, Seq: r.Beat(0).Seq, Length: timing.NodeLease})
+	}
+	prolong := func(r *Right) { r.Granted(lease.Prolong(r.Beat(0), timing)) }
+	resume := func(r *Right) {
+		g := lease.Prolong(r.Beat(0), timing)
+		g.Interim = false
+		r.Granted(g)
+	}
+	hello := func(r *Right) { r.Hello(lease.Hello{DC: "a", Term: 1}) }
+
+	for name, c := range map[string]struct {
+		messages        []func(*Right)
+		leased, stopDue bool
+	}{
+		"nobody answers":              {},
+		"a machine only prolongs":     {messages: []func(*Right){prolong}},
+		"a branch lets it resume":     {messages: []func(*Right){resume}, leased: true},
+		"a DC says hello":             {messages: []func(*Right){hello}, stopDue: true},
+		"a DC grants a lease":         {messages: []func(*Right){grant, grant}, stopDue: true},
+		"a branch comes after the DC": {messages: []func(*Right){hello, resume}, stopDue: true},
+	} {
+		now := time.Hour
+		r := New(Config{Node: "x", Timing: timing, Clock: func() time.Duration { return now }}, 1, lease.PolicyStop, Kept{})
+		r.Defer("lb", 0)
+		grant(r)
+		now += time.Minute
+		for _, receive := range c.messages {
+			receive(r)
+		}
+		if leased := r.Remaining() > 0; leased != c.leased {
+			t.Errorf("%s: has a lease: %v", name, leased)
+		}
+		if r.MustSettle() != c.stopDue || r.Spares("lb") == c.stopDue || r.Spares("db") {
+			t.Errorf("%s: must stop: %v, spares lb: %v, spares db: %v", name, r.MustSettle(), r.Spares("lb"), r.Spares("db"))
+		}
+	}
+}

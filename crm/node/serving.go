@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+
+	"systole/crm/control/risk"
+	"systole/resources/executor"
+)
+
+// This file finds out what the auxiliaries really serve while their pair has no DC, and so no log that would record it.
+
+const pathServing = "/rpc/serving"
+
+// answering lists the active resources of this node, without the addresses that are silent until it has a lease again.
+func (s sight) answering() []*executor.Active {
+	if !s.right.Deferring() {
+		return s.exec.Active()
+	}
+	isAddress := func(a *executor.Active) bool { return risk.Of(a.Op.Agent) == risk.Address }
+	return slices.DeleteFunc(slices.Clone(s.exec.Active()), isAddress)
+}
+
+// serving lists the primitives that answer on this node, and have not failed.
+func (s sight) serving() (ids []string) {
+	for _, a := range s.answering() {
+		if a.Role > executor.RoleUnknown {
+			ids = append(ids, a.Op.Resource)
+		}
+	}
+	return ids
+}
+
+// takeServing answers POST /rpc/serving.
+func (s sight) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
+
+// noteServing asks the auxiliaries what they serve, if the CIB cannot know.
+func (l *lookout) noteServing(ctx context.Context) {
+	var serving map[string][]string
+	if l.store.DC().Apart || l.view.sight.unled() != nil {
+		serving = l.askAuxiliaries(ctx)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.serving = serving
+}
+
+// askAuxiliaries returns what each one serves. It leaves out those that do not answer, or run release 1.3.0.
+func (l *lookout) askAuxiliaries(ctx context.Context) map[string][]string {
+	ctx, cancel := context.WithTimeout(ctx, announceEvery)
+	defer cancel()
+	serving := map[string][]string{}
+	var mu sync.Mutex // guards serving
+	var wait sync.WaitGroup
+	for _, node := range l.view.sight.auxiliaries() {
+		wait.Go(func() {
+			var ids []string
+			if node == l.name {
+				ids = l.view.sight.serving()
+			} else if err := l.peers.call(ctx, node, pathServing, struct{}{}, &ids); err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			serving[node] = ids
+		})
+	}
+	wait.Wait()
+	return serving
+}
