@@ -387,6 +387,7 @@ func TestAttributeSetWhileTheDCDies(t *testing.T) {
 		if err := b.SetAttribute(t.Context(), "foo", "1", 0); err != nil {
 			t.Fatal(err)
 		}
+		c.until("there is a DC", func() bool { return c.dc() != nil }) // a new leader may commit the change before that
 		if got, _ := transient(c.dc().CIB(), b.name, "foo"); got != "1" {
 			t.Errorf("foo is %q, want 1", got)
 		}
