@@ -209,3 +209,6 @@ func editDistance(a, b string) int {
 	}
 	return row[len(b)]
 }
+
+// DeputyFile is the file in the run directory that the daemon or its deputy locks while it is responsible for the resources.
+const DeputyFile = "deputy"

@@ -131,14 +131,7 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		if err != nil {
 			return err
 		}
-		guarded, live := sets(t, a.Addr.Is4())
-		if err := n.unset(live, a.Addr); err != nil {
-			return err
-		}
-		if silent == 0 {
-			return n.unset(guarded, a.Addr)
-		}
-		return n.set(guarded, a.Addr, silent)
+		return n.queueLeave(t, a, silent)
 	}); err != nil {
 		n.frames.add(a)
 		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
@@ -147,6 +140,18 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 	delete(n.doubtful, a)
 	n.lingering[a] = boottime() + silent
 	return nil
+}
+
+// queueLeave queues the changes that silence an address, and forget it after some time.
+func (n *nft) queueLeave(t *nftables.Table, a Address, silent time.Duration) error {
+	guarded, live := sets(t, a.Addr.Is4())
+	if err := n.unset(live, a.Addr); err != nil {
+		return err
+	}
+	if silent == 0 {
+		return n.unset(guarded, a.Addr)
+	}
+	return n.set(guarded, a.Addr, silent)
 }
 
 // addTable queues everything but elements.

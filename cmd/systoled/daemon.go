@@ -227,7 +227,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	own, _ := netip.ParseAddrPort(d.fabric.Addr()) // it is bound
 	d.dlm = dlm.New(dlm.Config{Name: d.id.Node, Cluster: d.id.Cluster, Addr: own.Addr(), Dir: d.conf.RunDir,
 		Peers: d.peerClient(), Patience: time.Second + d.timing.DetectWithin, Log: d.log.With("part", "dlm")})
-	d.openAgents(late, d.dir.Members, d.dlm)
+	d.openAgents(late, addressGuard(d.guard), d.dir.Members, d.dlm)
 	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
 		d.log.Warn("the secrets are still encrypted with an old key", "err", err)
 	}
@@ -349,11 +349,12 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 }
 
 // openAgents finds the agents, and gives them the secrets of the vault; members are asked for others.
-func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, lockspaces controld.Service) {
+func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, members func() []cluster.Member,
+	lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
 		OCF:   ocf.Config{SbinDir: ocf.ToolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
-		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
+		Attribute: late.SetAttribute, Tool: runTool, Guard: addresses, Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		Databases: &mysql.Daemon{Open: database.Opener(d.peerClient()), Manages: late.manages, RideOut: late.rideOut},
 		IsProxy:   d.networks.IsProxy, Manages: late.manages, Fence: fenceConfig(members),
 		Visitors: d.visitors(late).Send, Runs: late.runs,

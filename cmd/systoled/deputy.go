@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/guard"
 	"systole/agents/process"
 	"systole/conf"
 	"systole/crm/consensus/store"
@@ -54,7 +55,7 @@ type briefing struct {
 }
 
 func openPost(runDir string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(runDir, deputyName), os.O_RDWR|os.O_CREATE, 0o600)
+	return os.OpenFile(filepath.Join(runDir, conf.DeputyFile), os.O_RDWR|os.O_CREATE, 0o600)
 }
 
 // openDeputy prepares all that a deputy will need.
@@ -228,7 +229,7 @@ func (d *daemon) standIn(guarded bool) error {
 	if err != nil {
 		return fmt.Errorf("cannot lock %s: %w", post.file.Name(), err)
 	}
-	d.openAgents(&lateNode{}, func() []cluster.Member { return nil }, nil)
+	d.openAgents(&lateNode{}, guard.Leftover{}, func() []cluster.Member { return nil }, nil)
 	return node.StandIn(context.Background(), node.Config{
 		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,

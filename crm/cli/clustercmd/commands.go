@@ -51,6 +51,7 @@ func Commands() []*shell.Command {
 		{Name: "backup", Args: "[--key-file FILE] FILE", Short: "Write a backup archive", Min: 1, Max: 1, Flags: keyFileFlag, Run: clusterBackup,
 			Long: "The archive contains the configuration and the event history. With --key-file, the archive also contains resource secrets and console accounts, encrypted with the passphrase or key in the key file; you need the same passphrase or key to restore them."},
 		{Name: "restore", Args: "FILE", Short: "Create a cluster from a backup", Min: 1, Max: 1, Flags: restoreFlags, Run: clusterRestore},
+		standaloneCommand(),
 		{Name: "recover", Args: "--lost NODE…", Short: "Recover the cluster after a majority of its nodes is permanently lost", Flags: recoverFlags, Run: clusterRecover,
 			Example: "crm cluster recover --lost b --lost c"},
 	}...)

@@ -109,6 +109,13 @@ func OpenDir(path string) (*Dir, error) {
 	return d, nil
 }
 
+// OpenDamagedDir reads the identity and the keys as far as it can, for a node whose daemon may be unable to start.
+func OpenDamagedDir(path string) *Dir {
+	d := &Dir{path: path}
+	_, _, _ = d.readIdentity(), d.readTrust(), d.readJSON(fileFormer, &d.former)
+	return d
+}
+
 // Path of the directory.
 func (d *Dir) Path() string { return d.path }
 

@@ -80,6 +80,14 @@ func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
 	return v, nil, nil
 }
 
+// Read is like [Open], but changes nothing on the disk. The vault is empty if its file cannot be used.
+func Read(dir string, keys [][]byte) *Vault {
+	b, _ := os.ReadFile(filepath.Join(dir, "vault"))
+	entries, _ := unseal(b, keys)
+	all, _, _ := set{}.merge(entries)
+	return &Vault{all: all}
+}
+
 // Get is the value of a secret.
 func (v *Vault) Get(k Key) (cluster.Secret, bool) {
 	v.mu.Lock()

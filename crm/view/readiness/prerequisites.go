@@ -39,6 +39,11 @@ func (c *Cluster) prerequisites(id string) map[string]bool {
 	return c.reached[id]
 }
 
+// SortByStart puts primitives behind those that they depend on.
+func (c *Cluster) SortByStart(ids []string) {
+	slices.SortStableFunc(ids, func(a, b string) int { return len(c.prerequisites(a)) - len(c.prerequisites(b)) })
+}
+
 // graph leads from a primitive to those that it depends on.
 type graph map[string][]string
 

@@ -1,0 +1,49 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/nftables"
+)
+
+// Leftover is the guard that a daemon has left in the kernel, for a process that works while no daemon runs. It implements
+// resources.AddressGuard. It changes one address at a time, and never renews or ends a lease. The process guard needs
+// none of this, because it ends with the lease.
+type Leftover struct{}
+
+// Protect does nothing: what the daemon has guarded stays guarded.
+func (Leftover) Protect(context.Context, string, string) error { return nil }
+
+// Leaving does nothing.
+func (Leftover) Leaving(context.Context, string, string) error { return nil }
+
+// Release is like [Guard.Release]. It never fails a stop, because an address that stays guarded is silent.
+func (Leftover) Release(_ context.Context, device, addr string) error {
+	_ = unguard(device, addr, linger)
+	return nil
+}
+
+// Free is like [Guard.Free].
+func (Leftover) Free(_ context.Context, device, addr string) error { return unguard(device, addr, 0) }
+
+// unguard keeps a guarded address silent for some time, after which the kernel forgets it.
+func unguard(device, addr string, silent time.Duration) error {
+	a, err := parse(device, addr)
+	if err != nil {
+		return err
+	}
+	n, t := &nft{conn: &nftables.Conn{}}, table(device)
+	guarded, _ := n.elements(t, setGuarded4, setGuarded6) // a kernel without nftables has none
+	if e, found := guarded[a]; !found || silent > 0 && e.Timeout > 0 {
+		return nil
+	}
+	if err = n.queueLeave(t, a, silent); err == nil {
+		err = n.conn.Flush()
+	}
+	if err != nil {
+		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, device, err)
+	}
+	return nil
+}
