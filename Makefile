@@ -28,10 +28,7 @@ DAEMONS := pacemaker-based pacemaker-controld pacemaker-fenced pacemaker-schedul
 AGENTS := Delay Dummy Filesystem IPaddr2 IPsrcaddr Route Stateful apache check controld drbd entrance exportfs gate httpd ipvs mysql nfsserver nginx notify php-fpm realserver relay script track vrrp website wordpress
 
 PREFIX     ?= /usr
-DESTDIR    ?=
-SEED       ?=
 COUNT      ?= 300
-NODES      ?=
 TIME       ?= 60s
 FUZZTIME   ?= 30s
 CHECKS     ?= 10000
@@ -72,7 +69,6 @@ version: ## print the version
 	@echo $(VERSION)
 
 build: ## build everything into bin/
-	@mkdir -p $(PROGRAMS)
 	$(BUILD) -o $(PROGRAMS)/ ./cmd/systoled ./cmd/crm ./cmd/systole-tools
 	@for t in $(TOOLS) $(DAEMONS); do ln -sfn systole-tools $(PROGRAMS)/$$t; done
 	@for t in $(SHELL_TOOLS); do ln -sfn crm $(PROGRAMS)/$$t; done
@@ -96,9 +92,7 @@ uninstall: ## remove what install has put below the same PREFIX; the configurati
 # All files of an installation or a package, in an empty DESTDIR.
 tree:
 	@test -n '$(DESTDIR)'
-	install -D -m 755 $(PROGRAMS)/systoled $(DESTDIR)$(PREFIX)/sbin/systoled
-	install -D -m 755 $(PROGRAMS)/crm $(DESTDIR)$(PREFIX)/sbin/crm
-	install -D -m 755 $(PROGRAMS)/systole-tools $(DESTDIR)$(PREFIX)/sbin/systole-tools
+	install -D -m 755 -t $(DESTDIR)$(PREFIX)/sbin $(PROGRAMS)/{systoled,crm,systole-tools}
 	@for t in $(TOOLS); do ln -sfn systole-tools $(DESTDIR)$(PREFIX)/sbin/$$t; done
 	@for t in $(SHELL_TOOLS); do ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/$$t; done
 	@# DRBD's configuration is the same on both machines, and names its handlers in /usr/sbin.
@@ -107,24 +101,21 @@ tree:
 	@for d in $(DAEMONS); do ln -sfn ../../sbin/systole-tools $(DESTDIR)$(PREFIX)/lib/pacemaker/$$d; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/lib/ocf/resource.d/systole
 	@for a in $(AGENTS); do ln -sfn ../../../../sbin/crm $(DESTDIR)$(PREFIX)/lib/ocf/resource.d/systole/$$a; done
-	install -D -m 644 conf/systemd/systoled.service $(DESTDIR)$(UNITS)/systoled.service
+	install -D -m 644 -t $(DESTDIR)$(UNITS) conf/systemd/{systoled,systole-sbd}.service
 	sed -i 's,=/usr/sbin/systoled,=$(PREFIX:/=)/sbin/systoled,' $(DESTDIR)$(UNITS)/systoled.service
-	install -D -m 644 conf/systemd/systole-sbd.service $(DESTDIR)$(UNITS)/systole-sbd.service
 	install -D -m 644 conf/systemd/systole.sysusers $(DESTDIR)$(SYSTEM_LIB)/sysusers.d/systole.conf
 	install -D -m 644 conf/systemd/systole.tmpfiles $(DESTDIR)$(SYSTEM_LIB)/tmpfiles.d/systole.conf
 	install -D -m 644 conf/systemd/needrestart.conf $(DESTDIR)/etc/needrestart/conf.d/systole.conf
 	install -D -m 644 conf/schema/systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/systole.rng
 	@for v in 1 2 3 4 5 6 7 8 9 10; do ln -sfn systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/pacemaker-3.$$v.rng; done
-	install -d -m 755 $(DESTDIR)$(PREFIX)/share/man/man8
-	install -m 644 $(MANUALS) $(DESTDIR)$(PREFIX)/share/man/man8/
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/man/man8 $(MANUALS)
 	install -D -m 644 conf/systole.conf.5 $(DESTDIR)$(PREFIX)/share/man/man5/systole.conf.5
 	@cd $(DESTDIR)$(PREFIX)/share/man && sed -i '1s/"Systole [^"]*"/"Systole $(VERSION)"/' man5/systole.conf.5 $(addprefix man8/,$(notdir $(MANUALS)))
 	install -D -m 644 conf/generated/crm.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/crm
 	install -D -m 644 conf/generated/crm.zsh $(DESTDIR)$(PREFIX)/share/zsh/vendor-completions/_crm
 	install -D -m 644 conf/generated/crm.fish $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/crm.fish
-	install -d -m 755 $(DESTDIR)$(PREFIX)/share/doc/systole
-	install -m 644 README.md CHANGELOG.md LICENSE conf/packaging/NOTICES.md conf/monitoring/alerts.yml conf/monitoring/dashboard.json $(DESTDIR)$(PREFIX)/share/doc/systole/
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/doc/systole/conf
+	install -m 644 README.md CHANGELOG.md LICENSE conf/packaging/NOTICES.md conf/monitoring/alerts.yml conf/monitoring/dashboard.json $(DESTDIR)$(PREFIX)/share/doc/systole/
 	cp -R docs $(DESTDIR)$(PREFIX)/share/doc/systole/
 	cp -R conf/examples $(DESTDIR)$(PREFIX)/share/doc/systole/conf/
 	rm $(DESTDIR)$(PREFIX)/share/doc/systole/conf/examples/*.go
@@ -154,7 +145,6 @@ demo-down: demo-tool ## end a demo left up by KEEP=1
 	@bin/systole-demo down
 
 demo-tool:
-	@mkdir -p bin
 	$(BUILD) -o bin/systole-demo ./integration/namespaces/demo
 
 ##@ Proving it
@@ -304,7 +294,7 @@ fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
 
 parity: build ## score the scheduler against the reference's cases in CASES
 	@test -d $(CASES) || { echo "parity: no cases in $(CASES); the project's own golden cases still run: go test ./crm/scheduler"; exit 0; }; \
-	test ! -d $(CASES) || go run ./integration/scheduler/parity -cases $(CASES) -cmd bin/crm_simulate -floor integration/scheduler/parity/floor
+	go run ./integration/scheduler/parity -cases $(CASES) -cmd bin/crm_simulate -floor integration/scheduler/parity/floor
 
 differential: build ## plans after random events, beside Debian 13's crm_simulate (SEED= COUNT= CASES=; REFERENCE=program, or root to install one)
 	reference=$(or $(REFERENCE),$$(integration/debian-root trixie pacemaker-cli-utils)); \
