@@ -40,7 +40,7 @@ func (c *cluster) calm(ctx context.Context) {
 func (c *cluster) anyStory() story {
 	withDC := c.rng.IntN(2) == 0
 	switch kind := c.rng.IntN(4); {
-	case !c.mixed() && c.rng.IntN(5) == 0:
+	case c.canWaitForAPerson() && c.rng.IntN(4) == 0:
 		return unconfirmedCrash(withDC)
 	case c.isFarm() && kind > 0:
 		return c.anyFarmStory(withDC)
