@@ -9,14 +9,17 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"systole/crm/command"
 	"systole/integration/sim/fabric"
 )
 
@@ -42,27 +45,58 @@ func entryKinds(term uint64) []*raft.Log {
 	return logs
 }
 
-func TestEachFlippedBitOfAnEntryIsNoticed(t *testing.T) {
-	b, err := openBolt(filepath.Join(t.TempDir(), logFile))
+// Some bits, such as those of a time zone, have no meaning.
+func TestNoFlippedBitChangesAnEntry(t *testing.T) {
+	path := filepath.Join(t.TempDir(), logFile)
+	b, err := openBolt(path)
+	check(t, err)
+	check(t, errors.Join(b.StoreLogs(entryKinds(1)), b.Close()))
+
+	db, err := bbolt.Open(path, 0, &bbolt.Options{NoSync: true})
+	check(t, err)
+	var originals []*raft.Log // by the key under which a changed copy is stored
+	const firstCopy = 100
+	check(t, db.Update(func(tx *bbolt.Tx) error {
+		log := tx.Bucket(logBucket)
+		for _, l := range entryKinds(1) {
+			stored := slices.Clone(log.Get(binary.BigEndian.AppendUint64(nil, l.Index)))
+			for bit := range 8 * len(stored) {
+				changed := slices.Clone(stored)
+				changed[bit/8] ^= 1 << (bit % 8)
+				check(t, log.Put(binary.BigEndian.AppendUint64(nil, uint64(firstCopy+len(originals))), changed))
+				originals = append(originals, l)
+			}
+		}
+		return nil
+	}))
+	check(t, db.Close())
+
+	b, err = openBolt(path)
 	check(t, err)
 	defer b.Close()
-	check(t, b.StoreLogs(entryKinds(1)))
-	check(t, b.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(logBucket).ForEach(func(key, stored []byte) error {
-			for bit := range 8 * (len(key) + len(stored)) {
-				both := slices.Concat(key, stored)
-				both[bit/8] ^= 1 << (bit % 8)
-				k, v := both[:len(key)], both[len(key):]
-				if verifyEntry(k, v) == nil || decodeEntry(k, v, new(raft.Log)) == nil {
-					t.Errorf("entry %x is accepted with bit %d flipped", key, bit)
-				}
-			}
-			return verifyEntry(key, stored)
-		})
-	}))
+	for i, want := range originals {
+		var got raft.Log
+		accepted := b.BoltStore.GetLog(uint64(firstCopy+i), &got) == nil && got.Index == want.Index && removeChecksum(&got)
+		if diff := cmp.Diff(*want, got, cmpopts.EquateEmpty()); accepted && diff != "" {
+			t.Errorf("a changed entry is accepted: %s", diff)
+		}
+	}
 }
 
-// Releases up to 1.3.0 use raft-boltdb. Each side must read what the other has written, also over its own entries.
+func TestChecksumDoesNotDisturbTheDecoders(t *testing.T) {
+	for _, size := range []int{1, 1 << 20} { // the larger entry is compressed
+		data, err := command.Encode(set("x", strings.Repeat("y", size)))
+		check(t, err)
+		_, err = command.Decode(append(data, entryChecksum(&raft.Log{Data: data})...))
+		check(t, err)
+	}
+	l := entryKinds(1)[0]
+	if c := raft.DecodeConfiguration(append(l.Data, entryChecksum(l)...)); len(c.Servers) != 1 {
+		t.Errorf("the configuration is %v", c)
+	}
+}
+
+// Releases up to 1.3.0 use raft-boltdb alone. Each side must read what the other has written, also over its own entries.
 func TestEarlierReleasesShareTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), logFile)
 	type file interface {
@@ -79,7 +113,8 @@ func TestEarlierReleasesShareTheFile(t *testing.T) {
 			for _, want := range entryKinds(term) {
 				var got raft.Log
 				check(t, f.GetLog(want.Index, &got))
-				if diff := cmp.Diff(*want, got); diff != "" {
+				got.Data, _, _ = cutChecksum(got.Data) // an earlier release leaves it to the decoder
+				if diff := cmp.Diff(*want, got, cmpopts.EquateEmpty()); diff != "" {
 					t.Errorf("round %d: %s", i, diff)
 				}
 			}
