@@ -66,6 +66,8 @@ func refuseVotes(st api.Status) error {
 	case p == nil:
 	case p.State == pair.ShownAlone:
 		remedy = "no change is needed, because this node is already running without its peer"
+	case p.Trouble: // only the daemon knows whether the peer answers
+		remedy = p.Sentence
 	default:
 		remedy = fmt.Sprintf(`to continue without %s, make sure that it is powered off and run "stonith_admin --confirm %[1]s"`, p.Peer)
 	}

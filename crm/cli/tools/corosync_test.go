@@ -78,3 +78,11 @@ func TestDCVersionSaysThatTheClusterIsUp(t *testing.T) {
 		t.Errorf("without a DC: status %d\n%s", code, out)
 	}
 }
+
+func TestQuorumtoolRepeatsTheAdviceOfTheDaemon(t *testing.T) {
+	st := api.Status{Node: "a", Pair: &api.PairStatus{Peer: "b", State: "waiting", Sentence: "b is still running.", Trouble: true}}
+	_, out := askDaemon(t, st, tools.CorosyncQuorumtool, "-e 1")
+	if !strings.Contains(out, "b is still running") || strings.Contains(out, "--confirm") {
+		t.Error(out)
+	}
+}
