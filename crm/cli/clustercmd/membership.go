@@ -231,7 +231,7 @@ func removeFlags(fs *pflag.FlagSet) {
 	fs.StringP("cluster-node", "c", "", "the `NODE` to remove (for crmsh compatibility)")
 	fs.BoolP("yes", "y", false, "ignored (for crmsh compatibility); this command never prompts")
 	fs.BoolP("force", "F", false, "remove the node even if it is online or is not a known member")
-	fs.Bool("distrust", false, "also replace the CA and the cluster key, in case the removed node has kept copies of them; absent nodes must then join again")
+	fs.Bool("distrust", false, "also replace the CA and the cluster key, in case the removed node has kept copies of them; all other nodes must respond")
 }
 
 func clusterRemove(ctx context.Context, c *shell.Call) error {

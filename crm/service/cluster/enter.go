@@ -243,8 +243,11 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		if err != nil || !r.Distrust {
 			return report, err
 		}
-		rotation, err := s.rotate(ctx, RotateRequest{CA: true, Force: true})
-		report.Done = append(report.Done[:1], rotation.Done...) // the rotation has the last word on absent nodes
+		rotation, err := s.rotate(ctx, RotateRequest{CA: true})
+		if stopped, ok := errors.AsType[*api.Error](err); ok {
+			return report, refuse(stopped.Code, "node %s was removed, but its copies of the keys are still valid: %s", r.Node, stopped.Message)
+		}
+		report.Done = append(report.Done, rotation.Done...)
 		return report, err
 	})
 }

@@ -276,7 +276,7 @@ func TestNodeWithTheOldCA(t *testing.T) {
 	w, a, b, c := three(t)
 	c.stop()
 	_, err := a.server.rotate(t.Context(), RotateRequest{CA: true})
-	wantRefusal(t, err, api.CodeTemporary, "--force, after which the absent nodes must join again")
+	wantRefusal(t, err, api.CodeTemporary, "--force, after which the absent nodes must be removed and join again")
 	report, err := a.server.rotate(t.Context(), RotateRequest{CA: true, Force: true})
 	said := strings.Join(report.Done, "\n")
 	if err != nil || strings.Contains(said, "fetch") || strings.Count(said, "crm cluster remove n3") != 1 {
@@ -318,12 +318,20 @@ func TestRecoverIsRefusedForAnUnknownMember(t *testing.T) {
 	wantRefusal(t, err, api.CodeUnsafe, "still responding")
 }
 
-func TestDistrustPromisesNothingToAnAbsentNode(t *testing.T) {
-	_, a, b, _ := three(t)
+func TestDistrustDoesNotLockOutAnAbsentNode(t *testing.T) {
+	w, a, b, _ := three(t)
 	b.stop()
-	report, err := a.server.remove(t.Context(), RemoveRequest{Node: "n3", Force: true, Distrust: true})
-	said := strings.Join(report.Done, "\n")
-	if err != nil || strings.Contains(said, "will ") || !strings.Contains(said, "join n2 again") {
-		t.Errorf("report: %s, %v", said, err)
+	_, err := a.server.remove(t.Context(), RemoveRequest{Node: "n3", Force: true, Distrust: true})
+	wantRefusal(t, err, api.CodeTemporary, "n3 was removed, but its copies of the keys are still valid", "node n2", "rotate-keys --ca")
+	if got := strings.Join(a.server.Warnings(t.Context()), "\n"); !strings.Contains(got, `"crm cluster rotate-keys --ca" again`) {
+		t.Errorf("warnings: %s", got)
+	}
+	back := w.start(b.dir.Path())
+	if _, err := a.server.rotate(t.Context(), RotateRequest{CA: true}); err != nil {
+		t.Fatal(err)
+	}
+	wantAllConnected(t, a, back)
+	if n := len(back.dir.Trust().Authorities); n != 1 {
+		t.Errorf("n2 trusts %d CAs", n)
 	}
 }

@@ -216,12 +216,13 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		}
 		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
 		if len(late) > 0 && !r.Force && !last {
-			forced := "--force"
+			price := ""
 			if r.CA {
-				forced += ", after which the absent nodes must join again"
+				price = ", after which the absent nodes must be removed and join again"
 			}
-			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. Run the command again when all nodes are responding, or repeat it with %s",
-				describeLate(late), i+1, len(steps), step.name, forced)
+			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. "+
+				"Run %q when all nodes are responding, or now with --force%s",
+				describeLate(late), i+1, len(steps), step.name, rotateCommand(r.CA), price)
 		}
 	}
 	what, where := "cluster key", "all nodes"
@@ -238,6 +239,13 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 	}
 	report.Done = append(report.Done, fmt.Sprintf("Replaced the %s on %s (generation %d).", what, where, s.o.Dir.Trust().Generation))
 	return report, s.record(ctx, "rotate-keys", "%s", what)
+}
+
+func rotateCommand(withCA bool) string {
+	if withCA {
+		return "crm cluster rotate-keys --ca"
+	}
+	return "crm cluster rotate-keys"
 }
 
 func describeLate(late []lateNode) string {

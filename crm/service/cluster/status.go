@@ -167,7 +167,7 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		add("The cluster key is %d days old: run \"crm cluster rotate-keys\".", st.KeyAge)
 	}
 	if len(t.Keys) > 1 || len(t.Authorities) > 1 {
-		add("A key rotation was not finished: run \"crm cluster rotate-keys\" again.")
+		add("A key rotation was not finished: run %q again.", rotateCommand(len(t.Authorities) > 1))
 	}
 	return w
 }
