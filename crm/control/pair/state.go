@@ -1,6 +1,6 @@
 // Package pair decides what a machine does in a cluster of two: when it waits for its peer, fences it, goes on alone, and how
 // the two meet again. crm/node/pairloop hands each [Observation] to [Machine.Step] and carries out the [Decision]. Nothing here has a side effect
-// or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A4.
+// or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A7.
 package pair
 
 // This file has the states, and the ways from one to the next. No time passes here.
