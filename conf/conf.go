@@ -210,5 +210,9 @@ func editDistance(a, b string) int {
 	return row[len(b)]
 }
 
-// DeputyFile is the file in the run directory that the daemon or its deputy locks while it is responsible for the resources.
-const DeputyFile = "deputy"
+// The files in the run directory with which a daemon takes over from an earlier one.
+const (
+	DeputyFile = "deputy"   // locked by the daemon or its deputy, while it is responsible for the resources
+	LeaseFile  = "lease"    // without it, the next daemon is the first of a boot
+	RecordFile = "lrm.json" // what runs on the node
+)

@@ -175,9 +175,11 @@ func (d *daemon) openNetwork() error {
 
 func (d *daemon) socket() string { return filepath.Join(d.conf.RunDir, "api.sock") }
 func (d *daemon) state() executor.FileStore {
-	return executor.FileStore(filepath.Join(d.conf.RunDir, "lrm.json"))
+	return executor.FileStore(filepath.Join(d.conf.RunDir, conf.RecordFile))
 }
-func (d *daemon) right() *rightFile { return &rightFile{path: filepath.Join(d.conf.RunDir, "lease")} }
+func (d *daemon) right() *rightFile {
+	return &rightFile{path: filepath.Join(d.conf.RunDir, conf.LeaseFile)}
+}
 
 // listen opens the local socket. Who may use it is decided by the kernel's word
 // on the peer, request by request; the mode keeps strangers from trying.

@@ -66,26 +66,45 @@ func clusterStandalone(ctx context.Context, c *shell.Call) error {
 			"run \"systemctl disable --now systoled\" on all nodes, and wait for the deputy to finish", pid)
 	}
 	dir := cluster.OpenDamagedDir(cfg.ClusterDir)
-	stored, err := store.ReadCIB(dir.StorePath())
-	if err != nil {
-		c.Warn("the configuration may be outdated or incomplete, so prefer another node: %v", err)
+	stored, damage := store.ReadCIB(dir.StorePath())
+	if damage != nil {
+		c.Warn("the configuration may be outdated or incomplete, so prefer another node: %v", damage)
 	}
 	ops, err := standaloneOps(stored.Root(), c.Now(), dir.Identity().Node, verb, c.Args[1:])
 	if err != nil {
 		return err
 	}
+	vault := secret.Read(secret.Dir(cfg.ClusterDir), dir.VaultKeys())
 	switch verb {
-	case "show":
-		for _, op := range ops {
-			c.IO.Println(describeOp(op))
-		}
-		return nil
 	case "start":
 		if err := confirmAlone(ctx, c, ops); err != nil {
 			return err
 		}
+		if err := forgetLastRun(cfg.RunDir); err != nil {
+			return err
+		}
+		return runOps(ctx, c, vault, ops)
+	case "stop":
+		stopsAll := len(c.Args) == 1 && damage == nil
+		if err := runOps(ctx, c, vault, ops); err != nil || !stopsAll {
+			return err
+		}
+		return forgetLastRun(cfg.RunDir)
 	}
-	return runOps(ctx, c, secret.Read(secret.Dir(cfg.ClusterDir), dir.VaultKeys()), ops)
+	for _, op := range ops {
+		c.IO.Println(describeOp(op))
+	}
+	return nil
+}
+
+// forgetLastRun makes the cluster probe this node when the daemon returns, as after a boot.
+func forgetLastRun(runDir string) error {
+	for _, name := range []string{conf.LeaseFile, conf.RecordFile} {
+		if err := os.RemoveAll(filepath.Join(runDir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // daemonOrDeputy returns the process that is responsible for the resources of this node.

@@ -18,18 +18,18 @@ func TestStandalone(t *testing.T) {
 			"address=10.77.0.24 storage=shared:"+s.loopDisk(t))
 		run(t, s.machines[1], template+"--apply name=counter")
 		run(t, s.machines[0], getCount)
-		s.withoutCluster(t, "directory=/var/lib/counter",
+		s.withoutCluster(t, "/var/lib/counter",
 			"curl -fsS -m 2 http://10.77.0.10/; test $(curl -fsS -m 2 http://10.77.0.24:8080/) = 1")
 	})
 	t.Run("lamp-pair", func(t *testing.T) {
 		s := newSite(t, "a", "b")
 		s.installSharedSite(t)
-		s.withoutCluster(t, "directory=/srv/site", "curl -fsS -m 20 http://10.77.0.10/ | grep -c 'Hello world'")
+		s.withoutCluster(t, "/srv/site", "curl -fsS -m 20 http://10.77.0.10/ | grep -c 'Hello world'")
 	})
 }
 
 // withoutCluster gives the services to a, and back to the cluster. The script visit must succeed on b while they run.
-func (s *site) withoutCluster(t *testing.T, mount, visit string) {
+func (s *site) withoutCluster(t *testing.T, dir, visit string) {
 	blocks, err := stage.Recipes("../../../docs/operating/troubleshooting.md", "Run a service without the cluster")
 	must(t, err)
 	maintenance, leave, comeBack := blocks[0], blocks[1], blocks[2]
@@ -43,10 +43,10 @@ func (s *site) withoutCluster(t *testing.T, mount, visit string) {
 		return said
 	}
 	const conf = " /etc/systole/systole.conf"
-	alone := func() {
+	alone := func(comeBack string) {
 		t.Helper()
-		if !strings.Contains(follow(leave), mount) {
-			t.Errorf("%s is not listed", mount)
+		if !strings.Contains(follow(leave), "directory="+dir) {
+			t.Errorf("%s is not listed", dir)
 		}
 		run(t, b, visit)
 		says(t, b, "crm cluster standalone start --yes", 107, "another host answers")
@@ -54,6 +54,7 @@ func (s *site) withoutCluster(t *testing.T, mount, visit string) {
 		follow(comeBack)
 		until(t, b, "crm_resource --wait; "+visit)
 		until(t, a, "crm health")
+		run(t, a, "! crm status | grep -A9 'Failed Resource Actions'")
 	}
 	crash := func(victims string) {
 		s.everywhere(t, "echo broken >>"+conf)
@@ -71,15 +72,22 @@ func (s *site) withoutCluster(t *testing.T, mount, visit string) {
 	moveOff(b)
 	says(t, a, "crm cluster standalone stop", 107, "systoled or its deputy is running")
 	follow(maintenance)
-	alone()
+	alone(comeBack)
 
 	t.Log("the daemons cannot start, and the services have run on b")
 	moveOff(a)
 	crash("")
-	alone()
+	alone(comeBack)
 
 	t.Log("the deputies have died too")
 	moveOff(b)
 	crash("$(pgrep systole-deputy)")
-	alone()
+	alone(comeBack)
+
+	t.Log("the services have run on b, and are not stopped before the daemons return")
+	moveOff(a)
+	crash("")
+	_, withoutStop, _ := strings.Cut(comeBack, "\n")
+	alone(withoutStop)
+	run(t, b, "! mountpoint "+dir)
 }
