@@ -57,7 +57,7 @@ func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report)
 	return c.write(ctx, changes)
 }
 
-// outdatedBy returns the attributes of the checks that have stopped, and after the end of the lease also of those that run.
+// outdatedBy returns the attributes of the checks that have stopped, and after the end of the lease of all checks.
 func (c *checkResults) outdatedBy(batch []executor.Report) []string {
 	names, leaseEnded := map[string]bool{}, false
 	for _, r := range batch {
@@ -69,7 +69,7 @@ func (c *checkResults) outdatedBy(batch []executor.Report) []string {
 	if leaseEnded {
 		for _, a := range c.active() {
 			name := resultAttribute(a.Op)
-			// An attribute without a value is deleted. For other agents than check, that could stop more than an address.
+			// An attribute without a value is deleted. For the other agents, that could stop more than an address.
 			if _, known := c.latest.Load(name); known || a.Op.Agent.Type == resources.CheckAgent {
 				names[name] = true
 			}

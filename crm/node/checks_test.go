@@ -36,11 +36,14 @@ func follow(t *testing.T, agent string) *followed {
 	for name := range c.nodes {
 		c.dc().change(t,
 			create("resources", fmt.Sprintf(`<primitive id="check-%[1]s" class="ocf" provider="systole" type="%s">
-				<instance_attributes id="%[1]s-a"><nvpair id="%[1]s-n" name="attribute" value="role"/></instance_attributes>
+				<instance_attributes id="%[1]s-a"><nvpair id="%[1]s-n" name="attribute" value="role"/>
+				</instance_attributes>
 				<operations><op id="%[1]s-m" name="monitor" interval="250ms" timeout="20s"/></operations></primitive>`,
 				name, agent)),
-			create("constraints", fmt.Sprintf(`<rsc_location id="%[1]s-l" rsc="check-%[1]s"><rule id="%[1]s-r" score="-INFINITY">
-				<expression id="%[1]s-e" attribute="#uname" operation="ne" value="%[1]s"/></rule></rsc_location>`, name)))
+			create("constraints", fmt.Sprintf(`<rsc_location id="%[1]s-l" rsc="check-%[1]s">
+				<rule id="%[1]s-r" score="-INFINITY">
+				<expression id="%[1]s-e" attribute="#uname" operation="ne" value="%[1]s"/>
+				</rule></rsc_location>`, name)))
 	}
 	c.dc().change(t,
 		create("resources", `<primitive id="vip" class="ocf" provider="test" type="IPaddr2">

@@ -123,7 +123,7 @@ func daemonOrDeputy(runDir string) (pid int32, runs bool) {
 func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []string) (ops []resources.Op, _ error) {
 	s := status.Unpack(root, now)
 	if _, isFarm := catalog.FarmOf(s); isFarm && verb == "start" {
-		return nil, exit.Errorf(exit.Unimplemented, "nothing was started, because a farm needs the cluster; repair systoled")
+		return nil, exit.Errorf(exit.Unimplemented, "nothing was started: a farm needs the cluster; repair systoled")
 	}
 	var ids, known []string
 	for _, service := range catalog.Read(s) {
@@ -137,7 +137,7 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 		}
 	}
 	if ids == nil {
-		return nil, exit.Errorf(exit.NoSuch, "no such service is enabled in this node's stored configuration, which has: %s",
+		return nil, exit.Errorf(exit.NoSuch, "no such service is enabled in the stored configuration, which has: %s",
 			cmp.Or(strings.Join(known, ", "), "none"))
 	}
 	readiness.Read(root, now).SortByStart(ids)

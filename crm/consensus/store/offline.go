@@ -14,8 +14,8 @@ import (
 	"systole/crm/cib"
 )
 
-// ReadCIB returns the CIB of a closed store after its whole log, committed or not. It writes nothing, so it works on a disk
-// that is full or read-only. With an error, it returns the CIB as far as it could be read.
+// ReadCIB returns the CIB of a closed store after its whole log, committed or not. It writes nothing, so it works on
+// a disk that is full or read-only. With an error, it returns the CIB as far as it could be read.
 func ReadCIB(dir string) (*cib.CIB, error) {
 	var failure error
 	m := newMachine(func(err error) { failure = err })

@@ -7,7 +7,7 @@ import (
 	"systole/integration/lab/stage"
 )
 
-// TestStandalone follows "Run a service without the cluster" for each template, and after each way in which a daemon ends.
+// TestStandalone follows "Run a service without the cluster" for each template, however the daemons have ended.
 func TestStandalone(t *testing.T) {
 	t.Run("vip and service", func(t *testing.T) {
 		s := newSite(t, "a", "b")
