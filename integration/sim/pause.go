@@ -112,7 +112,8 @@ func (m *machine) excused(t thing, u use) bool {
 	if t.kind != address {
 		return m.excuse.data && !m.c.fencing
 	}
-	return m.c.movesUnfenced() && (m.excuse.addresses || m.excuse.quick.Has(u.rsc))
+	unfenced := m.c.movesUnfenced() || m.isAuxiliary() // with fencing, their address has requires=quorum
+	return unfenced && (m.excuse.addresses || m.excuse.quick.Has(u.rsc))
 }
 
 // excuseLateness is called when a pause begins. It excuses the machine at each deadline that the pause makes it miss.
