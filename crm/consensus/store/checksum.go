@@ -16,11 +16,7 @@ import (
 // This file adds a checksum to each entry and each number in raft.db. Releases up to 1.3.0 must still be able to read
 // both, and what they have written is valid without one.
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-	errDamaged = errors.New("it has changed since it was written")
-)
+var errDamaged = errors.New("it has changed since it was written")
 
 // An entry's checksum follows its data, with one byte for each bit. The two digits are white space to JSON, which is all
 // that earlier releases accept there, and no encoder of ours writes them.
@@ -32,7 +28,7 @@ const (
 const numberSize = 8
 
 func checksum(key, value []byte) uint32 {
-	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
+	return crc32.Update(crc32.ChecksumIEEE(key), crc32.IEEETable, value)
 }
 
 func entryChecksum(l *raft.Log) []byte {
