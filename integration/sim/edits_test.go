@@ -22,7 +22,7 @@ const (
 	control     = "crm/control/controller."
 	migration   = "crm/node.TestDisturbedMigration/"
 	interlock   = "control/interlock/interlock.go"
-	unconfirmed = "integration/sim.TestUnconfirmedCrash/a_farm,"
+	unconfirmed = "integration/sim.TestUnconfirmedCrash/a_farm,_swapped_false"
 	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
 )
 
