@@ -38,7 +38,8 @@ import (
 
 func standaloneCommand() *shell.Command {
 	return &shell.Command{
-		Name: "standalone", Args: "show | start | stop [SERVICE] [--yes]", Min: 1, Max: 2, Run: clusterStandalone,
+		Name: "standalone", Args: "show | start | stop [SERVICE] [--yes]", Min: 1, Max: 2,
+		Shows: shell.ShowsBeside(clusterStandalone, standaloneSteps),
 		Short: "Show, start or stop services on this machine, while systoled is stopped",
 		Long: "The command uses the configuration that this node has stored, and without a name all its services. " +
 			"Nothing is monitored, and nothing keeps another machine from starting the same service. " +
@@ -48,13 +49,22 @@ func standaloneCommand() *shell.Command {
 	}
 }
 
-func clusterStandalone(ctx context.Context, c *shell.Call) error {
-	verb := c.Args[0]
+// standalonePlan is what the command reads on this node before it acts.
+type standalonePlan struct {
+	ops    []resources.Op
+	dir    *cluster.Dir
+	runDir string
+	// complete says that the operations cover all services of an undamaged store.
+	complete bool
+}
+
+func planStandalone(c *shell.Call) (p standalonePlan, err error) {
+	verb, names := c.Args[0], c.Args[1:]
 	if !slices.Contains([]string{"show", "start", "stop"}, verb) {
-		return exit.Errorf(exit.Usage, "expected show, start or stop, not %q", verb)
+		return p, exit.Errorf(exit.Usage, "expected show, start or stop, not %q", verb)
 	}
 	if os.Geteuid() != 0 {
-		return exit.Errorf(exit.InsufficientPriv, "only root may read the stored configuration; use sudo")
+		return p, exit.Errorf(exit.InsufficientPriv, "only root may read the stored configuration; use sudo")
 	}
 	cfg, err := daemonConf(c)
 	if err != nil {
@@ -62,39 +72,56 @@ func clusterStandalone(ctx context.Context, c *shell.Call) error {
 		cfg = conf.Default()
 	}
 	if pid, runs := daemonOrDeputy(cfg.RunDir); runs {
-		return exit.Errorf(exit.Unsafe, "nothing was done, because systoled or its deputy is running (process %d); "+
+		return p, exit.Errorf(exit.Unsafe, "nothing was done, because systoled or its deputy is running (process %d); "+
 			"run \"systemctl disable --now systoled\" on all nodes, and wait for the deputy to finish", pid)
 	}
-	dir := cluster.OpenDamagedDir(cfg.ClusterDir)
-	stored, damage := store.ReadCIB(dir.StorePath())
+	p.dir, p.runDir = cluster.OpenDamagedDir(cfg.ClusterDir), cfg.RunDir
+	stored, damage := store.ReadCIB(p.dir.StorePath())
 	if damage != nil {
 		c.Warn("the configuration may be outdated or incomplete, so prefer another node: %v", damage)
 	}
-	ops, err := standaloneOps(stored.Root(), c.Now(), dir.Identity().Node, verb, c.Args[1:])
+	p.complete = len(names) == 0 && damage == nil
+	p.ops, err = standaloneOps(stored.Root(), c.Now(), p.dir.Identity().Node, verb, names)
+	return p, err
+}
+
+func clusterStandalone(ctx context.Context, c *shell.Call) error {
+	p, err := planStandalone(c)
 	if err != nil {
 		return err
 	}
-	vault := secret.Read(secret.Dir(cfg.ClusterDir), dir.VaultKeys())
-	switch verb {
+	vault := secret.Read(secret.Dir(p.dir.Path()), p.dir.VaultKeys())
+	switch c.Args[0] {
 	case "start":
-		if err := confirmAlone(ctx, c, ops); err != nil {
+		if err := confirmAlone(ctx, c, p.ops); err != nil {
 			return err
 		}
-		if err := forgetLastRun(cfg.RunDir); err != nil {
+		if err := forgetLastRun(p.runDir); err != nil {
 			return err
 		}
-		return runOps(ctx, c, vault, ops)
+		return runOps(ctx, c, vault, p.ops)
 	case "stop":
-		stopsAll := len(c.Args) == 1 && damage == nil
-		if err := runOps(ctx, c, vault, ops); err != nil || !stopsAll {
+		if err := runOps(ctx, c, vault, p.ops); err != nil || !p.complete {
 			return err
 		}
-		return forgetLastRun(cfg.RunDir)
+		return forgetLastRun(p.runDir)
 	}
-	for _, op := range ops {
-		c.IO.Println(describeOp(op))
+	for _, op := range p.ops {
+		c.IO.Println(stepOf(op).String())
 	}
 	return nil
+}
+
+// standaloneSteps is the JSON of "show".
+func standaloneSteps(_ context.Context, c *shell.Call) (steps []StandaloneStep, _ error) {
+	if c.Args[0] != "show" {
+		return nil, exit.Errorf(exit.Usage, "nothing was done, because only show has JSON output")
+	}
+	p, err := planStandalone(c)
+	for _, op := range p.ops {
+		steps = append(steps, stepOf(op))
+	}
+	return steps, err
 }
 
 // forgetLastRun makes the cluster probe this node when the daemon returns, as after a boot.
@@ -166,13 +193,29 @@ func configuredOp(view *effective.View, r effective.Resource, action resources.A
 		Params: params, Meta: map[string]string{}, Timeout: op.Timeout()}
 }
 
-func describeOp(op resources.Op) string {
-	words := []string{string(op.Action), op.Resource, op.Agent.String()}
+// StandaloneStep is one operation of a start without the daemon.
+type StandaloneStep struct {
+	// Action is start or promote.
+	Action resources.Action `json:"action"`
+	// Resource is the ID of the primitive.
+	Resource string `json:"resource"`
+	// Agent is its agent, such as ocf:systole:IPaddr2.
+	Agent string `json:"agent"`
+	// Parameters are those of the agent, without secrets.
+	Parameters map[string]string `json:"parameters"`
+}
+
+func stepOf(op resources.Op) StandaloneStep {
 	secrets := redact.Among(op.Params, nil)
-	for _, name := range slices.Sorted(maps.Keys(op.Params)) {
-		if !slices.Contains(secrets, op.Params[name]) {
-			words = append(words, name+"="+op.Params[name])
-		}
+	params := maps.Clone(op.Params)
+	maps.DeleteFunc(params, func(_, value string) bool { return slices.Contains(secrets, value) })
+	return StandaloneStep{Action: op.Action, Resource: op.Resource, Agent: op.Agent.String(), Parameters: params}
+}
+
+func (s StandaloneStep) String() string {
+	words := []string{string(s.Action), s.Resource, s.Agent}
+	for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {
+		words = append(words, name+"="+s.Parameters[name])
 	}
 	return strings.Join(words, " ")
 }

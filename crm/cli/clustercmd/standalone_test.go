@@ -35,7 +35,7 @@ primitive power stonith:fence_ipmilan
 		var steps []string
 		for _, op := range ops {
 			steps = append(steps, string(op.Action)+" "+op.Resource)
-			shown := describeOp(op)
+			shown := stepOf(op).String()
 			if strings.Contains(shown, "hidden") || op.Resource == "fs" && !strings.Contains(shown, "directory=/srv") {
 				t.Errorf("%s shows %q", command, shown)
 			}

@@ -68,7 +68,7 @@ func TestJSON(t *testing.T) {
 	}
 	env := map[string]string{"CIB_file": filepath.Join(dir, "cib.xml"), "CIB_shadow_dir": dir, "HA_RSCTMP": dir, "PATH": os.Getenv("PATH")}
 	for path, c := range leaves(tree()) {
-		if c.Shows == nil || path == "lvs list" { // the kernel's own table
+		if c.Shows == nil || path == "lvs list" || path == "cluster standalone" { // the machine's own table and store
 			continue
 		}
 		var out, errs bytes.Buffer
