@@ -73,6 +73,9 @@ func (c *Controller) nodeReady(e NodeReady) {
 	if rebooted { // before it was missed, so nothing has ended the actions of its earlier boot
 		c.abandon(e.Node)
 	}
+	if m.incarnation == 0 {
+		c.reprobeAfterRestart(e)
+	}
 	m.apply(joins)
 	m.suspect = false
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil

@@ -101,6 +101,22 @@ func (c *Controller) quickOn(r command.NodeRecord) []string {
 	})
 }
 
+// reprobeAfterRestart has a node probe its stopped resources if its daemon has restarted before this term. Nobody knows for how long
+// it was gone, and an administrator may have started them by hand meanwhile. Histories that say more than "stopped" stay.
+func (c *Controller) reprobeAfterRestart(e NodeReady) {
+	r := c.record(e.Node)
+	restarted := r.Incarnation != e.Incarnation && Boot(r.Incarnation) == Boot(e.Incarnation)
+	if c.apart || !r.Online || !restarted { // the history of a node that is not online is forgotten anyway
+		return
+	}
+	for h := range r.Histories() {
+		saysMore := h.LastFailure().Exists() || h.Last().StoppedByLease() || isPresumedStop(h.Last())
+		if h.Activity(false) == command.Stopped && !saysMore {
+			c.propose(ForgetHistory{Node: e.Node, NodeID: r.ID, Resource: h.Resource()}, nil)
+		}
+	}
+}
+
 // reprobeTaken has a node that is back probe what was recorded as stopped in its absence. If its clock stood still, it has stopped nothing.
 func (c *Controller) reprobeTaken(node string) {
 	r := c.record(node)
