@@ -138,7 +138,7 @@ func (g *gate) hand(ctx context.Context, message any) error {
 
 // Note returns a number that [Store.SetNote] has kept beside the log; 0 if there is none.
 func (s *Store) Note(name string) (uint64, error) {
-	return readUint64(s.files.stable, []byte("systole:note:"+name))
+	return s.readNumber([]byte("systole:note:" + name))
 }
 
 // SetNote writes a number to the disk.

@@ -157,6 +157,18 @@ func TestOpenRefusesChangedBytes(t *testing.T) {
 	}
 }
 
+func TestChangedNoteIsDamage(t *testing.T) {
+	dir := t.TempDir()
+	s, stop := solo(t, dir, testCIB())
+	check(t, errors.Join(s.SetNote("armed", 1), stop()))
+	overwrite(t, filepath.Join(dir, logFile), "note:armed\x00", "note:armed\x01")
+	s, stop = solo(t, dir, nil)
+	defer stop()
+	if _, err := s.Note("armed"); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("the note is read with %v", err)
+	}
+}
+
 // Bbolt would crash in a goroutine of its own if it met these pages.
 func TestOpenRefusesDamagedPages(t *testing.T) {
 	const flagsAt, overflowAt, headerSize, elementSize, branchFlag = 8, 12, 16, 16, 1

@@ -9,7 +9,7 @@ var keyBoot = []byte("systole:boot")
 // boot had that. The other nodes must be able to tell a later boot from an earlier one, also if the clock was set back.
 // The CIB cannot tell, because a node reads its log only when it has found the DC.
 func (s *Store) NumberBoot(number uint64) (uint64, error) {
-	last, err := readUint64(s.files.stable, keyBoot)
+	last, err := s.readNumber(keyBoot)
 	if err == nil {
 		number = max(number, last+1)
 		err = s.files.stable.SetUint64(keyBoot, number)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -89,6 +90,15 @@ func (b boltStore) StoreLogs(logs []*raft.Log) error {
 		stored[i] = &copied
 	}
 	return b.BoltStore.StoreLogs(stored)
+}
+
+// readNumber reads a number that [Open] has not read, and reports damage as Open does.
+func (s *Store) readNumber(key []byte) (uint64, error) {
+	n, err := readUint64(s.files.stable, key)
+	if errors.Is(err, errDamaged) {
+		err = corrupt(filepath.Join(s.cfg.Dir, logFile), err)
+	}
+	return n, err
 }
 
 // encodeNumber puts the checksum after the number, where raft-boltdb does not read.
