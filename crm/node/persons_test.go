@@ -33,6 +33,7 @@ func TestHistoryNamesPersons(t *testing.T) {
 			t.Fatal(err)
 		}
 		told("otto asked for node c to be fenced (off)")
+		c.nodes["c"].powerOff() // the fence device of these tests leaves the daemon running
 		c.until("c is confirmed", func() bool { return b.Backend().ConfirmFence(otto, "c") == nil })
 		told("otto confirmed that node c is off")
 	})
