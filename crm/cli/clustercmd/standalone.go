@@ -24,6 +24,7 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/consensus/store"
 	"systole/crm/control/catalog"
+	"systole/crm/control/division"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/redact"
@@ -73,7 +74,8 @@ func planStandalone(c *shell.Call) (p standalonePlan, err error) {
 	}
 	if pid, runs := daemonOrDeputy(cfg.RunDir); runs {
 		return p, exit.Errorf(exit.Unsafe, "nothing was done, because systoled or its deputy is running (process %d); "+
-			"run \"systemctl disable --now systoled\" on all nodes, and wait for the deputy to finish", pid)
+			"run \"crm maintenance on\" if that works, and \"systemctl disable --now systoled\" on all nodes, "+
+			"and wait until that process has exited", pid)
 	}
 	p.dir, p.runDir = cluster.OpenDamagedDir(cfg.ClusterDir), cfg.RunDir
 	stored, damage := store.ReadCIB(p.dir.StorePath())
@@ -167,13 +169,17 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 		return nil, exit.Errorf(exit.NoSuch, "no such service is enabled in the stored configuration, which has: %s",
 			cmp.Or(strings.Join(known, ", "), "none"))
 	}
+	view := s.Evaluator().View
+	if ids = withDependencies(division.Read(view), ids, verb); len(ids) == 0 {
+		return nil, exit.Errorf(exit.Unsafe, "nothing was stopped, because another service needs this one; "+
+			"leave out the name to stop all services")
+	}
 	readiness.Read(root, now).SortByStart(ids)
 	actions := []resources.Action{resources.ActionStart, resources.ActionPromote}
 	if verb == "stop" {
 		slices.Reverse(ids)
 		actions = []resources.Action{resources.ActionStop}
 	}
-	view := s.Evaluator().View
 	for _, id := range ids {
 		r, _ := view.Resource(id)
 		for _, action := range actions {
@@ -183,6 +189,21 @@ func standaloneOps(root *cib.Element, now time.Time, node, verb string, names []
 		}
 	}
 	return ops, nil
+}
+
+// withDependencies adds to a start what the primitives need, and leaves out of a stop what other services need.
+func withDependencies(d division.Dependencies, ids []string, verb string) []string {
+	chosen := d.Where(func(r effective.Resource) bool { return slices.Contains(ids, r.ID) })
+	if verb == "stop" {
+		stays := d.Needs.From(d.Where(func(r effective.Resource) bool { return !chosen[r.ID] }))
+		return slices.DeleteFunc(ids, func(id string) bool { return stays[id] })
+	}
+	for _, id := range slices.Sorted(maps.Keys(d.Needs.From(chosen))) {
+		if !chosen[id] {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func configuredOp(view *effective.View, r effective.Resource, action resources.Action, node string) resources.Op {

@@ -18,6 +18,12 @@ primitive disk ocf:systole:drbd
 clone disks disk meta promotable=true
 colocation c inf: shop disks:Promoted
 order o Mandatory: disks:promote shop:start
+primitive web systemd:nginx
+clone webs web
+primitive four ocf:systole:IPaddr2 params ip=192.0.2.11
+primitive six ocf:systole:IPaddr2 params ip=2001:db8::11
+colocation four-with-web inf: four webs
+colocation six-with-web inf: six webs
 primitive retired systemd:retired meta target-role=Stopped
 primitive power stonith:fence_ipmilan
 `)
@@ -25,7 +31,12 @@ primitive power stonith:fence_ipmilan
 		t.Fatal(err)
 	}
 	for command, want := range map[string]string{
-		"start":        "start disk, promote disk, start fs, start db, start ip",
+		"start shop":   "start disk, promote disk, start fs, start db, start ip",
+		"start":        "start disk, promote disk, start web, start fs, start four, start six, start db, start ip",
+		"start four":   "start web, start four",
+		"start six":    "start web, start six",
+		"stop four":    "stop four",
+		"stop six":     "stop six",
 		"stop shop":    "stop ip, stop db, stop fs, stop disk",
 		"stop retired": "stop retired",
 		"start typo":   "",
