@@ -48,7 +48,7 @@ func clusterRecover(ctx context.Context, c *shell.Call) error {
 	}
 	id := dir.Identity()
 	report, err := cluster.Recover(ctx, cluster.RecoverOptions{
-		Dir: cfg.ClusterDir, Lost: lost, User: who(), Now: c.Now(),
+		Dir: cfg.ClusterDir, Bind: cfg.Bind.String(), Lost: lost, User: who(), Now: c.Now(),
 		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
 		Rebuild: func() error { return rebuild(dir) },
 	})

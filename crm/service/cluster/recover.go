@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -12,11 +13,14 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/consensus/transport"
+	"systole/crm/consensus/wake"
 )
 
 // RecoverOptions of [Recover].
 type RecoverOptions struct {
 	Dir string
+	// Bind is where the daemon listens; empty means the node's address.
+	Bind string
 	// Lost names every other voter, by hand: each is declared gone for ever.
 	Lost []string
 	// Servers are the raft servers of the stopped store (store.Configuration);
@@ -29,6 +33,9 @@ type RecoverOptions struct {
 
 // proofTimeout is how long a voter called lost gets to prove that it is not.
 const proofTimeout = 5 * time.Second
+
+// datagramTimeout covers one round of probes, after a connection was refused at once.
+const datagramTimeout = time.Second
 
 // Recover rebuilds a cluster from this one survivor after the majority was lost
 // for ever. The daemon must be stopped. It refuses unless every other voter is
@@ -55,7 +62,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	if err := namedLost(others, o.Lost); err != nil {
 		return Report{}, err
 	}
-	if err := nobodyAnswers(ctx, d, others); err != nil {
+	if err := nobodyAnswers(ctx, d, cmp.Or(o.Bind, d.Identity().Addr), others); err != nil {
 		return Report{}, err
 	}
 	lost := strings.Join(o.Lost, ", ")
@@ -113,14 +120,41 @@ func namedLost(others []Member, lost []string) error {
 	return nil
 }
 
-func nobodyAnswers(ctx context.Context, d *Dir, members []Member) error {
-	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) bool {
-		return respondsAt(ctx, d.Credentials(), m)
+// nobodyAnswers tries all links with streams and with datagrams, because a firewall may block only one of the two.
+func nobodyAnswers(ctx context.Context, d *Dir, bind string, members []Member) error {
+	links := everywhere(members, d.Addresses())
+	mesh, err := probeLinks(d, bind, links)
+	if err != nil {
+		return fmt.Errorf("nothing was recovered, because the other nodes cannot be tried from %s: %w", bind, err)
+	}
+	defer mesh.Close()
+	alive := answering(ctx, links, func(ctx context.Context, m Member) bool {
+		heard := func() bool { return !mesh.Peer(m.Name).Heard.IsZero() }
+		if respondsAt(ctx, d.Credentials(), m) {
+			return true
+		}
+		ctx, cancel := context.WithTimeout(ctx, datagramTimeout)
+		defer cancel()
+		return wake.Until(ctx, datagramTimeout/20, heard) || heard()
 	})
 	if len(alive) > 0 {
 		return refuse(api.CodeUnsafe, "refused: these nodes cannot be declared lost, because they are still responding: %s. If a majority of the nodes is up, no recovery is needed: start systoled here, and see \"crm cluster status\". Otherwise, stop systoled on those nodes first", strings.Join(alive, ", "))
 	}
 	return nil
+}
+
+// probeLinks sends the probes of a daemon, from the daemon's port, until the mesh is closed.
+func probeLinks(d *Dir, bind string, links []Member) (*transport.Mesh, error) {
+	wire, err := transport.Open(transport.Options{Bind: bind, Credentials: d.Credentials(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return nil, err
+	}
+	peers := map[string][]string{}
+	for _, m := range links {
+		peers[m.Name] = append(peers[m.Name], m.Addr)
+	}
+	id := d.Identity()
+	return transport.OpenMesh(wire, transport.MeshOptions{Name: id.Node, Own: []string{id.Addr}, Peers: peers}), nil
 }
 
 // answering asks all members at once and names those that respond.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/consensus/transport"
 	"systole/crm/exit"
 )
 
@@ -334,4 +336,49 @@ func TestDistrustDoesNotLockOutAnAbsentNode(t *testing.T) {
 	if n := len(back.dir.Trust().Authorities); n != 1 {
 		t.Errorf("n2 trusts %d CAs", n)
 	}
+}
+
+// withoutStreams returns another address of a node, which passes on only UDP.
+func withoutStreams(t *testing.T, n *testNode) (addr string) {
+	relay, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { relay.Close() })
+	inside, err := net.ResolveUDPAddr("udp", n.fabric.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		var outside net.Addr
+		packet := make([]byte, 1<<16)
+		for {
+			size, from, err := relay.ReadFrom(packet)
+			if err != nil {
+				return
+			}
+			to := outside
+			if from.String() != inside.String() {
+				outside, to = from, inside
+			}
+			_, _ = relay.WriteTo(packet[:size], to) // like a datagram that is lost
+		}
+	}()
+	return relay.LocalAddr().String()
+}
+
+func TestRecoverIsRefusedWhileOnlyTCPIsBlocked(t *testing.T) {
+	w, a, b, c := three(t)
+	a.stop()
+	c.stop()
+	servers := w.list()[:2]
+	servers[1].Addr = withoutStreams(t, b)
+	if err := a.dir.setMembers(servers); err != nil {
+		t.Fatal(err)
+	}
+	peers := map[string][]string{"n1": {servers[1].Addr}}
+	defer transport.OpenMesh(b.fabric, transport.MeshOptions{Name: "n2", Own: []string{servers[1].Addr}, Peers: peers}).Close()
+	_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: []string{"n2"}, Now: w.now(),
+		Servers: func() ([]Member, error) { return servers, nil }, Rebuild: func() error { return nil }})
+	wantRefusal(t, err, api.CodeUnsafe, "still responding")
 }

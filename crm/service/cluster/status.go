@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -113,12 +114,20 @@ func (s *Server) seeForItself(ctx context.Context, members []Member) (refused bo
 		if errors.Is(err, transport.ErrDisowned) {
 			refused = true
 		}
-		alive[m.Name] = transport.Answered(err)
+		alive[m.Name] = transport.Answered(err) || s.answersOnlyByUDP(m.Name)
 	})
 	for i := range members {
 		members[i].Online = alive[members[i].Name]
 	}
 	return refused
+}
+
+// answersOnlyByUDP says that a node answers the probes of a link that carries no streams.
+func (s *Server) answersOnlyByUDP(node string) bool {
+	onlyUDP := func(l transport.Link) bool {
+		return l.State == transport.LinkNoTCP || l.State == transport.LinkSmallOnly
+	}
+	return s.o.Network != nil && slices.ContainsFunc(s.o.Network.Peer(node).Links, onlyUDP)
 }
 
 // Warnings are whole sentences for status, each with its remedy.
