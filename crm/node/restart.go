@@ -92,6 +92,9 @@ func (d *departure) askFor(pause time.Duration) {
 
 // nothingToLose says that the lease, which a grant would prolong, is long gone, and that its end has nothing left to stop.
 func (d *departure) nothingToLose() bool {
+	if d.right.Deferring() && len(d.exec.Active()) > 0 { // the deputy would stop them
+		return false
+	}
 	span := d.timing.DetectWithin
 	return d.clock() >= d.right.End()+d.right.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.right.Policy().Proves())
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"systole/crm/control/risk"
+	"systole/crm/status"
 	"systole/resources/executor"
 )
 
@@ -27,7 +28,7 @@ func (s sight) answering() []*executor.Active {
 func (s sight) serving() (ids []string) {
 	for _, a := range s.answering() {
 		if a.Role > executor.RoleUnknown {
-			ids = append(ids, a.Op.Resource)
+			ids = append(ids, status.BaseName(a.ID))
 		}
 	}
 	return ids

@@ -24,9 +24,10 @@ const (
 	longSilence  mildFault = "a silence beyond the ride-out"
 	reload       mildFault = "a reload"
 	daemonCrash  mildFault = "a crash of the daemon"
+	cutOffReload mildFault = "a reload in a long silence"
 )
 
-var mildFaults = []mildFault{shortSilence, longSilence, reload, daemonCrash}
+var mildFaults = []mildFault{shortSilence, longSilence, reload, daemonCrash, cutOffReload}
 
 // canWaitForAPerson leaves out a majority with fencing, whose scheduler starts no data anywhere until the fencing has succeeded.
 func (c *cluster) canWaitForAPerson() bool { return c.paired() || !c.fencing && !c.mixed() }
@@ -110,6 +111,11 @@ func (c *cluster) disturb(ctx context.Context, m *machine, f mildFault) {
 		if m.up().Restart(asking, 5*time.Second) == nil { // a reload that is put off does no harm
 			c.replaceDaemon(m, c.between(0, 2*time.Second))
 		}
+	case cutOffReload:
+		c.hiccups.Go(func() { c.hush(ctx, noNetwork, c.rideOut+4*time.Second, m) })
+		time.Sleep(c.rideOut + time.Second)
+		c.disturb(ctx, m, reload)
+		c.hiccups.Wait()
 	case daemonCrash:
 		c.replaceDaemon(m, c.between(0, m.rideOut()/2))
 	}
