@@ -16,6 +16,7 @@ type record struct {
 
 func (r *record) Errorf(string, ...any) { r.verdict = "failed" }
 func (r *record) Fatal(...any)          { r.verdict = "failed" }
+func (r *record) Log(...any)            {}
 func (r *record) Failed() bool          { return r.verdict == "failed" }
 func (r *record) Skip(why ...any)       { r.verdict, _, _ = strings.Cut(fmt.Sprint(why...), ": ") }
 

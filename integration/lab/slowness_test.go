@@ -48,7 +48,7 @@ func TestTimeFor(t *testing.T) {
 	if !limited {
 		t.Skip("this run has no end")
 	}
-	l := &Lab{Judge: &Judge{t: t}}
+	l := &Lab{Judge: &Judge{t: &record{TB: t}}}
 	for _, c := range []struct {
 		there time.Duration
 		want  bool
