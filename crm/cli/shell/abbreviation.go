@@ -9,6 +9,7 @@ import (
 
 // additions are the commands that came after each release, newest first. "make released" fails if one that matters is missing.
 var additions = [][]string{
+	{"cluster standalone"},                            // after 1.3.0
 	{"database", "site schedule", "template service"}, // after 1.1.0
 	{"cluster copy", "cluster diff", "cluster drill", "cluster fencing", "cluster form", "import cib", "resource reload", "site backup", "site https", "site import", "site restore"}, // after 1.0.0
 	{ // after 0d195e4
