@@ -10,7 +10,7 @@ func TestAbbreviationsKeepTheirMeaning(t *testing.T) {
 	for short, full := range map[string]string{
 		"cluster di": "cluster disable", "cluster dif": "cluster diff", "cluster st": "cluster status", "cluster sto": "cluster stop",
 		"cluster sta": "cluster status",
-		"re": "resource", "con": "configure", "al": "alert", "resource rel": "resource reload", "template s": "template show",
+		"re":          "resource", "con": "configure", "al": "alert", "resource rel": "resource reload", "template s": "template show",
 	} {
 		_, said, _ := onFile(t, file, "help "+short)
 		if !strings.Contains(said, "Usage: crm "+full) {
