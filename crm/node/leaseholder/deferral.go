@@ -19,8 +19,9 @@ type deferral struct {
 // without a lease, or before the node has caught up.
 func (r *Right) Defer(resources lease.Primitives, index uint64) {
 	r.change(func() {
-		if index >= r.index && !r.expired() {
+		if index >= r.index && !r.expired() && resources != r.deferral.resources {
 			r.deferral.resources = resources
+			r.policyIndex = index // so that the next daemon ignores older CIBs
 		}
 	})
 }

@@ -7,6 +7,24 @@ import (
 	"systole/crm/lease"
 )
 
+// memoryStore keeps what was saved last.
+type memoryStore struct{ kept Kept }
+
+func (s *memoryStore) Load() (Kept, bool) { return s.kept, true }
+func (s *memoryStore) Save(k Kept) error  { s.kept = k; return nil }
+
+// Without a DC, a new daemon has applied nothing of its log.
+func TestNewDaemonKeepsItsDeferrableResources(t *testing.T) {
+	saved := &memoryStore{}
+	cfg := Config{Node: "x", Timing: halfSecond(), Clock: func() time.Duration { return time.Hour }, Store: saved}
+	New(cfg, 1, lease.PolicyStop, Kept{}).Defer("lb", 20)
+	next := New(cfg, 2, lease.PolicyStop, saved.kept)
+	next.Defer("", 0)
+	if !next.Spares("lb") {
+		t.Error("an empty CIB has replaced the saved resources")
+	}
+}
+
 func TestDeferredStops(t *testing.T) {
 	timing := halfSecond()
 	grant := func(r *Right) {

@@ -99,7 +99,7 @@ type Right struct {
 	done        lease.Policy  // what has been carried out since the lease ended; NoPolicy for nothing
 	index       uint64        // of the CIB that promises were read from last
 	promised    lease.Policy  // what the beats say
-	policyIndex uint64        // of the first CIB with that policy and ride-out
+	policyIndex uint64        // of the first CIB with that policy, ride-out and deferral
 	heldBack    time.Duration // since when a new policy waits for a lease; 0 if none does
 	stricter    time.Duration // when the policy last changed without a lease
 	ticked      time.Duration // the end at the last tick
