@@ -12,8 +12,8 @@ import (
 const (
 	// beyondTimeouts is longer than any ride-out and give-up bound, so that only a person can end the wait.
 	beyondTimeouts = 25 * time.Second
-	// resumesWithin is the time for an election, a probe and a start.
-	resumesWithin = 20 * time.Second
+	// resumesWithin includes the wait of a machine that has given its data up, and takes it again without proof.
+	resumesWithin = worksWithin
 )
 
 // mildFault is something that happens to a healthy machine every week.
