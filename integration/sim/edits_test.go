@@ -68,7 +68,6 @@ var edits = []edit{
 	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Duties.Arm || s.Sole()", "true", farmStory("an_old_log")},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.cut = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
 	{"A6 an auxiliary stops by itself", "node/rideout.go", "b.right.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
-	{"A6 a DC's grant opens the guard", "node/leaseholder/right.go", "r.deferring() && !g.Prolongs()", "false", "crm/node/leaseholder.TestDeferredStops"},
 	{"A7 nothing is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "true", unconfirmed},
 	{"A7 what was taken is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "false", farmStory("a_replaced_director")},
 	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},

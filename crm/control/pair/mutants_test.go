@@ -148,6 +148,7 @@ var mutants = []mutant{
 	{"sbd: one disk is enough", sbdDevice, "max(needed, majority(mark.disks))", "1", "agents/fence/sbd.TestFence"},
 	{"sbd: a fenced machine fences back", sbdDevice, "case own.message.fatal():", "case false:", "agents/fence/sbd.TestFirstMessageWinsTheRace"},
 	{"a database may be declared harmless", "../risk/risk.go", "kind == Data || (kind == Unknown &&", "((kind == Data || kind == Unknown) &&", "crm/control/risk.TestSharedData"},
+	{"A6 a DC's grant opens the guard", "../../node/leaseholder/right.go", "r.deferring() && !g.Prolongs()", "false", "crm/node/leaseholder.TestDeferredStops"},
 }
 
 // source returns the mutant's version of its file.
