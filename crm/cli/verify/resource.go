@@ -81,6 +81,7 @@ func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Ag
 	}
 	id := r.Agent()
 	c.operations(r)
+	c.commands(r)
 	if agents == nil {
 		return
 	}

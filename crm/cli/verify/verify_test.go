@@ -49,6 +49,7 @@ func TestCheck(t *testing.T) {
 		{"former name", "primitive x stonith:fence_pdu params ipaddr=192.0.2.1", nil},
 		{"under no name", "primitive x stonith:fence_pdu params user=a", []string{"error: x: parameter ip is required", "error: x: parameter ipaddr is required"}},
 		{"parameter missing", "primitive x IPaddr2", []string{"error: x: parameter ip is required by ocf:heartbeat:IPaddr2"}},
+		{"shell syntax", "primitive x ocf:systole:script params start=\"/bin/a; /bin/b\"", []string{"warning: x: parameter start: the command is not run by a shell", "error: x: agent ocf:systole:script is not installed"}},
 		{"parameter from a template", "rsc_template T IPaddr2 params ip=192.0.2.1\nprimitive x @T", nil},
 		{"parameter by reference", "primitive x IPaddr2 params $addr:ip=192.0.2.1\nprimitive y IPaddr2 params @addr:ip", nil},
 		{"parameter from a group", "primitive x IPaddr2\ngroup g d x params ip=192.0.2.1", nil},

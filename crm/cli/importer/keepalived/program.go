@@ -184,7 +184,7 @@ func quoted(w string) string {
 	switch {
 	case strings.Contains(w, "'"):
 		return `"` + strings.ReplaceAll(w, `"`, "") + `"`
-	case w == "" || strings.ContainsAny(w, " \t\""):
+	case w == "" || strings.ContainsAny(w, " \t\"$;|&`"):
 		return "'" + w + "'"
 	}
 	return w
