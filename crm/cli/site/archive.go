@@ -20,6 +20,7 @@ import (
 
 	"systole/agents/nofollow"
 	"systole/crm/exit"
+	"systole/crm/service/inspect"
 )
 
 // This file reads an archive of WordPress. It reads to the end, so that a truncated one is noticed.
@@ -157,7 +158,7 @@ func (x *extractor) xz(ctx context.Context, packed io.Reader) error {
 	defer plain.Close()
 	xz := exec.CommandContext(ctx, "xz", "--decompress")
 	if xz.Err != nil {
-		return errors.New("the program xz is missing (on Debian: apt install xz-utils)")
+		return errors.New("the program xz is missing; " + inspect.LocalInstaller().Advice("xz-utils"))
 	}
 	xz.Stdin = packed
 	xz.Stdout = feed

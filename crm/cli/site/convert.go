@@ -14,6 +14,7 @@ import (
 
 	"systole/agents/nofollow"
 	"systole/crm/exit"
+	"systole/crm/service/inspect"
 )
 
 // This file turns a site of the distribution's WordPress, or a backup of one, into an own site. See DESIGN.md.
@@ -206,7 +207,8 @@ func (s Site) presentCore() (Core, error) {
 	}
 	core, err := ReadCore(PackageDir)
 	if err != nil {
-		return Core{}, exit.Errorf(exit.Unsatisfied, "neither this backup nor the site has WordPress itself; run apt install wordpress on this machine, and restore again")
+		return Core{}, exit.Errorf(exit.Unsatisfied, "neither this backup nor the site has WordPress itself; "+
+			"%s on this machine, and restore again", inspect.LocalInstaller().Advice("wordpress"))
 	}
 	s.Say(fmt.Sprintf("Neither this backup nor the site has WordPress itself, so the site gets the distribution's WordPress %s, which may be older than "+
 		"the one it had. Afterwards, download the latest release under a new file name, and run crm template lamp-pair --update app=upstream archive=FILE.", core.version))

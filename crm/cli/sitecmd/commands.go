@@ -209,7 +209,7 @@ func siteHTTPS(ctx context.Context, c *shell.Call, s site.Site) error {
 
 // needCertbot asks both machines, because either may be the one that has to renew.
 func needCertbot(ctx context.Context, c *shell.Call) error {
-	return needOnBoth(ctx, c, "certbot", "apt install certbot", "/usr/bin/certbot", "/usr/local/bin/certbot")
+	return needOnBoth(ctx, c, "certbot", inspect.LocalInstaller().Advice("certbot"), "/usr/bin/certbot", "/usr/local/bin/certbot")
 }
 
 // needOnBoth demands one of some files on each of the site's machines.
@@ -221,7 +221,7 @@ func needOnBoth(ctx context.Context, c *shell.Call, what, remedy string, files .
 	machines, err := inspect.Cluster(ctx, client, inspect.Questions{Template: catalog.Lamp.Key(), Files: files})
 	for _, m := range machines {
 		if m.Answers != "" && len(m.Files) == 0 {
-			return exit.Errorf(exit.Unsatisfied, "%s has no %s; on both machines, run: %s", m.Node, what, remedy)
+			return exit.Errorf(exit.Unsatisfied, "%s has no %s; on both machines, %s", m.Node, what, remedy)
 		}
 	}
 	return source.Coded(err)

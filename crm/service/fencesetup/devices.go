@@ -14,6 +14,7 @@ import (
 	"systole/crm/control/fencing"
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
+	"systole/crm/service/inspect"
 	"systole/crm/service/secret"
 	"systole/resources"
 )
@@ -71,7 +72,8 @@ func (p *Plan) checkAgent(ctx context.Context) error {
 			return err
 		}
 		if answer.Failure != "" {
-			return exit.Errorf(exit.Unsatisfied, "%s: %s; on Debian, run there: apt install %s", node, answer.Failure, p.Kind.packages)
+			return exit.Errorf(exit.Unsatisfied, "%s: %s; there, %s",
+				node, answer.Failure, inspect.LocalInstaller().Advice(p.Kind.packages))
 		}
 		agent, err := resources.ParseMetadata([]byte(answer.Output))
 		if err != nil {

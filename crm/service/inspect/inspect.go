@@ -98,6 +98,11 @@ type Machine struct {
 	// Trials and Writes are missing from the answers of releases up to 1.2.0.
 	Trials []Tried `json:"trials,omitempty"`
 	Writes Writes  `json:"writes,omitzero"`
+
+	// The following are missing from the answers of releases up to 1.3.0.
+	Installer Installer `json:"installer,omitempty"`
+	Firewall  Firewall  `json:"firewall,omitempty"`
+	PHP       PHPs      `json:"php,omitzero"`
 }
 
 // Saved are the answers with which a machine was prepared for a site.
@@ -172,6 +177,11 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
 	m.Rendered = rendered(q.Template)
 	m.Trials = try(ctx, q.Trials, m.Units)
+	m.Installer = LocalInstaller()
+	m.Firewall = activeFirewall(ctx)
+	if slices.Contains(q.Files, PHPProgram) { // an earlier release would refuse a question of its own
+		m.PHP = phps(ctx)
+	}
 
 	for _, pattern := range q.Files {
 		if f, ok := file(pattern); ok {

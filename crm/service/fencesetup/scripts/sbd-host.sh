@@ -3,7 +3,7 @@ refuse() {
 	echo "$1" >&2
 	exit 1
 }
-[ -x /usr/sbin/sbd ] || refuse "sbd is not installed; on Debian, run there: apt install sbd"
+[ -x /usr/sbin/sbd ] || refuse "sbd is not installed; install the package sbd there"
 [ -d /run/systemd/system ] || refuse "sbd needs systemd; choose another kind of fencing"
 if [ -e /run/systole-sbd/running ]; then
 	. /run/systole-sbd/running
