@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,8 +22,11 @@ const (
 	TCPCheck   Check = "tcp"
 )
 
-// PortVariable names the port on which a site's server is checked.
-const PortVariable = "port"
+// The variables that say where clients connect, and how the server is checked there.
+const (
+	PortVariable  = "port"
+	CheckVariable = "check"
+)
 
 // DNSPort is where DNS servers listen.
 const DNSPort = 53
@@ -50,12 +54,24 @@ var checkKind = form.Text("a health check, auto or none", func(text string) (Che
 // Variable binds the check. find may be nil.
 func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 	return form.Variable{
-		Name: "check", Value: form.Bind(c, checkKind),
+		Name: CheckVariable, Value: form.Bind(c, checkKind),
 		Meaning: `a page such as /health or https:/readyz, or any other health check, such as tcp, pgsql or ` +
 			`"dns name=example.org"; "alive" tests that the server is not hung; "auto" is alive for nginx, HAProxy ` +
 			`and Apache, and none for other units`,
 		Default: string(AutoCheck), Asked: form.Never, Find: find, Follows: PortVariable, Update: update,
 	}
+}
+
+// UsualPort is the clients' port that the check among some answers suggests, or "". A bare page suggests none, because
+// it is requested with or without TLS. Neither does a web page on a port of its own, which is often a manager's.
+func UsualPort(answers form.Answers) string {
+	spec := Check(answers[CheckVariable]).Spec()
+	isWeb := spec.Kind == check.HTTP || spec.Kind == check.HTTPS
+	usual := spec.Kind.WellKnownPort()
+	if usual == 0 || !spec.AsksTarget() || spec.Kind == check.Page || isWeb && spec.Port != 0 {
+		return ""
+	}
+	return fmt.Sprint(cmp.Or(spec.Port, usual))
 }
 
 // Of returns the check of a unit, which is never [AutoCheck].

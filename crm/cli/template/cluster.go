@@ -33,6 +33,7 @@ type Cluster struct {
 
 	Options     options.Options
 	Devices     bool                  // it has fence devices
+	Alerts      bool                  // it has an alert
 	Runs        bool                  // it has other resources
 	Resources   []string              // the IDs of all that it has
 	Constraints []string              // likewise
@@ -53,6 +54,7 @@ type Managed struct {
 // Configured returns the cluster with what its configuration says.
 func (c Cluster) Configured(root *cib.Element, view *effective.View) Cluster {
 	c.Runs, c.Devices = verify.InUse(root)
+	c.Alerts = root.Path("configuration", "alerts", "alert") != nil
 	c.Options = view.Options()
 	c.Groups = map[string][]string{}
 	c.Units = map[string]Managed{}

@@ -47,6 +47,8 @@ type Design struct {
 	// Afterwards says what a person does when the site is loaded. It is printed only if Server answers.
 	Afterwards string
 	Server     Server
+	// ClientPorts is empty if they are not known.
+	ClientPorts []ClientPort
 	// Trials are the checks in the configuration.
 	Trials []Trial
 }

@@ -108,7 +108,7 @@ func (p *Planner) checkUnchanged() {
 		return
 	}
 	remedy := "crm configure edit"
-	if p.Template.Updates() {
+	if len(p.Template.Changeable()) > 0 {
 		remedy = "--update or " + remedy
 	}
 	p.Refuse("this site is already configured in the cluster, but with different values (see %s); "+

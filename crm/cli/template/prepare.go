@@ -160,7 +160,7 @@ func (p *Planner) CheckSoftware(m inspect.Machine, n Needs) {
 		}
 	}
 	if missing != nil {
-		p.Refuse("%s is missing packages; on Debian, run: apt install %s", m.Node, strings.Join(missing, " "))
+		p.Refuse("%s is missing packages; there, %s", m.Node, m.Installer.Advice(strings.Join(missing, " ")))
 	}
 	p.CheckPrograms(m, n)
 	for _, name := range n.Users {
@@ -199,7 +199,7 @@ func moduleRemedy(m inspect.Machine) string {
 	if m.Distribution == "ubuntu" {
 		return "run apt install linux-modules-extra-$(uname -r) there, and do the same for each new kernel"
 	}
-	return "install a kernel that has it (Debian's cloud kernels have fewer modules)"
+	return "install a kernel that has it (kernels for clouds have fewer modules)"
 }
 
 // StopUnits keeps systemd from running what the cluster is to run.

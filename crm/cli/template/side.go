@@ -103,7 +103,7 @@ func (p *Planner) MayFormat(s Side) bool {
 			name, s.Node, s.Disk.Size>>20, p.SmallestDisk>>20, remedy)
 	case otherHasData && !s.holds(other):
 		p.Refuse("%s on %s is smaller than the disk on %s, which has the data; %s", name, s.Node, other.Node, remedy)
-	case HasFile(s.Machine, p.Volume.Device) && !p.Loaded:
+	case HasFile(s.Machine, p.Storage.kernelDevice()) && !p.Loaded:
 		p.Refuse("%s is already using the DRBD device %s, which the site needs; "+
 			"take down the DRBD resource that uses this device", s.Node, p.Volume.Device)
 	case configured:

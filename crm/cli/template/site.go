@@ -128,7 +128,7 @@ func (s Site) Questions(c Cluster) inspect.Questions {
 	for _, f := range s.Rendered.Files {
 		q.Files = append(q.Files, f.Path)
 	}
-	storage := append(s.Storage.Disks.List(), s.Volume.Device, s.Volume.MarkFile)
+	storage := append(s.Storage.Disks.List(), s.Storage.kernelDevice(), s.Volume.MarkFile)
 	q.Files = Without(Union(q.Files, storage, []string{s.Fencing.Watchdog}), []string{""})
 	return q
 }

@@ -188,6 +188,15 @@ const (
 // MirrorPort is the TCP port of DRBD's traffic.
 func (s Storage) MirrorPort() uint16 { return uint16(firstMirrorPort + s.Minor) }
 
+// kernelDevice exists while the kernel has the mirror's device; its file in /dev may exist without that. It is "" for
+// other storage.
+func (s Storage) kernelDevice() string {
+	if !s.IsMirrored() {
+		return ""
+	}
+	return "/sys/block/drbd" + strconv.Itoa(s.Minor)
+}
+
 func (c Cluster) findMinor() string {
 	minor := 1
 	for c.Any(func(m inspect.Machine) bool { return hasMinor(m, minor) }) {

@@ -22,6 +22,7 @@ import (
 // [Values.Variables] and [Values.Questions] are called before all values are known. The other methods are called only
 // afterwards, and must not change the values.
 type Values interface {
+	Updater
 	// Common returns the embedded Pair.
 	Common() *Pair
 	// Variables binds the fields. c is where they may be found.
@@ -50,7 +51,7 @@ type Template struct {
 	Main []catalog.Resource
 	// AnyNumber says that a site may have any number of machines, which are equals. It then has no storage and no files.
 	AnyNumber bool
-	// New returns empty values. They may also be an [Updater] or a [Remover].
+	// New returns empty values. They may also be a [Remover].
 	New func() Values
 	// Imply adds answers that follow from the others. It may be nil.
 	Imply func(form.Answers)

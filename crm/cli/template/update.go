@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -15,21 +16,14 @@ import (
 // This file plans crm template --update: a three-way merge of what a machine was set up with, what it has now, and what
 // the template renders today.
 
-// Updater is implemented by the [Values] of a template whose running sites can be updated.
+// Updater is the part of [Values] that updates a running site.
 type Updater interface {
-	Values
 	// IsActive says that a machine runs the site.
 	IsActive(m inspect.Machine) bool
 	// Changed returns all answers of the updated site. It is called with only the leading variables set.
 	Changed(t *Template, c Cluster, changes form.Answers) (form.Answers, error)
 	// PlanUpdate is called on the new values. It completes the plan for this machine, and refuses through p.
 	PlanUpdate(p *Planner, u Update, plan *UpdatePlan)
-}
-
-// Updates says whether a running site of this template can be updated.
-func (t *Template) Updates() bool {
-	_, updates := t.New().(Updater)
-	return updates
 }
 
 // Changeable are the variables that an update can change.
@@ -80,7 +74,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	if u.From, err = t.SiteOn(here); err != nil {
 		return Update{}, err
 	}
-	answers, err := t.leadingValues().(Updater).Changed(t, c, changes)
+	answers, err := t.leadingValues().Changed(t, c, changes)
 	if err != nil {
 		return Update{}, err
 	}
@@ -91,7 +85,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	if t.AnyNumber {
 		return u.amongEquals(c)
 	}
-	u.Active = u.To.Values.(Updater).IsActive(here)
+	u.Active = u.To.Values.IsActive(here)
 	u.takesVotes = u.To.takesVotes(c)
 	peer := c.Machine(u.From.PeerOf(c.Here))
 	u.compareWith(peer)
@@ -112,7 +106,7 @@ func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, 
 	}
 	if fixed := Without(slices.Sorted(maps.Keys(changes)), t.Changeable()); len(fixed) > 0 {
 		err = exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest",
-			fixed[0], strings.Join(t.Changeable(), ", "))
+			fixed[0], cmp.Or(strings.Join(t.Changeable(), ", "), "what a newer release does differently"))
 	}
 	return changes, once, err
 }
@@ -212,7 +206,7 @@ type UpdatePlan struct {
 func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	p := u.To.planner(c)
 	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Configuration}
-	u.To.Values.(Updater).PlanUpdate(p, u, &plan)
+	u.To.Values.PlanUpdate(p, u, &plan)
 	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
 	p.checkTrials()
 	plan.Warnings = append(plan.Warnings, u.To.judgeTrials(c).warnings...)

@@ -28,6 +28,15 @@ func (s Site) Warnings(c Cluster) (warnings []string) {
 	return slices.Concat(warnings, s.VoteWarnings(c), s.judgeTrials(c).warnings, s.Values.Warnings(c))
 }
 
+// AlertAdvice is "" unless the cluster will have no alert when the site is loaded.
+func (s Site) AlertAdvice(c Cluster) string {
+	if c.Alerts || s.Notify != "" {
+		return ""
+	}
+	return "The cluster has no alert, so nobody is notified of a failure. To get mail, run:\n" +
+		"    crm configure alert people mail attributes server=localhost select problems to ADDRESS\n"
+}
+
 // tiebreakerIn is the one that the cluster will have when the site is loaded, or "".
 func (s Site) tiebreakerIn(c Cluster) string {
 	if own, set := c.Options.Lookup("two-node-tiebreaker"); set || c.Runs {

@@ -130,7 +130,7 @@ func (m *machines) form() []stage.Typed {
 	m.must(err)
 	blocks, err := stage.Steps(strings.ReplaceAll(string(readme), "192.0.2.11", m.a.Addr.String()), "Two machines")
 	m.must(err)
-	commands, token := stage.Commands(blocks[1]), ""
+	commands, token := stage.Commands(stage.WithoutMail(blocks[1])), ""
 	for i, c := range commands {
 		if strings.HasPrefix(c.Command, "crm template") {
 			return commands[i:]

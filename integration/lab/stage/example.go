@@ -103,6 +103,11 @@ func Commands(block string) (all []Typed) {
 	return all
 }
 
+// WithoutMail takes the README's recipient out of a block, for machines that have no mail server.
+func WithoutMail(block string) string {
+	return strings.ReplaceAll(block, " notify=admin@example.org", "")
+}
+
 var onMachine = regexp.MustCompile(`\bon ([a-z]\d?)\b`)
 
 // Token finds a token for joining in what a command has printed.

@@ -78,7 +78,7 @@ func (s *site) followReadme(t *testing.T, answers string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := stage.Commands(blocks[0])
+	commands := stage.Commands(stage.WithoutMail(blocks[0]))
 	if len(commands) > 8 {
 		t.Errorf("the README needs %d commands", len(commands))
 	}

@@ -39,6 +39,7 @@ func (s *setup) conclude(ctx context.Context, site template.Site, allPrepared bo
 		s.IO.Printf("WARNING: the %s is running, but %s\n", s.template.Noun, doubt)
 	}
 	s.warnOfStandby(reports)
+	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
 }
 
 // doubtOfStandby is "" if the node that asks an address in the standby checks has nothing to say against it.

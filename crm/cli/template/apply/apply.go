@@ -148,6 +148,9 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		if prepared || !s.warnOfStandby(s.askStandbysOf(ctx, site)) {
 			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
 		}
+		if !prepared {
+			s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
+		}
 		s.tellDrill(ctx, site)
 		return nil
 	}

@@ -69,7 +69,7 @@ func exampleCommand(e *examples.Example) *shell.Command {
 func templateCommand(t *template.Template) *shell.Command {
 	name := string(t.Name)
 	c := newCommand(name, t.Short, t.Variables())
-	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --output FILE|DIR/|-] [--yes]", true
+	c.Args, c.Changes = "[NAME=VALUE]… [--apply | --update | --output FILE|DIR/|-] [--yes]", true
 	c.Flags = func(fs *pflag.FlagSet) { taskFlags(fs, t) }
 	c.Long = "The command inspects the machines of the cluster, and prompts only for values that it cannot detect " +
 		"(crm template show " + name + " lists the variables). " +
@@ -78,9 +78,6 @@ func templateCommand(t *template.Template) *shell.Command {
 		"Repeating the command on a machine that is already set up changes nothing. " +
 		"Without --apply, the command only prints the configuration and the steps that it would take."
 	c.Example = cmp.Or(t.Example, "crm template "+name+" --apply address=192.0.2.10")
-	if t.AnyNumber {
-		c.Args = "[NAME=VALUE]… [--apply | --update | --output FILE|DIR/|-] [--yes]"
-	}
 	if t.Removes() {
 		c.Args = "[NAME=VALUE]… [--apply | --update | --remove | --output FILE|DIR/|-] [--yes]"
 	}
@@ -92,10 +89,11 @@ func taskFlags(fs *pflag.FlagSet, t *template.Template) {
 	templateFlags(fs)
 	clustercmd.PasswordFileFlag(fs)
 	fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
-	if t.Updates() {
-		fs.Bool("update", false, "bring a running "+t.Noun+" up to date, or change its "+
-			strings.Join(t.Changeable(), ", ")+"; shows the differences and keeps your edits")
+	update := "bring a running " + t.Noun + " up to date"
+	if changeable := t.Changeable(); len(changeable) > 0 {
+		update += ", or change its " + strings.Join(changeable, ", ")
 	}
+	fs.Bool("update", false, update+"; shows the differences and keeps your edits")
 	if t.Removes() {
 		fs.Bool("remove", false,
 			"take the "+t.Noun+" out of the cluster, and run it on this machine alone with its current data")

@@ -59,7 +59,7 @@ func (w *world) join(node string) {
 	running := func(name string) inspect.Unit { return inspect.Unit{Name: name, Enabled: true, Active: true} }
 	postgres := []string{"postgres"}
 	m := inspect.Machine{
-		Node: node, Release: "1.2.0", Rendered: new(""), Hostname: node + ".example.org", DRBD: "8.4.11",
+		Node: node, Release: "1.2.0", Rendered: new(""), Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 		Nets:     []inspect.Net{net("ens3", "192.0.2.1%d/24"), net("ens4", "10.1.0.%d/24"), net("ens3", "2001:db8::1%d/64")},
 		Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 		Disks: []inspect.Disk{
@@ -133,6 +133,9 @@ func (h *machine) answer(q inspect.Questions) inspect.Machine {
 	m.Dirs = only(m.Dirs, q.Dirs)
 	m.Services = only(m.Services, q.Services)
 	m.Volumes = only(m.Volumes, q.Volumes)
+	if !slices.Contains(q.Files, inspect.PHPProgram) {
+		m.PHP = inspect.PHPs{}
+	}
 	m.Taken = among(m.Taken, q.Addresses)
 	m.Silent = among(m.Silent, q.Hosts)
 	m.Answers, m.Answered = m.Sites[q.Template].Text, m.Sites[q.Template].Written
@@ -365,6 +368,11 @@ func (w *world) change(h *machine, how string, args []string) {
 		h.Mirrors = inspect.Mirrors{Minors: []int{0, 1}, Ports: []int{7790}}
 	case "confines":
 		h.Profiles = append(h.Profiles, inspect.Profile{Name: arg, Program: arg, File: "/p/" + arg, Local: "/p/local/" + arg})
+	case "installs": // with a package manager
+		h.Installer = inspect.Installer(arg)
+	case "php": // with a socket and a directory of settings
+		php := inspect.PHP{Socket: args[0], File: path.Join(args[1], "../php.ini"), Dir: args[1]}
+		h.PHP = inspect.PHPs{CLI: php, FPM: php}
 	case "drbd":
 		h.DRBD = arg
 	case "nic":

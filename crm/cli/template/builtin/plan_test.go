@@ -42,7 +42,7 @@ func debianPair() *Cluster {
 	c.Attributes = map[string]map[string]string{"a": {lampPair: "prepared"}, "b": {lampPair: "prepared"}}
 	for node, address := range map[string]string{"a": "192.0.2.11", "b": "192.0.2.12"} {
 		m := inspect.Machine{
-			Node: node, Release: "1.1.0", Hostname: node + ".example.org", DRBD: "8.4.11",
+			Node: node, Release: "1.1.0", Hostname: node + ".example.org", DRBD: "8.4.11", Installer: "apt",
 			Nets:     []inspect.Net{{Device: "ens3", Address: netip.MustParsePrefix(address + "/24")}, {Device: "ens4", Address: netip.MustParsePrefix("10.1.0.1/24")}},
 			Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30}},
@@ -334,11 +334,11 @@ func TestRefusals(t *testing.T) {
 		{usualLamp + " storage=/dev/vda14", nil, "/dev/vda14 on a has only 3 MiB"},
 		{usualLamp + " storage=/dev/sdx", nil, "a has no disk /dev/sdx"},
 		{usualLamp + disks, func(_ *Cluster, b *inspect.Machine) { b.Disks[2].Use = "has data (drbd)" }, "on b has data (drbd); the machine has no blank disk"},
-		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/dev/drbd0"] = inspect.File{} }, "b is already using the DRBD device /dev/drbd0"},
+		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/sys/block/drbd0"] = inspect.File{} }, "b is already using the DRBD device /dev/drbd0"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) {
 			delete(b.Files, "/usr/sbin/drbdadm")
 			delete(b.Files, "/usr/bin/php")
-		}, "b is missing packages; on Debian, run: apt install php-cli drbd-utils"},
+		}, "b is missing packages; there, run apt install php-cli drbd-utils"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel on b does not have the drbd module"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a but 107 on b"},
 		{usualLamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is using port 80 on b"},

@@ -121,6 +121,11 @@ func (f filling) lookUp(v Variable, answers Answers, from Sources) (c Choice, kn
 	if text, saved := from.Saved[v.Name]; saved && from.Saved[v.Follows] == f.texts[v.Follows] {
 		return Choice{v.Name, text, from.SavedIn}, true
 	}
+	if v.Infer != nil {
+		if text := v.Infer(answers); text != "" {
+			return Choice{v.Name, text, "follows from the other values"}, true
+		}
+	}
 	c = Choice{Name: v.Name, Origin: cmp.Or(v.Found, "detected")}
 	if from.Cluster && v.Find != nil {
 		c.Value = v.Find()

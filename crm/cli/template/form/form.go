@@ -35,6 +35,8 @@ type Variable struct {
 
 	// When is zero if the variable has a use in every site.
 	When Condition
+	// Infer takes the value from the answer to another variable, which may come later. It may return "".
+	Infer func(Answers) string
 	// Find looks for the value in a cluster. It returns "" rather than a guess, and only then may a person be asked.
 	Find  func() string
 	Found string // where Find takes the value from, for people

@@ -130,6 +130,7 @@ func Displaced(c template.Cluster) map[string]catalog.Template {
 func (v *Values) Questions(template.Cluster) inspect.Questions {
 	q := inspect.Questions{Users: slices.Clone(webUsers)}
 	q.Files = []string{catalog.LampDatabaseDir, SubstituteSign, debianWordPress + versionFile, v.archiveFile()}
+	q.Files = append(q.Files, inspect.PHPProgram)
 	q.Files = slices.Concat(q.Files, servers.MySQL.Programs, stacks[Apache].server.Files, stacks[Nginx].server.Files)
 	for _, node := range v.everyone() {
 		v.roleNeeds(node).Ask(&q)
@@ -165,6 +166,7 @@ func (v *Values) Design() (template.Design, error) {
 		Configuration: v.configuration(sideBySide), Afterwards: texts.Render("lamp-pair.txt", v),
 		SameFiles: v.SameFiles(), Secrets: v.secrets(), Needs: v.needs(),
 		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
+		ClientPorts: []template.ClientPort{"80/tcp", "443/tcp"},
 	}
 	for _, f := range v.siteFiles() {
 		file := template.File{Path: f.path, Text: texts.Render(f.name, v)}

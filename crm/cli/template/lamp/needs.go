@@ -6,6 +6,7 @@ import (
 
 	"systole/crm/cli/template"
 	"systole/crm/control/catalog"
+	"systole/crm/service/inspect"
 	"systole/resources/servers"
 )
 
@@ -46,6 +47,9 @@ type stack struct {
 	webFiles, phpFiles []string
 }
 
+// usualPHPSettings are php-fpm's on Debian. [Values.PHPSettings] has those of other layouts.
+const usualPHPSettings = "/etc/php/*/fpm"
+
 var stacks = map[WebServer]stack{
 	Apache: {
 		server: template.Package{Name: "apache2", Files: servers.Apache.Programs},
@@ -60,7 +64,7 @@ var stacks = map[WebServer]stack{
 		interpreter: template.Package{Name: "php-fpm", Files: servers.PHPFPM.Programs},
 		files:       []siteFile{nginxFile, phpFile},
 		webFiles:    []string{"/etc/nginx"},
-		phpFiles:    []string{"/etc/php/*/fpm", phpFile.path},
+		phpFiles:    []string{usualPHPSettings, phpFile.path},
 	},
 }
 
@@ -87,7 +91,7 @@ func (v *Values) siteFiles() []siteFile {
 func (v *Values) WebFiles() []string { return stacks[v.Web].webFiles }
 
 // PHPFiles are the patterns of php-fpm's configuration.
-func (v *Values) PHPFiles() []string { return stacks[v.Web].phpFiles }
+func (v *Values) PHPFiles() []string { return slices.Concat(stacks[v.Web].phpFiles, v.PHPSettings) }
 
 // SameFiles are the patterns of all that must be alike on both machines.
 func (v *Values) SameFiles() []string {
@@ -107,7 +111,7 @@ func (v *Values) needs() template.Needs {
 		Packages: []template.Package{
 			stacks[v.Web].server, stacks[v.Web].interpreter,
 			{Name: "mariadb-server", Files: []string{v.Database}},
-			{Name: "php-cli", Files: []string{"/usr/bin/php"}},
+			{Name: "php-cli", Files: []string{inspect.PHPProgram}},
 			mysqlDriver,
 		},
 		Users:    []string{"mysql", v.WebUser},

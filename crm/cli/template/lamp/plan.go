@@ -19,6 +19,8 @@ func (v *Values) Plan(common *template.Planner) {
 	p := planner{common, v}
 	if !p.Loaded {
 		p.Creator = p.creator()
+		p.checkPHP(p.Cluster.Machine(v.Nodes.First))
+		p.checkPHP(p.Cluster.Machine(v.Nodes.Second))
 	}
 	p.CheckCluster()
 	p.CheckAccounts(p.Cluster.Machine(v.Nodes.First), p.Users, nil)

@@ -32,6 +32,8 @@ type Values struct {
 	WebUser  string
 	Database string // the server's program
 	Edition  Edition
+	// PHPSettings are the files and directories that php-fpm reads, unless they are the usual ones.
+	PHPSettings []string
 
 	// The site is a farm if one of these roles has a machine.
 	Webs      NodeSet
@@ -162,6 +164,10 @@ func (v *Values) serverVariables(c template.Cluster) []form.Variable {
 		Name: webVariable, Value: form.Bind(&v.Web, form.OneOf(Apache, Nginx)),
 		Meaning: "the web server: Apache with mod_php, or nginx with php-fpm",
 		Default: string(Apache), Asked: form.Required, Find: func() string { return string(findWeb(c)) },
+	}, {
+		Name: "php-settings", Value: form.Bind(&v.PHPSettings, form.Or("none", form.List("paths", form.File))),
+		Default: "none", Asked: form.Never, Recorded: true, Find: func() string { return v.findPHPSettings(c) },
+		When: form.Condition{Text: "web=nginx", Holds: func() bool { return v.Web == Nginx }},
 	}, {
 		Name: "web-user", Value: form.Bind(&v.WebUser, form.User),
 		Meaning: "the user that PHP runs as",

@@ -59,7 +59,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
 		Meaning: "the port to which clients connect, and on which the real servers listen",
-		Default: "80",
+		Default: "80", Infer: template.UsualPort,
 	}, {
 		Name: "forward", Value: form.Bind(&v.Forward, form.OneOf(Direct, NAT, Tunnel)),
 		Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel",
@@ -72,7 +72,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Default: "10.78.0.254", Asked: form.Required,
 		When: form.Condition{Text: "forward=masq", Holds: func() bool { return v.Forward == NAT }},
 	}, {
-		Name: "check", Value: form.Bind(&v.Check, checkKind),
+		Name: template.CheckVariable, Value: form.Bind(&v.Check, checkKind),
 		Meaning: `a page such as /health or https:/readyz, which must return status 200, or any other health check; ` +
 			`"tcp" tests only the connection`,
 		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable,
@@ -112,6 +112,7 @@ func (v *Values) Stake() template.Stake { return template.NoStake }
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
+	d.ClientPorts = template.ClientPorts(v.Port, template.TCPCheck)
 	d.Modules = []string{"ip_vs"}
 	for _, server := range v.Servers {
 		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(server, v.Port)})
@@ -130,3 +131,14 @@ func (v *Values) Plan(p *template.Planner) {
 
 // Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string { return nil }
+
+// IsActive implements [template.Updater]. Either director may change the configuration.
+func (v *Values) IsActive(inspect.Machine) bool { return true }
+
+// Changed implements [template.Updater]. An update only brings in today's texts.
+func (v *Values) Changed(t *template.Template, c template.Cluster, _ form.Answers) (form.Answers, error) {
+	return t.Latest(c), nil
+}
+
+// PlanUpdate implements [template.Updater].
+func (v *Values) PlanUpdate(*template.Planner, template.Update, *template.UpdatePlan) {}

@@ -2,9 +2,11 @@ package service
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/service/inspect"
 )
 
@@ -152,12 +154,30 @@ func (f finder) clients() string {
 	return network.Masked().String()
 }
 
-func (f finder) port() string {
+// listens is where the last unit listens now.
+func (f finder) listens() []netip.AddrPort {
 	all := f.servicesOn(f.sourceIn(f.c))
 	if all == nil {
+		return nil
+	}
+	return all[len(all)-1].Listens
+}
+
+// usualPort is that of the check's kind, unless the unit is known to listen only on others.
+func (f finder) usualPort(answers form.Answers) string {
+	usual, listens := template.UsualPort(answers), f.listens()
+	isUsual := func(at netip.AddrPort) bool { return fmt.Sprint(at.Port()) == usual }
+	if f.Units == nil || listens != nil && !slices.ContainsFunc(listens, isUsual) {
+		return ""
+	}
+	return usual
+}
+
+func (f finder) port() string {
+	if f.Units == nil {
 		return fmt.Sprint(nfsPort)
 	}
-	if listens := all[len(all)-1].Listens; listens != nil {
+	if listens := f.listens(); listens != nil {
 		return fmt.Sprint(clientPort(listens))
 	}
 	return ""

@@ -157,7 +157,11 @@ func (v *Values) Design() (template.Design, error) {
 		d.Packages = []template.Package{template.NFSServer}
 		d.Modules = []string{"nfsd"}
 	}
+	if v.Exports != nil && v.Port != nfsPort {
+		d.ClientPorts = template.ClientPorts(nfsPort, template.NoCheck)
+	}
 	if v.Port != 0 {
+		d.ClientPorts = append(d.ClientPorts, template.ClientPorts(v.Port, v.Check)...)
 		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
 		d.Trials = template.Trial{Check: v.Checked(), At: d.Server.At, Unit: v.CheckedUnit(), DataOn: v.From}.OfUnit()
 	}

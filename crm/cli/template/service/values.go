@@ -108,8 +108,9 @@ func (v *Values) serverVariables(f finder) []form.Variable {
 		Default: "no", Asked: form.Never, Update: form.Changeable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Or("none", form.Port)),
-		Meaning: "the port on which the last unit is checked",
-		Default: "none", Asked: form.Never, Update: form.Changeable, Find: f.port, Follows: unitsVariable,
+		Meaning: "the port to which clients connect, and on which the last unit is checked",
+		Default: "none", Asked: form.Never, Update: form.Changeable, Follows: unitsVariable,
+		Infer: f.usualPort, Find: f.port,
 	},
 		v.Check.Variable(f.check, form.Changeable),
 	}

@@ -7,7 +7,9 @@ import (
 	"unicode/utf8"
 
 	agent "systole/agents/vip"
+	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
+	"systole/crm/cli/verify"
 )
 
 // This file has the variable for rented machines. Unlike others, its value may contain spaces and quotes, so it goes
@@ -36,6 +38,13 @@ func parseClaim(s string) (Claim, error) {
 		err = errors.New("the command is empty; use none for no command")
 	}
 	return Claim(strings.TrimSpace(s)), err
+}
+
+// check refuses shell syntax. The variable accepts it, because saved answers may have it.
+func (c Claim) check(p *template.Planner) {
+	if err := verify.Command(string(c)); err != nil {
+		p.Refuse("%s: %v", agent.ClaimParam, err)
+	}
 }
 
 // programs has that of the command, if there is one.

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"systole/agents/check"
 	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
 	"systole/crm/control/catalog"
 	"systole/crm/service/inspect"
 	"systole/resources/servers"
@@ -15,6 +17,8 @@ import (
 const (
 	httpPort  = 80
 	httpsPort = 443
+	// patroniPort is the usual one of Patroni's API.
+	patroniPort = 8008
 )
 
 // Questions implements [template.Values].
@@ -74,6 +78,15 @@ func (f finder) servesDNS() bool {
 		return m.Units[template.UnitName(f.Unit)].Active && len(programs) == 0
 	}
 	return f.isNew() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
+}
+
+// inferPort knows that the clients of Patroni connect to PostgreSQL.
+func inferPort(answers form.Answers) string {
+	given := answers[template.CheckVariable]
+	if asksForPrimary(given) && template.Check(given).Spec().Port != 0 {
+		return fmt.Sprint(check.PgSQL.WellKnownPort())
+	}
+	return template.UsualPort(answers)
 }
 
 func (f finder) port() string {

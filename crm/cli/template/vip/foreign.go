@@ -40,7 +40,7 @@ func (v *Values) FollowsPrimary() bool { return v.Follow == Primary }
 func (v *Values) foreignDesign() (template.Design, error) {
 	unchecked := v.Checked() == template.NoCheck
 	if v.FollowsPrimary() && (unchecked || v.Check == template.AutoCheck) {
-		const missing = "follow=primary needs a check that passes only on the primary, such as check=/primary port=8008"
+		const missing = `follow=primary needs a check that passes only on the primary, such as check="/primary port=8008"`
 		return template.Design{}, exit.With(exit.DataErr, errors.New(missing))
 	}
 	spec, err := check.ForAddress(v.FollowsPrimary()).Parse(string(v.Checked()))
@@ -57,6 +57,7 @@ func (v *Values) foreignDesign() (template.Design, error) {
 		IsNew:      true,
 	}
 	d.Programs = v.Claim.programs()
+	d.ClientPorts = v.clientPorts()
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
 	case unchecked:

@@ -34,8 +34,9 @@ func (v *Values) PlanUpdate(p *template.Planner, u template.Update, plan *templa
 	for _, node := range added {
 		v.admit(p, p.Cluster.Machine(node))
 	}
-	for _, node := range template.Without(v.Nodes.List(), added) {
-		if v.Claim != from.Claim {
+	if v.Claim != from.Claim {
+		v.Claim.check(p)
+		for _, node := range template.Without(v.Nodes.List(), added) {
 			p.CheckPrograms(p.Cluster.Machine(node), p.Needs)
 		}
 	}

@@ -56,7 +56,6 @@ const (
 
 const (
 	unitVariable   = "service"
-	checkVariable  = "check"
 	followVariable = "follow"
 )
 
@@ -87,15 +86,16 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Default: "new", Asked: form.Never, Recorded: true, Find: f.clone, Follows: unitVariable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
-		Meaning: "the port on which the server is checked",
-		Default: "80", Asked: form.Never, Find: f.port, Follows: unitVariable, Update: form.Changeable,
+		Meaning: "the port to which clients connect; the check asks it too, unless it has a port of its own",
+		Default: "80", Asked: form.Never, Infer: inferPort, Find: f.port,
+		Follows: unitVariable, Update: form.Changeable,
 	},
 		v.Check.Variable(f.check, form.Changeable),
 		{
 			Name: followVariable, Value: form.Bind(&v.Follow, form.OneOf(AnyServer, Primary)),
 			Meaning: `"primary" if the check passes on only one machine by design; ` +
 				`that is the default for Patroni's pages, such as /primary`,
-			Default: string(AnyServer), Derive: f.follow, Asked: form.Never, Follows: checkVariable,
+			Default: string(AnyServer), Derive: f.follow, Asked: form.Never, Follows: template.CheckVariable,
 			Update: form.Changeable,
 			When:   form.Condition{Text: "service=none", Holds: func() bool { return v.Unit == "" }},
 		},
@@ -117,6 +117,14 @@ func (v *Values) Checked() template.Check {
 		return template.AliveCheck
 	}
 	return v.Check.Of(v.Unit)
+}
+
+// clientPorts is nil if the port is only the default, which no check has confirmed.
+func (v *Values) clientPorts() []template.ClientPort {
+	if v.Port == httpPort && !v.Checked().Spec().AsksTarget() {
+		return nil
+	}
+	return template.ClientPorts(v.Port, v.Check)
 }
 
 // isSeparateDatabase says that the site's own unit is a database, whose data it does not copy.
@@ -143,6 +151,7 @@ func (v *Values) Design() (template.Design, error) {
 		IsNew: len(v.Nodes.List()) != 2,
 	}
 	d.Programs = v.Claim.programs()
+	d.ClientPorts = v.clientPorts()
 	if v.Clone == "" {
 		d.Units = []string{v.Unit}
 		d.Disabled = []string{v.Unit}
@@ -166,12 +175,19 @@ func (v *Values) Design() (template.Design, error) {
 
 // Plan implements [template.Values].
 func (v *Values) Plan(p *template.Planner) {
+	if !p.Loaded {
+		v.Claim.check(p)
+	}
 	p.CheckCluster()
 	p.PrepareMachines(nil)
 }
 
 // Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string {
+	if v.FollowsPrimary() && v.Port == patroniPort {
+		return []string{fmt.Sprintf(`port=%d is Patroni's API, so nothing tests whether clients reach the database; `+
+			`specify port=5432 check="%s port=%[1]d"`, v.Port, v.Check)}
+	}
 	if !v.isSeparateDatabase() {
 		return nil
 	}

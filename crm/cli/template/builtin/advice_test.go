@@ -1,0 +1,56 @@
+package builtin
+
+import (
+	"strings"
+	"testing"
+
+	"systole/crm/service/inspect"
+)
+
+func TestFirewallAdvice(t *testing.T) {
+	c := debianPair()
+	c.Machines[0].Firewall, c.Machines[1].Firewall = inspect.UFW, inspect.Firewalld
+	for command, wanted := range map[string][]string{
+		usualLamp: {
+			"clients on 80/tcp and 443/tcp, and the other machine on 7788/tcp",
+			"On a, ufw is active",
+			"ufw allow 80/tcp && ufw allow 443/tcp && ufw allow proto tcp from 192.0.2.12 to any port 7788\n",
+			"--add-port=443/tcp --add-rich-rule='rule family=ipv4 source address=192.0.2.11 port port=7788 protocol=tcp accept'",
+		},
+		"vip address=192.0.2.10 service=none check=dns:example.org": {
+			"ufw allow 53/tcp && ufw allow 53/udp\n",
+			"firewall-cmd --permanent --add-port=53/tcp --add-port=53/udp && firewall-cmd --reload\n",
+		},
+		"vip address=192.0.2.10 service=none check=none":           {"on the server's ports.\n"},
+		"lvs-pair address=192.0.2.10 servers=192.0.2.21 port=8443": {"ufw allow 8443/tcp\n"},
+	} {
+		site, _, err := planned(c, command)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range wanted {
+			if got := site.FirewallAdvice(*c); !strings.Contains(got, want) {
+				t.Errorf("%s: want %q in\n%s", command, want, got)
+			}
+		}
+	}
+}
+
+func TestClusterWithoutAlertIsNamed(t *testing.T) {
+	for _, c := range []struct {
+		configured, answer string
+		named              bool
+	}{
+		{"", "", true},
+		{"", " notify=ops@example.org", false},
+		{"alert diary file to /var/log/events", "", false},
+	} {
+		w := newWorld(t)
+		w.configure(c.configured)
+		cluster := w.look("a", inspect.Questions{})
+		site, _, err := planned(&cluster, "vip address=192.0.2.10 service=none check=none"+c.answer)
+		if advice := site.AlertAdvice(cluster); err != nil || (advice != "") != c.named {
+			t.Errorf("%+v: got %q, %v", c, advice, err)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package template
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/agents/check"
+	"systole/crm/service/inspect"
+)
+
+// This file tells the owner which ports to open. No template changes a firewall.
+
+// ClientPort is a port with its protocol, as ufw and firewalld write it: 80/tcp.
+type ClientPort string
+
+// ClientPorts are those of a server on a port. Its check tells whether it takes datagrams.
+func ClientPorts(port uint16, c Check) []ClientPort {
+	tcp, udp := ClientPort(fmt.Sprint(port, "/tcp")), ClientPort(fmt.Sprint(port, "/udp"))
+	switch kind := c.Spec().Kind; {
+	case kind == check.UDP:
+		return []ClientPort{udp}
+	case kind == check.DNS || port == DNSPort:
+		return []ClientPort{tcp, udp}
+	}
+	return []ClientPort{tcp}
+}
+
+// FirewallAdvice lists the site's ports, with the commands for each machine that has an active firewall.
+func (s Site) FirewallAdvice(c Cluster) string {
+	var ports []string
+	for _, port := range s.ClientPorts {
+		ports = append(ports, string(port))
+	}
+	advice := "The firewall of each machine must admit clients on the server's ports"
+	if ports != nil {
+		advice = "The firewall of each machine must admit clients on " + And(ports)
+	}
+	if s.Storage.IsMirrored() {
+		advice += fmt.Sprintf(", and the other machine on %d/tcp for DRBD", s.Storage.MirrorPort())
+	}
+	advice += ".\n"
+	for _, node := range s.Members() {
+		var peer netip.Addr
+		if slices.Contains(s.Nodes.List(), node) {
+			peer = of(s.Pair, s.Storage.Mirror, s.PeerOf(node))
+		}
+		firewall := c.Machine(node).Firewall
+		if commands := openCommands(firewall, ports, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
+			advice += fmt.Sprintf("On %s, %s is active. To open them, run there:\n    %s\n",
+				node, firewall, strings.Join(commands, " && "))
+		}
+	}
+	return advice
+}
+
+// openCommands admit anybody on some ports. DRBD has no password, so its port admits only the address in mirror, if any.
+func openCommands(firewall inspect.Firewall, ports []string, mirror netip.AddrPort) (commands []string) {
+	switch firewall {
+	case inspect.UFW:
+		for _, port := range ports {
+			commands = append(commands, "ufw allow "+port)
+		}
+		if mirror.IsValid() {
+			commands = append(commands, fmt.Sprintf("ufw allow proto tcp from %s to any port %d", mirror.Addr(), mirror.Port()))
+		}
+	case inspect.Firewalld:
+		var options string
+		for _, port := range ports {
+			options += " --add-port=" + port
+		}
+		if mirror.IsValid() {
+			family := "ipv4"
+			if mirror.Addr().Is6() {
+				family = "ipv6"
+			}
+			options += fmt.Sprintf(" --add-rich-rule='rule family=%s source address=%s port port=%d protocol=tcp accept'",
+				family, mirror.Addr(), mirror.Port())
+		}
+		if options != "" {
+			commands = []string{"firewall-cmd --permanent" + options, "firewall-cmd --reload"}
+		}
+	}
+	return commands
+}
