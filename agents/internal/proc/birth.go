@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +22,7 @@ func BirthOf(pid int) (Birth, bool) {
 	const afterName, tick = 19, 10 * time.Millisecond // starttime in proc_pid_stat(5)
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	stat := string(text)
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	fields := fieldsAfterName(stat)
 	if len(fields) <= afterName {
 		return Birth{}, false
 	}

@@ -4,8 +4,6 @@ package proc
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -113,7 +111,7 @@ func parseStat(stat string) (p Process, alive bool) {
 	if open < 0 || end < open {
 		return p, false
 	}
-	f := strings.Fields(stat[end+1:])
+	f := fieldsAfterName(stat)
 	if len(f) < 4 || f[0] == "Z" || f[0] == "X" {
 		return p, false
 	}
@@ -128,6 +126,11 @@ func parseStat(stat string) (p Process, alive bool) {
 		p.kernel = flags&kernelThread != 0
 	}
 	return p, true
+}
+
+// fieldsAfterName splits what follows the name, which may itself have blanks and brackets.
+func fieldsAfterName(stat string) []string {
+	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }
 
 // Is tells whether a process lives and is of a kind.
@@ -195,95 +198,4 @@ func ReadPIDFile(path string) int {
 		return 0
 	}
 	return pid
-}
-
-// Handle is a pidfd: it means one process and never another that got its pid.
-type Handle struct{ fd int }
-
-// Open takes a handle; ESRCH when there is no such process.
-func Open(pid int) (*Handle, error) {
-	fd, err := unix.PidfdOpen(pid, 0)
-	if err != nil {
-		return nil, fmt.Errorf("process %d: %w", pid, err)
-	}
-	return &Handle{fd}, nil
-}
-
-// Close releases the handle.
-func (h *Handle) Close() { unix.Close(h.fd) }
-
-// Signal sends one; a process that has ended is not an error.
-func (h *Handle) Signal(sig unix.Signal) error {
-	err := unix.PidfdSendSignal(h.fd, sig, nil, 0)
-	if errors.Is(err, unix.ESRCH) {
-		return nil
-	}
-	return err
-}
-
-// Wait waits for the end of the process: true if it ended before ctx did.
-func (h *Handle) Wait(ctx context.Context) bool {
-	// The end of ctx wakes the poll through a pipe, so nothing wakes for nothing.
-	var pipe [2]int
-	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
-		return h.Ended()
-	}
-	defer unix.Close(pipe[0])
-	written := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { unix.Close(pipe[1]); close(written) })
-	defer func() {
-		if stop() {
-			unix.Close(pipe[1])
-		} else {
-			<-written
-		}
-	}()
-	for {
-		fds := []unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}, {Fd: int32(pipe[0]), Events: unix.POLLIN}}
-		if _, err := unix.Poll(fds, -1); err != nil && !errors.Is(err, unix.EINTR) {
-			return false
-		}
-		if fds[0].Revents != 0 {
-			return true
-		}
-		if fds[1].Revents != 0 {
-			return false
-		}
-	}
-}
-
-// Ended tells whether the process has ended.
-func (h *Handle) Ended() bool {
-	fds := []unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}}
-	n, _ := unix.Poll(fds, 0)
-	return n > 0
-}
-
-// Step is one rung of a ladder of signals.
-type Step struct {
-	Signal unix.Signal
-	Grace  time.Duration // how long to wait for the end; 0 waits as long as ctx allows
-}
-
-// End sends the signals of the ladder one after the other until the process has
-// ended. It tells whether it has.
-func (h *Handle) End(ctx context.Context, ladder ...Step) bool {
-	for _, s := range ladder {
-		if h.Ended() {
-			return true
-		}
-		if err := h.Signal(s.Signal); err != nil {
-			return false
-		}
-		wait, cancel := ctx, context.CancelFunc(func() {})
-		if s.Grace > 0 {
-			wait, cancel = context.WithTimeout(ctx, s.Grace)
-		}
-		ended := h.Wait(wait)
-		cancel()
-		if ended {
-			return true
-		}
-	}
-	return h.Ended()
 }

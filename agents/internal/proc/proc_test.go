@@ -2,11 +2,14 @@ package proc
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -43,6 +46,52 @@ func TestWaitAndEnd(t *testing.T) {
 	}
 	if err := h.Signal(unix.SIGTERM); err != nil {
 		t.Error(err)
+	}
+}
+
+// withoutPidfd makes pidfd_open fail for the rest of a test, whose thread ends with it.
+func withoutPidfd(t *testing.T, errno unix.Errno) {
+	runtime.LockOSThread()
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_PIDFD_OPEN, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(errno)},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	_ = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) // the call below shows whether the filter works
+	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)))
+	if _, err := unix.PidfdOpen(os.Getpid(), 0); err != errno {
+		t.Fatalf("pidfd_open returns %v, want %v", err, errno)
+	}
+}
+
+func TestWithoutPidfd(t *testing.T) {
+	for _, errno := range []unix.Errno{unix.ENOSYS, unix.EPERM} {
+		t.Run(errno.Error(), func(t *testing.T) {
+			withoutPidfd(t, errno)
+			TestWaitAndEnd(t)
+			TestLadder(t)
+
+			gone, h := child(t, "true")
+			gone.Wait()
+			if _, err := Open(gone.Process.Pid); !errors.Is(err, unix.ESRCH) {
+				t.Errorf("opening a process that is gone: %v", err)
+			}
+			successor, its := child(t, "sleep", "60")
+			h.polled = successor.Process.Pid // as if it had got the same pid
+			if err := h.Signal(unix.SIGKILL); err != nil || !h.Ended() {
+				t.Errorf("a process that is gone has not ended: %v", err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			defer cancel()
+			if its.Wait(ctx) {
+				t.Error("the signal went to another process")
+			}
+			if unreadable := (Handle{fd: -1, polled: gone.Process.Pid}); unreadable.Ended() {
+				t.Error("a process of which nothing is known has ended")
+			}
+		})
 	}
 }
 

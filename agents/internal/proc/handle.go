@@ -1,0 +1,157 @@
+package proc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/retry"
+)
+
+// This file signals a process and waits for its end.
+
+// Handle means one process and never another that got its pid.
+type Handle struct {
+	fd int // a pidfd or, if the kernel gives none, the process's open stat file
+	// polled is the pid of a process that has no pidfd, and otherwise 0.
+	polled int
+}
+
+// Open takes a handle; ESRCH when there is no such process.
+func Open(pid int) (*Handle, error) {
+	fd, err := unix.PidfdOpen(pid, 0)
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // a kernel before 5.3, or a filter of system calls
+		return openPolled(pid)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("process %d: %w", pid, err)
+	}
+	return &Handle{fd: fd}, nil
+}
+
+// openPolled relies on the kernel binding an open file of /proc to the process, not to its pid.
+func openPolled(pid int) (*Handle, error) {
+	fd, err := unix.Open(fmt.Sprintf("/proc/%d/stat", pid), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil { // a missing file does not prove that the process is missing
+		return nil, fmt.Errorf("process %d: %w", pid, cmp.Or(unix.Kill(pid, 0), err))
+	}
+	return &Handle{fd: fd, polled: pid}, nil
+}
+
+// Close releases the handle.
+func (h *Handle) Close() { unix.Close(h.fd) }
+
+// Signal sends one; a process that has ended is not an error.
+func (h *Handle) Signal(sig unix.Signal) error {
+	var err error
+	if h.polled == 0 {
+		err = unix.PidfdSendSignal(h.fd, sig, nil, 0)
+	} else if _, err = h.stat(); err == nil { // the kernel goes through all other pids before it uses this one again
+		err = unix.Kill(h.polled, sig)
+	}
+	if errors.Is(err, unix.ESRCH) {
+		return nil
+	}
+	return err
+}
+
+// Wait waits for the end of the process: true if it ended before ctx did.
+func (h *Handle) Wait(ctx context.Context) bool {
+	if h.polled != 0 {
+		return h.poll(ctx)
+	}
+	// The end of ctx wakes the poll through a pipe, so nothing wakes for nothing.
+	var pipe [2]int
+	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
+		return h.Ended()
+	}
+	defer unix.Close(pipe[0])
+	written := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() { unix.Close(pipe[1]); close(written) })
+	defer func() {
+		if stop() {
+			unix.Close(pipe[1])
+		} else {
+			<-written
+		}
+	}()
+	for {
+		fds := []unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}, {Fd: int32(pipe[0]), Events: unix.POLLIN}}
+		if _, err := unix.Poll(fds, -1); err != nil && !errors.Is(err, unix.EINTR) {
+			return false
+		}
+		if fds[0].Revents != 0 {
+			return true
+		}
+		if fds[1].Revents != 0 {
+			return false
+		}
+	}
+}
+
+// poll looks often at first, when a signal may just have been sent, and then rarely.
+func (h *Handle) poll(ctx context.Context) bool {
+	const longest = 200 * time.Millisecond
+	for pause := time.Millisecond; !h.Ended(); pause = min(2*pause, longest) {
+		if !retry.Sleep(ctx, pause) {
+			return h.Ended()
+		}
+	}
+	return true
+}
+
+// stat returns the fields after the name in proc_pid_stat(5), or ESRCH once the pid is free.
+func (h *Handle) stat() ([]string, error) {
+	text := make([]byte, 1024)
+	n, err := unix.Pread(h.fd, text, 0)
+	if err != nil {
+		return nil, err
+	}
+	return fieldsAfterName(string(text[:n])), nil
+}
+
+// Ended tells whether the process has ended, with all its threads.
+func (h *Handle) Ended() bool {
+	if h.polled != 0 {
+		const state, threads = 0, 17
+		fields, err := h.stat()
+		isZombie := len(fields) > threads && fields[state] == "Z" && fields[threads] == "1"
+		return isZombie || errors.Is(err, unix.ESRCH)
+	}
+	fds := []unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}}
+	n, _ := unix.Poll(fds, 0)
+	return n > 0
+}
+
+// Step is one rung of a ladder of signals.
+type Step struct {
+	Signal unix.Signal
+	Grace  time.Duration // how long to wait for the end; 0 waits as long as ctx allows
+}
+
+// End sends the signals of the ladder one after the other until the process has
+// ended. It tells whether it has.
+func (h *Handle) End(ctx context.Context, ladder ...Step) bool {
+	for _, s := range ladder {
+		if h.Ended() {
+			return true
+		}
+		if err := h.Signal(s.Signal); err != nil {
+			return false
+		}
+		wait, cancel := ctx, context.CancelFunc(func() {})
+		if s.Grace > 0 {
+			wait, cancel = context.WithTimeout(ctx, s.Grace)
+		}
+		ended := h.Wait(wait)
+		cancel()
+		if ended {
+			return true
+		}
+	}
+	return h.Ended()
+}
