@@ -35,7 +35,7 @@ cp -a "$work/tree/usr/lib/pacemaker" "$work/tree/usr/libexec/" # where pcs on RH
 		Summary: Linux-HA cluster resource manager
 		License: Apache-2.0
 		AutoReqProv: no
-		Requires: /bin/sh, shadow-utils
+		Requires: /bin/sh, /usr/sbin/useradd, /usr/sbin/groupadd
 		Provides: pacemaker = 2.1.5, pacemaker-cli = 2.1.5, corosync = 3.1.7
 		Conflicts: pacemaker, pacemaker-cli, pacemaker-schemas, corosync, crmsh
 		%description
