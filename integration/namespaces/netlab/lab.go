@@ -53,13 +53,16 @@ func Enter(detachable bool, files ...*os.File) (code int, inside bool) {
 		os.Exit(nodeMain(os.Getenv(nodeEnv)))
 	case roleLab:
 		if err := prepareLab(); err != nil {
-			fmt.Fprintln(os.Stderr, "netlab:", err)
+			fmt.Fprintf(os.Stderr, "netlab: %v\n%s\n", err, remedy) // Ubuntu allows the namespaces, but nothing in them
 			os.Exit(1)
 		}
 		return 0, true
 	}
 	return runInside(detachable, files), false
 }
+
+const remedy = "remedy: run as root, or allow unprivileged user namespaces (sysctl kernel.unprivileged_userns_clone=1 " +
+	"user.max_user_namespaces=10000; on Ubuntu, kernel.apparmor_restrict_unprivileged_userns=0); a container must permit them too"
 
 // Refused is the code that Enter returns if no namespaces can be made. No program has this exit code.
 const Refused = -1
@@ -125,7 +128,7 @@ func runInside(detachable bool, files []*os.File) int {
 	signal.Notify(interrupts, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(interrupts)
 	if err := cmd.Start(); err != nil {
-		fmt.Fprintf(os.Stderr, "netlab: cannot make namespaces: %v\nremedy: allow unprivileged user namespaces (sysctl kernel.unprivileged_userns_clone=1 user.max_user_namespaces=10000) or run as root; a container must permit them too\n", err)
+		fmt.Fprintf(os.Stderr, "netlab: cannot make namespaces: %v\n%s\n", err, remedy)
 		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EINVAL) {
 			return Refused
 		}
