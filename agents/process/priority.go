@@ -63,7 +63,7 @@ func privileged() bool {
 
 // hold starts a command that waits before its program's first instruction. After an error it can be started in another way.
 func hold(cmd *exec.Cmd) error {
-	if cmd.SysProcAttr.Credential != nil {
+	if cmd.SysProcAttr.Credential != nil && grantsPrivileges(cmd.Path) {
 		return errors.New("a set-uid program would not gain its privileges")
 	}
 	before := *cmd
@@ -77,6 +77,15 @@ func hold(cmd *exec.Cmd) error {
 		err = unix.Waitid(unix.P_PID, cmd.Process.Pid, nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
 	}
 	return nil
+}
+
+// grantsPrivileges tells whether a program is set-uid or set-gid, or has capabilities.
+func grantsPrivileges(program string) bool {
+	if _, err := unix.Getxattr(program, "security.capability", nil); err == nil {
+		return true
+	}
+	info, err := os.Stat(program)
+	return err != nil || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0
 }
 
 // startReset starts a command that the kernel makes ordinary at its birth. On a busy machine with one processor the daemon

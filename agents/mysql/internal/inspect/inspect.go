@@ -196,7 +196,8 @@ func (n inspector) testOptions(ctx context.Context) error {
 	apart := []string{"--datadir=" + empty, "--pid-file=" + filepath.Join(empty, "pid"), "--user=" + n.server.User,
 		"--skip-log-error"}
 	args := slices.Concat(n.server.Configuration(), n.server.Args, apart, onlyParse[d])
-	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: server.Environment, Dir: empty})
+	as, _, _ := n.server.StartAs(ctx) // the program reports what is wrong with its options
+	exit, err := process.Run(ctx, process.Command{Path: n.server.Program, Args: args, Env: server.Environment, Dir: empty, User: as})
 	if err != nil {
 		return err
 	}

@@ -63,12 +63,13 @@ func JoinValues(args []string) (out []string) {
 	return out
 }
 
-// AddDefaults takes what a server program prints for --print-defaults.
-func (s Settings) AddDefaults(text string) {
+// SplitDefaults returns the options that a server program prints for --print-defaults.
+func SplitDefaults(text string) (args []string) {
 	_, line, _ := strings.Cut(text, "\n")
 	for _, option := range strings.Split(" "+line, " --")[1:] {
-		s.AddArgs([]string{"--" + strings.TrimSpace(option)})
+		args = append(args, "--"+strings.TrimSpace(option))
 	}
+	return args
 }
 
 // AddPersisted takes MySQL's mysqld-auto.cnf, which SET PERSIST writes. It outweighs the command line.

@@ -13,7 +13,7 @@ func FuzzSettings(f *testing.F) {
 	f.Add("mysqld  Ver 8.4.2 for Linux")
 	f.Fuzz(func(t *testing.T, text string) {
 		s := Settings{}
-		s.AddDefaults(text)
+		s.AddArgs(SplitDefaults(text))
 		s.AddArgs(JoinValues(strings.Fields(text)))
 		_ = s.AddPersisted([]byte(text))
 		d, _, _ := dialect.ParseVersion(text)

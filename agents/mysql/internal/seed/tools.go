@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/disk"
@@ -62,12 +58,9 @@ func (s *Seeder) tool(name string) string {
 
 // runTool runs it as the server's user.
 func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) error {
-	owner, err := s.Server.Owner()
-	if err != nil {
+	var err error
+	if c.User, err = s.Server.Credential(); err != nil {
 		return err
-	}
-	if owner.UID != os.Geteuid() {
-		c.User = &syscall.Credential{Uid: uint32(owner.UID), Gid: uint32(owner.GID), Groups: groupsOf(s.Server.User)}
 	}
 	c.Path, c.Env, c.Abrupt = s.tool(name), slices.Concat(server.Environment, c.Env), true
 	exit, err := process.Run(ctx, c)
@@ -80,21 +73,6 @@ func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) er
 		return fmt.Errorf("%s was ended by a signal (%v)", name, exit.Signal)
 	}
 	return fmt.Errorf("%s: %s", name, lastWords(string(exit.Stderr)))
-}
-
-// groupsOf are the groups that the server gives itself. If they are unknown, a tool names the file that it cannot read.
-func groupsOf(name string) (gids []uint32) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return nil
-	}
-	ids, _ := u.GroupIds()
-	for _, id := range ids {
-		if gid, err := strconv.ParseUint(id, 10, 32); err == nil {
-			gids = append(gids, uint32(gid))
-		}
-	}
-	return gids
 }
 
 var (

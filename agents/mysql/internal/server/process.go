@@ -9,11 +9,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -52,8 +50,12 @@ func (s Server) Start(ctx context.Context) error {
 		}
 		defer said.Close()
 		from := Output{disk.Size(s.ErrorLog), said}
+		as, _, _ := s.StartAs(ctx) // the server reports what is wrong with its options
 		pid, err := process.Spawn(ctx, process.Command{Path: s.Program, Args: s.arguments(), Env: Environment,
-			Dir: s.DataDir, Service: true, Said: said})
+			Dir: s.DataDir, Service: true, Said: said, User: as})
+		if as != nil && errors.Is(err, fs.ErrPermission) { // that user has just run the program
+			err = fmt.Errorf("the user %s may not enter the data directory %s; correct its owner, or the mode of the directories above it", s.User, s.DataDir)
+		}
 		if err != nil {
 			return ocferr.With(resources.ErrInstalled, err)
 		}
@@ -120,20 +122,6 @@ func (s Server) prepare(ctx context.Context) error {
 			"%s does not contain a database: is its file system mounted? Set enable_creation=true to create an empty database", s.DataDir)
 	}
 	return s.Install(ctx, owner)
-}
-
-// Owner is the system user and group of the server's files.
-func (s Server) Owner() (disk.Owner, error) {
-	u, err := user.Lookup(s.User)
-	if err != nil {
-		return disk.Owner{}, ocferr.Errorf(resources.ErrInstalled, "parameter \"user\" of mysql: %w", err)
-	}
-	uid, _ := strconv.Atoi(u.Uid)
-	gid, _ := strconv.Atoi(u.Gid)
-	if g, err := user.LookupGroup(s.Group); err == nil {
-		gid, _ = strconv.Atoi(g.Gid)
-	}
-	return disk.Owner{UID: uid, GID: gid}, nil
 }
 
 // await waits until the server answers, as long as it lives and ctx allows.

@@ -49,20 +49,21 @@ func (s Server) Configuration() []string {
 }
 
 // run runs a program to its end, and returns what it has printed.
-func run(ctx context.Context, path string, args []string, env ...string) (string, error) {
-	exit, err := process.Run(ctx, process.Command{Path: path, Args: args, Env: slices.Concat(Environment, env)})
+func run(ctx context.Context, c process.Command) (string, error) {
+	c.Env = slices.Concat(Environment, c.Env)
+	exit, err := process.Run(ctx, c)
 	if err != nil {
 		return "", ocferr.With(resources.ErrInstalled, err)
 	}
 	if exit.Code != 0 {
-		return "", fmt.Errorf("%s: exit %d: %s", path, exit.Code, LastError(slices.Concat(exit.Stdout, exit.Stderr)))
+		return "", fmt.Errorf("%s: exit %d: %s", c.Path, exit.Code, LastError(slices.Concat(exit.Stdout, exit.Stderr)))
 	}
 	return string(exit.Stdout), nil
 }
 
 // Version asks the program, so it also works while no server runs.
 func (s Server) Version(ctx context.Context) (dialect.Dialect, dialect.Version, error) {
-	text, err := run(ctx, s.Program, []string{"--no-defaults", "--version"})
+	text, err := run(ctx, process.Command{Path: s.Program, Args: []string{"--no-defaults", "--version"}})
 	if err != nil {
 		return 0, dialect.Version{}, err
 	}
@@ -81,13 +82,12 @@ func (s *Server) LearnDialect(ctx context.Context) (err error) {
 
 // Settings are those that a server would begin with.
 func (s Server) Settings(ctx context.Context) (option.Settings, error) {
-	text, err := run(ctx, s.Program, append(s.Configuration(), "--print-defaults"))
+	_, defaults, err := s.StartAs(ctx)
 	if err != nil {
 		return nil, err
 	}
 	set := option.Settings{}
-	set.AddDefaults(text)
-	set.AddArgs(slices.Concat(s.CloneArgs, s.Args))
+	set.AddArgs(slices.Concat(defaults, s.CloneArgs, s.Args))
 	file := filepath.Join(s.DataDir, "mysqld-auto.cnf")
 	if text, err := nofollow.ReadFile(file); err == nil && option.Normalize(set["persisted-globals-load"]) != "OFF" {
 		if err := set.AddPersisted(text); err != nil {
@@ -142,6 +142,7 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	if err := nofollow.Chown(s.DataDir, owner.UID, owner.GID); err != nil {
 		return fmt.Errorf("cannot change the owner of the mysql data directory: %w", err)
 	}
+	as, _, _ := s.StartAs(ctx) // the installer reports what is wrong with the options
 	options := slices.Concat(s.Configuration(), s.Args)
 	if installer != s.Program {
 		file, err := os.CreateTemp("", "systole-mysql-*.cnf")
@@ -152,6 +153,9 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 		var text string
 		options, text = s.scriptOptions(file.Name())
 		_, err = file.WriteString(text)
+		if as != nil {
+			err = errors.Join(err, file.Chown(owner.UID, owner.GID))
+		}
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}
@@ -160,7 +164,8 @@ func (s Server) Install(ctx context.Context, owner disk.Owner) error {
 	args := slices.Concat(options, own, []string{"--datadir=" + s.DataDir, "--user=" + s.User, "--skip-log-bin",
 		"--skip-log-error"})
 	// A server that starts removes temporary tables from the directory it shares with this one.
-	if _, err = run(ctx, installer, args, "TMPDIR="+s.DataDir, "MYSQLD_BOOTSTRAP="+s.Program); err == nil {
+	env := []string{"TMPDIR=" + s.DataDir, "MYSQLD_BOOTSTRAP=" + s.Program}
+	if _, err = run(ctx, process.Command{Path: installer, Args: args, Env: env, User: as}); err == nil {
 		return nil
 	}
 	entries, unread := s.entries()

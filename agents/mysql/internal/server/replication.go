@@ -10,6 +10,7 @@ import (
 	"systole/agents/mysql/internal/binlog"
 	"systole/agents/mysql/internal/dialect"
 	"systole/agents/mysql/internal/option"
+	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -55,7 +56,7 @@ func (s Server) hasPlugins(ctx context.Context, set option.Settings) error {
 				args = append(args, "--"+name+"="+dir)
 			}
 		}
-		help, err := run(ctx, s.Program, args)
+		help, err := run(ctx, process.Command{Path: s.Program, Args: args})
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,104 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/mysql/internal/disk"
+	"systole/agents/mysql/internal/option"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// This file decides as which user the server is started.
+
+func (s Server) systemUser() (*user.User, error) {
+	u, err := user.Lookup(s.User)
+	if err != nil {
+		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter \"user\" of mysql: %w", err)
+	}
+	return u, nil
+}
+
+// Owner is the system user and group of the server's files.
+func (s Server) Owner() (disk.Owner, error) {
+	u, err := s.systemUser()
+	if err != nil {
+		return disk.Owner{}, err
+	}
+	uid, _ := strconv.Atoi(u.Uid)
+	gid, _ := strconv.Atoi(u.Gid)
+	if g, err := user.LookupGroup(s.Group); err == nil {
+		gid, _ = strconv.Atoi(g.Gid)
+	}
+	return disk.Owner{UID: uid, GID: gid}, nil
+}
+
+// Credential is the server's user with all its groups. It is nil if the agent is that user, or cannot become another.
+func (s Server) Credential() (*syscall.Credential, error) {
+	u, err := s.systemUser()
+	if err != nil || u.Uid == "0" || os.Geteuid() != 0 {
+		return nil, err
+	}
+	number := func(id string) uint32 {
+		n, _ := strconv.ParseUint(id, 10, 32)
+		return uint32(n)
+	}
+	c := &syscall.Credential{Uid: number(u.Uid), Gid: number(u.Gid)}
+	groups, _ := u.GroupIds() // if they are unknown, the server names the file that it cannot read
+	for _, id := range groups {
+		c.Groups = append(c.Groups, number(id))
+	}
+	return c, nil
+}
+
+// StartAs returns the user that starts the server, and the options that this user finds in the option files.
+//
+// That is the server's own user, as in a distribution's unit, since a security profile may forbid the server to change its user.
+// It is nil, which means the agent's, for a configuration that works only if root starts the server.
+func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []string, err error) {
+	read := func(as *syscall.Credential) ([]string, error) {
+		text, err := run(ctx, process.Command{Path: s.Program, Args: append(s.Configuration(), "--print-defaults"), User: as})
+		return option.SplitDefaults(text), err
+	}
+	ofRoot, rootErr := read(nil)
+	own, _ := s.Credential() // a start reports a missing user
+	if own == nil || s.needsRoot(ofRoot) {
+		return nil, ofRoot, rootErr
+	}
+	// The server skips an included file that it cannot read, without a word. A confined one may read more as its own user.
+	ofOwn, err := read(own)
+	if err != nil || !isSubsequence(ofRoot, ofOwn) {
+		return nil, ofRoot, cmp.Or(rootErr, ctx.Err())
+	}
+	return own, ofOwn, nil
+}
+
+// needsRoot tells whether an option asks for something that the server does before it gives up root.
+func (s Server) needsRoot(defaults []string) bool {
+	set := option.Settings{}
+	set.AddArgs(slices.Concat(defaults, s.Args))
+	var files syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // it cannot fail
+	wanted, _ := strconv.ParseUint(set["open-files-limit"], 10, 64)
+	first := slices.IndexFunc(defaults, func(o string) bool { return strings.HasPrefix(o, "--user=") })
+	namesOtherUser := first >= 0 && defaults[first] != "--user="+s.User // of this option, the first one counts
+	return namesOtherUser || wanted > files.Max || option.Normalize(set["memlock"]) == "ON" || set["chroot"] != ""
+}
+
+// isSubsequence tells whether whole has all elements of part, in their order.
+func isSubsequence(part, whole []string) bool {
+	for _, element := range whole {
+		if len(part) > 0 && part[0] == element {
+			part = part[1:]
+		}
+	}
+	return len(part) == 0
+}
