@@ -118,5 +118,5 @@ func (s Site) giveToPHP(ctx context.Context, tree string) error {
 		"-exec", "chmod", "u+w,go-w,a+rX", "{}", "+")); err != nil {
 		return err
 	}
-	return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":", tree))
+	return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":"+s.WebUser, tree))
 }

@@ -76,7 +76,7 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 				return err
 			}
 		}
-		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":", docroot))
+		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":"+s.WebUser, docroot))
 	}
 	return s.replace(ctx, content{fill: fill, admit: s.checkIncomingNetwork})
 }

@@ -93,11 +93,6 @@ func (c CreateSite) isUpstream() bool { return c.Upstream != Upstream{} }
 
 func (c CreateSite) newDatabase() string { return c.Layout.path(databaseDir + newSuffix) }
 
-// options are those that start the server on the new database.
-func (c CreateSite) options() []string {
-	return []string{"--defaults-file=" + c.Config, "--datadir=" + c.newDatabase()}
-}
-
 func (c CreateSite) populate(ctx context.Context, h Host) error {
 	parts := []part{removeTree(c.newDatabase()), c.createDatabase}
 	if c.isUpstream() {
@@ -182,12 +177,11 @@ func masked(err error, passwords ...string) error {
 }
 
 func (c CreateSite) initializeMariaDB(ctx context.Context, h Host, sql string) error {
-	install := slices.Concat([]string{"mariadb-install-db"}, c.options(),
-		[]string{"--auth-root-authentication-method=socket", "--skip-test-db"})
+	install := c.command(ctx, h, "mariadb-install-db", "--auth-root-authentication-method=socket", "--skip-test-db")
 	if err := h.run(ctx, install...); err != nil {
 		return err
 	}
-	_, err := h.Programs.Run(ctx, Command{Args: c.server("--bootstrap"), Stdin: sql})
+	_, err := h.Programs.Run(ctx, Command{Args: c.command(ctx, h, c.Database, "--bootstrap"), Stdin: sql})
 	return err
 }
 
@@ -202,12 +196,17 @@ func (c CreateSite) initializeMySQL(ctx context.Context, h Host, sql string) err
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	initialize := c.server("--initialize-insecure", "--innodb-doublewrite=OFF", "--innodb-flush-log-at-trx-commit=0",
-		"--init-file="+f.Name())
+	initialize := c.command(ctx, h, c.Database, "--initialize-insecure", "--innodb-doublewrite=OFF",
+		"--innodb-flush-log-at-trx-commit=0", "--init-file="+f.Name())
 	return h.inOrder(ctx, program("chown", databaseUser, f.Name()), program(initialize...))
 }
 
-// server is the command line of the database server.
-func (c CreateSite) server(args ...string) []string {
-	return slices.Concat([]string{c.Database}, c.options(), args)
+// command is a command line for the server or its installer, on the new database. It runs as the server's user, since a
+// security profile may forbid the server to change its user. Only an option file that is closed to that user is left to root.
+func (c CreateSite) command(ctx context.Context, h Host, program string, args ...string) []string {
+	asUser := []string{"setpriv", "--reuid=" + databaseUser, "--regid=" + databaseUser, "--init-groups"}
+	if isClosed, _ := h.succeeds(ctx, append(asUser, "test", "!", "-r", c.Config)...); isClosed {
+		asUser = nil
+	}
+	return slices.Concat(asUser, []string{program, "--defaults-file=" + c.Config, "--datadir=" + c.newDatabase()}, args)
 }

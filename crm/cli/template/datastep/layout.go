@@ -146,7 +146,7 @@ func (l Layout) copyContent(ctx context.Context, h Host) error {
 		removeTree(copied),
 		program("cp", "-RL", filepath.Join(l.Package, contentDir), copied),
 		program("mkdir", "-p", filepath.Join(copied, "uploads")),
-		program("chown", "-R", l.WebUser+":", copied),
+		program("chown", "-R", l.WebUser+":"+l.WebUser, copied),
 		renaming(copied, l.path(contentDir)))
 }
 
@@ -159,7 +159,7 @@ func (l Layout) copyHtaccess(ctx context.Context, h Host) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return l.addFile(ctx, h, ".htaccess", string(text), 0o644, l.WebUser+":")
+	return l.addFile(ctx, h, ".htaccess", string(text), 0o644, l.WebUser+":"+l.WebUser)
 }
 
 const firstSettings = `<?php

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,6 +37,12 @@ type Command struct {
 	Untrusted bool
 	// SecretOutput keeps the standard output out of a [Failure].
 	SecretOutput bool
+}
+
+// name is the program that does the work.
+func (c Command) name() string {
+	isProgram := func(arg string) bool { return arg != "setpriv" && !strings.HasPrefix(arg, "--") }
+	return c.Args[max(0, slices.IndexFunc(c.Args, isProgram))]
 }
 
 // Failure is the error of a program that has run.
@@ -106,13 +113,13 @@ func (Installed) Run(ctx context.Context, c Command) (string, error) {
 		if !c.SecretOutput {
 			said = stdout.String() + said
 		}
-		err = &Failure{Program: c.Args[0], Status: exited.ExitCode(), Said: strings.TrimSpace(said)}
+		err = &Failure{Program: c.name(), Status: exited.ExitCode(), Said: strings.TrimSpace(said)}
 	}
 	return stdout.String(), err
 }
 
 // tether has a shell wait for the end of this process, and then terminate another. The kernel's parent-death signal
-// would not do: a server loses it when it drops its privileges. If the shell cannot start, the program runs untethered.
+// would not do: a server loses it when its user or its profile changes. If the shell cannot start, the program runs untethered.
 func tether(pid int) (release func()) {
 	sh := exec.Command("/bin/sh", "-c", `read -r _; kill "$0"`, strconv.Itoa(pid))
 	sh.Dir = "/"

@@ -21,7 +21,7 @@ const (
 
 // Stand-ins for a site's programs. The server keeps its statements in the data directory.
 var sitePrograms = map[string]string{
-	"mariadb-install-db": `touch "${2#*=}/system"`,
+	"mariadb-install-db": `id -G >"${2#*=}/system"`,
 	"dbserver": `for last; do :; done
 		case $last in
 		--bootstrap) cat >"${2#*=}/statements" ;;
@@ -40,7 +40,7 @@ func (m *machine) newSite() CreateSite {
 	m.need("setpriv")
 	for file, text := range map[string]string{
 		"/etc/passwd": "root:x:0:0::/:\nweb:x:61001:61001::/:\nmysql:x:61002:61002::/:\n",
-		"/etc/group":  "root:x:0:\nweb:x:61001:\nmysql:x:61002:\n",
+		"/etc/group":  "root:x:0:\nweb:x:61001:\nmysql:x:61002:\nkeys:x:61003:mysql\n",
 	} {
 		m.write(m.root+file, text)
 		must(m.T, bind(m.root+file, file))
@@ -52,13 +52,15 @@ func (m *machine) newSite() CreateSite {
 	}
 	m.Setenv("PATH", m.root+"/bin:/usr/bin:/bin")
 	m.Setenv("SOCKET", m.root+"/socket")
+	m.write(m.root+"/my.cnf", "")
 	staged := m.root + "/staged"
 	m.write(staged+"/www/index.php", "WordPress")
 	m.write(staged+"/account.json", `{"password": "canary-of-the-account"}`)
-	must(m.T, os.Chown(staged+"/www", webID, webID), unix.Mknod(m.root+"/socket", unix.S_IFSOCK|0o777, 0))
+	must(m.T, os.Chown(staged+"/www", webID, webID), unix.Mknod(m.root+"/socket", unix.S_IFSOCK|0o777, 0),
+		os.Chown(m.root+"/socket", databaseID, databaseID))
 	dir := m.Storage.Mount
 	return CreateSite{
-		Storage: m.Storage, Database: "dbserver", Config: "/my.cnf",
+		Storage: m.Storage, Database: "dbserver", Config: m.root + "/my.cnf",
 		Layout:   Layout{Dir: dir, WebUser: "web", Server: MariaDB, Docroot: dir + "/www"},
 		Upstream: Upstream{Staged: staged, Webroot: ".", Title: "Our site"},
 	}
@@ -100,8 +102,9 @@ func (m *machine) wantUpstream() {
 	m.Helper()
 	m.wantMark(HasData)
 	m.wantFile("mysql", databaseID, databaseID, 0o700, "")
-	m.wantFile("mysql/statements", 0, 0, 0o644, "wordpress@localhost IDENTIFIED BY 'canary-of-the-account';")
-	m.wantFile("mysql/shut down", 0, 0, 0o644, "")
+	m.wantFile("mysql/statements", databaseID, databaseID, 0o644, "wordpress@localhost IDENTIFIED BY 'canary-of-the-account';")
+	m.wantFile("mysql/system", databaseID, databaseID, 0o644, "61002 61003")
+	m.wantFile("mysql/shut down", databaseID, databaseID, 0o644, "")
 	m.wantFile("mysql/systole-tls.pem", databaseID, databaseID, 0o600, "key of 61002")
 	m.wantFile("mysql/systole-tls.cnf", databaseID, databaseID, 0o600, m.Storage.Mount+"/mysql/systole-tls.pem")
 	m.wantFile("www/installation", webID, webID, 0o644, "61001 Our site canary'")
@@ -158,9 +161,10 @@ func TestPackagedSiteWithMySQL(t *testing.T) {
 	create.Layout.Server = MySQL
 	must(t, m.do(create))
 	m.wantCalls("drbdadm create-md", "drbdadm up", "drbdadm primary --force", "mkfs.ext4 -q -E nodiscard /dev/drbd1",
-		"mount /dev/drbd1", "dbserver --defaults-file=/my.cnf --datadir=/srv/app/mysql.new --initialize-insecure",
+		"mount /dev/drbd1", "setpriv --reuid=mysql --regid=mysql --init-groups dbserver --defaults-file=/my.cnf "+
+			"--datadir=/srv/app/mysql.new --initialize-insecure",
 		"umount", "drbdadm secondary")
-	m.wantFile("mysql/statements", databaseID, 0, 0o600,
+	m.wantFile("mysql/statements", databaseID, databaseID, 0o600,
 		`ALTER USER root@localhost IDENTIFIED BY 'canary''\\test_passwd';
 CREATE DATABASE wordpress;
 CREATE USER wordpress@localhost IDENTIFIED BY 'canary''\\db_password';
@@ -173,12 +177,19 @@ GRANT ALL ON wordpress.* TO wordpress@localhost;
 	m.wantNoTraces(nil)
 }
 
+func TestRootStartsAServerThatCannotReadItsOptions(t *testing.T) {
+	m := newMachine(t, Mirrored)
+	create := m.newSite()
+	must(t, os.Chmod(create.Config, 0o600), m.do(create))
+	m.wantFile("mysql/statements", 0, 0, 0o644, "CREATE DATABASE")
+}
+
 func TestErrorsOfANewSiteHaveNoPassword(t *testing.T) {
 	for _, c := range []struct{ program, script, want string }{
 		{"dbserver", "cat >&2; exit 1", "IDENTIFIED BY '******'"},
 		{"dbserver", `[ "$3" = --bootstrap ] || { echo no memory; exit 1; }`, "no memory"},
 		{"php", `printf '%s\n' "wrong: $SITE_PASSWORD"`, "WordPress could not be installed: wrong: ******"},
-		{"openssl", "echo canary; exit 1", "exited with status 1"},
+		{"openssl", "echo canary; exit 1", "openssl exited with status 1"},
 		{"mariadb-install-db", `LC_ALL=C head -c 17M /dev/zero >"${2#*=}/system"`, "No space left"},
 	} {
 		t.Run(c.want, func(t *testing.T) {

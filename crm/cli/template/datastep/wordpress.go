@@ -68,14 +68,14 @@ const socketPoll = 100 * time.Millisecond
 // whileServing starts the database server for a part, and returns when the server has shut down.
 func (c CreateSite) whileServing(socket string, p part) part {
 	pidFile := filepath.Join(filepath.Dir(socket), "pid")
-	server := Command{Args: c.server("--skip-networking", "--socket="+socket, "--pid-file="+pidFile), Tethered: true}
 	return func(ctx context.Context, h Host) error {
+		server := c.command(ctx, h, c.Database, "--skip-networking", "--socket="+socket, "--pid-file="+pidFile)
 		serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 		exited := make(chan struct{})
 		var failure error
 		go func() {
 			defer close(exited)
-			_, failure = h.Programs.Run(serving, server)
+			_, failure = h.Programs.Run(serving, Command{Args: server, Tethered: true})
 		}()
 		defer func() {
 			stop()

@@ -45,6 +45,7 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 }
 
 func write(f template.File) error {
+	defer syscall.Umask(syscall.Umask(0o022)) // a server reads its settings as its own user
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
