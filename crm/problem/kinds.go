@@ -21,6 +21,8 @@ const (
 	Primaries    Kind = "primaries"
 	Unanswered   Kind = "unanswered"
 	Unreachable  Kind = "unreachable"
+	Duplicate    Kind = "duplicate"
+	Certificate  Kind = "certificate"
 	Undelivered  Kind = "alert"
 	Failed       Kind = "failed"
 	Busy         Kind = "busy"
@@ -30,6 +32,8 @@ const (
 	NoFailover   Kind = "no-failover"
 	Versions     Kind = "versions"
 	NotReady     Kind = "not-ready"
+	StandbyPorts Kind = "standby-ports"
+	Unchecked    Kind = "unchecked"
 	LeftBehind   Kind = "left-behind"
 	Held         Kind = "held"
 	Files        Kind = "files"
@@ -75,9 +79,13 @@ var table = []Traits{
 	{Primaries, Warning, "several primaries", OfResources, BarsDrill, AllowsMove, NoRisk,
 		"An address [follows a primary](../templates.md#follow-a-primary), but its check passes on several nodes."},
 	{Unanswered, Critical, "no answer", OfResources, BarsDrill, AllowsMove, NoRisk,
-		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client) another node, or answers UDP from the wrong address."},
+		"A virtual IP [has stopped answering](../operating/standby.md#asking-as-a-client), refuses clients on its own node, or answers UDP from the wrong address."},
 	{Unreachable, Warning, "unreachable", OfResources, BarsDrill, DiscouragesMove, NoRisk,
-		"Since a virtual IP has moved, it [does not answer as before](../operating/standby.md#asking-as-a-client)."},
+		"Nobody has [reached a port](../operating/standby.md#asking-as-a-client) of a virtual IP, or it does not answer as before."},
+	{Duplicate, Warning, "address in use", OfResources, BarsDrill, AllowsMove, NoRisk,
+		"Another machine also answers for a virtual IP."},
+	{Certificate, Critical, "certificate", OfResources, AllowsDrill, AllowsMove, NoRisk,
+		"The certificate at a virtual IP has expired. This is a warning if it only expires soon."},
 	{Undelivered, Warning, "", OfNodes, AllowsDrill, AllowsMove, NoRisk,
 		"An alert cannot be delivered."},
 	{Failed, Warning, "has failed", OfResources, BarsDrill, AllowsMove, RiskRetried,
@@ -100,6 +108,10 @@ var table = []Traits{
 		"The nodes have different releases of a server."},
 	{NotReady, Warning, "standby not ready", OfResources, BarsDrill, DiscouragesMove, RiskStandbyOrDevice,
 		"A [standby check](../operating/standby.md) fails."},
+	{StandbyPorts, Warning, "standby not ready", OfResources, AllowsDrill, AllowsMove, RiskStandby,
+		"A standby's firewall or server [may turn clients away](../operating/standby.md#asking-as-a-client) after a failover."},
+	{Unchecked, Warning, "not checked", OfResources, BarsDrill, AllowsMove, RiskUnchecked,
+		"A [standby check](../operating/standby.md#what-is-checked) hangs, or has had no result for ten minutes."},
 	{LeftBehind, Warning, "data left behind", OfResources, BarsDrill, DiscouragesMove, RiskLeftBehind,
 		"A service has [data that would not move](../service.md#data-that-would-stay-behind) with it."},
 	{Held, Warning, "cannot unmount", OfResources, BarsDrill, AllowsMove, RiskHeld,

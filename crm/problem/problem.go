@@ -123,6 +123,9 @@ func Lead(all []Problem) string {
 	return line
 }
 
+// Brief is the summary and the cause, without a final period.
+func (p Problem) Brief() string { return strings.TrimRight(p.Summary+". "+p.Cause, ". ") }
+
 // Explanation is the details on one line.
 func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 

@@ -90,4 +90,5 @@ const (
 	RiskUnfenced                       // all, because the subject has yet to be fenced
 	RiskDrill                          // those that involve the resources whose drill has failed
 	RiskLeftBehind                     // those that involve the subject, because some of its data is local
+	RiskUnchecked                      // those that involve the subject, whose check has no result
 )

@@ -36,7 +36,7 @@ func (f Forecast) Without(resource, node string) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
 		s := &f.Services[i]
-		if s.promised() && s.reliesOnCheck(resource, node) {
+		if s.promised() && s.ReliesOnCheck(resource, node) {
 			s.Cause = Cause{Reason: Unchecked, Subject: resource, Node: node}
 			s.Verdict = s.Cause.Reason.Verdict()
 		}
@@ -47,7 +47,8 @@ func (f Forecast) Without(resource, node string) Forecast {
 // promised says whether the forecast is that the failover works.
 func (s Service) promised() bool { return s.Verdict == Ready || s.Verdict == Manual }
 
-func (s Service) reliesOnCheck(resource, node string) bool {
+// ReliesOnCheck says whether a check matters to the failover. Its arguments are those of [Forecast.Without].
+func (s Service) ReliesOnCheck(resource, node string) bool {
 	if resource == "" {
 		return node == "" || node == s.To
 	}
@@ -62,6 +63,15 @@ func (s Service) involves(resource string) bool {
 func (s Service) fencesWith(device string) bool {
 	return slices.ContainsFunc(s.Fencing, func(w Way) bool {
 		return slices.ContainsFunc(w.Devices, func(d Device) bool { return d.ID == device })
+	})
+}
+
+// Endangers says whether a problem puts the failover at risk. One without a known target may go to any other node.
+func (s Service) Endangers(p problem.Problem) bool {
+	return slices.ContainsFunc(append([]string{""}, p.Nodes...), func(node string) bool {
+		to := s
+		to.To = cmp.Or(s.To, node)
+		return to.To != "" && to.To != s.Node && to.risk(p) != Cause{}
 	})
 }
 
@@ -86,6 +96,8 @@ func (s Service) risk(p problem.Problem) Cause {
 		return s.machineRisk(p)
 	case problem.RiskUnfenced:
 		return Cause{Reason: NodeTrouble, Node: p.Subject}
+	case problem.RiskUnchecked:
+		return causeIf(s.ReliesOnCheck(p.Subject, p.SeenBy), Cause{Reason: Unchecked, Subject: p.Subject, Node: p.SeenBy})
 	case problem.RiskDrill:
 		drilled := p.Resources == nil || slices.ContainsFunc(p.Resources, s.involves) // 1.2.0 names none
 		return causeIf(drilled, Cause{Reason: DrillFailed})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/problem"
 	"systole/crm/view/display"
@@ -17,16 +18,19 @@ type Check problem.Kind
 
 // The checks.
 const (
-	Validation = Check(problem.NotReady)    // the agent's validate-all, and what goes with it
-	Files      = Check(problem.Files)       // the comparison of same-files
-	Stray      = Check(problem.Stray)       // whether a unit runs that should not; the detail of a fault lists the units
-	Held       = Check(problem.Held)        // whether a file system could be unmounted
-	Versions   = Check(problem.Versions)    // whether the active node has the same software
-	Clients    = Check(problem.Unreachable) // whether a virtual IP answers as it did on the Peer
-	Reached    = Check(problem.Unanswered)  // whether a virtual IP of the Peer answers at all
-	Watched    = Check(problem.Unwatched)   // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
-	LeftBehind = Check(problem.LeftBehind)  // whether all data of a service would move with it
-	Enabled    = Check(problem.NotEnabled)  // whether the daemon starts at boot
+	Validation  = Check(problem.NotReady)     // the agent's validate-all, and what goes with it
+	Files       = Check(problem.Files)        // the comparison of same-files
+	Stray       = Check(problem.Stray)        // whether a unit runs that should not; the detail of a fault lists the units
+	Held        = Check(problem.Held)         // whether a file system could be unmounted
+	Versions    = Check(problem.Versions)     // whether the active node has the same software
+	Clients     = Check(problem.Unreachable)  // whether a virtual IP answers as it did on the Peer
+	Reached     = Check(problem.Unanswered)   // whether a virtual IP of the Node answers the Peer
+	Duplicate   = Check(problem.Duplicate)    // whether another machine answers for a virtual IP
+	Certificate = Check(problem.Certificate)  // whether the certificates at a virtual IP are valid for long enough
+	Ports       = Check(problem.StandbyPorts) // whether the Peer would take the clients of a virtual IP
+	Watched     = Check(problem.Unwatched)    // whether a unit lacks a monitor, or is an umbrella; the detail of that fault lists the real units
+	LeftBehind  = Check(problem.LeftBehind)   // whether all data of a service would move with it
+	Enabled     = Check(problem.NotEnabled)   // whether the daemon starts at boot
 )
 
 // Key identifies a check on one node.
@@ -54,9 +58,14 @@ const (
 	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
 	Twinned      Verdict = "twinned"      // a service has a directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
+	Overdue      Verdict = "overdue"      // the check itself hangs, or has long had no result
+	Noted        Verdict = "noted"        // a guess, which opens no problem and bars nothing; the detail is shown as a note
 	NotChecked   Verdict = "not-checked"  // a standby cannot find out
 	Unanswered   Verdict = "unanswered"   // this attempt has found out nothing, so the last finding still holds
 )
+
+// Concludes says whether a check has come to a result.
+func (v Verdict) Concludes() bool { return v != Unanswered && v != Hung && v != Overdue }
 
 // Finding is what a node has found in one check. Without a key, it stands for all checks of the node, or of all nodes.
 type Finding struct {
@@ -69,6 +78,8 @@ type Finding struct {
 	// Upgrading says how the packages differ between two nodes whose files do.
 	Upgrading string `json:",omitempty"`
 	Verdict   Verdict
+	// At is when the check has ended.
+	At time.Time `json:",omitzero"`
 	// Detail is one line for people.
 	Detail string
 	// Remedy and Command are those of a fault of the kind [LeftBehind].

@@ -45,6 +45,17 @@ type Front struct {
 	Partial bool
 }
 
+// Unasked says why the address is not asked as a client; "" if it is.
+func (f Front) Unasked() string {
+	switch {
+	case f.Ports != nil && len(f.Ports) == 0:
+		return f.Resource + " has " + ClientPorts + "=none"
+	case f.Partial:
+		return "a resource behind " + f.Address.String() + " is not running, or is unmanaged"
+	}
+	return ""
+}
+
 // Fronts returns the managed ones.
 func (c *Cluster) Fronts() []Front {
 	if c.fronts != nil {

@@ -1,0 +1,207 @@
+package readiness
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"systole/crm/control/forecast"
+	"systole/crm/problem"
+)
+
+// This file turns evidence into the two conditions of each service. See DESIGN.md.
+
+// ExpiresAfter is how long a finding counts. It allows for two rounds that have found their node busy.
+const ExpiresAfter = 10 * time.Minute
+
+// Outline is what the conditions need to know of a service. Get all of them from [Cluster.Outlines].
+type Outline struct {
+	Name string
+	// Resources are the IDs of its parts and primitives.
+	Resources []string
+	// Fronts are its running virtual IPs.
+	Fronts []Front
+}
+
+// Outlines returns one for each service.
+func (c *Cluster) Outlines() (all []Outline) {
+	for _, v := range c.Catalog().Services {
+		o := Outline{Name: v.Name}
+		for _, part := range v.Parts {
+			o.Resources = append(o.Resources, part.ID)
+		}
+		for _, r := range v.Primitives() {
+			o.Resources = append(o.Resources, r.BaseID)
+		}
+		o.Fronts = slices.DeleteFunc(slices.Clone(c.Fronts()), func(f Front) bool { return !o.has(f.Resource) })
+		all = append(all, o)
+	}
+	return all
+}
+
+func (o Outline) has(id string) bool { return id == o.Name || slices.Contains(o.Resources, id) }
+
+// Evidence is all that is known about the services at one moment.
+type Evidence struct {
+	Now time.Time
+	// Forecast is what follows from the CIB alone.
+	Forecast forecast.Forecast
+	// Problems are the open ones, the worst first.
+	Problems []problem.Problem
+	// Findings are the last ones of all nodes. A check that has no result yet is [Unanswered].
+	Findings []Finding
+}
+
+// Assess returns the forecast with the conditions of the services. It promises no failover for which the evidence is
+// missing or adverse.
+func Assess(services []Outline, e Evidence) forecast.Forecast {
+	e.Findings, e.Problems = slices.Clone(e.Findings), slices.Clone(e.Problems)
+	for i, f := range e.Findings {
+		if age := e.Now.Sub(f.At); !f.At.IsZero() && age > ExpiresAfter {
+			e.Findings[i] = f.With(Unanswered, "its last result is "+problem.Length(age)+" old")
+		}
+		if p, faulty := e.Findings[i].Problem(); faulty && f.Verdict.Concludes() {
+			e.Problems = append(e.Problems, p) // it counts before it has lasted long enough to be announced
+		}
+	}
+	e.Forecast = e.Forecast.Given(e.Problems)
+	for _, f := range e.Findings {
+		if !f.Verdict.Concludes() && !f.Check.concernsServing() {
+			e.Forecast = e.Forecast.Without(f.Resource, f.Node)
+		}
+	}
+	for _, v := range services {
+		e.Forecast.Conditions = append(e.Forecast.Conditions,
+			forecast.Conditions{Service: v.Name, Serving: e.serving(v), Ready: e.ready(v), Notes: e.notes(v)})
+	}
+	return e.Forecast
+}
+
+// concernsServing says whether a check is about the present node of an address, and not about a failover.
+func (c Check) concernsServing() bool { return c == Reached || c == Duplicate || c == Certificate }
+
+func (e Evidence) serving(v Outline) forecast.Condition {
+	for _, p := range e.Problems {
+		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
+			return e.fromProblem(status, p)
+		}
+	}
+	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "it has no running virtual IP"}}
+	if len(v.Fronts) > 0 {
+		all = nil
+	}
+	for _, front := range v.Fronts {
+		all = append(all, e.servingAt(front))
+	}
+	// An address that answers outranks one that cannot be asked, such as the private one of a farm.
+	order := []forecast.ConditionStatus{forecast.ConditionUnknown, forecast.ConditionTrue, forecast.ConditionNotChecked}
+	return slices.MinFunc(all, func(a, b forecast.Condition) int {
+		return slices.Index(order, a.Status) - slices.Index(order, b.Status)
+	})
+}
+
+// servingDespite is the best status that a problem leaves to the services of its resources.
+func servingDespite(p problem.Problem) forecast.ConditionStatus {
+	switch p.Kind {
+	case problem.NoQuorum, problem.PairWaits, problem.Unfenced:
+		return forecast.ConditionUnknown
+	case problem.Down, problem.NoPrimary, problem.Unreachable, problem.Duplicate:
+		return forecast.ConditionFalse
+	}
+	if p.Severity == problem.Critical {
+		return forecast.ConditionFalse
+	}
+	return forecast.ConditionTrue
+}
+
+// servingAt is for an address that has no problem.
+func (e Evidence) servingAt(front Front) forecast.Condition {
+	if why := front.Unasked(); why != "" {
+		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: why}
+	}
+	i := slices.IndexFunc(e.Findings, func(f Finding) bool {
+		return f.Node == front.Node && (f.Key == Key{Reached, front.Resource} || f.Key == Key{})
+	})
+	if i < 0 {
+		return forecast.Condition{Status: forecast.ConditionUnknown, Evidence: front.Address.String() + " has not been asked yet"}
+	}
+	f := e.Findings[i]
+	f.Node = cmp.Or(f.Peer, f.Node) // the node that has asked
+	switch f.Verdict {
+	case Passed:
+		return e.fromFinding(forecast.ConditionTrue, f, f.Detail)
+	case NotChecked:
+		return e.fromFinding(forecast.ConditionNotChecked, f, f.Detail)
+	}
+	return e.fromFinding(forecast.ConditionUnknown, f, f.Detail)
+}
+
+func (e Evidence) ready(v Outline) forecast.Condition {
+	parts := slices.DeleteFunc(slices.Clone(e.Forecast.Services), func(s forecast.Service) bool { return s.Whole() != v.Name })
+	if len(parts) == 0 {
+		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "it does not run on exactly one node"}
+	}
+	worst := slices.MinFunc(parts, forecast.Compare)
+	switch {
+	case worst.Verdict == forecast.Stays, worst.Cause.Reason == forecast.TooLarge:
+		return forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: worst.Cause.String()}
+	case worst.Verdict == forecast.Blocked:
+		return forecast.Condition{Status: forecast.ConditionFalse, Evidence: worst.Cause.String()}
+	}
+	for _, p := range e.Problems {
+		if p.Kind != problem.Unchecked && worst.Endangers(p) {
+			return e.fromProblem(forecast.ConditionFalse, p)
+		}
+	}
+	if worst.Verdict == forecast.AtRisk {
+		return forecast.Condition{Status: forecast.ConditionFalse, Evidence: worst.Cause.String()}
+	}
+	return e.readyByFindings(v, worst)
+}
+
+// readyByFindings is for a failover against which there is no problem. Its age is that of the standby's oldest finding.
+func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condition {
+	ready := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "no standby has a check for it"}
+	if s.Verdict == forecast.Unknown {
+		ready = forecast.Condition{Status: forecast.ConditionUnknown, Evidence: s.Cause.String()}
+	}
+	for _, f := range e.Findings {
+		onStandby := f.Node == s.To || s.To == "" && f.Node != s.Node
+		involved := v.has(f.Resource) || s.ReliesOnCheck(f.Resource, f.Node) || f.Resource == "" && onStandby
+		switch passed := e.fromFinding(forecast.ConditionTrue, f, f.Node+" has passed its checks"); {
+		case !involved, f.Check.concernsServing():
+		case !f.Verdict.Concludes():
+			return e.fromFinding(forecast.ConditionUnknown, f, f.String())
+		case !onStandby, s.Verdict == forecast.Unknown:
+		case f.Resource == "":
+			return e.fromFinding(forecast.ConditionNotChecked, f, f.String())
+		case passed.AgeMS >= ready.AgeMS:
+			ready = passed
+		}
+	}
+	return ready
+}
+
+func (e Evidence) notes(v Outline) (notes []string) {
+	for _, f := range e.Findings {
+		if f.Verdict == Noted && v.has(f.Resource) {
+			notes = append(notes, f.String())
+		}
+	}
+	return notes
+}
+
+func (e Evidence) fromFinding(status forecast.ConditionStatus, f Finding, text string) forecast.Condition {
+	age := e.Now.Sub(cmp.Or(f.At, e.Now))
+	return forecast.Condition{Status: status, Evidence: text, Node: f.Node, AgeMS: max(age.Milliseconds(), 0)}
+}
+
+// fromProblem takes the age of the finding behind a problem. One without a finding has just been read from the CIB.
+func (e Evidence) fromProblem(status forecast.ConditionStatus, p problem.Problem) forecast.Condition {
+	source := Finding{Node: p.SeenBy}
+	key, _ := KeyOf(p)
+	if i := slices.IndexFunc(e.Findings, func(f Finding) bool { return f.Key == key && f.Node == p.SeenBy }); i >= 0 {
+		source = e.Findings[i]
+	}
+	return e.fromFinding(status, source, p.Brief())
+}
