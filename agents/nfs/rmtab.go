@@ -70,7 +70,8 @@ func union(a, b []string) []string {
 // readLines is the lines of a file that are not empty; none without the file.
 func readLines(file string) (lines []string, err error) {
 	text, err := nofollow.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) { // a client's link must not keep the export from starting
+	isPlanted := errors.Is(err, nofollow.ErrLink) || errors.Is(err, nofollow.ErrUnfit)
+	if errors.Is(err, fs.ErrNotExist) || isPlanted { // a client must not keep the export from starting
 		return nil, nil
 	}
 	for l := range strings.Lines(string(text)) {

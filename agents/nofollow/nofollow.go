@@ -44,14 +44,32 @@ func Open(path string) (*os.File, error) {
 	return f, nil
 }
 
-// ReadFile is like [os.ReadFile].
+// maxRead is the size of the largest file that is read whole. The daemon's memory is locked, and a sparse file costs its owner nothing.
+const maxRead = 8 << 20
+
+// ErrUnfit means that a file is not read because of its type or size.
+var ErrUnfit = errors.New("it is not a regular file of at most 8 MiB; remove or replace it")
+
+// ReadFile is like [os.ReadFile], with the limits of [ReadAll].
 func ReadFile(path string) ([]byte, error) {
-	f, err := Open(path)
+	f, err := OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(f)
+	return ReadAll(f)
+}
+
+// ReadAll reads a regular file of at most 8 MiB.
+func ReadAll(f *os.File) ([]byte, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxRead {
+		return nil, &fs.PathError{Op: "read", Path: f.Name(), Err: ErrUnfit}
+	}
+	return io.ReadAll(io.LimitReader(f, maxRead)) // it may be growing
 }
 
 // Stat is like [os.Stat].

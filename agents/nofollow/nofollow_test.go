@@ -17,7 +17,7 @@ func enterTree(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	out, err := exec.Command("sh", "-ec", `chmod 755 .; mkdir -m 755 private theirs theirs/v1; mkdir -m 1777 tmp; mkdir -m 775 group
-		echo canary >private/file; touch theirs/v1/file; mkfifo theirs/pipe
+		echo canary >private/file; touch theirs/v1/file; mkfifo theirs/pipe; truncate -s 9M theirs/sparse
 		for dir in theirs tmp group; do ln -s ../private/file $dir/file; ln -s "$PWD/private" $dir/dir; ln -s ../private/new $dir/new; done
 		ln -s v1 theirs/current; ln -s v1/file theirs/own
 		chown -hR 1234 theirs tmp/* group/*
@@ -35,6 +35,7 @@ func TestWhichLinksAreFollowed(t *testing.T) {
 		nil:            {"plain", "tmp/roots", "theirs/current/file", "theirs/own", "theirs/roots-dir//file", "theirs/../plain", "/proc/self/cwd/plain"},
 		ErrLink:        {"theirs/file", "theirs/dir/file", "theirs/inside", "theirs/roots-file", "tmp/file", "tmp/dir/file", "group/file", "indirect"},
 		fs.ErrNotExist: {"", "none", "theirs/none/file"},
+		ErrUnfit:       {"theirs/pipe", "theirs/sparse", "/dev/null"},
 		unix.ELOOP:     {"loop"},
 	} {
 		for _, path := range paths {
@@ -43,8 +44,8 @@ func TestWhichLinksAreFollowed(t *testing.T) {
 			}
 		}
 	}
-	if _, err := ReadFile("theirs/pipe"); err == nil {
-		t.Error("a pipe was read")
+	if _, err := Open("theirs/pipe"); err == nil {
+		t.Error("a pipe was opened")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
@@ -189,8 +190,13 @@ func (s site) read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = as(uid, gid, func() (err error) {
-		text, err = os.ReadFile(path)
+	err = as(uid, gid, func() error {
+		f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		text, err = nofollow.ReadAll(f)
 		return err
 	})
 	return text, err
