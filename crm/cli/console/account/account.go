@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"regexp"
+	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
 
@@ -32,7 +33,7 @@ func Check(name string) error {
 // Key is where the hash of an account is kept.
 func Key(name string) secret.Key { return secret.Key{Resource: secret.Accounts, Parameter: name} }
 
-// Length of passwords. Guesses over the network are few (crm/cli/console), so twelve characters are enough.
+// Length of passwords: the shortest in characters, the longest in bytes. Guesses over the network are few (crm/cli/console), so twelve characters are enough.
 const (
 	shortest = 12
 	longest  = 1024
@@ -55,8 +56,8 @@ var encoding = base64.RawStdEncoding
 
 // Hash is what is kept of a password.
 func Hash(password []byte) (cluster.Secret, error) {
-	if len(password) < shortest || len(password) > longest {
-		return nil, exit.Errorf(exit.Usage, "a password must be %d to %d characters long; a passphrase of several random words is easy to remember", shortest, longest)
+	if utf8.RuneCount(password) < shortest || len(password) > longest {
+		return nil, exit.Errorf(exit.Usage, "a password must have at least %d characters, and at most %d bytes; a passphrase of several random words is easy to remember", shortest, longest)
 	}
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails
