@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,12 +35,10 @@ func contentOf(dir string) (names []string, err error) {
 	return names, err
 }
 
-// Incomplete is the error of a backup that has been written, but whose database is not that of a working site.
-type Incomplete struct{ archive, gap string }
+// Incomplete is the error of a backup that has been written, but from which a restore would not get the whole site.
+type Incomplete struct{ archive, defect string }
 
-func (e Incomplete) Error() string {
-	return e.archive + " is written, but its database is incomplete, because " + e.gap + "; repair the site's database, or restore an earlier backup"
-}
+func (e Incomplete) Error() string { return e.archive + " is written, but " + e.defect }
 
 // Backup writes an archive while the site runs. The database comes first, so that each article in it finds its pictures.
 func (s Site) Backup(ctx context.Context, archive string) error {
@@ -79,7 +79,7 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 		return err
 	}
 	err = writeLarge(archive, func(w io.Writer) error {
-		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"-czf", "-", "-C", work}, dumps, []string{"-C", s.Dir, "--"}, names)...)
+		tar := exec.CommandContext(ctx, "tar", slices.Concat([]string{"--sparse", "-czf", "-", "-C", work}, dumps, []string{"-C", s.Dir, "--"}, names)...)
 		tar.Stdout = w
 		err := run(tar)
 		if status, ok := errors.AsType[*exec.ExitError](err); ok && status.ExitCode() == tarSawChanges {
@@ -87,10 +87,33 @@ func (s Site) writeBackup(ctx context.Context, dir, archive string) error {
 		}
 		return err
 	})
-	if err == nil && gap != "" {
-		return Incomplete{archive, gap}
+	if err != nil {
+		return err
 	}
-	return err
+	if gap != "" {
+		return Incomplete{archive, "its database is incomplete, because " + gap + "; repair the site's database, or restore an earlier backup"}
+	}
+	if path := s.overlongPath(names); path != "" {
+		return Incomplete{archive, fmt.Sprintf("a restore leaves out paths of more than %d bytes; shorten the one that begins with %.200q", maxPath, path)}
+	}
+	return nil
+}
+
+// maxPath is the length of the longest name in a backup that is restored. The rest of PATH_MAX is for the directory that it is unpacked in.
+const maxPath = 3900
+
+// overlongPath returns a path below these entries of the site that exceeds maxPath, or "".
+func (s Site) overlongPath(names []string) (found string) {
+	for _, name := range names {
+		_ = filepath.WalkDir(s.path(name), func(path string, _ fs.DirEntry, _ error) error { // tar has reported what cannot be read
+			if len(path)-len(s.Dir+"/") <= maxPath {
+				return nil
+			}
+			found = path
+			return fs.SkipAll
+		})
+	}
+	return found
 }
 
 // tarSawChanges is tar's exit status if files were written while it read them.
@@ -175,7 +198,10 @@ func unpack(ctx context.Context, backup, incoming string) error {
 	if isBackup(backup) {
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
 	}
-	if err := run(exec.CommandContext(ctx, "tar", "--record-size=1M", "-xf", backup, "-C", incoming)); err != nil {
+	overlong := strings.Repeat("?", maxPath+1) + "*"
+	tar := exec.CommandContext(ctx, "tar", "--record-size=1M", "--anchored", "--exclude="+overlong, "-xf", backup, "-C", incoming)
+	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
+	if err := run(tar); err != nil {
 		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
 	}
 	return nil

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"systole/crm/view/sitebackup"
 )
 
@@ -118,6 +120,34 @@ func TestAHostedSiteIsImportedAndBackedUp(t *testing.T) {
 	if left, err := os.ReadDir(schedule.Directory); fmt.Sprint(left) != want {
 		t.Errorf("the directory has %v (%v), want %s", left, err, want)
 	}
+}
+
+func TestOddFilesDoNotSpoilARestore(t *testing.T) {
+	w := newWorld(t)
+	archive := w.TempDir() + "/backup"
+	w.must(w.bring("blog", config, tables))
+	www, err := os.OpenRoot(w.path(ownDir))
+	w.must(err)
+	defer www.Close()
+	deep := strings.Repeat(strings.Repeat("é", 100)+"/", 25)
+	w.must(www.MkdirAll(deep, 0o755), www.WriteFile(deep+"a.php", nil, 0o644))
+	w.must(www.WriteFile("sparse", nil, 0o644), os.Truncate(w.path(ownDir, "sparse"), 64<<20))
+
+	w.refuses(w.Backup(t.Context(), archive), "is written, but a restore leaves out paths")
+	w.must(w.Restore(t.Context(), archive))
+	w.serves("blog")
+	var sparse unix.Stat_t
+	w.must(unix.Stat(w.path(ownDir, "sparse"), &sparse))
+	if sparse.Size != 64<<20 || sparse.Blocks > 100 {
+		t.Errorf("the sparse file has %d bytes in %d blocks", sparse.Size, sparse.Blocks)
+	}
+}
+
+func TestASpecialFileIsNotImported(t *testing.T) {
+	w, dir := &world{T: t}, treeOf(t, "index.php")
+	w.must(unix.Mkfifo(dir+"/queue", 0o644))
+	_, err := checkDocroot(t.Context(), dir)
+	w.refuses(err, "queue is a device, a socket or a named pipe")
 }
 
 func FuzzAuthority(f *testing.F) {

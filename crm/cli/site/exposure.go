@@ -56,18 +56,19 @@ func checkRoot(tree, served string) error {
 // checkClosedFolders looks outside wp-content, where nginx's configuration does not heed an .htaccess.
 func (s Site) checkClosedFolders(docroot string) error {
 	var rules []string
-	err := fs.WalkDir(os.DirFS(docroot), ".", func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(docroot+"/", func(dir string, entry fs.DirEntry, err error) error { // io/fs refuses names that are not UTF-8
+		path := strings.TrimPrefix(dir, docroot+"/")
 		switch {
 		case err != nil:
 			return err
 		case path == contentDir && entry.IsDir():
 			return fs.SkipDir
-		case path == "." || !entry.IsDir():
+		case path == "" || !entry.IsDir():
 			return nil
 		case strings.HasPrefix(entry.Name(), "."), strings.Contains(s.Served.Rules, " /"+path+"/ "):
 			return fs.SkipDir
 		}
-		if text, _ := nofollow.ReadFile(filepath.Join(docroot, path, ".htaccess")); closesFolder(string(text)) { // most have none
+		if text, _ := nofollow.ReadFile(filepath.Join(dir, ".htaccess")); closesFolder(string(text)) { // most have none
 			rules = append(rules, "location ^~ /"+path+"/ { return 403; }")
 			return fs.SkipDir
 		}

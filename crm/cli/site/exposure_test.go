@@ -33,6 +33,7 @@ func TestWhatWouldBePublished(t *testing.T) {
 		{"public", "web/app.php", "webroot=web,"},
 		{"public", "index.php", "webroot=.,"},
 		{"public", "public/index.php,data/.htaccess=Deny from all", "<nil>"},
+		{".", "index.php,b\xfcro/a.css", "<nil>"},
 		{".", "index.php,public/a.css", "<nil>"},
 		{".", "index.php,wp-config.php,web/index.php,wp-content/a/.htaccess=Deny from all", "<nil>"},
 		{".", "index.php,data/.htaccess=<Files *>\nRequire all denied\n</Files>", "location ^~ /data/ "},

@@ -105,6 +105,8 @@ func checkDocroot(ctx context.Context, dir string) (string, error) {
 			return context.Cause(ctx)
 		case entry.Type() == fs.ModeSymlink:
 			return checkLink(dir, path)
+		case !entry.IsDir() && !entry.Type().IsRegular():
+			return exit.Errorf(exit.DataErr, "%s is a device, a socket or a named pipe; remove it", path)
 		case entry.Name() == ".htaccess", entry.Name() == ".user.ini":
 			return checkServerSettings(path)
 		}
