@@ -243,6 +243,9 @@ func (p *program) readSecret(name string) (cluster.Secret, error) {
 		b, err = io.ReadAll(io.LimitReader(p.In, maxTyped+1))
 		b = bytes.TrimSuffix(bytes.TrimSuffix(b, []byte("\n")), []byte("\r"))
 	}
+	if len(bytes.TrimSpace(b)) < len(b) {
+		fmt.Fprintf(p.Err, "Warning: the value of %s begins or ends with a space or a blank line, which counts as part of it\n", name)
+	}
 	if err == nil && len(b) == 0 {
 		err = exit.Errorf(exit.Usage, "no value was given")
 	}
