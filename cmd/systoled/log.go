@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"systole/crm/consensus/wake"
+	"systole/crm/redact"
 	"systole/crm/service/events"
 	"systole/crm/view/display"
 )
@@ -188,6 +189,17 @@ func withoutHead(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
 		return slog.Attr{}
 	}
+	return withoutPasswords(a)
+}
+
+// withoutPasswords masks the attributes in which an agent may repeat what a program has printed.
+func withoutPasswords(a slog.Attr) slog.Attr {
+	if a.Key != "err" && a.Key != "reason" {
+		return a
+	}
+	if masked := redact.Text(a.Value.String()); masked != a.Value.String() {
+		return slog.String(a.Key, masked)
+	}
 	return a
 }
 
@@ -201,7 +213,7 @@ func usualLevels(groups []string, a slog.Attr) slog.Attr {
 			return slog.Any(a.Key, slog.LevelWarn)
 		}
 	}
-	return a
+	return withoutPasswords(a)
 }
 
 // complain prints an error for which there is no log. In the journal, each of its lines has the priority of an error.

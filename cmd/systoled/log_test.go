@@ -79,6 +79,16 @@ func TestLogForPrograms(t *testing.T) {
 	}
 }
 
+func TestLogMasksPasswords(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		var b bytes.Buffer
+		newLog(&b, format, slog.LevelInfo).Warn("failed", "err", errors.New("get ftp://a:hunter2@b"), "reason", "pass=hunter2")
+		if got := b.String(); strings.Contains(got, "hunter2") || !strings.Contains(got, "ftp://a:") {
+			t.Errorf("logged %s", got)
+		}
+	}
+}
+
 // Whoever logs may be about to stop resources. A log that hangs with its disk must not hold that up.
 func TestLogThatHangs(t *testing.T) {
 	r, w := io.Pipe()

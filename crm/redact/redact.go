@@ -1,8 +1,8 @@
 // Package redact says which values of a CIB are secret, and takes them out of documents and texts. It is pure. All output
 // goes through this package, so that no other keeps a list of its own.
 //
-// A value is secret if its name says so ([Named]), if its agent marks the parameter as private ([Marks]), or if it is the URL of a
-// webhook. Values that are not in the CIB at all are kept by crm/service/secret.
+// A value is secret if its name says so ([Named]), if its agent marks the parameter as private ([Marks]), if it is the URL of a
+// webhook, or if it has a password inside ([Text]). Values that are not in the CIB at all are kept by crm/service/secret.
 package redact
 
 import (
@@ -37,12 +37,17 @@ const Reference = "lrm://"
 // Masked is printed in place of a secret value.
 const Masked = "******"
 
-// Value returns a value as it may be printed, if nothing is known of it except for its name.
+// Value returns a value as it may be printed, if nothing is known of its agent.
 func Value(name, value string) string {
-	if Named(name) && plain(value) {
+	if isSecret(name, value) {
 		return Masked
 	}
 	return value
+}
+
+// isSecret counts all of a value that has a password inside, because the end of the password is only a guess.
+func isSecret(name, value string) bool {
+	return plain(value) && (Named(name) || embedded(value) != nil)
 }
 
 // plain says whether there is a value, and not only a reference to one.
@@ -55,10 +60,10 @@ type Secrets map[*cib.Element]bool
 func Find(root *cib.Element, marks Marks) Secrets {
 	configuration := cmp.Or(root.Child("configuration"), root)
 	f := finder{rules.NewSets(configuration), marks, Secrets{}}
-	f.pairs(root, Named)
+	f.pairs(root, isSecret)
 	for alert := range configuration.Child("alerts").Each("alert") {
 		for to := range alert.Each("recipient") {
-			if alert.Get("path") == "webhook" {
+			if alert.Get("path") == "webhook" || embedded(to.Get("value")) != nil {
 				f.add(to)
 			}
 		}
@@ -81,13 +86,13 @@ func (f finder) add(e *cib.Element) {
 	}
 }
 
-// pairs adds the pairs in an element that have a secret name. A pair may give its own name to the value of another one.
-func (f finder) pairs(in *cib.Element, secret func(name string) bool) {
+// pairs adds the pairs in an element that are secret. A pair may give its own name to the value of another one.
+func (f finder) pairs(in *cib.Element, secret func(name, value string) bool) {
 	for e := range cib.All(in) {
 		if e.Name() != "nvpair" {
 			continue
 		}
-		if target := f.Resolve(e); !f.found[target] && secret(cmp.Or(e.Get("name"), target.Get("name"))) {
+		if target := f.Resolve(e); !f.found[target] && secret(cmp.Or(e.Get("name"), target.Get("name")), target.Get("value")) {
 			f.add(target)
 		}
 	}
@@ -106,7 +111,7 @@ func (f finder) marked(e *cib.Element, around []*cib.Element) {
 			}
 			agent := resources.AgentID{Class: resources.Class(template.Get("class")), Provider: template.Get("provider"), Type: template.Get("type")}
 			for _, set := range slices.Concat(around, parameterSets(r), parameterSets(template)) {
-				f.pairs(f.Resolve(set), func(name string) bool { return slices.Contains(f.marks(agent), name) })
+				f.pairs(f.Resolve(set), func(name, _ string) bool { return slices.Contains(f.marks(agent), name) })
 			}
 		}
 	}

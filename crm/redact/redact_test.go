@@ -91,3 +91,52 @@ func TestResult(t *testing.T) {
 		t.Errorf("%+v, want %s", got, want)
 	}
 }
+
+func TestPasswordsInsideValues(t *testing.T) {
+	const password = "Zq7x"
+	for _, value := range []string{
+		`http path=/ header="Authorization: Basic Zq7x" port=81`, `https header=\"proxy-authorization:Zq7x\"`, `http header='X-Api-Key: Zq7x'`,
+		`http header=X-Auth-Token:Zq7x`, `http header="Cookie: Zq7x"`, `http path=/up?a=1&access_token=Zq7x&b=2`, `{"password": "Zq7x"}`,
+		"vers=3,pass=Zq7x,ro", "name=admin,secret=Zq7x", "user=joe%Zq7x", "password2=Zq7x",
+		"redis://:Zq7x@cache:6379", "https://joe:Zq7x@[2001:db8::1]/", "joe:Zq7x@tcp(db)/shop",
+		"host=db password = 'Zq7x' port=1", "Server=db;Pwd=Zq7x;", "/usr/bin/env PGPASSWORD=Zq7x psql",
+		"/bin/probe --password Zq7x", "script path=/bin/probe arg=--api-key arg=Zq7x", "/usr/bin/curl -fs -u joe:Zq7x localhost",
+		"/usr/bin/mysqladmin -P 3307 -pZq7x ping", "redis-cli -a Zq7x ping", `tcp send="AUTH Zq7x\r\n"`, `tcp send="USER a\r\nPASS Zq7x\r\n"`,
+	} {
+		root := cib.New("configuration").WithChildren(cib.New("nvpair", "name", "x", "value", value))
+		secrets := Find(root, nil)
+		if shown := secrets.Mask(root).String() + Value("x", value); strings.Contains(shown, password) {
+			t.Errorf("%s is shown as %s", value, shown)
+		}
+		if got, want := Text(value), strings.Replace(value, password, Masked, 1); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if got := Blotter(Among(map[string]string{"x": value}, nil)...).Replace("refused Zq7x."); got != "refused (hidden)." {
+			t.Errorf("with %s, a message is %q", value, got)
+		}
+	}
+	if got := Blotter("http://joe:a%40b@web/server-status").Replace("a@b, server-status"); got != "(hidden), server-status" {
+		t.Errorf("a decoded password and the path: %s", got)
+	}
+}
+
+func TestValuesWithoutPasswords(t *testing.T) {
+	for _, value := range []string{
+		"mysql user=a password-file=/etc/a password-env=PW", "-o PasswordAuthentication=no", "credentials=/etc/cifs,secretfile=/etc/ceph",
+		"http://[::1]:80/a@b", "ssh://joe@host:22", "bypass=1", "password=lrm://", "password=", "/usr/bin/mysql -P3307 --protocol=tcp",
+		"Access denied (using password: YES)", "real 192.0.2.1:80; check mysql user=a; check script path=/bin/x arg=-p1",
+	} {
+		if got := Value("x", value); got != value {
+			t.Errorf("%s became %s", value, got)
+		}
+	}
+}
+
+func FuzzText(f *testing.F) {
+	f.Add(`a=1,password="b c" x://d:e@f`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if masked := Text(text); masked != text && Value("x", text) != Masked && plain(text) {
+			t.Errorf("%q has a password, but is no secret value", text)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"systole/crm/cib"
 	"systole/resources"
@@ -31,8 +32,10 @@ func Blotter(values ...string) *strings.Replacer { return Replacer(Blotted, valu
 func Replacer(placeholder string, values ...string) *strings.Replacer {
 	var all, pairs []string
 	for _, v := range values {
-		if len(v) >= shortest {
-			all = append(all, spellings(v)...)
+		for _, secret := range append(passwordsIn(v), v) {
+			if len(secret) >= shortest {
+				all = append(all, spellings(secret)...)
+			}
 		}
 		if part := credential(v); len(part) >= shortestPart {
 			all = append(all, spellings(part)...)
@@ -45,8 +48,17 @@ func Replacer(placeholder string, values ...string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
+// passwordsIn returns the passwords inside a value, also as a program has them that has decoded a URL.
+func passwordsIn(v string) (passwords []string) {
+	for _, s := range embedded(v) {
+		decoded, _ := url.PathUnescape(v[s.from:s.to]) // empty if it is no part of a URL
+		passwords = append(passwords, v[s.from:s.to], decoded)
+	}
+	return passwords
+}
+
 // shellSpecial are the characters before which the shell's printf %q puts a backslash.
-var shellSpecial = regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]")
+var shellSpecial = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]") })
 
 // spellings are a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
 func spellings(v string) []string {
@@ -54,7 +66,7 @@ func spellings(v string) []string {
 	quoted := strconv.Quote(v)
 	all := []string{
 		v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1],
-		strings.ReplaceAll(v, `'`, `'\''`), shellSpecial.ReplaceAllString(v, `\$0`), url.QueryEscape(v), url.PathEscape(v),
+		strings.ReplaceAll(v, `'`, `'\''`), shellSpecial().ReplaceAllString(v, `\$0`), url.QueryEscape(v), url.PathEscape(v),
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -63,7 +75,10 @@ func spellings(v string) []string {
 // credential is the part of a value that a web server may repeat by itself: the path of a URL, or the token of an Authorization header.
 func credential(v string) string {
 	if _, rest, isURL := strings.Cut(v, "://"); isURL {
-		_, path, _ := strings.Cut(rest, "/")
+		host, path, _ := strings.Cut(rest, "/")
+		if strings.Contains(host, "@") { // the secret is the login
+			return ""
+		}
 		return path
 	}
 	if scheme, token, _ := strings.Cut(v, " "); slices.Contains([]string{"bearer", "basic", "token"}, strings.ToLower(scheme)) {
@@ -75,7 +90,7 @@ func credential(v string) string {
 // Among returns the secret values among an agent's parameters. private are the parameters that the agent marks.
 func Among(params map[string]string, private []string) (values []string) {
 	for name, value := range params {
-		if plain(value) && (Named(name) || slices.Contains(private, name)) {
+		if isSecret(name, value) || plain(value) && slices.Contains(private, name) {
 			values = append(values, value)
 		}
 	}

@@ -28,7 +28,7 @@ func tellsSecret(line string) bool {
 			return true
 		}
 	}
-	return false
+	return redact.Text(line) != line
 }
 
 // secrets returns the values of a configuration that must be masked when it is printed. Without a CIB to read, or without the
@@ -52,22 +52,24 @@ func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
 // revealed gives an edited configuration the values back that show hid from the text it was
 // made of. Its error names one that was never known.
 func revealed(before, edited *cib.Element) (*cib.Element, error) {
-	known := map[string]string{}
-	pairs(before, "", func(place string, nv *cib.Element) *cib.Element {
-		known[place] = nv.Get("value")
+	known := map[string][]string{}
+	pairs(before, "", func(place, condition string, nv *cib.Element) *cib.Element {
+		known[place] = append(known[place], nv.Get("value"))
+		known[place+condition] = append(known[place+condition], nv.Get("value"))
 		return nv
 	})
 	lost := ""
-	edited = pairs(edited, "", func(place string, nv *cib.Element) *cib.Element {
+	edited = pairs(edited, "", func(place, condition string, nv *cib.Element) *cib.Element {
 		if nv.Get("value") != redact.Masked {
 			return nv
 		}
-		value, ok := known[place]
-		if !ok {
-			lost = strings.TrimPrefix(place, "/")
-			return nv
+		for _, values := range [][]string{known[place+condition], known[place]} {
+			if distinct := slices.Compact(slices.Clone(values)); len(distinct) == 1 {
+				return nv.With("value", distinct[0])
+			}
 		}
-		return nv.With("value", value)
+		lost = strings.TrimPrefix(place, "/")
+		return nv
 	})
 	if lost != "" {
 		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; enter the real value, or use a file written by crm configure save", lost)
@@ -78,13 +80,11 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 // pairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
 // the operation if it is one's, and its name: ids of sets may be regenerated. The ids of recipients are numbered from the first,
 // so their place includes how many there are.
-func pairs(e *cib.Element, place string, f func(place string, nv *cib.Element) *cib.Element) *cib.Element {
+func pairs(e *cib.Element, place string, f func(place, condition string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {
-	case "nvpair":
-		return f(place+" "+e.Get("name"), e)
 	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration":
 	case "recipient":
-		e = f(e.ID()+place, e)
+		e = f(e.ID()+place, "", e)
 		place = e.ID()
 	case "op":
 		place += " " + e.Get("name") + " " + e.Get("interval")
@@ -92,6 +92,10 @@ func pairs(e *cib.Element, place string, f func(place string, nv *cib.Element) *
 		place = e.ID()
 	}
 	for i, c := range e.Children() {
+		if c.Name() == "nvpair" {
+			e = e.ReplaceChild(i, f(place+" "+c.Get("name"), conditionOf(e), c))
+			continue
+		}
 		at := place
 		if c.Name() == "recipient" {
 			at = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
@@ -99,4 +103,15 @@ func pairs(e *cib.Element, place string, f func(place string, nv *cib.Element) *
 		e = e.ReplaceChild(i, pairs(c, at, f))
 	}
 	return e
+}
+
+// conditionOf tells a set from the other sets of its object, which may have values for other nodes.
+func conditionOf(set *cib.Element) string {
+	condition := " " + set.Name() + set.Get("score")
+	for rule := range set.Each("rule") {
+		for e := range cib.All(rule) {
+			condition += fmt.Sprintf(" %q", []string{e.Get("id-ref"), e.Get("attribute"), e.Get("operation"), e.Get("value")})
+		}
+	}
+	return condition
 }

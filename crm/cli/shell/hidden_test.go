@@ -10,6 +10,7 @@ func TestHistoryKeepsNoSecrets(t *testing.T) {
 		"configure primitive f stonith:fence_ipmilan params passwd=x":     true,
 		`configure primitive f stonith:fence_ipmilan params "PASSWD=x y"`: true,
 		"configure alert chat webhook to https://example.org/T0K3N":       true,
+		"configure primitive s Filesystem options=user=a,password=x":      true,
 		"resource secret get db key":                                      false,
 		"resource start token-server":                                     false,
 		"configure primitive f stonith:x params passwd=":                  false,

@@ -20,6 +20,7 @@ import (
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/quorum"
+	"systole/crm/redact"
 	"systole/crm/service/cluster"
 	"systole/crm/status"
 	"systole/crm/view/display"
@@ -271,7 +272,7 @@ func nodeShow(ctx context.Context, c *Call) error {
 		}
 		c.IO.Printf("%s: %s\n", line, kind)
 		for _, f := range change.Find(n, change.Attr{Tag: "instance_attributes"}) {
-			c.IO.Printf("\t%s\n", display.OneLine(f.Name+"="+f.Value))
+			c.IO.Printf("\t%s\n", display.OneLine(f.Name+"="+redact.Value(f.Name, f.Value)))
 		}
 	}
 	return nil

@@ -180,7 +180,7 @@ func (o *object) since(was *object) (out []string) {
 		s, old := o.settings[name], was.settings[name]
 		switch {
 		case s.value == old.value && s.id == old.id:
-		case s.open && !redact.Named(name):
+		case s.open && redact.Value(name, s.value) == s.value:
 			o.ids = append(o.ids, s.id)
 			out = append(out, cmp.Or(o.deed(name, s.value), fmt.Sprintf("set %s%s to %q", name, o.of(), s.value)))
 		default:

@@ -72,7 +72,7 @@ func pacemakerNode(out *series, n *status.Node, dc string) {
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
 		if !strings.HasPrefix(name, "#") { // #uname and the like are made up by the scheduler
 			value := n.Attributes[name]
-			if redact.Named(name) {
+			if redact.Value(name, value) != value {
 				value = "" // anybody who reaches the address reads it
 			}
 			out.add(nodeAttributes, 1, n.Name, name, value)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/crm/model"
+	"systole/crm/redact"
 	"systole/crm/status"
 )
 
@@ -101,7 +102,7 @@ func (v *View) attributes(n *status.Node) []attribute {
 	var attrs []attribute
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {
 		if !hidden(name) {
-			attrs = append(attrs, attribute{name, n.Attributes[name], v.expected(name)})
+			attrs = append(attrs, attribute{name, redact.Value(name, n.Attributes[name]), v.expected(name)})
 		}
 	}
 	return attrs
