@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/redact"
 	"systole/resources/plaintext"
 )
 
@@ -183,6 +184,7 @@ func (r *Report) mark(at Place, f Fate, note string) {
 	}
 	l := &r.lines[i]
 	l.Fate = max(l.Fate, f)
+	note = redact.Text(note) // it may quote a command
 	if note != "" && !slices.Contains(l.Notes, note) {
 		l.Notes = append(l.Notes, note)
 	}

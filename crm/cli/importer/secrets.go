@@ -23,7 +23,7 @@ var (
 func masked(code, comment string) string {
 	const keyword = "${1}" + redact.Masked
 	line := code + secretRemark().ReplaceAllString(comment, keyword)
-	line = secretSetting().ReplaceAllString(line, keyword)
+	line = redact.Text(secretSetting().ReplaceAllString(line, keyword))
 	return deviceLine().ReplaceAllString(line, keyword)
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/user"
 	"strings"
 	"time"
 
@@ -174,6 +175,7 @@ func loadImported(ctx context.Context, c *Call, config importer.Config) error {
 
 func importKeepalived(c *Call) (importer.Result, error) {
 	var sources []keepalived.Source
+	_, noAccount := user.Lookup(keepalived.ScriptAccount)
 	for _, arg := range c.Args {
 		node, name, named := strings.Cut(arg, "=")
 		if _, err := os.Stat(arg); err == nil || !named {
@@ -183,7 +185,7 @@ func importKeepalived(c *Call) (importer.Result, error) {
 		if err != nil {
 			return importer.Result{}, err
 		}
-		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node, f.Name)})
+		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node, f.Name), HasScriptAccount: noAccount == nil})
 	}
 	if beside, _ := c.Flags.GetBool("beside"); beside {
 		return keepalived.Beside(sources...), nil

@@ -178,7 +178,7 @@ func (t *translator) respawn(at importer.Place, args []string) {
 	case program == "dopd":
 		t.report.Unsupported(at, "dopd needs Heartbeat: in DRBD's configuration, replace drbd-peer-outdater with the handlers drbd-fence-peer and drbd-unfence-peer")
 	default:
-		t.report.Unsupported(at, "the cluster does not start helper programs; run this program as a systemd unit or as a cluster resource")
+		t.report.Unsupported(at, "the cluster does not start helper programs; run this program as a systemd unit, with the account of this line as its User=")
 	}
 }
 

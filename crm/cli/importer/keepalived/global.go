@@ -14,12 +14,6 @@ func (t *translator) collect(statements []*statement) {
 	t.addresses = map[string][]*statement{}
 	for _, s := range statements {
 		switch s.keyword() {
-		case "global_defs":
-			for _, line := range s.block {
-				if line.keyword() == "script_user" {
-					t.user = line
-				}
-			}
 		case "virtual_server_group":
 			t.addresses[s.arg(0)] = s.block
 		case "local_address_group":
@@ -32,6 +26,26 @@ func (t *translator) collect(statements []*statement) {
 			t.trackFile(s)
 		}
 	}
+}
+
+// defaultUser returns the account of the scripts that name none. The import may run on another machine than keepalived,
+// so it takes enable_script_security as a sign that the account exists there.
+func defaultUser(statements []*statement, hasScriptAccount bool) (user said) {
+	for _, s := range statements {
+		for _, line := range s.block {
+			switch {
+			case s.keyword() != "global_defs":
+			case line.keyword() == "script_user":
+				user = said{line.at, strings.Join(line.args(), " ")}
+			case line.keyword() == "enable_script_security":
+				hasScriptAccount = true
+			}
+		}
+	}
+	if user.text == "" && hasScriptAccount {
+		return said{text: ScriptAccount}
+	}
+	return user
 }
 
 // root are the blocks of the file.
@@ -95,7 +109,7 @@ func global() keywords {
 	}
 	k.alias(note("each address in a group becomes a separate service without a firewall mark, so persistence applies to each address rather than to the whole group"), "nftables_ipvs")
 	k.alias(drop("Systole does not write events to a FIFO: use notify, notify_up, quorum_up and similar scripts instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
-	k.alias(idle("this setting is not needed, because Systole runs programs by their absolute paths"), "enable_script_security")
+	k["enable_script_security"] = note("Systole does not check who can change a script: make sure that only root can change those that run as root, and their directories")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(idle(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")

@@ -34,7 +34,12 @@ type Source struct {
 	Node string
 	// Open gives the files that an include line names; nil gives none.
 	Open importer.Opener
+	// HasScriptAccount says that the account [ScriptAccount] is known to exist.
+	HasScriptAccount bool
 }
+
+// ScriptAccount is the account that keepalived runs scripts as, if it exists and the file names no other.
+const ScriptAccount = "keepalived_script"
 
 // Import translates the files of the directors. Each counts in full: what they
 // say alike is said once, what differs is kept for each node where the cluster can
@@ -83,6 +88,7 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	}
 	t := &translator{report: report, site: &site{node: src.Node, file: src.File.Name, scripts: map[string]*script{}, files: map[string]trackFile{}}, defined: p.defined, open: src.Open}
 	t.site.statements = statements
+	t.user = defaultUser(statements, src.HasScriptAccount)
 	t.collect(statements)
 	t.each(statements, root)
 	bases := t.site.bases()
@@ -105,7 +111,7 @@ type translator struct {
 	addresses map[string][]*statement // virtual_server_group by name
 	open      importer.Opener         // for the scripts that the file names; may be nil
 	entries   int                     // services and their real servers so far
-	user      *statement              // script_user
+	user      said                    // USER [GROUP] of the scripts that name none; zero is root
 }
 
 // said is a value with the line that says it. A default has no place, and what is not said is zero.

@@ -82,6 +82,12 @@ func TestMeaning(t *testing.T) {
 		"IPv6 mark":                  {"virtual_server fwmark 3 {\n lvs_method TUN\n protocol TCP\n real_server 2001:db8::1 {\n}\n}\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"whole net":                  {"virtual_server_group G {\n 198.51.100.8/30 80\n}\nvirtual_server group G {\n protocol TCP\n real_server 10.0.0.1 80 {\n}\n}\n", []string{"tcp 198.51.100.8:80", "tcp 198.51.100.11:80", "!tcp 198.51.100.12:80"}},
 		"DNS_CHECK":                  {service("", "DNS_CHECK {\n name example.org\n}"), []string{"check dns name=example.org empty=yes"}},
+		"script with security":       {"global_defs {\n enable_script_security\n}\n" + director("notify_master /bin/up"), []string{`master="/usr/sbin/runuser -u keepalived_script -- /bin/up"`, "changed +enable_script_security"}},
+		"script before its user":     {"vrrp_script up {\n script /bin/up\n}\nglobal_defs {\n script_user mon adm\n enable_script_security\n}\n" + director("track_script {\n up\n}"), []string{"runuser -u mon -g adm -- /bin/up"}},
+		"script of nobody":           {director("notify_master /bin/up"), []string{"master=/bin/up", "the command is run as root"}},
+		"script with a password":     {director(`notify_master "/bin/up https://a:hunter22@b"`), []string{`notify_master "/bin/up https://a:\*+@b"`}},
+		"one process":                {"vrrp_track_process px {\n process x\n quorum 1\n}\n" + director("track_process {\n px\n}"), []string{"0 not supported"}},
+		"two processes":              {"vrrp_track_process px {\n process x\n quorum 2\n}\n" + director("track_process {\n px\n}"), []string{"1 not supported"}},
 		"hook as root":               {service("quorum_up \"/bin/up a\" root", ""), []string{`quorum-up=\\"/bin/up a\\"`, "0 not supported"}},
 		"hook as somebody":           {service("", "notify_down /bin/down nagios nagios"), []string{`notify-down=\\"/usr/sbin/runuser -u nagios -g nagios -- /bin/down\\"`, "must exist on every director"}},
 		"quotation marks in a regex": {service("", `HTTP_GET {
@@ -94,7 +100,7 @@ func TestMeaning(t *testing.T) {
 }`), []string{`path=/bin/probe arg=-s arg=\\"all is well\\"`}},
 		"script that says no":             {"vrrp_script busy {\n script /bin/busy\n weight 0 reverse\n}\n" + director("track_script {\n busy\n}"), []string{"rule -inf: busy ne 0 or not_defined busy"}},
 		"script that is tracked":          {"vrrp_script up {\n script \"/bin/up web\"\n interval 3\n fall 2\n weight -20\n}\n" + director("track_script {\n up\n}"), []string{`attribute=up fall=2 check="/bin/up web"`, "interval=3s timeout=3500ms", "rule -20: up eq 0", "rule -inf: not_defined up", "clone watch-up-everywhere", "0 not supported"}},
-		"script nobody tracks":            {"vrrp_script up {\n script /bin/up\n}\n" + director(""), []string{"!ocf:systole:script", "not needed +script /bin/up", "0 not supported"}},
+		"script nobody tracks":            {"vrrp_script up {\n script /bin/up\n user root\n}\n" + director(""), []string{"!ocf:systole:script", "not needed +script /bin/up", "0 not supported"}},
 		"weight below zero":               {"vrrp_script up {\n script /bin/up\n weight -200\n}\n" + director("track_script {\n up\n}"), []string{"location VI_1-on-a VI_1 201: a"}},
 		"processes":                       {"vrrp_track_process px {\n process /usr/sbin/haproxy\n}\n" + director("track_process {\n px\n}"), []string{`check="/usr/bin/pgrep -x haproxy"`, "rule -inf: px eq 0"}},
 		"process with a delay":            {"vrrp_track_process px {\n process php-fpm8.2 -F\n terminate_delay 2.5\n weight -9\n}\n" + director("track_process {\n px\n}"), []string{"fall=4", "!rise", `php-fpm8\\+\.2`, "rule -9: px eq 0", "1 not supported"}},
@@ -168,6 +174,13 @@ func TestMeaning(t *testing.T) {
 			importertest.Say(t, r, c.want...)
 		})
 	}
+}
+
+func TestScriptsKeepTheDefaultAccount(t *testing.T) {
+	f := importer.File{Name: "conf", Text: director("notify_master /bin/up\n notify_stop /bin/stop root") +
+		service("quorum_up /bin/quorum", "notify_down /bin/down\n MISC_CHECK {\n misc_path /bin/probe\n}")}
+	r := keepalived.Import(keepalived.Source{File: f, Node: "a", HasScriptAccount: true})
+	importertest.Say(t, r, "_script -- /bin/up", "stop=/bin/stop", "_script -- /bin/quorum", "_script -- /bin/down", "_script arg=-- arg=/bin/probe")
 }
 
 // Every file counts in full: what directors say differently is kept for each, or told.

@@ -78,7 +78,14 @@ func (t *translator) process(s *statement) {
 		}),
 		"delay": delay(&p.rise, &p.fall), "fork_delay": delay(&p.rise), "terminate_delay": delay(&p.fall),
 	})
-	k.alias(drop(byName), "quorum", "quorum_max", "param_match", "full_command")
+	k.alias(drop(byName), "quorum_max", "param_match", "full_command")
+	k["quorum"] = func(t *translator, s *statement) {
+		if s.arg(0) == "1" {
+			t.needless(s, noEffect)
+		} else {
+			t.lost(s, byName)
+		}
+	}
 	t.each(s.block, k)
 	if p.program == nil {
 		t.lost(s, "no process is specified")
@@ -152,9 +159,12 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	case !strings.HasPrefix(words[0], "/"):
 		words = append([]string{"/usr/bin/env"}, words...)
 	}
-	if len(user) == 0 && t.user != nil {
-		user = t.user.args()
+	if len(user) == 0 {
+		user = strings.Fields(t.user.text)
 		t.report.Taken(t.user.at)
+	}
+	if len(user) == 0 {
+		t.report.Changed(s.at, "the command is run as root; if the directors have the account %s, add script_user %[1]s to global_defs, and import again", ScriptAccount)
 	}
 	if len(user) == 0 || user[0] == "root" {
 		return words, true
