@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -37,7 +38,7 @@ func (q *question) http(ctx context.Context) (answer, error) {
 	}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return answer{}, err
+		return answer{}, errors.Unwrap(err) // without the URL, whose query may have a token
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(q.BodyLimit)))
