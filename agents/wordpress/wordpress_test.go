@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"systole/agents/internal/retry"
+	"systole/agents/nofollow"
 	"systole/resources"
 )
 
@@ -368,6 +369,18 @@ func TestReadRefuses(t *testing.T) {
 		}
 		if _, err := New(Config{}).read(resources.Op{Action: resources.ActionStart, Params: params}); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%v: %v", bad, err)
+		}
+	}
+}
+
+func TestFilesBehindALinkHaveLimits(t *testing.T) {
+	needs(t)
+	t.Chdir(t.TempDir())
+	must(t, exec.Command("sh", "-ec", `chmod 777 .; mkfifo -m 644 pipe; truncate -s 9M sparse; chmod 644 sparse
+		ln -s pipe to-pipe; ln -s sparse to-sparse; chown -h www-data to-*`).Run())
+	for _, link := range []string{"to-pipe", "to-sparse"} {
+		if _, err := (site{user: "www-data", group: "www-data"}).read(link); !errors.Is(err, nofollow.ErrUnfit) {
+			t.Errorf("%s: got %v", link, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/clitext"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
@@ -112,6 +114,21 @@ func TestSecretStory(t *testing.T) {
 	}
 	if strings.Contains(d.now.String(), "swordfish") || strings.Contains(d.now.String(), "herring") {
 		t.Error("a secret is in the CIB")
+	}
+}
+
+func TestWhiteSpaceAroundASecretIsReported(t *testing.T) {
+	set := func(input string) string {
+		_, s := newKeeper(t)
+		var errs strings.Builder
+		streams := &cli.IO{In: strings.NewReader(input), Out: io.Discard, Err: &errs, Env: func(name string) string { return s.env[name] }}
+		if code := Cibsecret(t.Context(), streams, []string{"set", "web", "passwd"}); code != 0 {
+			t.Errorf("exit %d: %s", code, &errs)
+		}
+		return errs.String()
+	}
+	if plain, padded := set("pike\r\n"), set("pike\n\n"); plain != "" || !strings.Contains(padded, "blank line") {
+		t.Errorf("one line: %q; with a blank one: %q", plain, padded)
 	}
 }
 
