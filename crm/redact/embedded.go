@@ -2,48 +2,64 @@ package redact
 
 import (
 	"regexp"
+	"slices"
 	"strings"
-	"sync"
 )
 
 // This file finds passwords that are a part of a longer value.
 
-// embeddedPattern matches a password with the text that announces it. Each group is a password.
-var embeddedPattern = sync.OnceValue(func() *regexp.Regexp {
-	const (
-		// name must end with the word, so that password-file and PasswordAuthentication do not count.
-		name = `(?:passw(?:or)?d\d?|passphrase|(?:\b|_|ssh)(?:pass|pwd)|secret|token|(?:api|access|private|secret)[-_]?key|community)`
-		// quote may be escaped, in a text that is itself a value.
-		quote = `[\\"']*`
-		value = `(?:\\*"([^"]*[^"\\])\\*"|'([^']+)'|\\*([^\s,;&"'\\]+))`
-		// next separates two arguments of a command, or of a script check.
-		next = `["']?\s+(?:arg=)?`
-	)
-	forms := []string{
-		name + `\s*=\s*` + value,                                                   // mount options, queries, connection strings
-		`(?:authorization|cookie):\s*(?:\w+ +)?` + value,                           // headers
-		`(?:^|["'=\n]|\\n|-H\s*)[\w-]*` + name + quote + `:\s*` + value,            // other headers, JSON
-		`://[^\s/:@]*:([^\s/]+)@`,                                                  // URLs
-		`:([^\s/:]+)@(?:tcp|unix)\(`,                                               // MySQL's data source names
-		`\buser(?:name)?=[^\s,%]+%` + value,                                        // CIFS
-		`--[\w-]*` + name + next + value,                                           // long options
-		`\bcurl\b[^;|]*?[ =](?:-u|--user)(?:` + next + `)?[^\s:]+:([^\s;"'\\]+)`,   // curl
-		`(?-i:\b(?:mysql|mariadb)[\w-]*\s(?:[^;|]*?[ =])?-p)` + value,              // MySQL's clients
-		`\bredis-cli\b[^;|]*?[ =]-a` + next + value,                                // Redis's client
-		`(?:\bsend=` + quote + `|\\n)(?:auth|pass) +(?:[^\s"'\\]+ +)?([^\s"'\\]+)`, // what a TCP check sends
+// The parts of the patterns in [forms].
+const (
+	// secretName must end with the word, so that password-file and PasswordAuthentication do not count.
+	secretName  = `(?:passw(?:or)?d\d?|passphrase|(?:\b|_|ssh)(?:pass|pwd)|secret|token|(?:api|access|private|secret)[-_]?key|community)`
+	secretWords = "pass pwd secret token key community"
+	// quotes may be escaped, in a text that is itself a value.
+	quotes      = `[\\"']*`
+	secretValue = `(?:\\*"([^"]*[^"\\])\\*"|'([^']+)'|\\*([^\s,;&"'\\]+))`
+	// nextArgument separates two arguments of a command, or of a script check.
+	nextArgument = `["']?\s+(?:arg=)?`
+)
+
+// forms are the ways to write a password into a text. Each group of a pattern is a password. A pattern is compiled only
+// for a text that has one of its words, because few texts have any, and every tool links this package.
+var forms = []struct{ words, pattern string }{
+	{secretWords, secretName + `\s*=\s*` + secretValue},                                         // mount options, queries, connection strings
+	{"authorization cookie", `(?:authorization|cookie):\s*(?:\w+ +)?` + secretValue},            // headers
+	{secretWords, `(?:^|["'=\n]|\\n|-H\s*)[\w-]*` + secretName + quotes + `:\s*` + secretValue}, // other headers, JSON
+	{secretWords, `--[\w-]*` + secretName + nextArgument + secretValue},                         // long options
+	{"@", `://[^\s/:@]*:([^\s/]+)@`},                                                            // URLs
+	{"@", `:([^\s/:]+)@(?:tcp|unix)\(`},                                                         // MySQL's data source names
+	{"%", `\buser(?:name)?=[^\s,%]+%` + secretValue},                                            // CIFS
+	{"curl", `\bcurl\b[^;|]*?[ =](?:-u|--user)(?:` + nextArgument + `)?[^\s:]+:([^\s;"'\\]+)`},
+	{"mysql mariadb", `(?-i:\b(?:mysql|mariadb)[\w-]*\s(?:[^;|]*?[ =])?-p)` + secretValue},
+	{"redis-cli", `\bredis-cli\b[^;|]*?[ =]-a` + nextArgument + secretValue},
+	{"auth pass", `(?:\bsend=` + quotes + `|\\n)(?:auth|pass) +(?:[^\s"'\\]+ +)?([^\s"'\\]+)`}, // what a TCP check sends
+}
+
+// patternsFor returns the patterns that may match a text.
+func patternsFor(text string) (patterns []string) {
+	if !strings.ContainsAny(text, "=: \t") { // most values are one word
+		return nil
 	}
-	return regexp.MustCompile(`(?i)` + strings.Join(forms, "|"))
-})
+	lower := strings.ToLower(text)
+	for _, form := range forms {
+		if slices.ContainsFunc(strings.Fields(form.words), func(word string) bool { return strings.Contains(lower, word) }) {
+			patterns = append(patterns, form.pattern)
+		}
+	}
+	return patterns
+}
 
 // span is the place of a password in a text.
 type span struct{ from, to int }
 
 // embedded returns the places of the passwords in a text, in order.
 func embedded(text string) (found []span) {
-	if !strings.ContainsAny(text, "=: \t") { // most values are one word
+	patterns := patternsFor(text)
+	if patterns == nil {
 		return nil
 	}
-	for _, match := range embeddedPattern().FindAllStringSubmatchIndex(text, -1) {
+	for _, match := range regexp.MustCompile(`(?i)`+strings.Join(patterns, "|")).FindAllStringSubmatchIndex(text, -1) {
 		for i := 2; i < len(match); i += 2 {
 			if from, to := match[i], match[i+1]; from >= 0 && plain(text[from:to]) {
 				found = append(found, span{from, to})

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"systole/crm/cib"
 	"systole/resources"
@@ -58,7 +57,7 @@ func passwordsIn(v string) (passwords []string) {
 }
 
 // shellSpecial are the characters before which the shell's printf %q puts a backslash.
-var shellSpecial = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]") })
+var shellSpecial = regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]")
 
 // spellings are a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
 func spellings(v string) []string {
@@ -66,7 +65,7 @@ func spellings(v string) []string {
 	quoted := strconv.Quote(v)
 	all := []string{
 		v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1],
-		strings.ReplaceAll(v, `'`, `'\''`), shellSpecial().ReplaceAllString(v, `\$0`), url.QueryEscape(v), url.PathEscape(v),
+		strings.ReplaceAll(v, `'`, `'\''`), shellSpecial.ReplaceAllString(v, `\$0`), url.QueryEscape(v), url.PathEscape(v),
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
