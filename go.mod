@@ -2,6 +2,9 @@ module systole
 
 go 1.26.0
 
+// Health checks must be able to read such certificates, as OpenSSL is. What is trusted does not change.
+godebug x509negativeserial=1
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/antchfx/xpath v1.3.9

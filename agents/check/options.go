@@ -20,7 +20,7 @@ var kinds = []struct {
 		"Unlike `tcp`, this detects a frozen server, whatever its protocol"},
 	{Page, 80, "the server returns a status from 200 to 299. Port 443 is asked with HTTPS, and other ports with HTTP; " +
 		"a server that expects the PROXY protocol is asked with that"},
-	{HTTP, 80, "the server returns an accepted HTTP status, and the response body meets any conditions that you set"},
+	{HTTP, 80, "the server returns an accepted HTTP status, and the response body meets any conditions that you set; without conditions, the body may be incomplete"},
 	{HTTPS, 443, "the same as `http`, but over TLS"},
 	{DNS, 53, "a DNS query returns NOERROR with at least one record"},
 	{SMTP, 25, "the server greets with code 220 and accepts EHLO (or HELO)"},
@@ -28,7 +28,7 @@ var kinds = []struct {
 	{IMAP, 143, "the server sends an OK greeting; if `user` is set, the login must succeed"},
 	{POP3, 110, "the server's greeting is +OK; if `user` is set, the login must succeed"},
 	{LDAP, 389, "the server accepts a bind, which is anonymous unless `user` is set; if `base` is set, that entry must exist"},
-	{MySQL, 3306, "the server sends a greeting rather than an error; if `user` is set, a query must return a row"},
+	{MySQL, 3306, "the server sends a greeting rather than an error; if `user` is set, a query must return a row. TLS is used if the server offers it"},
 	{PgSQL, 5432, "the server reports that it accepts connections; if `user` is set, a query must return a row"},
 	{Ping, 0, "an ICMP echo request is answered"},
 	{UDP, 0, "a datagram is sent, and no ICMP error comes back within the timeout; if `expect` is set, the server must send a matching response"},
@@ -70,6 +70,15 @@ func (k Kind) WellKnownPort() uint16 {
 	return 0
 }
 
+// UsualPort is the port of the service that the check speaks to, with TLS if the check uses it; 0 if there is none.
+func (s Spec) UsualPort() uint16 {
+	tlsPort := map[Kind]uint16{SMTP: 465, FTP: 990, IMAP: 993, POP3: 995, LDAP: 636}[s.Kind]
+	if s.TLS && tlsPort != 0 {
+		return tlsPort
+	}
+	return s.Kind.WellKnownPort()
+}
+
 // SendsDatagrams tells whether the kind asks without a connection.
 func (k Kind) SendsDatagrams() bool { return k == DNS || k == UDP || k == Ping }
 
@@ -89,7 +98,7 @@ func defaults(k Kind) Spec {
 		s.Status = StatusSet{{200, 299}}
 		s.TLS = k == HTTPS
 	case DNS:
-		s.Name, s.Type = ".", "SOA"
+		s.Name = "."
 	case SMTP:
 		s.Helo = "localhost"
 	}
@@ -186,12 +195,12 @@ var options = []option{
 	{name: "body-limit", kinds: web, doc: "maximum number of bytes to read from the response body. `regex` is matched against these bytes only. If you use `digest`, the whole body must fit within this limit", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},
 	{name: "follow", kinds: web, doc: "maximum number of redirects to follow, on the same server only", field: func(s *Spec) value { return &intValue{&s.Follow, 0, maxRedirect} }},
 	{name: "name", kinds: []Kind{DNS}, doc: "DNS name to look up", field: func(s *Spec) value { return (*textValue)(&s.Name) }},
-	{name: "type", kinds: []Kind{DNS}, doc: "DNS record type: A, AAAA, CNAME, MX, NS, PTR, SOA, SRV or TXT", field: func(s *Spec) value {
+	{name: "type", kinds: []Kind{DNS}, doc: "DNS record type: A, AAAA, CNAME, MX, NS, PTR, SOA, SRV or TXT. By default, A, AAAA and SOA are tried in turn, so `name` may be that of a host or of a zone", field: func(s *Spec) value {
 		return &choiceValue{&s.Type, []string{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}}
 	}},
 	{name: "empty", kinds: []Kind{DNS}, doc: "accept a NOERROR response even if its answer section is empty. The section is empty in a referral, or when the name has no record of the requested type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
 	{name: "helo", kinds: []Kind{SMTP}, doc: "host name to send in EHLO or HELO", field: func(s *Spec) value { return (*textValue)(&s.Helo) }},
-	{name: "send", kinds: []Kind{TCP, UDP}, doc: "data to send: text, or `hex:` followed by hexadecimal digits", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
+	{name: "send", kinds: []Kind{TCP, UDP}, doc: "data to send: text, in which `\\r` and `\\n` end lines, or `hex:` followed by hexadecimal digits", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
 	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "regular expression that the response must match. For a binary response, write `hex:` followed by its first bytes in hexadecimal; an `x` in place of a digit matches any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},
 	{name: "base", kinds: []Kind{LDAP}, doc: "distinguished name of an entry that must be found", field: func(s *Spec) value { return (*textValue)(&s.Base) }},
 	{name: "database", kinds: []Kind{MySQL, PgSQL}, doc: "database to use", field: func(s *Spec) value { return (*textValue)(&s.Database) }},
@@ -201,7 +210,7 @@ var options = []option{
 	{name: "password-env", kinds: logins, doc: "name of the environment variable that holds the password; it must be set in the daemon's environment", field: func(s *Spec) value { return (*textValue)(&s.PasswordEnv) }},
 	{name: "tls", kinds: mayTLS, doc: "use TLS from the start of the connection (smtps, imaps, …)", field: func(s *Spec) value { return (*boolValue)(&s.TLS) }},
 	{name: "sni", kinds: withTLS, doc: "server name for the TLS handshake. If the `host` option is set, the default is that host name, without the port", field: func(s *Spec) value { return (*textValue)(&s.SNI) }},
-	{name: "verify", kinds: withTLS, doc: "verify the certificate against the name in `sni`; off by default, because a certificate says little about the server's health", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
+	{name: "verify", kinds: withTLS, doc: "verify the certificate against the name in `sni`; off by default, because a certificate says little about the server's health. Without it, TLS 1.0 and RSA key exchange are accepted too", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
 	{name: "ca-file", kinds: withTLS, doc: "PEM file with the CA certificates to trust instead of the system's", field: func(s *Spec) value { return (*pathValue)(&s.CAFile) }},
 
 	{name: "interval", common: true, doc: "time between health checks", field: func(s *Spec) value { return &durationValue{&s.Interval, minInterval, maxInterval} }},

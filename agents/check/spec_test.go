@@ -20,6 +20,10 @@ var good = []struct{ text, canonical string }{
 	{"tcp tls send=hex:0d0a expect='^220 '", `tcp send=hex:0d0a expect="^220 " tls=yes`},
 	{"udp send=hex:68656c6c6f expect=hex:00xX", "udp send=hello expect=hex:00xx"},
 	{"udp send='hex:68' expect=.", "udp send=h expect=."},
+	{`tcp send="PING\r\n"`, "tcp send=hex:50494e470d0a"},
+	{`tcp send=a\b`, ""},
+	{"tcp send=hex:5c6e", ""},
+	{"dns name=example.org type=SOA", ""},
 	{"http", ""},
 	{"http path=/ method=get status=200-299", "http"},
 	{`http path=/a?b=c host=www.example.org method=HEAD header="X-A: b c" header=X-B:d status=200,300-302 regex="it \"works\\d\"" regex-not='\d "' digest=MD5:D41D8CD98F00B204E9800998ECF8427E body-limit=10 follow=2 user=u password-file=/etc/p`,
@@ -171,6 +175,14 @@ func TestDefaultsFitTheirPurpose(t *testing.T) {
 	}
 	if worst := time.Duration(s.Fall)*s.Interval + s.Timeout; worst > 6*time.Second {
 		t.Errorf("a dead server is found after %s only", worst)
+	}
+}
+
+func TestUsualPort(t *testing.T) {
+	for text, want := range map[string]uint16{"https:/": 443, "imap": 143, "imap tls": 993, "smtp tls": 465, "tcp tls": 0} {
+		if s, err := check.Parse(text); err != nil || s.UsualPort() != want {
+			t.Errorf("%s: port %d (%v), want %d", text, s.UsualPort(), err, want)
+		}
 	}
 }
 

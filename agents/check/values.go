@@ -323,13 +323,16 @@ const hexPrefix = "hex:"
 
 type bytesValue []byte
 
+// unescape turns \r and \n into the ends of lines. Any other backslash stays.
+func unescape(text string) string { return strings.NewReplacer(`\r`, "\r", `\n`, "\n").Replace(text) }
+
 func (v *bytesValue) set(s string) error {
 	digits, isHex := strings.CutPrefix(s, hexPrefix)
 	if s == "" || s == hexPrefix {
 		return errors.New("the value is empty; specify a value or omit the option")
 	}
 	if !isHex {
-		*v = bytesValue(s)
+		*v = bytesValue(unescape(s))
 		return nil
 	}
 	raw, err := hex.DecodeString(digits)
@@ -346,7 +349,8 @@ func (v *bytesValue) texts() []string {
 	}
 	text := string(*v)
 	plain := func(r rune) bool { return r >= ' ' && r != 0x7f || r == '\t' }
-	if utf8.ValidString(text) && !strings.HasPrefix(text, hexPrefix) && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
+	readsBack := !strings.HasPrefix(text, hexPrefix) && unescape(text) == text
+	if readsBack && utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
 		return []string{text}
 	}
 	return []string{hexPrefix + hex.EncodeToString(*v)}

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/halfopen"
 )
 
 // This file has the questions that may be repeated for ever, because a server has no reason to mind them.
@@ -19,12 +20,7 @@ var errNoAnswer = errors.New("no answer")
 // Touch says whether a TCP port accepts connections. It resets the connection in place of the handshake's last packet, so
 // the server neither logs it nor counts a failed login.
 func Touch(ctx context.Context, at netip.AddrPort) error {
-	dialer := net.Dialer{Timeout: connectWithin, KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) (err error) {
-		return errors.Join(c.Control(func(fd uintptr) {
-			err = errors.Join(unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 1), // delays that packet
-				unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
-		}), err)
-	}}
+	dialer := net.Dialer{Timeout: connectWithin, KeepAlive: -1, Control: halfopen.Control}
 	conn, err := dialer.DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return brief(err)

@@ -37,7 +37,7 @@ func parseCheck(params map[string]string) (c serverCheck, err error) {
 	if c.spec, err = check.Parse(params["check"]); err != nil {
 		return c, fmt.Errorf("check=%q is not valid: %w", params["check"], err)
 	}
-	c.address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), cmp.Or(c.spec.Kind.WellKnownPort(), 80))
+	c.address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), cmp.Or(c.spec.UsualPort(), 80))
 	if text := params["check_address"]; text != "" {
 		c.address, err = netip.ParseAddrPort(text)
 	}

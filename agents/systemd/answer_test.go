@@ -52,6 +52,15 @@ func TestSlowPagePasses(t *testing.T) {
 	}
 }
 
+func TestWrongAnswerOnAnOpenConnectionIsNoSilence(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler()) // it keeps connections alive
+	defer server.Close()
+	err := examined(t, `tcp send="GET / HTTP/1.1\r\nHost: a\r\n\r\n" expect=" 200 "`, server.Listener.Addr())
+	if !strings.Contains(fmt.Sprint(err), "404 Not Found") {
+		t.Errorf("got %v, want the server's answer", err)
+	}
+}
+
 func TestLostDatagramIsRepeated(t *testing.T) {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

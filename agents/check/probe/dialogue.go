@@ -163,5 +163,6 @@ func (q *question) converse(ctx context.Context, leave string, talk func(dialogu
 		return answer{}, err
 	}
 	d.say(leave) // only to be polite: the result is known
+	awaitClose(conn)
 	return answer{text: clip(text)}, nil
 }

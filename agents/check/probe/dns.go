@@ -1,20 +1,44 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/miekg/dns"
 )
 
-// dns asks one question over UDP. A truncated answer is one: the server is well.
-func (q *question) dns(ctx context.Context) (answer, error) {
+// dns tries the record types until one passes. A failure is reported for the first.
+func (q *question) dns(ctx context.Context) (_ answer, failure error) {
+	for _, recordType := range q.recordTypes() {
+		a, err := q.dnsQuery(ctx, recordType)
+		if err == nil || timedOut(ctx, err) {
+			return a, err
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return answer{}, failure
+}
+
+// recordTypes begins with the addresses, because a forwarder passes other queries for its own hosts upstream.
+func (q *question) recordTypes() []string {
+	switch {
+	case q.Type != "":
+		return []string{q.Type}
+	case q.Name == ".":
+		return []string{"SOA"}
+	}
+	return []string{"A", "AAAA", "SOA"}
+}
+
+// dnsQuery asks one question over UDP. A truncated answer is one: the server is well.
+func (q *question) dnsQuery(ctx context.Context, recordType string) (answer, error) {
 	conn, err := q.dial(ctx, "udp")
 	if err != nil {
 		return answer{}, err
 	}
 	defer conn.Close()
-	ask := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[q.Type])
+	ask := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[recordType])
 	packet, err := ask.Pack()
 	if err != nil {
 		return answer{}, fmt.Errorf("option \"name\": %w", err)
@@ -33,17 +57,17 @@ func (q *question) dns(ctx context.Context) (answer, error) {
 			return answer{}, fmt.Errorf("invalid DNS response: %w", err)
 		}
 		if reply.Id == ask.Id {
-			return q.dnsReply(reply)
+			return q.dnsReply(reply, recordType)
 		}
 	}
 }
 
-func (q *question) dnsReply(reply *dns.Msg) (answer, error) {
+func (q *question) dnsReply(reply *dns.Msg, recordType string) (answer, error) {
 	if reply.Rcode != dns.RcodeSuccess {
-		return answer{}, fmt.Errorf("the server replied %s to the query for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, q.Type)
+		return answer{}, fmt.Errorf("the server replied %s to the query for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, recordType)
 	}
 	if len(reply.Answer) == 0 && !reply.Truncated && !q.Empty {
-		return answer{}, fmt.Errorf("no record for %s %s", q.Name, q.Type)
+		return answer{}, fmt.Errorf("no record for %s %s", q.Name, recordType)
 	}
 	if q.Regex == nil {
 		return says("%d records", len(reply.Answer))

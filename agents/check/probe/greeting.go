@@ -3,16 +3,26 @@ package probe
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
+
+	"github.com/go-sql-driver/mysql"
+
+	"systole/agents/internal/web"
 )
 
-// mysqlGreeting reads the server's first packet and leaves. Servers count such
-// visits as errors of the client's host and may refuse it after
-// max_connect_errors of them in a row: give the check a user where that matters.
+// defaultUser is the name under which a database is asked if the check has no user. It need not exist.
+const defaultUser = "systole-check"
+
+// mysqlChallengeSize is the least that follows the version in a greeting that can be answered with a login.
+const mysqlChallengeSize = 44
+
+// mysqlGreeting judges the server's first packet.
 func (q *question) mysqlGreeting(ctx context.Context) (answer, error) {
 	conn, err := q.dial(ctx, "tcp")
 	if err != nil {
@@ -31,8 +41,38 @@ func (q *question) mysqlGreeting(ctx context.Context) (answer, error) {
 	if _, err := io.ReadFull(conn, packet); err != nil {
 		return answer{}, err
 	}
-	return mysqlHandshake(packet)
+	a, err := mysqlHandshake(packet)
+	if _, rest, _ := bytes.Cut(packet, []byte{0}); err == nil && len(rest) >= mysqlChallengeSize {
+		mysqlLogin(ctx, unread(conn, append(header, packet...)))
+	}
+	return a, err
 }
+
+// mysqlLogin completes the handshake, whatever the outcome. A server blocks a host after max_connect_errors broken
+// handshakes in a row, but does not count a denied login as one.
+func mysqlLogin(ctx context.Context, conn net.Conn) {
+	c := mysqlConfig(web.TLSConfig("", false), func() (net.Conn, error) { return conn, nil })
+	c.User = defaultUser
+	connector, err := mysql.NewConnector(c)
+	if err != nil {
+		return
+	}
+	if session, err := connector.Connect(ctx); err == nil {
+		session.Close()
+	}
+}
+
+// rewound is a connection whose first bytes are read again.
+type rewound struct {
+	net.Conn
+	in io.Reader
+}
+
+func unread(conn net.Conn, first []byte) net.Conn {
+	return rewound{conn, io.MultiReader(bytes.NewReader(first), conn)}
+}
+
+func (r rewound) Read(p []byte) (int, error) { return r.in.Read(p) }
 
 // mysqlHandshake judges the first packet of a connection: a handshake of
 // protocol version 9 or 10, or an error ("Protocol::HandshakeV10", "ERR_Packet"
@@ -65,12 +105,12 @@ func mysqlHandshake(packet []byte) (answer, error) {
 // pgsqlStartup asks as nobody in particular. Whoever asks for a password, or
 // refuses the user or database, takes connections (as pg_isready sees it).
 func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
-	conn, err := q.dial(ctx, "tcp")
+	conn, err := q.pgsqlConnect(ctx)
 	if err != nil {
 		return answer{}, err
 	}
 	defer conn.Close()
-	const body = "\x00\x03\x00\x00user\x00systole-check\x00database\x00postgres\x00\x00" // protocol 3.0
+	const body = "\x00\x03\x00\x00user\x00" + defaultUser + "\x00database\x00postgres\x00\x00" // protocol 3.0
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4)), body...)); err != nil {
 		return answer{}, err
 	}
@@ -86,10 +126,38 @@ func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
 	if _, err := io.ReadFull(conn, message); err != nil {
 		return answer{}, err
 	}
-	if header[0] == 'R' {
+	// A server that asks for a password logs anything but a password or the end of the connection as an error.
+	if loggedIn := header[0] == 'R' && string(message) == "\x00\x00\x00\x00"; loggedIn {
 		conn.Write([]byte{'X', 0, 0, 0, 4}) // Terminate
+		awaitClose(conn)
 	}
 	return pgsqlAnswer(header[0], message)
+}
+
+// pgsqlConnect prefers TLS, as pg_isready does, because a server with only hostssl rules logs all other clients.
+func (q *question) pgsqlConnect(ctx context.Context) (net.Conn, error) {
+	conn, err := q.dial(ctx, "tcp")
+	if err != nil {
+		return nil, err
+	}
+	const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
+	conn.Write([]byte(sslRequest)) // it fails only if the read does too
+	reply := make([]byte, 1)
+	if _, err := io.ReadFull(conn, reply); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	switch reply[0] {
+	case 'N':
+		return conn, nil
+	case 'S':
+		if secured := tls.Client(conn, web.TLSConfig("", false)); secured.HandshakeContext(ctx) == nil {
+			return secured, nil
+		}
+		conn.Close()
+		return q.dial(ctx, "tcp")
+	}
+	return unread(conn, reply), nil // an error message, or another protocol
 }
 
 // pgsqlAnswer judges the first message of the server: Authentication…, or

@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"systole/agents/internal/silence"
+	"systole/agents/internal/web"
 )
 
 // http asks for one page on a connection of its own.
@@ -41,12 +43,14 @@ func (q *question) http(ctx context.Context) (answer, error) {
 		return answer{}, errors.Unwrap(err) // without the URL, whose query may have a token
 	}
 	defer resp.Body.Close()
+	// The body is read even if nothing depends on it, or the server would log a broken pipe.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(q.BodyLimit)))
-	if err != nil {
+	needsBody := q.Regex != nil || q.NoRegex != nil || q.Digest.Algorithm != ""
+	if err != nil && needsBody && q.Status.Has(resp.StatusCode) {
 		return answer{}, err
 	}
 	if err := q.judge(resp.StatusCode, body); err != nil {
-		return answer{}, err
+		return answer{}, silence.Wrong(err)
 	}
 	return says("HTTP status %d", resp.StatusCode)
 }
@@ -60,7 +64,7 @@ func (q *question) dialRedirected(ctx context.Context, _, target string) (net.Co
 	}
 	secure := *q
 	secure.server = netip.AddrPortFrom(q.server.Addr(), uint16(port))
-	secure.tls = &tls.Config{ServerName: name, InsecureSkipVerify: true} // as for the kind https
+	secure.tls = web.TLSConfig(name, false) // as for the kind https
 	return secure.stream(ctx)
 }
 

@@ -1,16 +1,22 @@
 package probe
 
 import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"systole/agents/check"
@@ -125,6 +131,65 @@ func TestHTTPS(t *testing.T) {
 		}
 		if _, err := New(check.Check{Target: at, Spec: parsed}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", spec, err, want)
+		}
+	}
+}
+
+// Only verify makes a check choosy about a server's TLS.
+func TestOldTLS(t *testing.T) {
+	for name, change := range map[string]func(*tls.Config){
+		"RSA key exchange": func(c *tls.Config) {
+			c.MaxVersion, c.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_RSA_WITH_AES_128_GCM_SHA256}
+		},
+		"TLS 1.0": func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS10 },
+		"negative serial number": func(c *tls.Config) {
+			leaf, err := x509.ParseCertificate(c.Certificates[0].Certificate[0])
+			if err != nil {
+				t.Fatal(err)
+			}
+			serial, _ := asn1.Marshal(leaf.SerialNumber)
+			der := bytes.Clone(leaf.Raw)
+			der[bytes.Index(der, serial)+2] = 0x80
+			c.Certificates = []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: c.Certificates[0].PrivateKey}}
+		},
+	} {
+		usual := httptest.NewTLSServer(nil)
+		usual.Close()
+		config := &tls.Config{Certificates: usual.TLS.Certificates}
+		change(config)
+		at := serve(t, func(c net.Conn) { asked(say("HTTP/1.0 204 Fine\r\n\r\n"))(tls.Server(c, config)) })
+		wantUp(t, name, ask(t, "https timeout=10s", at), "204")
+		wantUp(t, name, ask(t, "tcp tls timeout=10s", at), "connected")
+		if name != "negative serial number" {
+			wantDown(t, name, ask(t, "https verify timeout=10s ca-file="+authorityOf(t, usual), at), "tls: ")
+		}
+	}
+}
+
+// A page is asked first in the way that worked last, also after its server has changed.
+func TestPageRemembersTheProxyProtocol(t *testing.T) {
+	var wantsProxy atomic.Bool
+	var wrong atomic.Int32
+	at := serve(t, func(conn net.Conn) {
+		in := bufio.NewReader(conn)
+		first, err := in.ReadString('\n')
+		for line := first; line != "\r\n" && err == nil; {
+			line, err = in.ReadString('\n')
+		}
+		status := "204 Fine"
+		if strings.HasPrefix(first, "PROXY") != wantsProxy.Load() {
+			wrong.Add(1)
+			status = "400 Bad"
+		}
+		say("HTTP/1.0 " + status + "\r\nContent-Length: 0\r\n\r\n")(conn)
+	})
+	for _, proxy := range []bool{true, false} {
+		wantsProxy.Store(proxy)
+		for range 3 {
+			wantUp(t, "page", ask(t, "/ timeout=10s", at), "204")
+		}
+		if n := wrong.Swap(0); n != 1 {
+			t.Errorf("with the PROXY protocol %v: %d requests in the wrong way, want 1", proxy, n)
 		}
 	}
 }

@@ -16,6 +16,7 @@ func (q *question) ldap(ctx context.Context) (answer, error) {
 	l := ldap.NewConn(conn, q.tls != nil)
 	l.Start()
 	defer l.Close()
+	defer l.Unbind()
 	if err := q.bindTo(l); err != nil {
 		return answer{}, fmt.Errorf("LDAP bind failed: %w", err)
 	}

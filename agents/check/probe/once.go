@@ -32,11 +32,10 @@ func Once(ctx context.Context, spec check.Spec, server netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(ctx, spec.Timeout)
 	defer cancel()
 	_, err = q.ask(ctx)
-	_, mismatch := errors.AsType[mismatchError](err)
 	switch {
 	case err == nil:
 		return nil
-	case timedOut(ctx, err) && !mismatch:
+	case timedOut(ctx, err):
 		return failure{q.phrase(ctx, err), context.DeadlineExceeded}
 	}
 	return failure{q.phrase(ctx, err), err}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"systole/agents/internal/silence"
 	"systole/agents/internal/web"
 )
 
@@ -21,10 +22,10 @@ func (q *question) page(ctx context.Context) (answer, error) {
 	}
 	response, err := web.Request{URL: target, UserAgent: "systole-check", MaxBody: maxAnswer}.Do(ctx)
 	switch {
-	case err != nil:
+	case response.Status == 0: // an error in the body does not count
 		return answer{}, err
 	case response.Status/100 != 2:
-		return answer{}, fmt.Errorf("HTTP status %d: expected 200-299", response.Status)
+		return answer{}, silence.Wrong(fmt.Errorf("HTTP status %d: expected 200-299", response.Status))
 	}
 	return says("HTTP status %d", response.Status)
 }

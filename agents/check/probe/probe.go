@@ -87,7 +87,7 @@ func (q *question) address(target netip.AddrPort) error {
 		port = q.Port
 	}
 	if port == 0 {
-		port = q.Kind.WellKnownPort()
+		port = q.UsualPort()
 	}
 	q.server = netip.AddrPortFrom(addr.Unmap(), port)
 	switch q.Kind {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -126,6 +127,29 @@ func TestMySQLAsAUser(t *testing.T) {
 	wantUp(t, "greeting", ask(t, "mysql timeout=10s", at), "version 8.0.1")
 }
 
+// A database whose TLS the check cannot speak is asked without it.
+func TestDatabaseWithUnusableTLS(t *testing.T) {
+	offersTLS := func(conn net.Conn) {
+		io.WriteString(conn, "\x45\x00\x00\x00\x0a5\x00\x01\x00\x00\x0012345678\x00\xff\xff\x21\x02\x00\x08\x00\x15"+
+			strings.Repeat("\x00", 10)+"123456789012\x00mysql_native_password\x00")
+		asked(say("this is no TLS"))(conn)
+	}
+	for text, c := range map[string]struct{ first, then func(net.Conn) }{
+		"mysql user=joe": {offersTLS, mysqlServer},
+		"pgsql":          {say("Sthis is no TLS"), pgsqlServer},
+	} {
+		var connections atomic.Int32
+		at := serve(t, func(conn net.Conn) {
+			if connections.Add(1) == 1 {
+				c.first(conn)
+				return
+			}
+			c.then(conn)
+		})
+		wantUp(t, text, ask(t, text+" timeout=10s", at), "")
+	}
+}
+
 // pgsqlServer lets joe in with "pass", and gives a row for SELECT 1 only.
 func pgsqlServer(conn net.Conn) {
 	in := bufio.NewReader(conn)
@@ -215,6 +239,13 @@ func nameServer(t *testing.T) netip.AddrPort {
 			other.Id++
 			w.WriteMsg(other)
 			add("strange.example.org. 60 IN A 192.0.2.82")
+		case "a.example.org.", "aaaa.example.org.", "soa.example.org.": // each has only that type, as with a forwarder
+			only, _, _ := strings.Cut(strings.ToUpper(name), ".")
+			if dns.TypeToString[r.Question[0].Qtype] != only {
+				m.Rcode = dns.RcodeRefused
+				break
+			}
+			add(name + " 60 IN " + only + " " + map[string]string{"A": "192.0.2.1", "AAAA": "2001:db8::1", "SOA": "a. b. 1 2 3 4 5"}[only])
 		case "large.example.org.":
 			m.Truncated = true
 		case "lame.example.org.":
@@ -237,6 +268,11 @@ func TestDNS(t *testing.T) {
 		reason string
 	}{
 		{"dns", true, "1 records"},
+		{"dns:a.example.org", true, "1 records"},
+		{"dns:aaaa.example.org", true, "1 records"},
+		{"dns:soa.example.org", true, "1 records"},
+		{"dns:a.example.org type=SOA", false, "REFUSED"},
+		{"dns:empty.example.org", false, "no record for empty.example.org A"},
 		{"dns name=www.example.org type=A", true, "2 records"},
 		{"dns name=www.example.org. type=A regex=192.0.2.81$", true, "192.0.2.81"},
 		{"dns name=www.example.org type=A regex=192.0.2.99$", false, "none of the 2 records matches the regex option"},

@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/halfopen"
+	"systole/agents/internal/web"
 )
 
 // dial connects to the server. Whatever is done on the connection ends with ctx.
@@ -49,8 +52,22 @@ func (q *question) stream(ctx context.Context) (net.Conn, error) {
 	return secured, nil
 }
 
+// closeWithin is how long a server gets to end a connection that the check has said goodbye on.
+const closeWithin = 200 * time.Millisecond
+
+// awaitClose reads what the server still sends. Closing with unread data is a reset, which servers log.
+func awaitClose(conn net.Conn) {
+	defer time.AfterFunc(closeWithin, func() { conn.Close() }).Stop()
+	_, _ = io.CopyN(io.Discard, conn, maxAnswer) // the result is known
+}
+
 // control sets what the check says of its packets' way.
-func (q *question) control(_, _ string, raw syscall.RawConn) error {
+func (q *question) control(network, address string, raw syscall.RawConn) error {
+	if q.onlyConnects() {
+		if err := halfopen.Control(network, address, raw); err != nil {
+			return err
+		}
+	}
 	var err error
 	if e := raw.Control(func(fd uintptr) { err = q.mark(int(fd)) }); e != nil {
 		return e
@@ -97,7 +114,7 @@ func (q *question) secure() error {
 	if !q.TLS {
 		return nil
 	}
-	q.tls = &tls.Config{ServerName: q.SNI, InsecureSkipVerify: !q.Verify}
+	q.tls = web.TLSConfig(q.SNI, q.Verify)
 	if q.tls.ServerName == "" {
 		q.tls.ServerName = q.server.Addr().String() // never sent, as it is not a name; verified as an address
 		if name, _, err := net.SplitHostPort(q.Host); err == nil {
@@ -145,12 +162,9 @@ func (q *question) password() (string, error) {
 
 // phrase is an error in an administrator's words.
 func (q *question) phrase(ctx context.Context, err error) string {
-	var wrong mismatchError
 	var call *os.SyscallError
 	var path *fs.PathError
 	switch {
-	case errors.As(err, &wrong):
-		return wrong.Error()
 	case timedOut(ctx, err):
 		return fmt.Sprintf("no complete answer within %s", q.Timeout)
 	case errors.As(err, &path):

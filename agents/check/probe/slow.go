@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"systole/agents/internal/silence"
 )
 
 // This file tells a slow server from a dead one: its machine shows a sign of life, although the answer does not come in time.
@@ -55,7 +57,10 @@ func (q *question) connect(ctx context.Context, d net.Dialer, network string) (n
 	return conn, err
 }
 
-// timedOut looks at the error too, because dialling may notice the deadline first.
+// timedOut says that no answer has come. It looks at the error too, because dialling may notice the deadline first.
 func timedOut(ctx context.Context, err error) bool {
+	if silence.IsWrong(err) {
+		return false
+	}
 	return ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded)
 }

@@ -4,10 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
+
+	"systole/agents/check"
+	"systole/agents/internal/silence"
 )
+
+// onlyConnects says that the check exchanges no data, so that the server need not see it.
+func (q *question) onlyConnects() bool {
+	return q.Kind == check.TCP && !q.TLS && len(q.Send) == 0 && q.Expect.Empty()
+}
 
 // tcp connects; what is sent and expected after that is the check's.
 func (q *question) tcp(ctx context.Context) (answer, error) {
@@ -31,14 +38,14 @@ func (q *question) tcp(ctx context.Context) (answer, error) {
 		if got = append(got, chunk[:n]...); q.Expect.Match(got) {
 			return says("the answer matches")
 		}
-		if err != nil && (len(got) == 0 || !errors.Is(err, io.EOF)) {
+		if err != nil && len(got) == 0 {
 			return answer{}, err
 		}
 		if err != nil {
 			break
 		}
 	}
-	return answer{}, mismatchError(clip(string(got)))
+	return answer{}, mismatch(clip(string(got)))
 }
 
 // udp: silence is a success unless an answer is expected, and an ICMP error is
@@ -63,7 +70,7 @@ func (q *question) datagrams(conn net.Conn) (answer, error) {
 		case errors.Is(err, os.ErrDeadlineExceeded) && q.Expect.Empty():
 			return says("no ICMP error within %s", q.Timeout)
 		case errors.Is(err, os.ErrDeadlineExceeded) && other != "":
-			return answer{}, mismatchError(other)
+			return answer{}, mismatch(other)
 		case err != nil:
 			return answer{}, err
 		case q.Expect.Empty():
@@ -75,9 +82,7 @@ func (q *question) datagrams(conn net.Conn) (answer, error) {
 	}
 }
 
-// mismatchError is an answer other than the expected.
-type mismatchError string
-
-func (m mismatchError) Error() string {
-	return fmt.Sprintf("the response %q does not match the expect option", string(m))
+// mismatch is the error of an answer other than the expected.
+func mismatch(got string) error {
+	return silence.Wrong(fmt.Errorf("the response %q does not match the expect option", got))
 }

@@ -3,18 +3,29 @@ package probe
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/lib/pq"
+
+	"systole/agents/internal/web"
 )
 
+var errNoRows = errors.New("the query returned no rows")
+
 // mysql reads the greeting, or asks a query as a user.
-func (q *question) mysql(ctx context.Context) (answer, error) {
+func (q *question) mysql(ctx context.Context) (_ answer, err error) {
+	defer func() {
+		if cause := recover(); cause != nil { // the driver trusts the length of the server's packets
+			err = fmt.Errorf("not a MySQL server: it sent a malformed packet (%v)", cause)
+		}
+	}()
 	if q.User == "" {
 		return q.mysqlGreeting(ctx)
 	}
@@ -22,15 +33,29 @@ func (q *question) mysql(ctx context.Context) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c := mysql.NewConfig()
-	c.User, c.Passwd, c.DBName = q.User, secret, q.Database
-	c.Net, c.Addr, c.Logger = "tcp", q.server.String(), &mysql.NopLogger{}
-	c.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return q.dial(ctx, "tcp") }
-	connector, err := mysql.NewConnector(c)
-	if err != nil {
-		return answer{}, err
+	ask := func(secure *tls.Config) (answer, error) {
+		c := mysqlConfig(secure, func() (net.Conn, error) { return q.dial(ctx, "tcp") })
+		c.User, c.Passwd, c.DBName = q.User, secret, q.Database
+		connector, err := mysql.NewConnector(c)
+		if err != nil {
+			return answer{}, err
+		}
+		return q.row(ctx, connector)
 	}
-	return q.row(ctx, connector)
+	a, err := ask(web.TLSConfig("", false))
+	_, refused := errors.AsType[*mysql.MySQLError](err)
+	if err == nil || refused || errors.Is(err, errNoRows) || timedOut(ctx, err) {
+		return a, err
+	}
+	return ask(nil) // the server's TLS may be of a kind that Go does not have
+}
+
+// mysqlConfig uses TLS if the server offers it, unless secure is nil.
+func mysqlConfig(secure *tls.Config, dial func() (net.Conn, error)) *mysql.Config {
+	c := mysql.NewConfig()
+	c.Logger, c.TLS, c.AllowFallbackToPlaintext = &mysql.NopLogger{}, secure, true
+	c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dial() }
+	return c
 }
 
 // pgsql does the start-up exchange, or asks a query as a user.
@@ -74,7 +99,7 @@ func (q *question) row(ctx context.Context, connector driver.Connector) (answer,
 	}
 	defer rows.Close()
 	if !rows.Next() {
-		return answer{}, cmp.Or(rows.Err(), errors.New("the query returned no rows"))
+		return answer{}, cmp.Or(rows.Err(), errNoRows)
 	}
 	return says("the query returned a row")
 }

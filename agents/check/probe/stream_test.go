@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // story is what a probe says of a server that behaves in one way.
@@ -29,6 +30,7 @@ func TestStreams(t *testing.T) {
 	t.Setenv("CHECK_TEST_PASSWORD", "from-env")
 	login := " user=joe password-file=" + secret
 	smtp := map[string]string{"EHLO probe.example": "250-hello\r\n250 SIZE\r\n"}
+	shortBody := asked(func(c net.Conn) { c.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf")) })
 	stories := []story{
 		{"tcp", "tcp", hush, true, "connected"},
 		{"tcp, greeting", "tcp expect='^hello'", say("hello there"), true, "the answer matches"},
@@ -41,7 +43,9 @@ func TestStreams(t *testing.T) {
 		}, false, "does not match the expect option"},
 		{"tcp, hangs up", "tcp expect=hello", func(net.Conn) {}, false, "closed the connection"},
 		{"tcp, hush", "tcp expect=hello timeout=100ms", hush, false, silent},
-		{"tcp, drip", "tcp expect=hello timeout=100ms", drip(""), false, silent},
+		{"tcp, drip", "tcp expect=hello timeout=100ms", drip(""), false, "does not match the expect option"},
+		{"tcp, wrong and open", "tcp expect=hello timeout=500ms", say("-BUSY\r\n"), false, `"-BUSY" does not match`},
+		{"tcp, lines", `tcp send="ROLE\r\n" expect=main`, lines("", map[string]string{"ROLE": "main"}), true, "matches"},
 
 		{"smtp", "smtp helo=probe.example", lines("220-mail\r\n220 ready\r\n", smtp), true, "220-mail"},
 		{"smtp, last lines without text", "smtp timeout=1s", lines("220-mail\r\n220\r\n", map[string]string{"EHLO": "250-hello\r\n250\r\n"}), true, "220-mail"},
@@ -76,12 +80,14 @@ func TestStreams(t *testing.T) {
 		{"pop3, hush", "pop3 timeout=100ms", hush, false, silent},
 
 		{"mysql", "mysql", say("\x0a\x00\x00\x00\x0a8.0.1\x00xxx"), true, "version 8.0.1"},
+		{"mysql as a user, short greeting", "mysql user=u", say("\x12\x00\x00\x00\x0a5\x00\x01\x00\x00\x0012345678\x00\xff\xf7"), false, "malformed packet"},
 		{"mysql, full", "mysql", say("\x0b\x00\x00\x00\xff\x10\x04Too many"), false, "error 1040: Too many"},
 		{"mysql, other protocol", "mysql", say("SSH-2.0-x\r\n"), false, "not a MySQL server: it"},
 		{"mysql, hush", "mysql timeout=100ms", hush, false, silent},
 		{"mysql, drip", "mysql timeout=100ms", drip("\xff\x00\x00\x00\x0a"), false, silent},
 
 		{"pgsql", "pgsql", say("R\x00\x00\x00\x08\x00\x00\x00\x03"), true, "accepts connections"},
+		{"pgsql, without TLS", "pgsql", say("NR\x00\x00\x00\x08\x00\x00\x00\x03"), true, "accepts connections"},
 		{"pgsql, unknown user", "pgsql", say("E\x00\x00\x00\x0eC28000\x00Mno\x00\x00"), true, "accepts connections"},
 		{"pgsql, no such database", "pgsql", say("E\x00\x00\x00\x0eC3D000\x00Mno\x00\x00"), true, "accepts connections"},
 		{"pgsql, starting", "pgsql", say("E\x00\x00\x00\x10C57P03\x00Mwait\x00\x00"), false, "error 57P03: wait"},
@@ -91,10 +97,12 @@ func TestStreams(t *testing.T) {
 		{"http, other protocol", "http", asked(say("220 mail\r\n")), false, "malformed HTTP"},
 		{"http, hush", "http timeout=100ms", hush, false, silent},
 		{"http, drip of headers", "http timeout=100ms", asked(drip("HTTP/1.1 200 OK\r\nX: ")), false, silent},
-		{"http, drip of a body", "http timeout=100ms", asked(drip("HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n")), false, silent},
-		{"http, short body", "http", asked(func(c net.Conn) {
-			c.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf"))
-		}), false, "closed the connection"},
+		{"http, drip of a body", "http regex=y timeout=100ms", asked(drip("HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n")), false, silent},
+		{"http, short body", "http", shortBody, true, "200"},
+		{"http, short body that counts", "http regex-not=error", shortBody, false, "closed the connection"},
+		{"http, wrong and open", "http regex=ok timeout=500ms", asked(say("HTTP/1.0 500 No\r\n\r\n")), false, "status 500"},
+		{"page, short body", "/", shortBody, true, "200"},
+		{"page, wrong and open", "/ timeout=500ms", asked(say("HTTP/1.0 500 No\r\n\r\n")), false, "status 500"},
 		{"https, hush", "https timeout=100ms", hush, false, silent},
 		{"https, drip", "https timeout=100ms", drip("\x16\x03\x03\x3f\xff"), false, silent},
 		{"https, plain", "https", say("HTTP/1.1 400 Bad\r\n\r\n"), false, "HTTP"},
@@ -127,6 +135,20 @@ func TestConnectionsThatFail(t *testing.T) {
 			wantDown(t, "refused", ask(t, kind, refusing(t)), "connection refused (127.0.0.1:")
 			wantDown(t, "black hole", ask(t, kind+" timeout=100ms", blackHole(t)), silent)
 		})
+	}
+}
+
+func TestServerNeverSeesAPlainTCPCheck(t *testing.T) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	wantUp(t, "tcp", ask(t, "tcp source=127.0.0.2", l.Addr().(*net.TCPAddr).AddrPort()), "connected")
+	_ = l.SetDeadline(time.Now().Add(400 * time.Millisecond))
+	if conn, err := l.Accept(); err == nil {
+		conn.Close()
+		t.Error("the server has got a connection")
 	}
 }
 

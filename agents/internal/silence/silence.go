@@ -183,6 +183,10 @@ func (r *round) await(ctx context.Context, ask Question) error {
 	if len(answer) > 0 {
 		return <-answer
 	}
+	cancel()
+	if err := <-answer; IsWrong(err) {
+		return err
+	}
 	return errSilent
 }
 
@@ -209,6 +213,19 @@ func insist(ctx context.Context, ask Question) error {
 // Unanswered tells whether an error only says that the server was silent.
 func Unanswered(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ETIMEDOUT)
+}
+
+type wrongAnswer struct{ error }
+
+func (w wrongAnswer) Unwrap() error { return w.error }
+
+// Wrong marks a wrong answer. It does not count as silence, even if the question has waited for more until its end.
+func Wrong(err error) error { return wrongAnswer{err} }
+
+// IsWrong tells whether an error is from [Wrong].
+func IsWrong(err error) bool {
+	_, wrong := errors.AsType[wrongAnswer](err)
+	return wrong
 }
 
 // glance looks for progress in a server that has turned the question away.

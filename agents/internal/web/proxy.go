@@ -4,9 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 )
 
 // This file reaches servers that expect the PROXY protocol of a load balancer, and hang up on other clients.
+
+// proxiedServers is the set of servers that have last answered this process with the PROXY protocol. Such a server
+// logs an error for each request without it.
+var proxiedServers sync.Map
 
 type proxyKey struct{}
 

@@ -33,17 +33,26 @@ type Response struct {
 	Issuers     []*x509.Certificate // the rest of the chain that the server has sent
 }
 
-// Do asks with and without the PROXY protocol, until the server has understood.
+// Do asks with and without the PROXY protocol, until the server has understood. It begins with the way that worked
+// last. If only the body cannot be read, the error comes with the rest of the response.
 func (r Request) Do(ctx context.Context) (Response, error) {
-	proxied := expectsProxy(ctx)
-	first, err := r.send(ctx, proxied)
-	if understood(first, err) {
-		return first, err
+	server := r.URL.Scheme + "://" + cmp.Or(r.Address, r.URL.Host)
+	_, proxied := proxiedServers.Load(server)
+	proxied = proxied || expectsProxy(ctx)
+	response, err := r.send(ctx, proxied)
+	if !understood(response, err) {
+		if second, secondErr := r.send(ctx, !proxied); understood(second, secondErr) {
+			response, err, proxied = second, secondErr, !proxied
+		}
 	}
-	if second, err := r.send(ctx, !proxied); understood(second, err) {
-		return second, err
+	switch {
+	case response.Status == 0: // a server that is down may come back as it was
+	case proxied && response.Status < http.StatusBadRequest:
+		proxiedServers.Store(server, true)
+	default: // an error page may be the answer to the PROXY header itself
+		proxiedServers.Delete(server)
 	}
-	return first, err
+	return response, err
 }
 
 func understood(r Response, err error) bool {
@@ -58,7 +67,7 @@ func (r Request) send(ctx context.Context, proxied bool) (Response, error) {
 	}
 	transport := &http.Transport{
 		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: !r.Verify},
+		TLSClientConfig:   TLSConfig("", r.Verify),
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return dial(ctx, network, cmp.Or(r.Address, address))
 		},

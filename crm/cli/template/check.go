@@ -67,7 +67,7 @@ func (c *Check) Variable(find func() string, update form.Update) form.Variable {
 func UsualPort(answers form.Answers) string {
 	spec := Check(answers[CheckVariable]).Spec()
 	isWeb := spec.Kind == check.HTTP || spec.Kind == check.HTTPS
-	usual := spec.Kind.WellKnownPort()
+	usual := spec.UsualPort()
 	if usual == 0 || !spec.AsksTarget() || spec.Kind == check.Page || isWeb && spec.Port != 0 {
 		return ""
 	}

@@ -160,8 +160,29 @@ func directorPage() string {
 }
 
 func checksPage() string {
-	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers, and so do [units](../operating/systemd.md#check-that-the-server-answers) and the `check=` of [templates](../templates.md). Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference()
+	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers, and so do [units](../operating/systemd.md#check-that-the-server-answers) and the `check=` of [templates](../templates.md). Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference() +
+		strings.ReplaceAll(checkEffects, "~", "`")
 }
+
+// checkEffects is what TestPoliteToRealServers in agents/check/probe measures. A tilde stands for a backquote.
+const checkEffects = `
+## What the server notices
+
+A plain ~tcp~ check resets the connection before the server sees it. Other checks appear in the server's log as ordinary clients, so raise ~interval~ if
+that is too much. A healthy server complains only of these:
+
+| check | effect | remedy |
+|---|---|---|
+| ~alive~, or ~tcp~ with ~expect~, on MariaDB or MySQL | A warning each time. After 100 in a row, the server blocks the machine, unless it asks on the loopback address. | Use ~mysql~. |
+| ~alive~ on a mail, LDAP or SSH server | A lost connection each time, which fail2ban and sshd's ~PerSourcePenalties~ may count. | Use the protocol's own kind, or ~tcp~. |
+| ~mysql~ without ~user~ | MariaDB warns of a denied login each time. It does not block the machine for that, but fail2ban may. | Run ~CREATE USER 'systole-check'@'ADDRESS'~ for the checking machine, or set ~user~. |
+| ~pgsql~ without ~user~ | An error each time, unless ~pg_hba.conf~ asks the user ~systole-check~ for a password on the database ~postgres~. | Add such a line; the role need not exist. Or set ~user~. |
+| ~page~ with the PROXY protocol | One error for the daemon's first request, and for each request while the page fails. | None is needed. |
+
+With ~expect~, a wrong answer is certain only when the server closes the connection, or at the timeout. So end the request as the protocol does:
+
+    check tcp send="PING\r\nQUIT\r\n" expect=PONG
+`
 
 func exitPage() string {
 	rows := [][]string{{"status", "name", "meaning"}}

@@ -45,6 +45,7 @@ func TestAdvice(t *testing.T) {
 		{usual, ownTiebreaker, "tie-breaker 192.0.2.2 answers"},
 		{usual, ownTiebreaker, "tiebreaker=192.0.2.1 has no effect"},
 		{"vip address=192.0.3.10 interface=ens3", stock, "outside the subnets of ens3 on b"},
+		{"lvs-pair address=192.0.2.10 servers=192.0.2.21 port=3306 check=alive", stock, "specify check=mysql"},
 		{usualLamp, func(c *Cluster) {
 			c.Machines[0].Distribution = "ubuntu"
 			c.Machines[0].Modules = nil

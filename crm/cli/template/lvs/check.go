@@ -1,6 +1,7 @@
 package lvs
 
 import (
+	"cmp"
 	"strings"
 
 	"systole/agents/check"
@@ -42,4 +43,14 @@ func (v *Values) Checked() template.Check {
 		text = "http path=/" + strings.TrimPrefix(text, "http")
 	}
 	return template.Check(text)
+}
+
+// Warnings implements [template.Values].
+func (v *Values) Warnings(template.Cluster) []string {
+	spec := v.Checked().Spec()
+	breaksHandshake := spec.Kind == check.Alive || spec.Kind == check.TCP && !spec.Expect.Empty()
+	if breaksHandshake && cmp.Or(spec.Port, v.Port) == check.MySQL.WellKnownPort() {
+		return []string{"MariaDB and MySQL block a director after 100 checks of this kind; specify check=mysql"}
+	}
+	return nil
 }

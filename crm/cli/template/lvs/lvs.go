@@ -129,9 +129,6 @@ func (v *Values) Plan(p *template.Planner) {
 	p.PrepareMachines(nil)
 }
 
-// Warnings implements [template.Values].
-func (v *Values) Warnings(template.Cluster) []string { return nil }
-
 // IsActive implements [template.Updater]. Either director may change the configuration.
 func (v *Values) IsActive(inspect.Machine) bool { return true }
 
