@@ -207,6 +207,9 @@ const AdviceRebuild Advice = "rebuild"
 // AdviceWait says that the agent will end an outage by itself.
 const AdviceWait Advice = "wait"
 
+// AdviceFreeSpace says that a file system has no free blocks or no free inodes.
+const AdviceFreeSpace Advice = "free-space"
+
 // Impact is what a degraded state means for clients. With "", they are served, but a failover may not work.
 type Impact string
 

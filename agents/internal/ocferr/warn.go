@@ -28,6 +28,7 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
 	res.NeedsPerson = res.NeedsPerson || needsPerson(warning)
 	res.Busy = cmp.Or(res.Busy, Busy(warning))
+	res.Advice = cmp.Or(res.Advice, advice(warning))
 	switch res.Code {
 	case resources.OK:
 		res.Code = resources.Degraded
@@ -52,6 +53,7 @@ func Warnings(errs ...error) error {
 	}
 	all := Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
 	all = WithImpact(gravest(impacts), all)
+	all = WithAdvice(advice(errors.Join(errs...)), all)
 	if degree := Busy(errors.Join(errs...)); degree != "" {
 		all = busy{all, degree}
 	}

@@ -24,7 +24,7 @@ func (c *cluster) degraded() {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: c.titleOf(v) + " is degraded on " + some(nodes), Nodes: nodes,
+			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+some(nodes)), Nodes: nodes,
 			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the problem that the resource agent reports; %s shows what led to it."}
 		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
 		alone := c.replicated(v) && len(c.places(v)) == 1

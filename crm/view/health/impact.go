@@ -1,10 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 
 	"systole/crm/command"
 	"systole/crm/problem"
+	"systole/crm/status"
 	"systole/resources"
 )
 
@@ -16,10 +18,14 @@ func withImpact(impacts ...resources.Impact) func(command.Operation) bool {
 
 func endsByItself(op command.Operation) bool { return op.Advice() == resources.AdviceWait }
 
-// servesNobody says whether all running instances of a service report an outage. While one of them serves, it is only degraded.
+// servesNobody says whether the promoted instance of a service reports an outage, or all that run. While one of them
+// serves, it is only degraded.
 func (c *cluster) servesNobody(v *service) bool {
 	nodes, _, _ := c.complaints(v, withImpact(resources.ImpactOutage))
-	return nodes != nil && len(nodes) == len(c.places(v))
+	return nodes != nil && !slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
+		hasClients := c.serving(r) && (!c.replicated(v) || r.Role == status.RolePromoted)
+		return hasClients && !slices.Contains(nodes, c.s.NameOf(r.Active[0]))
+	})
 }
 
 // unserved finds the services that run, and give every client an error.
@@ -50,7 +56,17 @@ func (c *cluster) advisories() {
 			continue
 		}
 		reported = append(reported, cause)
+		summary := cmp.Or(c.fullDisk(v), c.titleOf(v)+" needs attention on "+some(nodes))
 		c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: c.titleOf(v) + " needs attention on " + some(nodes), Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
+			Summary: summary, Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
 	}
+}
+
+// fullDisk returns the summary for a service that cannot write; "" for any other.
+func (c *cluster) fullDisk(v *service) string {
+	nodes, _, _ := c.complaints(v, func(op command.Operation) bool { return op.Advice() == resources.AdviceFreeSpace })
+	if nodes == nil {
+		return ""
+	}
+	return "The disk of " + c.titleOf(v) + " is full on " + some(nodes)
 }
