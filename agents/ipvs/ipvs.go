@@ -169,7 +169,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return res
 	}
 	res := resources.Result{Code: code, Output: note}
-	if i.setup.File != "" && ocferr.MayWarn(op, res) { // the file may have been edited since the director read it
+	if !ocferr.MayWarn(op, res) {
+		return res
+	}
+	res = ocferr.Warn(op, res, i.checkServers(ctx))
+	if i.setup.File != "" { // the file may have been edited since the director read it
 		_, err = i.validate()
 	}
 	return ocferr.Warn(op, res, ocferr.NextStart(err))

@@ -48,6 +48,7 @@ type keeper struct {
 	quietUntil  time.Time // no new connections before
 	heldUntil   time.Time // nor before this, unless an entrance admits them
 	runner      *runner.Runner
+	sources     sources
 	log         *slog.Logger
 	began       time.Time
 
@@ -97,12 +98,13 @@ type waiter struct {
 func newKeeper(resource, recordPath string, k kernelTable, log *slog.Logger) *keeper {
 	kp := &keeper{
 		resource: resource, recordPath: recordPath, kernel: k, sysctls: sysctls{"/proc/sys"}, log: log,
-		runner: runner.New(runner.Options{}), checks: map[string]*runner.Subscription{},
+		checks:   map[string]*runner.Subscription{},
 		own:      map[director.ServerID]director.Weight{},
 		firewall: machine{}, translated: map[table.Family]translation{},
 		requests: make(chan request), changed: make(chan struct{}, 1),
 		tables: make(chan map[string]director.Weight), says: make(chan string),
 	}
+	kp.runner = runner.New(runner.Options{New: kp.sources.prober})
 	kp.events.log = log
 	kp.hooks, kp.crier = newHooks(kp.events.add), newCrier(kp.events.add)
 	return kp
@@ -245,7 +247,9 @@ func (k *keeper) configure(ctx context.Context, s control.Setup) error {
 	if err != nil {
 		return err
 	}
+	k.sources.configure(cfg) // before the first probe
 	if err := k.subscribe(cfg, kernel); err != nil {
+		k.sources.configure(k.cfg)
 		return err
 	}
 	if !reflect.DeepEqual(s.Sync, k.setup.Sync) {

@@ -81,6 +81,7 @@ type Director struct {
 	told    map[ServerID]belief
 	leaving map[ServerID]time.Time // since when
 	panics  map[table.Key]panicMode
+	settles map[ServerID]time.Time // since when, in either role
 	active  bool
 }
 
@@ -106,6 +107,7 @@ func (d *Director) Decide(in Inputs) Decision {
 	next := Director{
 		quorum: map[table.Key]bool{}, up: map[ServerID]bool{}, told: map[ServerID]belief{},
 		leaving: map[ServerID]time.Time{}, panics: map[table.Key]panicMode{}, active: in.Active,
+		settles: map[ServerID]time.Time{},
 	}
 	for _, v := range in.Config.Virtuals {
 		s := service{cfg: v, in: in, kernel: kernel[v.Key], before: d, next: &next, dec: &dec}
@@ -184,6 +186,8 @@ func (s *service) decide() {
 	for i, v := range wanted.Servers {
 		wanted.Servers[i].Forward = v.Forward.InKernel()
 	}
+	isWhole := quorum && s.report.HasLiveServer()
+	s.report.Settling = s.settles(ServerID{Virtual: s.cfg.Key}, isWhole) && !isWhole
 	s.dec.Wanted = append(s.dec.Wanted, wanted)
 	s.dec.Report = append(s.dec.Report, s.report)
 	serves := slices.ContainsFunc(wanted.Servers, func(v table.Server) bool { return v.Weight > 0 })
@@ -227,6 +231,8 @@ func (s *service) judge(r config.Real, report *Server) server {
 		v.weight = st.Effective(v.weight, s.in.Now)
 	}
 	report.Drained = drainedBy(cluster, own)
+	isNew := s.settles(ServerID{s.cfg.Key, r.Addr}, v.drain)
+	report.Excused = !v.up && (isNew || r.Quiet || base == 0)
 	report.State = StateDown
 	switch {
 	case v.up:

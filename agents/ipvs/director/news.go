@@ -77,3 +77,13 @@ func (s *service) tell(t belief, c Change) belief {
 	t.up = c.Up
 	return t
 }
+
+// settles says whether the settling time of a server or service is still running. restart begins it again.
+func (s *service) settles(id ServerID, restart bool) bool {
+	since, known := s.before.settles[id]
+	if !known || restart {
+		since = s.in.Now
+	}
+	s.next.settles[id] = since
+	return s.in.Now.Sub(since) < settling
+}

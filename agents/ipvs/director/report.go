@@ -2,6 +2,7 @@ package director
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -23,6 +24,8 @@ type Virtual struct {
 	// Sorry is the sorry server, if it is in use.
 	Sorry   string   `json:"sorry,omitempty"`
 	Servers []Server `json:"servers"`
+	// Settling is true for the first 10 seconds in which the service has no live server or no quorum.
+	Settling bool `json:"settling,omitempty"`
 	// FullNAT is the source address translation, if any server has forward=fullnat.
 	FullNAT *FullNAT `json:"fullnat,omitempty"`
 }
@@ -54,6 +57,8 @@ type Server struct {
 	Drained  string `json:"drained,omitempty"`
 	Active   uint32 `json:"active"`
 	Inactive uint32 `json:"inactive"`
+	// Excused is true if a failure is not reported now: the server has weight 0 or alerts=no, or is new or just undrained.
+	Excused bool `json:"excused,omitempty"`
 }
 
 // States of a server.
@@ -65,3 +70,18 @@ const (
 )
 
 func (s *Server) note(reason string, since time.Time) { s.Reason, s.Since = reason, since }
+
+// HasLiveServer says whether a real server passes its checks and gets new connections.
+func (v Virtual) HasLiveServer() bool {
+	return slices.ContainsFunc(v.Servers, func(s Server) bool { return s.State == StateUp && s.Weight > 0 })
+}
+
+// Failed returns the real servers that should serve, and fail their checks.
+func (v Virtual) Failed() (failed []Server) {
+	for _, s := range v.Servers {
+		if s.State == StateDown && s.Drained == "" && !s.Excused {
+			failed = append(failed, s)
+		}
+	}
+	return failed
+}

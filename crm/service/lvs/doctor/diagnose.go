@@ -27,6 +27,8 @@ const (
 	ConntrackFull Fault = "conntrack-full" // there is no room for new translations
 	TunnelMTU     Fault = "tunnel-mtu"     // full packets do not fit through the tunnel
 	ModuleMissing Fault = "module-missing" // the kernel cannot do it
+	ServerDown    Fault = "server-down"    // a real server fails its checks
+	NoServer      Fault = "no-server"      // the table has no server that takes connections
 	PathDead      Fault = "path-dead"      // healthy by its checks, and no client gets through
 	NodeUnknown   Fault = "node-unknown"   // it could not be looked at
 )
@@ -110,6 +112,12 @@ func (d *diagnosis) service(director *Facts, s Service) {
 	before := len(d.findings)
 	vip := s.Addr.Addr()
 	d.claims(director, vip)
+	for _, server := range s.Down {
+		d.find(ServerDown, director.Node, "a real server of "+s.Service+" fails its check: "+server, "repair the server or its check")
+	}
+	if !slices.ContainsFunc(s.Servers, func(r RealServer) bool { return r.Weight > 0 }) {
+		d.find(NoServer, director.Node, s.Service+" has no server that takes connections", "repair or undrain a real server; crm lvs status lists them")
+	}
 	if s.FullNAT != nil {
 		d.fullNAT(director, s)
 	}
@@ -295,9 +303,6 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 
 // path looks at connections that were tried where nothing explains a failure.
 func (d *diagnosis) path(director *Facts, s Service) {
-	if !slices.ContainsFunc(s.Servers, func(r RealServer) bool { return r.Weight > 0 }) {
-		return // none is healthy, so nobody is promised anything
-	}
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		if d.besides(n, s) {

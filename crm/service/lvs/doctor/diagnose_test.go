@@ -133,7 +133,10 @@ func TestFaults(t *testing.T) {
 			for i := range s.of("dir-1").Services[0].Servers {
 				s.of("dir-1").Services[0].Servers[i].Weight = 0
 			}
-		}, nil},
+		}, []string{"dir-1: no-server"}},
+		{"a failed check", dr, func(s Site) {
+			s.of("dir-1").Services[0].Down = []string{"10.0.0.11:80 (connection refused)"}
+		}, []string{"dir-1: server-down"}},
 		{"tried from beside masqueraded servers", masq, func(s Site) { s.of("store").Tried[0].Failed = 4 }, nil},
 		{"tried from a masqueraded server with rules", masq, func(s Site) {
 			for _, web := range []string{"web-1", "web-2"} {

@@ -3,19 +3,23 @@
 // (diagnose, pure), and names each fault with its remedy.
 //
 // What the site is comes from the kernel's tables, so it need not be the
-// cluster that made them; only of fullnat the directors are asked. Nothing is changed anywhere.
+// cluster that made them; the directors are asked only about their checks and fullnat. Nothing is changed anywhere.
 package doctor
 
 import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
+	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver/survey"
+	"systole/crm/service/lvs/directors"
 )
 
 // Questions are what a node is asked.
@@ -47,6 +51,8 @@ type Service struct {
 	TCP     bool           `json:"tcp,omitempty"`
 	Servers []RealServer   `json:"servers"`
 	FullNAT *FullNAT       `json:"fullnat,omitempty"`
+	// Down are the real servers that fail their checks, each with the reason.
+	Down []string `json:"down,omitempty"`
 }
 
 // RealServer is a real server of a service.
@@ -78,7 +84,9 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 		} else {
 			f.Services = services
 		}
-		if err := f.lookAtFullNAT(ctx); err != nil {
+		running := directors.Look(ctx, control.DefaultDir).Directors
+		f.addDown(running)
+		if err := f.lookAtFullNAT(running); err != nil {
 			f.Error = err.Error()
 		}
 	}
@@ -89,6 +97,20 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 		}
 	}
 	return f
+}
+
+// addDown adds the results of the directors' checks, which the kernel's table does not have.
+func (f *Facts) addDown(running []control.Status) {
+	for _, st := range running {
+		for _, v := range st.Services {
+			i := slices.IndexFunc(f.Services, func(s Service) bool { return s.Service == v.Service })
+			for _, r := range v.Servers {
+				if i >= 0 && r.State == director.StateDown && r.Drained == "" && r.Configured > 0 {
+					f.Services[i].Down = append(f.Services[i].Down, r.Server+" ("+r.Reason+")")
+				}
+			}
+		}
+	}
 }
 
 func services() ([]Service, error) {

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/table"
-	"systole/crm/service/lvs/directors"
 )
 
 // This file finds the facts and the faults of forward=fullnat. It only reads the firewall.
@@ -33,9 +31,9 @@ const (
 )
 
 // lookAtFullNAT compares what the directors of this node mean to translate with the kernel's rules.
-func (f *Facts) lookAtFullNAT(ctx context.Context) error {
+func (f *Facts) lookAtFullNAT(running []control.Status) error {
 	read := map[fullnat.Firewall][]string{}
-	for _, st := range directors.Look(ctx, control.DefaultDir).Directors {
+	for _, st := range running {
 		for _, v := range st.Services {
 			i := slices.IndexFunc(f.Services, func(s Service) bool { return s.Service == v.Service })
 			if i < 0 || v.FullNAT == nil {
