@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/space"
 	"systole/agents/nofollow"
 	"systole/agents/process"
 )
@@ -88,7 +89,8 @@ func work(verb string, args []string) error {
 		}
 		return err
 	case "space":
-		return printShortage(args[0])
+		_, err := fmt.Println(space.Measure(args[0]))
+		return err
 	case "read":
 		return readSome(args[0])
 	case "write":
@@ -107,8 +109,7 @@ func unmount(args []string) error {
 }
 
 // claim tests whether a block device is free: it opens the device exclusively. That fails with EBUSY while the
-// device is mounted in any namespace of this kernel, or is part of another device. For ext file systems it also
-// prints whether they have multi-mount protection: "mmp" or "no mmp".
+// device is mounted in any namespace of this kernel, or is part of another device. It also prints the [extFlags].
 func claim(device string) error {
 	f, err := os.OpenFile(device, os.O_RDONLY|unix.O_EXCL, 0)
 	if err != nil {
@@ -119,12 +120,8 @@ func claim(device string) error {
 	if _, err := io.ReadFull(f, block); err != nil {
 		return nil // too small for a file system
 	}
-	if mmp, ext := protected(block[superblockAt:]); ext && mmp {
-		fmt.Println("mmp")
-	} else if ext {
-		fmt.Println("no mmp")
-	}
-	return nil
+	_, err = fmt.Println(readSuperblock(block[superblockAt:]))
+	return err
 }
 
 // firstBytes is how much the read test reads from a device: 16 blocks of 4 KiB.
@@ -210,22 +207,4 @@ func writeTest(file, top string) error {
 		return fmt.Errorf("%s: the text that was read back does not match what was written", file)
 	}
 	return nil
-}
-
-// The superblock of the ext family (Linux, fs/ext4/ext4.h, struct ext4_super_block).
-const (
-	superblockAt   = 1024
-	superblockSize = 0x64
-	magicAt        = 0x38
-	incompatAt     = 0x60
-	incompatMMP    = 0x100
-)
-
-// protected says whether a superblock belongs to an ext file system, and whether that has multi-mount protection. With
-// it, the kernel refuses to mount the file system while another node has it mounted.
-func protected(superblock []byte) (mmp, ext bool) {
-	if len(superblock) < superblockSize || superblock[magicAt] != 0x53 || superblock[magicAt+1] != 0xef {
-		return false, false
-	}
-	return superblock[incompatAt+1]&(incompatMMP>>8) != 0, true
 }

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 	"time"
 
@@ -101,7 +102,8 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 			return fmt.Errorf("cannot create the mount point: %w", err)
 		}
 	}
-	source, hint := c.device, ""
+	source := c.device
+	var flags extFlags
 	if k := c.kind(); k == onBlock || k == onCluster {
 		d, err := c.find(ctx)
 		if err != nil {
@@ -109,7 +111,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		}
 		source = d.path
 		if k == onBlock && c.writable() {
-			if hint, err = a.alone(ctx, c, d); err != nil {
+			if flags, err = a.alone(ctx, c, d); err != nil {
 				return err
 			}
 		}
@@ -123,9 +125,15 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		if err := check(ctx, c.fstype, source); err != nil {
 			return err
 		}
+	} else if flags&errorsRecorded != 0 && c.fsck != "no" {
+		a.repair(ctx, source)
 	}
 	if a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 {
 		return errors.New("the node lease (this node's permission to run resources) has expired, so the file system was not mounted")
+	}
+	hint := ""
+	if flags&multiMountProtected != 0 {
+		hint = "; the file system has multi-mount protection: another node may have it mounted"
 	}
 	return a.mount(ctx, c, source, hint)
 }
@@ -146,28 +154,26 @@ func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) erro
 	})
 }
 
-// alone refuses a device that something in this kernel uses. Its hint is for a
-// mount that fails although nothing here does.
-func (a *Agent) alone(ctx context.Context, c config, d device) (hint string, err error) {
+// alone refuses a device that something in this kernel uses.
+func (a *Agent) alone(ctx context.Context, c config, d device) (extFlags, error) {
 	t, err := mounts.Read()
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	for _, m := range t {
 		if d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev) {
-			return "", fmt.Errorf("%s is already mounted on %s; unmount it first", c.device, m.Point)
+			return 0, fmt.Errorf("%s is already mounted on %s; unmount it first", c.device, m.Point)
 		}
 	}
-	ext, err := a.try(ctx, "claim", d.path)
+	printed, err := a.try(ctx, "claim", d.path)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return "", fmt.Errorf("%s is in use: either it is mounted in another mount namespace%s, or it is part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
+		return 0, fmt.Errorf("%s is in use: either it is mounted in another mount namespace%s, or it is part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
 	case err != nil:
-		return "", err
-	case ext == "mmp":
-		hint = "; the file system has multi-mount protection: another node may have it mounted"
+		return 0, err
 	}
-	return hint, nil
+	flags, _ := strconv.Atoi(printed) // nothing for a device that is too small
+	return extFlags(flags), nil
 }
 
 // inNamespaces names processes that have a file system mounted elsewhere.
@@ -268,7 +274,8 @@ func (c config) unfinished(ctx context.Context) error {
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
-	if t, err := mounts.Read(); err == nil && c.mountedNowhere(t) {
+	t, err := mounts.Read()
+	if err == nil && c.mountedNowhere(t) {
 		return ocferr.Errorf(resources.NotRunning, "nothing is mounted on %s", c.dir)
 	}
 	p, err := a.locate(ctx, &c)
@@ -295,7 +302,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
-	return ocferr.Warnings(a.drift(ctx, c, op, p.Mount), a.checkSpace(ctx, p.Mount))
+	return ocferr.Warnings(c.recordedErrors(p.Mount, op.Resource), a.drift(ctx, c, op, p.Mount), a.checkSpace(ctx, t, p.Mount))
 }
 
 // readTest reads from the device, or from the directory where there is none.

@@ -108,16 +108,16 @@ func TestUdevNames(t *testing.T) {
 func FuzzSuperblock(f *testing.F) {
 	sb := make([]byte, superblockSize)
 	sb[magicAt], sb[magicAt+1], sb[incompatAt+1] = 0x53, 0xef, 1
-	if mmp, ext := protected(sb); !mmp || !ext {
+	if readSuperblock(sb) != multiMountProtected {
 		f.Fatal("multi-mount protection is not seen")
 	}
 	sb[incompatAt+1] = 0
-	if mmp, ext := protected(sb); mmp || !ext {
+	if readSuperblock(sb) != 0 {
 		f.Fatal("multi-mount protection is seen where there is none")
 	}
 	f.Add(sb)
 	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, b []byte) { protected(b) })
+	f.Fuzz(func(t *testing.T, b []byte) { readSuperblock(b) })
 }
 
 // world is the agent with a directory to play in.

@@ -23,7 +23,7 @@ var Metadata = resources.Metadata{
 		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the test file's name",
 			Long: "With OCF_CHECK_LEVEL=20, the monitor writes a test file below the mount point. The file's name consists of this prefix, the resource name, an underscore and the node name."},
 		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "When to run fsck before mounting",
-			Long: "With \"auto\", only file systems without a journal (ext2, vfat, exfat, minix) are checked. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
+			Long: "With \"auto\", file systems without a journal (ext2, vfat, exfat, minix) are checked. So are ext3 and ext4 if the kernel has recorded errors; that check gets half of the start timeout, and the file system is then mounted in any case. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
 		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for processes that use the file system",
 			Long: "If true, processes that are using the file system get one second to exit before they are killed. If the file system is still busy, the stop operation fails soon afterwards. If false, the processes get up to a third of the stop timeout, and the unmount is retried until the timeout."},
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",

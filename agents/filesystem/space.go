@@ -2,13 +2,12 @@ package filesystem
 
 import (
 	"context"
-	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"systole/agents/internal/mounts"
-	"systole/agents/internal/ocferr"
 	"systole/agents/internal/space"
 )
 
@@ -23,6 +22,9 @@ const (
 // gauged are the types that know their free space without asking another machine.
 var gauged = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs"}
 
+// counted are those that answer statfs from counters in memory, even if their disk hangs.
+var counted = []string{"ext2", "ext3", "ext4", "tmpfs"}
+
 // gauges has the last reading of each mount point.
 type gauges struct {
 	mu   sync.Mutex
@@ -30,8 +32,8 @@ type gauges struct {
 }
 
 type reading struct {
-	warning string
-	expires time.Time
+	shortage space.Shortage
+	expires  time.Time
 }
 
 func (g *gauges) get(dir string) reading {
@@ -52,19 +54,37 @@ func (g *gauges) set(dir string, r reading) {
 	(*g.last)[dir] = r
 }
 
-func (a *Agent) checkSpace(ctx context.Context, m mounts.Mount) error {
+func (a *Agent) checkSpace(ctx context.Context, t mounts.Table, m mounts.Mount) error {
 	if m.ReadOnly() || !slices.Contains(gauged, m.Type) {
 		return nil
+	}
+	if slices.Contains(counted, m.Type) && isBelowLocal(t, m) {
+		return space.Measure(m.Point).Warning(origin(t, m))
 	}
 	r := a.gauges.get(m.Point)
 	if time.Now().After(r.expires) {
 		r = a.gauge(ctx, m.Point, r)
 		a.gauges.set(m.Point, r)
 	}
-	if r.warning == "" {
-		return nil
+	return r.shortage.Warning(origin(t, m))
+}
+
+// isBelowLocal says whether the path to a mount point leads only through local file systems, so that its lookup cannot hang.
+func isBelowLocal(t mounts.Table, m mounts.Mount) bool {
+	return !slices.ContainsFunc(t, func(above mounts.Mount) bool {
+		isLocal := slices.Contains(gauged, above.Type) || above.Type == "overlay" || above.Type == "rootfs"
+		return !isLocal && strings.HasPrefix(m.Point, strings.TrimSuffix(above.Point, "/")+"/")
+	})
+}
+
+// origin is where the whole file system is mounted. Its bind mounts thus give one warning in the same words.
+func origin(t mounts.Table, m mounts.Mount) string {
+	for _, whole := range t {
+		if whole.Dev == m.Dev && whole.Root == "/" {
+			return whole.Point
+		}
 	}
-	return ocferr.Advisef("%s", r.warning)
+	return m.Point
 }
 
 func (a *Agent) gauge(ctx context.Context, dir string, last reading) reading {
@@ -75,19 +95,11 @@ func (a *Agent) gauge(ctx context.Context, dir string, last reading) reading {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	later := time.Now().Add(gaugeEvery)
-	switch warning, err := a.try(ctx, "space", dir); {
+	switch shortage, err := a.try(ctx, "space", dir); {
 	case err != nil:
-		return reading{last.warning, later}
-	case warning != "":
-		return reading{warning: warning}
+		return reading{last.shortage, later}
+	case shortage != "":
+		return reading{shortage: space.Shortage(shortage)}
 	}
 	return reading{expires: later}
-}
-
-// printShortage is the child's part.
-func printShortage(dir string) (err error) {
-	if warning := space.Check(dir); warning != nil {
-		_, err = fmt.Println(warning)
-	}
-	return err
 }

@@ -22,13 +22,22 @@ func TestInodesRunOut(t *testing.T) {
 	}
 	do(resources.ActionStart)
 	defer do(resources.ActionStop)
-	for i := range 95 {
+	if got := do(resources.ActionMonitor); got.Code != resources.OK {
+		t.Errorf("at first: got %+v", got)
+	}
+	for i := range 90 {
 		if err := os.MkdirAll(fmt.Sprint(dir, "/cache/", i), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := do(resources.ActionMonitor); got.Impact != resources.ImpactAdvisory || !strings.Contains(got.Reason, dir+" has used more than 90% of its inodes") {
 		t.Errorf("got %+v", got)
+	}
+	for i := 90; i < 100; i++ {
+		_ = os.Mkdir(fmt.Sprint(dir, "/cache/", i), 0o755) // the last ones fail
+	}
+	if got := do(resources.ActionMonitor); got.Advice != resources.AdviceFreeSpace || !strings.Contains(got.Reason, "no free inodes") {
+		t.Errorf("without inodes: got %+v", got)
 	}
 	err := os.RemoveAll(dir + "/cache")
 	if got := do(resources.ActionMonitor); got.Code != resources.OK {

@@ -7,32 +7,69 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/ocferr"
+	"systole/resources"
 )
 
-// plenty is the free space, in bytes, that is enough on a disk of any size.
-const plenty = 20 << 30
+const (
+	// plenty is the free space, in bytes, that is enough on a disk of any size.
+	plenty = 20 << 30
+	// With fewer bytes or inodes than these, a file system is full. Its last ones come and go with temporary files.
+	leastBytes, leastInodes = 1 << 20, 8
+)
 
-// Check warns if the file system of a directory is nearly full. It hangs if the storage does.
+// Shortage is what a file system lacks; "" for nothing. It continues "the file system /srv", and has no exact figure,
+// because each new reason is written to the CIB.
+type Shortage string
+
+const (
+	noBlocks  Shortage = "is full; free some space"
+	noInodes  Shortage = "is full: it has no free inodes; delete small files such as caches and sessions"
+	fewBlocks Shortage = "is more than 90% full; free some space"
+	fewInodes Shortage = "has used more than 90% of its inodes; delete small files such as caches and sessions"
+)
+
+// Check warns if the file system of a directory is full, or nearly so. It hangs if the storage does.
 func Check(dir string) error {
-	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) != nil {
-		return nil
-	}
-	if lack := shortage(fs); lack != "" {
-		return ocferr.Advisef("the file system %s %s, or grow it", top(dir), lack)
+	if s := Measure(dir); s != "" {
+		return s.Warning(top(dir))
 	}
 	return nil
 }
 
-// shortage counts as df does: the blocks that are reserved for root are of no use to a server. It names no exact figure,
-// because each new reason is written to the CIB.
-func shortage(fs unix.Statfs_t) string {
-	usable := fs.Blocks - fs.Bfree + fs.Bavail
+// Measure returns the shortage of a directory's file system. It hangs if the storage does.
+func Measure(dir string) Shortage {
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil {
+		return ""
+	}
+	return shortage(fs)
+}
+
+// Warning is that of a monitor; nil without a shortage.
+func (s Shortage) Warning(mountPoint string) error {
+	if s == "" {
+		return nil
+	}
+	warning := ocferr.Advisef("the file system %s %s, or grow it", mountPoint, s)
+	if s == noBlocks || s == noInodes {
+		return ocferr.WithAdvice(resources.AdviceFreeSpace, warning)
+	}
+	return warning
+}
+
+// shortage counts as df does: the blocks that are reserved for root are of no use to a server.
+func shortage(fs unix.Statfs_t) Shortage {
+	usable, free := fs.Blocks-fs.Bfree+fs.Bavail, fs.Bavail*uint64(fs.Bsize)
+	lacksBlocks, lacksInodes := fs.Bavail < usable/10, fs.Ffree < fs.Files/10
 	switch {
-	case fs.Bavail < usable/10 && fs.Bavail*uint64(fs.Bsize) < plenty:
-		return "is more than 90% full; free some space"
-	case fs.Ffree < fs.Files/10:
-		return "has used more than 90% of its inodes; delete small files such as caches and sessions"
+	case lacksBlocks && free < leastBytes:
+		return noBlocks
+	case lacksInodes && fs.Ffree < leastInodes:
+		return noInodes
+	case lacksBlocks && free < plenty:
+		return fewBlocks
+	case lacksInodes:
+		return fewInodes
 	}
 	return ""
 }

@@ -52,6 +52,7 @@ func (s Server) WithRoom(op resources.Op, res resources.Result) resources.Result
 		return ocferr.Warn(op, res, nearlyFull)
 	}
 	res.NeedsPerson = true
+	res.Advice = cmp.Or(res.Advice, resources.AdviceFreeSpace)
 	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", fullDir)
 	if res.Reason != "" {
 		full += " (" + res.Reason + ")"
