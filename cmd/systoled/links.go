@@ -71,7 +71,7 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 // problems are the broken links, a join that waits, and what the standby checks have found.
 func (d *daemon) problems() []problem.Problem {
 	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
-		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node))
+		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), fullRunDir(d.id.Node, "/run", d.conf.RunDir))
 }
 
 // tellLinks makes a line in the log, an alert and an event of each change of the links.

@@ -60,7 +60,7 @@ var table = []Traits{
 	{NodeOffline, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
 		"A node is offline. A clean shutdown counts as [deliberate](../operating/troubleshooting.md#when-you-are-notified)."},
 	{Machine, Warning, "", OfNodes, BarsDrill, AllowsMove, RiskMachine,
-		"A node's disk is full or hung, or the node is not working properly, is too slow, has lost its address, or keeps being fenced."},
+		"A node's disk or /run is full, its disk is hung, or the node is not working properly, is too slow, has lost its address, or keeps being fenced."},
 	{Link, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
 		"A [link](../operating/network.md) has failed."},
 	{Blocked, Critical, "blocked", OfResources, BarsDrill, AllowsMove, NoRisk,

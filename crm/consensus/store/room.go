@@ -30,6 +30,8 @@ const (
 type room struct {
 	free  int64 // in the file system
 	spare int64 // allocated to the log's file beyond its end
+	// noInodes says that no file can be made, and so no snapshot.
+	noInodes bool
 }
 
 // roomIn measures the room of the store in dir; false if the file system does not tell.
@@ -39,6 +41,7 @@ func roomIn(dir string) (r room, known bool) {
 		return room{}, false
 	}
 	r.free = freeFor(os.Geteuid(), fs)
+	r.noInodes = fs.Files > 0 && fs.Ffree == 0
 	var log unix.Stat_t
 	if unix.Stat(filepath.Join(dir, logFile), &log) == nil {
 		r.spare = max(0, log.Blocks*512-log.Size)
@@ -106,6 +109,9 @@ func (s *Store) DiskWarnings() (w []string) {
 
 func roomWarning(dir string) string {
 	r, known := roomIn(dir)
+	if r.noInodes {
+		return fmt.Sprintf("The file system containing %s on this node has no free inodes. Delete some small files.", dir)
+	}
 	if !known || !r.short() {
 		return ""
 	}

@@ -81,6 +81,9 @@ func TestFullFileSystem(t *testing.T) {
 	if _, err := s.Propose(t.Context(), set("x", "started without a free block or inode")); err != nil {
 		t.Error(err)
 	}
+	if w := strings.Join(s.DiskWarnings(), " "); !strings.Contains(w, "no free inodes") {
+		t.Errorf("the warning is %q", w)
+	}
 }
 
 func TestFreeSpaceOfRoot(t *testing.T) {

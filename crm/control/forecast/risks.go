@@ -12,6 +12,9 @@ import (
 // TieBreakerSubject is the subject of the problem of a node that has no usable tie-breaker.
 const TieBreakerSubject = "tie-breaker"
 
+// RunDirSubject is the subject of the problem of a node whose /run is full.
+const RunDirSubject = "run directory"
+
 // Given returns the forecast with the risks that follow from the open problems.
 func (f Forecast) Given(open []problem.Problem) Forecast {
 	f.Services = slices.Clone(f.Services)
@@ -109,7 +112,7 @@ func (s Service) machineRisk(p problem.Problem) Cause {
 	if p.Subject == TieBreakerSubject && s.Verdict == Ready {
 		return Cause{Reason: TieBreaker, Node: p.SeenBy}
 	}
-	targetsDisk := p.Subject == "disk" && slices.Contains(p.Nodes, s.To)
+	targetsDisk := (p.Subject == "disk" || p.Subject == RunDirSubject) && slices.Contains(p.Nodes, s.To)
 	return causeIf(p.Subject == s.To || targetsDisk, Cause{Reason: NodeTrouble, Node: s.To})
 }
 
