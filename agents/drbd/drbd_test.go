@@ -62,7 +62,7 @@ func newFake(t *testing.T, state string) *fake {
 		f.write(program, strings.ReplaceAll(script, "DIR", f.dir))
 	}
 	f.agent = New(Config{
-		Tools: Tools{Setup: filepath.Join(f.dir, "drbdsetup"), Adm: filepath.Join(f.dir, "drbdadm"), Kernel: filepath.Join(f.dir, "version")},
+		Tools: Tools{Setup: filepath.Join(f.dir, "drbdsetup"), Adm: filepath.Join(f.dir, "drbdadm"), Kernel: filepath.Join(f.dir, "version"), root: f.dir},
 		Score: func(_ context.Context, _ resources.Op, score int, delay time.Duration) error {
 			f.score, f.delay = score, delay
 			return nil

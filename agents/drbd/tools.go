@@ -23,6 +23,7 @@ type Tools struct {
 	// Kernel is the file with the version of the kernel's part.
 	Kernel string
 	conf   string
+	root   string // comes before the paths in helper.go
 }
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}

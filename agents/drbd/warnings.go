@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -136,7 +137,10 @@ func (m mirror) review(ctx context.Context) error {
 	if fencing != "" && !hasQuorum && m.clusterFences(ctx) {
 		return ocferr.Lastingf("the cluster has fencing, but "+unsafe, m.name, "fencing", fencing, "resource-and-stonith")
 	}
-	return nil
+	if file.values("fence-peer") == nil {
+		return nil
+	}
+	return cmp.Or(m.checkHelper(), m.checkSELinux())
 }
 
 // startable checks what a start and a promotion need, and returns the settings of the resource file.

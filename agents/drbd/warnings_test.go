@@ -2,6 +2,8 @@ package drbd
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -92,4 +94,26 @@ func FuzzParseSettings(f *testing.F) {
 			t.Errorf("%q gives %v", text, all)
 		}
 	})
+}
+
+func TestWarningsOfTheHelper(t *testing.T) {
+	f := newFake(t, down)
+	f.write("drbdadm", "#!/bin/sh\n[ $1 != dump ] || echo 'fence-peer /bin/sh;'")
+	for _, file := range []string{helperParameter, selinuxEnforces, handlerRan} {
+		if err := os.MkdirAll(filepath.Dir(f.dir+file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, helper := range []string{"/gone", "/bin/true", "disabled", f.dir} {
+		f.write(helperParameter, helper+"\n")
+		f.warns(together, "cannot run DRBD's fence-peer handler")
+	}
+	f.write(helperParameter, f.dir+"/drbdadm\n")
+	f.write(selinuxEnforces, "0")
+	f.agent.cfg.RecordHandler() // that proves nothing about the policy
+	f.warns(together, "")
+	f.write(selinuxEnforces, "1")
+	f.warns(together, "SELinux is enforcing")
+	f.agent.cfg.RecordHandler()
+	f.warns(together, "")
 }

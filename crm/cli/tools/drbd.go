@@ -57,10 +57,18 @@ func drbdHandler(name, about string, do func(mirror, *program) error, kernel drb
 				if m.own, err = p.localNode(); err != nil {
 					return err
 				}
+				if m.calledByDRBD(p) {
+					kernel.RecordHandler() // the daemon has just answered
+				}
 				return do(m, p)
 			})
 		},
 	}
+}
+
+// calledByDRBD is false if the agent has started the handler. DRBD 9 gives only the address of the peer.
+func (m mirror) calledByDRBD(p *program) bool {
+	return len(m.peers) > 0 || p.Getenv("DRBD_PEER_ADDRESS") != ""
 }
 
 // apartEnv marks the process that does a handler's work after DRBD had its answer.
@@ -71,8 +79,7 @@ const apartEnv = "SYSTOLE_APART"
 // wants to know when the work is done.
 func afterwards(do func(mirror, *program) error, again func(env string) error) func(mirror, *program) error {
 	return func(m mirror, p *program) error {
-		byDRBD := len(m.peers) > 0 || p.Getenv("DRBD_PEER_ADDRESS") != "" // DRBD 9 gives only the address of the peer
-		if !byDRBD || p.Getenv(apartEnv) != "" {
+		if !m.calledByDRBD(p) || p.Getenv(apartEnv) != "" {
 			return do(m, p)
 		}
 		return again(apartEnv + "=1")

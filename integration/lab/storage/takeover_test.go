@@ -17,7 +17,7 @@ resource r0 {
 	protocol C;
 	device /dev/drbd0; disk /dev/ubdb; meta-disk internal;
 	disk { fencing resource-and-stonith; }
-	handlers { fence-peer "/run/handler"; }
+	handlers { fence-peer "/run/handler"; after-resync-target "/run/unfence"; }
 	net { connect-int 2; ping-int 60; timeout 15; }
 	on a { address 10.77.0.11:7788; }
 	on b { address 10.77.0.12:7788; }
@@ -31,7 +31,8 @@ cat > /run/cib.xml <<'END'
 </lrm_resource></lrm_resources></lrm></node_state></status></cib>
 END
 printf '#!/bin/sh\n[ -e /run/hang ] && sleep 600\nexit 7\n' > /run/handler
-chmod +x /run/handler
+printf '#!/bin/sh\nCIB_file=/run/cib.xml /lab/bin/crm tool drbd-unfence-peer\nexit 0\n' > /run/unfence
+chmod +x /run/handler /run/unfence
 for tool in cibadmin crm_mon; do
 	rm -f /usr/sbin/$tool
 	printf '#!/bin/sh\nCIB_file=/run/cib.xml exec /lab/bin/crm tool %s "$@"\n' $tool > /usr/sbin/$tool
@@ -90,6 +91,20 @@ func TestTakeover(t *testing.T) {
 	warns(b, 190, "lost its local disk")
 	s.run(b, "drbdadm attach r0")
 	shows(a, "ds:UpToDate/UpToDate")
+	s.does(b, mirror, "monitor", 0, recurring)
+
+	const helper = " >/sys/module/drbd/parameters/usermode_helper"
+	s.run(b, "printf /etc/drbd.conf"+helper)
+	warns(b, 190, "printf /usr/sbin/drbdadm"+helper)
+	s.run(b, "printf /usr/sbin/drbdadm"+helper)
+
+	// This kernel has no SELinux, so a file stands in for it.
+	const reconnect = "drbdadm disconnect r0 && drbdadm connect r0"
+	s.run(b, "mount -t tmpfs fs /sys/fs; mkdir /sys/fs/selinux; echo 1 >/sys/fs/selinux/enforce")
+	warns(b, 190, reconnect)
+	s.run(b, reconnect)
+	s.eventually("the kernel has run a handler", func() bool { return strings.Contains(s.run(b, "ls /var/lib/drbd"), "systole") })
+	shows(b, "ds:UpToDate/UpToDate")
 	s.does(b, mirror, "monitor", 0, recurring)
 
 	// A handler that notices nothing is gone before DRBD goes down, and its end does not count as an answer.
