@@ -58,7 +58,24 @@ type lookout struct {
 func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
 	l.noteServing(ctx)
 	found := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found
-	return l.shown(slices.Concat(found, l.own(), l.slow())), nil
+	return l.shown(slices.Concat(found, l.own(), l.slow(), l.stillOff(ctx))), nil
+}
+
+// stillOff finds the nodes that have not returned with the others. The CIB has them online until their ride-out ends.
+func (l *lookout) stillOff(ctx context.Context) (all []problem.Problem) {
+	if time.Since(l.started) > startsWithin || !l.view.sight.hasQuorum() || l.store.DC().Apart {
+		return nil
+	}
+	unheard := l.view.sight.unheard()
+	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(l.cib(), s.Node).Online }
+	for _, node := range l.whoIsSilent(ctx, mayBeOff) {
+		all = append(all, problem.Problem{
+			Kind: problem.NodeOffline, Subject: node, Nodes: []string{node},
+			Severity: problem.Warning, Handling: problem.Recovering,
+			Summary: "Node " + node + " is not responding", Cause: "It is listed as online until its ride-out has ended.",
+		})
+	}
+	return all
 }
 
 // shown completes what this node has found with what was announced.

@@ -134,3 +134,23 @@ func TestCleanShutdownIsDeliberate(t *testing.T) {
 		}
 	})
 }
+
+// After all were off, the CIB has a node online until its ride-out ends. That must not pass for a healthy cluster.
+func TestNodeThatStaysOffIsAProblemAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, off := patient(t, false)
+		for _, n := range c.nodes {
+			n.powerOff()
+		}
+		a := c.nodes["a"]
+		a.start(nil)
+		c.nodes["c"].start(nil)
+		c.until("a has quorum", func() bool { return a.Remaining() > 0 })
+		if !command.RecordOf(a.CIB(), off.name).Online {
+			t.Fatal("the ride-out is over already")
+		}
+		if got := a.problems(t); !slices.Contains(got, "offline:"+off.name) || slices.Contains(got, "offline:c") {
+			t.Errorf("the problems are %q", got)
+		}
+	})
+}
