@@ -33,6 +33,7 @@ func (m *machine) search(subjects []*subject) (reports []leftbehind.Report) {
 	complete := m.walk(subjects, mostEntries)
 	for _, s := range subjects {
 		s.report.Partial = !complete
+		s.report.Guesses = slices.DeleteFunc(s.report.Guesses, func(t leftbehind.Trace) bool { return !s.wants(t.File) })
 		reports = append(reports, s.report)
 	}
 	return reports
@@ -50,7 +51,7 @@ func (m *machine) noteKnown(s *subject) {
 	for _, w := range s.writers {
 		for _, t := range m.Known.Traces {
 			if f, ok := m.localFile(t.File); ok && t.Unit == w.Name {
-				m.note(s, w, f)
+				m.note(&s.report.Traces, s, w, f)
 			}
 		}
 	}
@@ -76,14 +77,18 @@ func (m *machine) localFile(name string) (leftbehind.File, bool) {
 
 func (m *machine) judge(s *subject, f leftbehind.File) {
 	for _, w := range s.writers {
-		if w.Wrote(f) {
-			m.note(s, w, f)
+		switch w.Wrote(f) {
+		case leftbehind.Strong:
+			m.note(&s.report.Traces, s, w, f)
+		case leftbehind.OnlyOwner:
+			m.note(&s.report.Guesses, s, w, f)
 		}
 	}
 }
 
-func (m *machine) note(s *subject, w leftbehind.Writer, f leftbehind.File) {
-	if !s.wants(f.Path) {
+// note adds a file to the traces or to the guesses of a service.
+func (m *machine) note(list *[]leftbehind.Trace, s *subject, w leftbehind.Writer, f leftbehind.File) {
+	if !s.wants(f.Path) || !hasRoomFor(*list, f.Path) {
 		return
 	}
 	t := leftbehind.Trace{Unit: w.Name, Node: m.Node, File: f.Path}
@@ -91,7 +96,7 @@ func (m *machine) note(s *subject, w leftbehind.Writer, f leftbehind.File) {
 		dir, _ := m.stat(name)
 		return leftbehind.Dir{Owner: dir.Owner, Mode: dir.Mode, Divided: m.isDivided(s, name)}
 	})
-	s.report.Traces = append(s.report.Traces, t)
+	*list = append(*list, t)
 }
 
 // isOriginal recognises a file of a listed directory under another path, such as the source of a bind mount. Once the
@@ -119,9 +124,13 @@ func (m *machine) isDivided(s *subject, dir string) bool {
 
 // wants is false for a path that moves, is excepted, or has been named already.
 func (s *subject) wants(name string) bool {
-	isNamed := slices.ContainsFunc(s.report.Traces, func(t leftbehind.Trace) bool {
+	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
+	return !isAnswered && hasRoomFor(s.report.Traces, name)
+}
+
+// hasRoomFor is false for a list that is full, or that has a path already.
+func hasRoomFor(list []leftbehind.Trace, name string) bool {
+	return len(list) < mostTraces && !slices.ContainsFunc(list, func(t leftbehind.Trace) bool {
 		return t.File == name || t.Dir != "" && readiness.Within(name, t.Dir)
 	})
-	isAnswered := readiness.Within(name, s.Listed...) || readiness.Covers(s.Except, name)
-	return !isNamed && !isAnswered && len(s.report.Traces) < mostTraces
 }

@@ -54,6 +54,22 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestGuessLeavesNoTrace(t *testing.T) {
+	m, searcher := host(t, "/srv/dumps/1", "/srv/dumps/2", "/srv/mixed/1", "/srv/mixed/named/1"), Searcher{Node: "a", Dir: t.TempDir()}
+	subjects := shop(m, "/srv/mixed/named")
+	if os.Getuid() == 0 {
+		const user = 900
+		subjects[0].writers[0].RunsAs = []leftbehind.UID{user}
+		must(t, filepath.Walk(m.root+"/srv", func(name string, _ os.FileInfo, _ error) error { return os.Chown(name, user, -1) }))
+	}
+	got := m.search(subjects)[0]
+	must(t, searcher.Remember(subjects[0].Service, got))
+	known := searcher.recorded()
+	if fmt.Sprint(leftbehind.Paths(got.Guesses), leftbehind.Paths(known.Traces), known.Guesses) != "[/srv/dumps] [/srv/mixed] []" {
+		t.Errorf("found %+v, and recorded %+v", got, known)
+	}
+}
+
 func TestListedDirectoryUnderAnotherPath(t *testing.T) {
 	before, after := time.Unix(2, 0), time.Now().Add(time.Hour)
 	for _, c := range []struct {

@@ -125,6 +125,8 @@ func (c *Checker) dataObstacles(ctx context.Context, m readiness.Move) (all []re
 			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
 		} else if f.Verdict == readiness.Unanswered {
 			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
+		} else if f.Verdict == readiness.Noted {
+			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: f.Detail})
 		}
 	}
 	return all

@@ -66,11 +66,21 @@ func Judge(v readiness.DataService, node string, r Report) readiness.Finding {
 		f.Remedy, f.Command = toAdd(v, node, r.Traces)
 		f.Remedy += fmt.Sprintf(" If the other machine does not need that data, %s.", toExcept(v, Paths(r.Traces)))
 		return f.With(readiness.Faulty, Describe(r.Traces))
+	case len(r.Guesses) > 0:
+		remedy, _ := toAdd(v, node, r.Guesses)
+		return f.With(readiness.Noted, fmt.Sprintf("%s. If so: %s If not, you can %s.",
+			Guessed(v.Name, r.Guesses), remedy, toExcept(v, Paths(r.Guesses))))
 	case r.Partial:
 		return f.With(readiness.NotChecked, "the machine has too many files, so only the likeliest directories "+
 			"were searched for data that would not move")
 	}
 	return f.With(readiness.Passed, "")
+}
+
+// Guessed is the note for files that only their owner ties to a service.
+func Guessed(service string, guesses []Trace) string {
+	return fmt.Sprintf("the user of %s owns new files in %s, which would not fail over; that matters only if %[1]s needs them",
+		service, Describe(guesses))
 }
 
 // toAdd begins on a machine that has some of the data, because an update copies from the active one.

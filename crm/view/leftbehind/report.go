@@ -14,6 +14,8 @@ import (
 // Report is what was found for one service.
 type Report struct {
 	Traces []Trace `json:"traces,omitempty"`
+	// Guesses are the places for which the evidence is [OnlyOwner]. They are never recorded.
+	Guesses []Trace `json:"guesses,omitempty"`
 	// HostNamed are the directories that move, and have this machine's name in theirs.
 	HostNamed []string `json:"host_named,omitempty"`
 	Twins     []Twin   `json:"twins,omitempty"`

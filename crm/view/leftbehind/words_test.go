@@ -73,3 +73,11 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestGuessIsNoProblem(t *testing.T) {
+	db := readiness.DataService{Name: "db", Site: catalog.Site{Template: catalog.ServiceTemplate, Name: "db"}}
+	f := Judge(db, "a", Report{Guesses: []Trace{{Node: "a", Dir: "/dumps", File: "/dumps/all"}}})
+	if _, faulty := f.Problem(); faulty || f.Verdict != readiness.Noted || !strings.Contains(f.Detail, "dirs=/dumps") || !strings.Contains(f.Detail, "except=/dumps") {
+		t.Errorf("got %+v", f)
+	}
+}

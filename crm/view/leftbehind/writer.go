@@ -74,33 +74,56 @@ type Writer struct {
 	Account  func(UID) Account
 }
 
-// Wrote says whether a file is data of the unit.
-func (w Writer) Wrote(f File) bool {
-	if slices.Contains(w.Open, f.Path) {
-		return MayBeData(f.Path)
+// Evidence says why a file counts as a unit's data.
+type Evidence int
+
+// The kinds of evidence.
+const (
+	None      Evidence = iota
+	OnlyOwner          // a guess: a backup or a cron job makes such files too
+	Strong             // the unit has the file open, or names its place
+)
+
+// Wrote returns the evidence that a file is data of the unit.
+func (w Writer) Wrote(f File) Evidence {
+	e, isOpen := Strong, slices.Contains(w.Open, f.Path)
+	if !isOpen {
+		e = w.evidence(f)
 	}
-	return w.hasEvidence(f) && MayBeData(f.Path) && !w.isNeighbours(f)
+	if e == None || !MayBeData(f.Path) || !isOpen && w.isNeighbours(f) {
+		return None
+	}
+	return e
 }
 
-func (w Writer) hasEvidence(f File) bool {
+func strongIf(holds bool) Evidence {
+	if holds {
+		return Strong
+	}
+	return None
+}
+
+func (w Writer) evidence(f File) Evidence {
 	ofEarlierRun := !w.Earlier.IsZero() && f.Modified.After(w.Earlier) && !isCode(f)
 	recent := w.Since(f.Modified) || ofEarlierRun
 	inHome, isInHome := w.inHome(f)
 	switch {
 	case isInHome && w.mayActAs(f.Owner) && readiness.Within(inHome, w.HomePlaces...):
-		return recent || f.Size > 0
+		return strongIf(recent || f.Size > 0)
 	case isInHome && isDotfile(inHome):
-		return false
+		return None
 	case (w.owns(f) || f.Owner != Root && w.Privileged()) && readiness.Within(f.Path, w.State...):
-		return recent || f.Size > 0
+		return strongIf(recent || f.Size > 0)
 	case !recent, f.Owner == Root && isInstalled(f):
-		return false
+		return None
 	case w.closest(f.Path) != "":
-		return w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0
+		return strongIf(w.owns(f) || w.maySwitchTo(f.Owner) || f.Mode&othersWrite != 0)
 	case isInHome && w.offersHomes() && w.Account(f.Owner).Role == Person:
-		return w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, ".")
+		return strongIf(w.maySwitchTo(f.Owner) && !strings.HasPrefix(inHome, "."))
+	case w.ownerFits(f):
+		return OnlyOwner
 	}
-	return f.Owner != Root && w.ownerSuffices(f)
+	return None
 }
 
 const othersWrite fs.FileMode = 0o002
@@ -136,8 +159,8 @@ func (u Unit) owns(f File) bool {
 	return u.Uses(f.Owner) || f.Owner == Root && slices.Equal(u.RunsAs, []UID{Root})
 }
 
-// ownerSuffices judges a recent file in a place that the unit does not name.
-func (w Writer) ownerSuffices(f File) bool {
+// ownerFits judges a recent file in a place that the unit does not name.
+func (w Writer) ownerFits(f File) bool {
 	if !w.Uses(f.Owner) {
 		return false
 	}

@@ -180,11 +180,12 @@ func TestServiceWarnings(t *testing.T) {
 	c.Machines[0].Services["postgresql"][0].Listens[0] = netip.MustParseAddrPort("127.0.0.1:5432")
 	c.Machines[0].Dirs["/etc/postgresql"] = inspect.Dir{Links: map[string]string{"/etc/postgresql/keys": "/srv/keys"}}
 	c.Machines[0].Writes.Traces = []leftbehind.Trace{{Unit: pgUnit, Node: "a", Dir: pgData, File: pgData + "/base"}}
+	c.Machines[0].Writes.Guesses = []leftbehind.Trace{{Unit: pgUnit, Node: "a", Dir: "/dumps", File: "/dumps/all"}}
 	c.Machines[0].Writes.HostNamed = []string{"/etc/postgresql/node@a"}
 	site, _, err := planned(c, pg+" dirs=/etc/postgresql/")
 	for _, want := range []string{
 		"specify dirs=/etc/postgresql," + pgData, "specify except=" + pgData, `node@a" has the host name`,
-		"listens on 127.0.0.1:5432", "leads to /srv/keys",
+		"listens on 127.0.0.1:5432", "leads to /srv/keys", "owns new files in /dumps",
 	} {
 		if got := fmt.Sprint(site.Warnings(*c)); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v: want %q in %s", err, want, got)
@@ -216,6 +217,7 @@ func TestServiceFindsDirs(t *testing.T) {
 	}
 	c.Machines[0].Writes.Config = []string{"/etc/app"}
 	c.Machines[0].Writes.Traces = []leftbehind.Trace{{Unit: "app", Node: "a", Dir: "/srv/app", File: "/srv/app/db"}}
+	c.Machines[0].Writes.Guesses = []leftbehind.Trace{{Unit: "app", Node: "a", Dir: "/dumps", File: "/dumps/all"}}
 	if _, _, err = planned(c, "service name=app units=app"); !strings.Contains(fmt.Sprint(err), "dirs=/etc/app,/srv/app ") {
 		t.Errorf("an application: %v", err)
 	}

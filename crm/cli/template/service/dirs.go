@@ -55,9 +55,13 @@ func (f finder) dirs() string {
 	return cmp.Or(strings.Join(dirs, ","), "none")
 }
 
-// writtenDirs are those that the units write to on this machine, with their configuration.
+// writtenDirs are those that the units write to on this machine, with their configuration. A guess counts only
+// if nothing else was found.
 func (f finder) writtenDirs() string {
 	found := f.c.Machine(f.c.Here).Writes
+	if len(found.Traces) == 0 {
+		found.Traces = found.Guesses
+	}
 	return strings.Join(leftbehind.Dirs(leftbehind.Listable(found.Traces), found.Config...), ",")
 }
 
@@ -78,6 +82,9 @@ func (v *Values) dataWarnings(source inspect.Machine) (warnings []string) {
 		}
 		warn("%s writes to %s, which would not fail over; %s, or, if the other machine does not need it, specify %s",
 			v.Name, leftbehind.Describe(traces), remedy, leftbehind.ExceptAnswer(v.Except, leftbehind.Paths(traces)))
+	}
+	if guesses := leftbehind.Outside(found.Guesses, v.Mounted(), v.Except); len(guesses) > 0 {
+		warn("%s; if so, add them to dirs=", leftbehind.Guessed(v.Name, guesses))
 	}
 	if found.HostNamed != nil {
 		warn("%s may start without its data on %s, because %q has the host name in its name; if that is no coincidence, %s",
