@@ -120,7 +120,10 @@ func plain(s bench) {
 	want := append(append(slices.Clone(foreign), siteRules...), "-A -t 10.99.0.100:8080 -s wlc -p 60", "-a -t 10.99.0.100:8080 -r 10.99.0.4:80 -m -w 1")
 	s.isTable("dir1", want...)
 	s.does(0, "dir1", "plain", "start", nat)
-	s.does(0, "dir1", "plain", "monitor", nat)
+	s.eventually("the monitor warns of the server that does not answer", func() bool {
+		code, out := s.agent("dir1", "plain", "monitor", nat)
+		return code == 190 && strings.Contains(out, "10.99.0.99:80 is down")
+	})
 	for name, value := range map[string]string{"net.ipv4.ip_forward": "1", "net.ipv4.vs.sloppy_tcp": "1", "net.ipv4.vs.expire_quiescent_template": "1"} {
 		if got := strings.TrimSpace(s.in("dir1", "sysctl", "-n", name)); got != value {
 			s.Errorf("%s is %s while the director runs, not %s", name, got, value)
