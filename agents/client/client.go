@@ -16,13 +16,17 @@ import (
 	"syscall"
 	"time"
 
+	"systole/agents/internal/visitor"
 	"systole/agents/internal/web"
 )
 
-// Question is for one port. Without HTTP, nothing is sent to it.
+// Question is for one port. Without HTTP or TLS, nothing is sent to it.
 type Question struct {
 	Port uint16
 	HTTP bool
+	// TLS asks for the certificate, as HTTP also does. ServerName chooses it.
+	TLS        bool   `json:",omitempty"`
+	ServerName string `json:",omitempty"`
 }
 
 // Answer is what a client sees.
@@ -43,6 +47,8 @@ type Certificate struct {
 	// Key is a checksum of the public key.
 	Key                          string
 	SelfSigned, Trusted, Expired bool
+	// NotBefore and NotAfter are those of the certificate in the chain with which the trust ends.
+	NotBefore, NotAfter time.Time
 }
 
 const (
@@ -70,14 +76,17 @@ func Ask(ctx context.Context, address netip.Addr, q Question) Answer {
 		}
 		return a
 	}
-	if !q.HTTP || greets(conn) {
+	if !q.HTTP && !q.TLS || greets(conn) {
 		conn.Close()
 		return a
 	}
 	if q.Port != 80 {
-		a.Certificate = handshake(ctx, conn)
+		a.Certificate = handshake(ctx, conn, q.ServerName)
 	}
 	conn.Close() // a server may take one client at a time
+	if !q.HTTP {
+		return a
+	}
 	if a.Certificate != nil {
 		target.Scheme = "https"
 	}
@@ -93,9 +102,9 @@ func greets(conn net.Conn) bool {
 }
 
 // handshake returns nil without TLS. It gets the certificate also from a server that demands one of the client.
-func handshake(ctx context.Context, conn net.Conn) (c *Certificate) {
+func handshake(ctx context.Context, conn net.Conn, serverName string) (c *Certificate) {
 	_ = conn.SetDeadline(time.Now().Add(connectWithin))
-	_ = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+	_ = tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
 		c = describe(s.PeerCertificates)
 		return nil
 	}}).HandshakeContext(ctx)
@@ -110,6 +119,8 @@ func describe(chain []*x509.Certificate) *Certificate {
 	_, distrust := leaf.Verify(x509.VerifyOptions{Intermediates: intermediates})
 	c := &Certificate{Names: leaf.DNSNames, Key: fmt.Sprintf("%x", sha256.Sum256(leaf.RawSubjectPublicKeyInfo)),
 		SelfSigned: slices.Equal(leaf.RawIssuer, leaf.RawSubject), Trusted: distrust == nil, Expired: time.Now().After(leaf.NotAfter)}
+	first := visitor.FirstToExpire(leaf, chain[1:], time.Now())
+	c.NotBefore, c.NotAfter = first.NotBefore, first.NotAfter
 	if len(c.Names) == 0 {
 		c.Names = []string{leaf.Subject.CommonName}
 	}

@@ -12,7 +12,7 @@ import (
 
 func askAt(t *testing.T, l net.Listener, withHTTP bool) Answer {
 	at := netip.MustParseAddrPort(l.Addr().String())
-	return Ask(t.Context(), at.Addr(), Question{at.Port(), withHTTP})
+	return Ask(t.Context(), at.Addr(), Question{Port: at.Port(), HTTP: withHTTP})
 }
 
 func TestAskWebServers(t *testing.T) {

@@ -8,7 +8,9 @@ import (
 )
 
 // Again is the question that gets this answer again.
-func (a Answer) Again() Question { return Question{a.Port, a.Status != 0 || a.Certificate != nil} }
+func (a Answer) Again() Question {
+	return Question{Port: a.Port, HTTP: a.Status != 0 || a.Certificate != nil}
+}
 
 // String is "port 443 with TLS, HTTP 200".
 func (a Answer) String() string {

@@ -45,6 +45,13 @@ func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error)
 	return k.await(nic), nil
 }
 
+// IsOnNIC says whether this machine has an address on a device that announces it, as a real server's devices do not.
+func IsOnNIC(address netip.Addr) bool {
+	announces := func(l netlink.Link) bool { return l.Attrs().RawFlags&(unix.IFF_LOOPBACK|unix.IFF_NOARP) == 0 }
+	_, found, _ := netquery.Locate(address, announces) // then it is not known to be there
+	return found
+}
+
 // neighbourOf returns this machine's own address in the network of a virtual IP.
 func neighbourOf(address netip.Addr) (netquery.Address, error) {
 	if !address.Is4() {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -79,6 +80,23 @@ func Sockets() []Listener {
 		}
 	}
 	return all
+}
+
+// Bound returns the listening sockets without their programs, which is much cheaper.
+func Bound() (tcp, udp []Listener) {
+	sorted := func(sockets map[string]netip.AddrPort) (all []Listener) {
+		for _, addr := range slices.Compact(slices.SortedFunc(maps.Values(sockets), netip.AddrPort.Compare)) {
+			all = append(all, Listener{Addr: addr})
+		}
+		return all
+	}
+	return sorted(daemon.TCPSockets()), sorted(daemon.UDPSockets())
+}
+
+// CountsConnections says whether the firewall keeps a list of recent connections, as it does for "ufw limit".
+func CountsConnections() bool {
+	lists, _ := os.ReadDir("/proc/self/net/xt_recent") // it is absent without the module
+	return len(lists) > 0
 }
 
 // Of says whether the process belongs to a resource.

@@ -262,8 +262,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
-		LostAddress: d.lostAddress,
-		Lookup:      gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
+		LostAddress: d.lostAddress, Assess: d.assess,
+		Lookup: gate.Agents(d.claims.Agents(d.mounts.Lookup)), Catalog: d.agents, Fencer: gate.Fencer(fencer{d.agents, d.secrets, d.log}.Fence),
 		Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State:    d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
@@ -317,7 +317,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Data: data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Rivals: wire{d.log, &d.networks, d.wire}.rivals,
+		Data:   data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,

@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/consensus/transport"
+	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/service/alerts"
 	"systole/crm/service/cluster"
@@ -72,6 +73,11 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 func (d *daemon) problems() []problem.Problem {
 	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
 		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), fullRunDir(d.id.Node, "/run", d.conf.RunDir))
+}
+
+// assess is a method, because the node is made before the checker.
+func (d *daemon) assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) forecast.Forecast {
+	return d.standby.Assess(ctx, plain, open)
 }
 
 // tellLinks makes a line in the log, an alert and an event of each change of the links.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
@@ -39,6 +40,18 @@ func (wire) Stations(ctx context.Context, params map[string]string, verify bool)
 		all = append(all, pair.Station(s))
 	}
 	return all, err
+}
+
+// rivals returns the MAC addresses of the other machines that answer for an address. A link that cannot be asked has none.
+func (w wire) rivals(ctx context.Context, params map[string]string) (macs []string) {
+	ip, _ := netip.ParseAddr(params["ip"])
+	stations, _ := vip.Stations(ctx, params, true)
+	for _, s := range stations {
+		if !s.Relayed && !w.networks.IsProxy(ip, s.MAC) && !slices.Contains(vip.MACs(), s.MAC) {
+			macs = append(macs, s.MAC)
+		}
+	}
+	return macs
 }
 
 func (wire) MACs() []string { return vip.MACs() }

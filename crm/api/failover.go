@@ -7,12 +7,13 @@ import (
 
 	"systole/crm/acl"
 	"systole/crm/control/forecast"
+	"systole/crm/problem"
 )
 
 // This file serves the failover forecast.
 
-// Failover returns what would happen to each service if its node failed now. plain leaves out the open problems, for a caller
-// that has its own list. A daemon of an earlier release answers with CodeSoftware.
+// Failover returns what would happen to each service if its node failed now. plain leaves out the open problems and the conditions,
+// for a caller that has its own list. A daemon of an earlier release answers with CodeSoftware.
 func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
 	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
 }
@@ -55,6 +56,23 @@ func (l limited) Failover(ctx context.Context, plain bool) (forecast.Forecast, e
 				seen.Services = append(seen.Services, v)
 			}
 		}
+		for _, c := range f.Conditions {
+			if !secret(c.Service) {
+				seen.Conditions = append(seen.Conditions, blottedConditions(s, hidden, c))
+			}
+		}
 		return seen, nil
 	})
+}
+
+func blottedConditions(s *acl.Sight, hidden map[string]bool, c forecast.Conditions) forecast.Conditions {
+	texts := []*string{&c.Serving.Evidence, &c.Serving.Node, &c.Ready.Evidence, &c.Ready.Node}
+	c.Notes = slices.Clone(c.Notes)
+	for i := range c.Notes {
+		texts = append(texts, &c.Notes[i])
+	}
+	for _, text := range texts {
+		*text = blotted(s, hidden, problem.Problem{Cause: *text}).Cause
+	}
+	return c
 }

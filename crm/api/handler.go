@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"systole/crm/acl"
+	"systole/crm/problem"
 )
 
 // MaxBody is the largest request in bytes: enough for a CIB of 10 MB in JSON.
@@ -119,32 +122,46 @@ func (h Handler) guard(next http.Handler) http.Handler {
 			return
 		}
 		r = r.WithContext(WithPeer(r.Context(), p))
-		if err := h.checkOtherHandlers(r); err != nil {
+		s, err := h.checkOtherHandlers(r)
+		if err != nil {
 			h.reply(w, r, nil, err)
 			return
 		}
+		r = r.WithContext(context.WithValue(r.Context(), sightKey{}, s))
 		r.Body = http.MaxBytesReader(w, r.Body, MaxBody)
 		next.ServeHTTP(w, r)
 	})
 }
 
 // checkOtherHandlers checks the rights for requests that Cluster and Metrics answer, because these handlers do not know
-// the access lists.
-func (h Handler) checkOtherHandlers(r *http.Request) error {
+// the access lists. It returns what a limited user may see, for [Redact].
+func (h Handler) checkOtherHandlers(r *http.Request) (*acl.Sight, error) {
 	inCluster := strings.HasPrefix(r.URL.Path, PathCluster)
 	if !inCluster && r.URL.Path != PathMetrics {
-		return nil
+		return nil, nil
 	}
 	s, err := limited{h.Backend, h.Access}.sight(r.Context())
+	onlyReads := r.URL.Path == PathCluster+"status" || r.URL.Path == PathCluster+"readiness/move"
 	switch {
 	case err != nil || s == nil:
-		return err
-	case r.URL.Path == PathCluster+"status" && s.Reads("configuration", "nodes"):
-		return nil
+		return nil, err
+	case onlyReads && s.Reads("configuration", "nodes"):
+		return s, nil
 	case !inCluster && s.Reads("configuration", "nodes") && s.Reads("status"):
-		return nil
+		return s, nil
 	}
-	return denied(needsAll("use "+r.URL.Path, writesAll)(s))
+	return s, denied(needsAll("use "+r.URL.Path, writesAll)(s))
+}
+
+type sightKey struct{}
+
+// Redact removes from a text what the access lists hide from the user of a request below [PathCluster].
+func Redact(ctx context.Context, text string) string {
+	s, _ := ctx.Value(sightKey{}).(*acl.Sight)
+	if s == nil {
+		return text
+	}
+	return blotted(s, hiddenResources(s), problem.Problem{Cause: text}).Cause
 }
 
 // reply sends an answer: bytes as they are, an error as [Error], anything else as JSON.

@@ -98,5 +98,9 @@ func (l *lookout) Failover(ctx context.Context, plain bool) (forecast.Forecast, 
 	if plain {
 		return j.forecast, nil
 	}
-	return j.forecast.Given(l.shown(slices.Concat(j.found, l.own()))), nil
+	open := l.shown(slices.Concat(j.found, l.own()))
+	if assess := l.view.cfg.Assess; assess != nil {
+		return assess(ctx, j.forecast, open), nil
+	}
+	return j.forecast.Given(open), nil
 }

@@ -38,6 +38,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/control/fencing"
+	"systole/crm/control/forecast"
 	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/crm/problem"
@@ -78,6 +79,8 @@ type Config struct {
 	Warnings func(context.Context) []string
 	// Problems returns those that only the caller sees, such as broken links; may be nil. It must not wait.
 	Problems func() []problem.Problem
+	// Assess completes a plain forecast with the open problems and the conditions; nil adds only the problems.
+	Assess func(context.Context, forecast.Forecast, []problem.Problem) forecast.Forecast
 	// LostAddress says what to do if the machine does not have the node's address, and else returns "". It may be nil.
 	LostAddress func() string
 	// Voters is how many nodes vote; 0 means store.DefaultVoters.

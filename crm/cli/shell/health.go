@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cli/source"
+	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
@@ -32,34 +34,40 @@ type healthAnswer struct {
 	Problems []problem.Problem `json:"problems"`
 	// Failover is what would happen to each running service if its node failed now.
 	Failover []forecast.Service `json:"failover,omitempty"`
+	// Conditions say of each service whether it is serving, and whether it is ready to fail over.
+	Conditions []forecast.Conditions `json:"conditions,omitempty"`
 	// Basis is a sentence that says whether Failover is based on the standby checks alone, or also on a drill.
 	Basis string `json:"basis,omitempty"`
 	// NotChecked is a list of what --check could not check, with the reasons.
 	NotChecked []string `json:"not_checked,omitempty"`
 
 	captions  map[string]string // by the name of a service
+	notes     []string          // of --check
 	unchecked []string          // NotChecked for people
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
 var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 
-// healthWithin is how long the daemon may take to answer. Nagios ends a plugin after 10 s by default.
-const healthWithin = 8 * time.Second
+// healthWithin bounds the whole command, and checksWithin its checks. Nagios ends a plugin after 10 s by default.
+const (
+	healthWithin = 9 * time.Second
+	checksWithin = 7 * time.Second
+)
 
 func healthFlags(fs *pflag.FlagSet) {
 	fs.Bool("check", false, "validate the standby nodes and compare their files now, instead of using the last results")
 }
 
 func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
-	reports := c.checkStandbys(ctx)
 	ctx, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
+	reports := c.checkStandbys(ctx)
 	all, err := c.Source.Problems(ctx)
 	all = standby.Update(all, reports)
 	var outlook forecast.Forecast
 	if err == nil {
-		outlook, err = c.Source.Failover(ctx, all)
+		outlook, err = c.awaitForecast(ctx, all, reports == nil)
 	}
 	a := judgeHealth(all, outlook, reports)
 	c.describeFailover(ctx, &a)
@@ -74,18 +82,38 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), ErrJudged)
 }
 
+// awaitForecast may wait a moment for the first results, which the nodes get just after a change.
+func (c *Call) awaitForecast(ctx context.Context, open []problem.Problem, mayWait bool) (forecast.Forecast, error) {
+	const firstResultsWithin, pause = 3 * time.Second, 250 * time.Millisecond
+	isUnknown := func(v forecast.Conditions) bool {
+		return v.Serving.Status == forecast.ConditionUnknown || v.Ready.Status == forecast.ConditionUnknown
+	}
+	for began := time.Now(); ; {
+		f, err := c.Source.Failover(ctx, open)
+		waits := mayWait && len(open) == 0 && slices.ContainsFunc(f.Conditions, isUnknown) && time.Since(began) < firstResultsWithin
+		if !waits || !wake.Sleep(ctx, pause) {
+			return f, err
+		}
+	}
+}
+
 // judgeHealth says OK only if there is no problem, and all checks that were asked for have come to a conclusion.
 func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []standby.Report) healthAnswer {
 	gaps := standby.Gaps(reports)
 	for _, gap := range gaps {
 		outlook = outlook.Without(gap.Resource, gap.Node)
 	}
-	a := healthAnswer{Problems: all, Failover: outlook.Services}
+	a := healthAnswer{Problems: all, Failover: outlook.Services, Conditions: outlook.Conditions}
 	unchecked := slices.Concat(gaps, standby.With(reports, readiness.NotChecked))
 	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	a.unchecked = byReason(unchecked)
+	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked)...)
+	for _, v := range outlook.Conditions {
+		if reports != nil {
+			a.notes = append(a.notes, v.Notes...)
+		}
+	}
 	switch {
 	case len(all) > 0:
 		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
@@ -95,6 +123,21 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 		a.State, a.Summary = "OK", "There are no problems"
 	}
 	return a
+}
+
+// notSeenServing has a line for each reason why it is not known whether services serve, unless a listed finding gives it.
+func notSeenServing(all []forecast.Conditions, listed []readiness.Finding) (lines []string) {
+	services := map[string][]string{}
+	for _, v := range all {
+		isListed := slices.ContainsFunc(listed, func(f readiness.Finding) bool { return f.Detail == v.Serving.Evidence })
+		if v.Serving.Status == forecast.ConditionNotChecked && !isListed {
+			services[v.Serving.Evidence] = append(services[v.Serving.Evidence], v.Service)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(services)) {
+		lines = append(lines, "the clients of "+forecast.Some(services[reason])+": "+reason)
+	}
+	return lines
 }
 
 // byReason has one line for all resources that a node has left out for the same reason.
@@ -148,6 +191,8 @@ func (c *Call) checkStandbys(ctx context.Context) []standby.Report {
 	if check, _ := c.Flags.GetBool("check"); !check {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, checksWithin)
+	defer cancel()
 	return c.AskStandbys(ctx)
 }
 
@@ -176,8 +221,11 @@ func tellHealth(c *Call, a healthAnswer) error {
 	if a.Basis != "" {
 		text += "\n" + a.Basis + "\n"
 	}
-	if len(a.NotChecked) > 0 {
+	if len(a.unchecked) > 0 {
 		text += "\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n"
+	}
+	if len(a.notes) > 0 {
+		text += "\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n"
 	}
 	if !c.IO.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
 		text = strings.ReplaceAll(text, "|", "¦")

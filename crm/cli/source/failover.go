@@ -15,7 +15,7 @@ import (
 // Failover returns the forecast, given the open problems. It is empty for a daemon of an earlier release, which goes by other rules.
 func (s *Source) Failover(ctx context.Context, open []problem.Problem) (forecast.Forecast, error) {
 	if s.client != nil {
-		f, err := s.client.Failover(ctx, true)
+		f, err := s.client.Failover(ctx, false)
 		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeSoftware {
 			return forecast.Forecast{}, nil
 		}

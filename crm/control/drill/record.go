@@ -1,6 +1,8 @@
 package drill
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,7 +80,27 @@ func (r Record) Into(root *cib.Element, results Results) *cib.Element {
 	add("detail", r.Detail)
 	add("services", r.Services)
 	set = set.Append(results.properties()...)
+	values := recorded(root)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if strings.HasPrefix(name, clearedName) {
+			set = set.Append(property(name, values[name]))
+		}
+	}
 	return replaceIn(Pinned(root, nil), "crm_config", isRecord, set)
+}
+
+// clearedName begins the name of the property that has [Cleared].
+const clearedName = "drill-cleared-"
+
+// Cleared returns the suspicions about the standbys of a virtual IP that drills have disproved.
+func Cleared(root *cib.Element, address string) string { return recorded(root)[clearedName+address] }
+
+// Clear returns a CIB, which must have a record, in which a suspicion is among those of [Cleared].
+func Clear(root *cib.Element, address, suspicion string) *cib.Element {
+	name, set := clearedName+address, cib.FindID(root, RecordID)
+	others := slices.DeleteFunc(slices.Collect(set.Each("nvpair")), func(e *cib.Element) bool { return e.Get("name") == name })
+	all := strings.TrimPrefix(Cleared(root, address)+"; "+suspicion, "; ")
+	return replaceIn(root, "crm_config", isRecord, set.WithChildren(append(others, property(name, all))...))
 }
 
 // String is the record as the status shows it; "" if there has been no drill.

@@ -102,7 +102,8 @@ func (c *Conductor) refuseUnready(ctx context.Context, r Request, scope catalog.
 	}
 	var obstacles []string
 	for _, p := range standby.Update(known, reports) {
-		if p.Kind.Traits().Drill.Has(barring) && scope.Concerns(p) {
+		bars := p.Kind.Traits().Drill.Has(barring) || p.Severity == problem.Critical
+		if bars && scope.Concerns(p) {
 			obstacles = append(obstacles, p.Summary)
 		}
 	}

@@ -1,6 +1,7 @@
 package conductor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,29 +9,35 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/client"
+	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
-	"systole/crm/service/standby"
 	"systole/crm/status"
 	"systole/crm/view/readiness"
+	"systole/resources/servers"
 )
 
-// This file has the node that does not run a service ask its virtual IP. A monitor sees neither the firewall nor the network.
+// This file checks that clients are served after a move. A monitor sees neither the firewall nor the network.
 
-// Clients asks virtual IPs from any node.
+// Clients has nodes ask virtual IPs; standby.Checker implements it.
 type Clients interface {
-	Survey(ctx context.Context, f readiness.Front, from string) (standby.Baseline, error)
-	Revisit(ctx context.Context, b standby.Baseline, from string) (standby.Regression, error)
+	AddressFindings(ctx context.Context, node string) ([]readiness.Finding, error)
+	TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.Port, error)
+	Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error)
 }
 
 // answersWithin is for a server that opens its port some time after its start. Clients wait meanwhile.
 const answersWithin = 30 * time.Second
 
-// address is a virtual IP of the current round.
+// address is a virtual IP that is being moved, as it was on the node that it leaves.
 type address struct {
-	standby.Baseline
-	// untested says why it has no answers.
-	untested string
+	readiness.Front
+	// pages are the answers to HTTP and TLS, which must not get worse.
+	pages []client.Answer
+	// suspicion is what speaks against the ports of its new node.
+	suspicion string
 }
 
 func nodeOf(services drill.Services, primitive string) string {
@@ -42,59 +49,116 @@ func nodeOf(services drill.Services, primitive string) string {
 	return ""
 }
 
-// survey notes how the addresses answer before they move.
-func (r *run) survey(ctx context.Context, round drill.Round) {
+// survey notes how the addresses answer before they move. What cannot be found out is not compared.
+func (r *run) survey(ctx context.Context, to drill.Services) {
 	r.addresses = nil
 	_, isFarm := catalog.FarmOf(r.status())
 	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
-		from := nodeOf(round.Away, f.Resource)
-		if from == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) { // checkFarm asks that
+		target := nodeOf(to, f.Resource)
+		if target == "" || isFarm && f.Resource == catalog.Lamp.ID(catalog.ShareIP) { // checkFarm asks that
 			continue
 		}
-		b, err := r.Clients.Survey(ctx, f, from)
-		a := address{Baseline: b}
-		if err != nil {
-			a.untested = err.Error()
-		} else if len(b.Answers) == 0 {
-			a.untested = "no TCP port answered " + from + " before the move"
+		a := address{Front: f, pages: r.pages(ctx, f)}
+		if found, _ := r.finding(ctx, f.Node, readiness.Key{Check: readiness.Ports, Resource: f.Resource}, target); found.Verdict == readiness.Faulty {
+			a.suspicion = found.Detail
 		}
 		r.addresses = append(r.addresses, a)
 	}
 }
 
-// checkServed checks services with their monitors, and then from the nodes that they have left.
-func (r *run) checkServed(ctx context.Context, services, left drill.Services) (detail string, _ error) {
+// pages also tries HTTP on the ports of unknown servers.
+func (r *run) pages(ctx context.Context, f readiness.Front) []client.Answer {
+	ports, _ := r.Clients.TCPPorts(ctx, f)
+	var questions []client.Question
+	for _, p := range ports {
+		if !p.Forwarded && (p.Server == servers.Web || p.Server == "") {
+			questions = append(questions, client.Question{Port: p.Number, HTTP: true})
+		}
+	}
+	answers, _ := r.Clients.Visit(ctx, f.Node, f.Resource, questions)
+	return slices.DeleteFunc(answers, func(a client.Answer) bool { return !a.Again().HTTP })
+}
+
+// finding returns a fresh one of a node; zero if it has no such check. An empty peer stands for any.
+func (r *run) finding(ctx context.Context, node string, key readiness.Key, peer string) (readiness.Finding, error) {
+	all, err := r.Clients.AddressFindings(ctx, node)
+	for _, f := range all {
+		if f.Key == key && (peer == "" || f.Peer == peer) {
+			return f, err
+		}
+	}
+	return readiness.Finding{}, err
+}
+
+// checkServed checks services with their monitors, and then as their clients.
+func (r *run) checkServed(ctx context.Context, services drill.Services) (detail string, _ error) {
 	if err := r.check(ctx, services); err != nil {
 		return "", err
 	}
 	var parts []string
 	for _, a := range r.addresses {
-		if a.untested != "" {
-			parts = append(parts, fmt.Sprintf("%s not tested: %s", a.Address, a.untested))
-			continue
+		node, evidence := nodeOf(services, a.Resource), ""
+		err := r.retry(ctx, func() (err error) {
+			evidence, err = r.checkAddress(ctx, a, node)
+			return err
+		})
+		if err != nil {
+			return "", fmt.Errorf("with %s on %s: %w", a.Resource, node, err)
 		}
-		from := nodeOf(left, a.Resource)
-		if err := r.awaitAnswers(ctx, a.Baseline, from); err != nil {
-			return "", fmt.Errorf("with %s on %s, asked from %s: %w", a.Resource, nodeOf(services, a.Resource), from, err)
-		}
-		for _, answer := range a.Answers {
-			parts = append(parts, fmt.Sprintf("%s reaches %s %s", from, a.Address, answer))
-		}
+		parts = append(parts, evidence)
 	}
 	ofFarm, err := r.checkFarm(ctx, services)
-	if err != nil {
-		return "", err
-	}
-	return strings.Join(append(parts, ofFarm...), "; "), nil
+	return strings.Join(append(parts, ofFarm...), "; "), err
 }
 
-func (r *run) awaitAnswers(ctx context.Context, open standby.Baseline, from string) error {
+// checkAddress returns the evidence that an address is served on a node, or why it cannot be asked.
+func (r *run) checkAddress(ctx context.Context, a address, node string) (evidence string, _ error) {
+	f, err := r.finding(ctx, node, readiness.Key{Check: readiness.Reached, Resource: a.Resource}, "")
+	untested := a.Address.String() + " not tested: "
+	switch {
+	case api.ExitCode(err) == api.CodeProtocol:
+		return untested + node + " runs an earlier release", nil
+	case err != nil:
+		return "", err
+	case a.Unasked() != "":
+		return untested + a.Unasked(), nil
+	case f.Verdict == readiness.NotChecked:
+		return untested + f.Detail, nil
+	case f.Verdict != readiness.Passed && f.Verdict != readiness.Noted:
+		return "", errors.New(cmp.Or(f.Detail, "it could not be asked"))
+	}
+	if err := r.compare(ctx, node, a.Front, a.pages); err != nil {
+		return "", err
+	}
+	for _, page := range a.pages {
+		f.Detail += fmt.Sprintf(" (%s)", page)
+	}
+	if a.suspicion == "" {
+		return f.Detail, nil
+	}
+	return f.Detail, r.write(ctx, func(root *cib.Element) (*cib.Element, error) { return drill.Clear(root, a.Resource, a.suspicion), nil })
+}
+
+// compare has a node ask an address, and returns an error for the first answer that is worse than before.
+func (r *run) compare(ctx context.Context, from string, f readiness.Front, before []client.Answer) error {
+	var questions []client.Question
+	for _, answer := range before {
+		questions = append(questions, answer.Again())
+	}
+	answers, err := r.Clients.Visit(ctx, from, f.Resource, questions)
+	for i, answer := range answers {
+		if worse := answer.Regression(before[i], f.Node); worse != "" {
+			return fmt.Errorf("%s port %d %s", f.Address, answer.Port, worse)
+		}
+	}
+	return err
+}
+
+// retry repeats a check until it passes, or until answersWithin is over.
+func (r *run) retry(ctx context.Context, check func() error) error {
 	began := time.Now()
 	return r.watch(ctx, time.Second, func(*status.Status) (bool, error) {
-		worse, err := r.Clients.Revisit(ctx, open, from)
-		if worse.Text != "" {
-			open, err = worse.Baseline, errors.New(worse.Text)
-		}
+		err := check()
 		if time.Since(began) > answersWithin {
 			return true, err
 		}

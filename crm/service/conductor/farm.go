@@ -13,7 +13,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
-	"systole/crm/service/standby"
 	"systole/crm/status"
 	"systole/crm/view/readiness"
 )
@@ -29,9 +28,9 @@ func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []stri
 		return nil, nil
 	}
 	if shareMoved && farm.Mounters != nil {
-		share := r.share(farm)
+		share, open := r.share(farm)
 		for _, from := range farm.Mounters {
-			if err := r.awaitAnswers(ctx, share, from); err != nil {
+			if err := r.retry(ctx, func() error { return r.compare(ctx, from, share, open) }); err != nil {
 				return nil, fmt.Errorf("with the files and the database on %s, asked from %s: %w", farm.Active, from, err)
 			}
 		}
@@ -44,33 +43,28 @@ func (r *run) checkFarm(ctx context.Context, moved drill.Services) (found []stri
 	return found, err
 }
 
-// share has what must answer, whatever did before the move.
-func (r *run) share(farm catalog.Farm) standby.Baseline {
-	b := standby.Baseline{Resource: catalog.Lamp.ID(catalog.ShareIP), Node: farm.Active}
+// share returns the address of the share, and the ports that must be open.
+func (r *run) share(farm catalog.Farm) (share readiness.Front, open []client.Answer) {
 	for _, f := range readiness.Read(r.CIB().Root(), time.Now()).Fronts() {
-		if f.Resource == b.Resource {
-			b.Address = f.Address
+		if f.Resource == catalog.Lamp.ID(catalog.ShareIP) {
+			share = f
 		}
 	}
 	for _, port := range farm.SharePorts {
-		b.Answers = append(b.Answers, client.Answer{Port: port})
+		open = append(open, client.Answer{Port: port})
 	}
-	return b
+	return share, open
 }
 
 // awaitRealServers returns the web machines that get visitors, once the director has found all of them up.
 func (r *run) awaitRealServers(ctx context.Context) (served []string, _ error) {
-	began := time.Now()
-	err := r.watch(ctx, time.Second, func(s *status.Status) (bool, error) {
-		farm, _ := catalog.FarmOf(s)
+	err := r.retry(ctx, func() error {
+		farm, _ := catalog.FarmOf(r.status())
 		all, err := r.Backend.Directors(ctx)
 		if err == nil {
 			served, err = realServers(all, farm.Webs)
 		}
-		if time.Since(began) > answersWithin {
-			return true, err
-		}
-		return err == nil, nil
+		return err
 	})
 	return served, err
 }

@@ -2,18 +2,17 @@ package conductor
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/control/catalog/farmtest"
 	"systole/crm/control/drill"
-	"systole/crm/service/standby"
 )
 
 // farmNetwork has the faults of a farm whose active machine is b.
@@ -23,11 +22,15 @@ type farmNetwork struct {
 	cutOff, down string
 }
 
-func (n farmNetwork) Revisit(_ context.Context, b standby.Baseline, from string) (standby.Regression, error) {
-	if from == n.cutOff {
-		return standby.Regression{Baseline: b, Text: fmt.Sprint(b.Address, b.Answers, " cannot be reached")}, nil
+func (n farmNetwork) Visit(_ context.Context, from, _ string, questions []client.Question) (answers []client.Answer, _ error) {
+	for _, q := range questions {
+		a := client.Answer{Port: q.Port}
+		if from == n.cutOff && q.Port == 3307 {
+			a.Refusal = "no answer"
+		}
+		answers = append(answers, a)
 	}
-	return standby.Regression{}, nil
+	return answers, nil
 }
 
 func (n farmNetwork) Directors(context.Context) ([]api.NodeDirectors, error) {
@@ -46,9 +49,9 @@ func (n farmNetwork) Directors(context.Context) ([]api.NodeDirectors, error) {
 func TestDrillChecksTheWholeFarm(t *testing.T) {
 	doc := farmtest.Settled(t, farmtest.Roles{Webs: "a b c"})
 	for want, network := range map[string]farmNetwork{
-		"the share answers a, c; the director sends visitors to a, b, c":                    {},
-		"on b, asked from c: 169.254.1.1 [port 2049 port 3307 port 3308] cannot be reached": {cutOff: "c"},
-		"the director on b sends no visitors to a: no answer":                               {down: "a"},
+		"the share answers a, c; the director sends visitors to a, b, c":          {},
+		"on b, asked from c: 169.254.1.1 port 3307 cannot be reached (no answer)": {cutOff: "c"},
+		"the director on b sends no visitors to a: no answer":                     {down: "a"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := run{Conductor: &Conductor{Backend: network, Clients: network, CIB: func() *cib.CIB { return doc }}}

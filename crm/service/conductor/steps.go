@@ -32,10 +32,10 @@ const (
 func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	switch s.Action {
 	case drill.MoveAway:
-		r.survey(ctx, s.Round)
+		r.survey(ctx, s.Away)
 		return r.move(ctx, s.Away)
 	case drill.CheckAway:
-		detail, err = r.checkServed(ctx, s.Away, s.Home)
+		detail, err = r.checkServed(ctx, s.Away)
 		if err == nil {
 			err = r.checkData(ctx, s.Away)
 		}
@@ -48,9 +48,12 @@ func (r *run) do(ctx context.Context, s drill.Step) (detail string, err error) {
 	case drill.AwaitReady:
 		err = r.awaitReady(ctx, s.Home)
 	case drill.MoveHome:
+		if r.retreatsTo == "" { // a retreat is urgent, and is not checked
+			r.survey(ctx, s.Home)
+		}
 		return r.move(ctx, s.Home)
 	case drill.CheckHome:
-		detail, err = r.checkServed(ctx, s.Home, s.Away)
+		detail, err = r.checkServed(ctx, s.Home)
 		if err == nil {
 			err = r.awaitReady(ctx, s.Away) // the cluster is to be as ready as the drill has found it
 		}
@@ -151,7 +154,7 @@ func (r *run) firstProblem(ctx context.Context, counts func(problem.Problem) boo
 	if i < 0 {
 		return err
 	}
-	return errors.New(strings.TrimRight(all[i].Summary+". "+all[i].Cause, ". "))
+	return errors.New(all[i].Brief())
 }
 
 // awaitReady waits until the replicas have caught up, and the services could be moved to their nodes.

@@ -36,7 +36,7 @@ func (in *inspector) dataDuties() (duties []readiness.Duty) {
 // lookForData searches once in a whole round. In between, it does so only after a change, or to confirm a fault.
 func (in *inspector) lookForData(ctx context.Context, d readiness.Duty) readiness.Finding {
 	services, except := in.cluster.DataServices(in.Node), in.cluster.Exceptions()
-	last := &in.checker.searched
+	last := in.searched
 	unchanged := reflect.DeepEqual(services, last.services) && slices.Equal(except, last.except)
 	if !unchanged || time.Since(last.ended) >= confirmAfter {
 		findings := in.checker.searchData(ctx, in.cluster, services)
@@ -122,7 +122,7 @@ func (c *Checker) dataObstacles(ctx context.Context, m readiness.Move) (all []re
 	findings, _ := c.dataNow(ctx, m.Stops[c.cfg.Node]) // a failure is a finding
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty {
-			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
 		} else if f.Verdict == readiness.Unanswered {
 			all = append(all, readiness.Obstacle{Weight: readiness.Unknown, Text: "cannot check " + f.String()})
 		} else if f.Verdict == readiness.Noted {

@@ -134,7 +134,9 @@ func (g *Gate) whenQuiet(ctx context.Context, agent resources.AgentID, validate 
 	if !wake.Until(ctx, quietFor/4, func() bool { return g.admit(v) }) {
 		return false
 	}
-	defer g.release()
+	release := sync.OnceFunc(g.release)
+	defer release()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(probeWaits, release) })() // it may hang in a file system
 	validate(ctx)
 	return ctx.Err() == nil
 }

@@ -43,11 +43,15 @@ type inspector struct {
 	purpose       fencing.Purpose
 	surveys       map[string]survey // by node
 	listeners     func() []footprint.Listener
+	// These are nil outside of the rounds.
+	watchdog *watchdog
+	searched *dataSearch
 }
 
-func (c *Checker) inspector(failing func(readiness.Key) bool) *inspector {
+// passing returns an inspector that knows of no earlier faults.
+func (c *Checker) passing() *inspector {
 	in := &inspector{Config: c.cfg, checker: c, usages: map[string]observed{},
-		failing: failing, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
+		failing: func(readiness.Key) bool { return false }, surveys: map[string]survey{}, listeners: sync.OnceValue(footprint.Listeners)}
 	in.refresh()
 	return in
 }
@@ -76,10 +80,6 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 		return in.lookForData(ctx, d)
 	case d.Check == readiness.Versions:
 		return in.compareVersions(ctx, d)
-	case d.Check == readiness.Clients:
-		return in.checkArrival(ctx, d)
-	case d.Check == readiness.Reached:
-		return in.checkReach(ctx, d)
 	case d.Check == readiness.Watched:
 		return in.lookForMonitor(ctx, d)
 	case d.Check == readiness.Enabled:
@@ -182,6 +182,7 @@ func lacksValidation(ctx context.Context, agent resources.Agent) bool {
 
 func (in *inspector) compare(ctx context.Context, d readiness.Duty) readiness.Finding {
 	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
+	in.watchdog.readsFiles()
 	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, Units: d.Units}.In(in.cluster))
 	switch {
 	case errors.Is(err, samefiles.ErrNoAnswer):

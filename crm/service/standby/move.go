@@ -4,11 +4,9 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/problem"
 	"systole/crm/view/readiness"
 )
 
@@ -33,10 +31,17 @@ func Obstacles(ctx context.Context, c *api.Client, m readiness.Move) (all []read
 
 // MoveHandlers answer [Obstacles], and other daemons.
 func (c *Checker) MoveHandlers() (admin, peers http.Handler) {
-	return api.Endpoint(api.MaxBody, c.obstacles), api.Endpoint(api.MaxBody, c.ownObstacles)
+	redacted := func(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
+		all := c.obstacles(ctx, m)
+		for i := range all {
+			all[i].Text = api.Redact(ctx, all[i].Text)
+		}
+		return all, nil
+	}
+	return api.Endpoint(api.MaxBody, redacted), api.Endpoint(api.MaxBody, c.ownObstacles)
 }
 
-func (c *Checker) obstacles(ctx context.Context, m readiness.Move) ([]readiness.Obstacle, error) {
+func (c *Checker) obstacles(ctx context.Context, m readiness.Move) []readiness.Obstacle {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin+time.Second)
 	defer cancel()
 	workers := c.cfg.Workers()
@@ -52,7 +57,7 @@ func (c *Checker) obstacles(ctx context.Context, m readiness.Move) ([]readiness.
 			return c.lastKnown(m, node, err.Error())
 		}
 		return found
-	})...), nil
+	})...)
 }
 
 func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle, _ error) {
@@ -61,7 +66,8 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 	c.cfg.CatchUp(ctx)
 	in := c.passing()
 	concerns, unfinished := in.cluster.Concerns(m, in.Node), ""
-	promotion := make(chan []readiness.Obstacle, 1)
+	promotion, ports := make(chan []readiness.Obstacle, 1), make(chan []readiness.Obstacle, 1)
+	go func() { ports <- c.portObstacles(ctx, m) }()
 	go func() { promotion <- c.cfg.Promotion(ctx, m) }()
 	for _, d := range in.duties {
 		switch {
@@ -75,14 +81,28 @@ func (c *Checker) ownObstacles(ctx context.Context, m readiness.Move) (all []rea
 			} else if f.Verdict == readiness.Unanswered {
 				unfinished = f.Detail
 			} else if faulty {
-				all = append(all, readiness.Obstacle{Weight: in.weight(d, f), Text: describe(p)})
+				all = append(all, readiness.Obstacle{Weight: in.weight(d, f), Text: p.Brief()})
 			}
 		}
 	}
 	if unfinished != "" {
 		all = append(all, c.lastKnown(m, in.Node, unfinished)...)
 	}
-	return slices.Concat(all, c.dataObstacles(ctx, m), <-promotion), nil
+	return slices.Concat(all, c.dataObstacles(ctx, m), <-promotion, <-ports), nil
+}
+
+// portObstacles are suspicions, and so never fatal.
+func (c *Checker) portObstacles(ctx context.Context, m readiness.Move) (all []readiness.Obstacle) {
+	if len(m.Stops[c.cfg.Node]) == 0 {
+		return nil
+	}
+	findings, _ := c.addressFindings(ctx, struct{}{}) // then these are the last ones
+	for _, f := range findings {
+		if p, faulty := f.Problem(); faulty && f.Check == readiness.Ports && slices.Contains(m.Starts[f.Peer], f.Resource) {
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
+		}
+	}
+	return all
 }
 
 // weight is fatal for a start that is sure to fail. Another vendor's agent may start what it does not validate.
@@ -103,10 +123,8 @@ func (c *Checker) lastKnown(m readiness.Move, node, why string) []readiness.Obst
 	for _, p := range c.cfg.Announced() {
 		key, ours := readiness.KeyOf(p)
 		if ours && p.SeenBy == node && slices.ContainsFunc(p.Nodes, func(peer string) bool { return concerns(key, peer) }) {
-			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: describe(p)})
+			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})
 		}
 	}
 	return all
 }
-
-func describe(p problem.Problem) string { return p.Summary + ". " + strings.TrimSuffix(p.Cause, ".") }

@@ -114,8 +114,8 @@ func (in *inspector) withNeeds(ctx context.Context, d readiness.Duty, found read
 
 // surveyOf asks a node once in a round.
 func (in *inspector) surveyOf(ctx context.Context, node string) survey {
-	s, asked := in.surveys[node]
-	if !asked {
+	s, known := in.surveys[node]
+	if !known {
 		ctx, cancel := context.WithTimeout(ctx, needsWithin)
 		defer cancel()
 		s.err = api.AskNode(ctx, in.Peers, node, NeedsPath, api.MaxBody, struct{}{}, &s.needs)
@@ -171,7 +171,7 @@ func otherGroups(n needs, active string) (lacks []string) {
 
 // missingRoute finds what no drill can, because the nodes need no router to reach each other. A resource or its script may add the route.
 func (in *inspector) missingRoute(n needs, d readiness.Duty) []string {
-	f, err := in.front(d.Resource)
+	f, err := in.checker.address(d.Resource)
 	if err != nil || !n.DefaultRoute || footprint.HasDefaultRoute(f.Address) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
 		return nil
 	}

@@ -3,60 +3,31 @@ package standby
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 
 	"systole/agents/check"
 	"systole/agents/footprint"
+	"systole/agents/ipvs/config"
+	"systole/agents/ipvs/table"
 	"systole/crm/control/risk"
 	"systole/crm/view/readiness"
+	"systole/resources/plaintext"
 	"systole/resources/servers"
 )
 
-// This file chooses the ports that clients use at a virtual IP of this node.
-
-// port is one of them.
-type port struct {
-	Number uint16
-	// Server is the kind of what listens there; "" if that is not known.
-	Server servers.Kind
-}
+// This file finds the ports that clients use at a virtual IP of this node.
 
 // firstEphemeral is where Linux begins to choose ports, which are different on each machine.
 const firstEphemeral = 32768
 
-func (in *inspector) front(resource string) (readiness.Front, error) {
-	for _, f := range in.cluster.Fronts() {
-		if f.Resource == resource {
-			return f, nil
-		}
-	}
-	return readiness.Front{}, fmt.Errorf("%s is not a running virtual IP", resource)
-}
-
-func (c *Checker) ports(_ context.Context, resource string) ([]port, error) {
-	at, err := c.passing().socketsAt(resource)
-	return at.tcpPorts(), err
-}
-
-func (c *Checker) udpPorts(_ context.Context, resource string) ([]uint16, error) {
-	at, err := c.passing().socketsAt(resource)
-	return at.udpPorts(), err
-}
-
-// frontSockets are the sockets that listen at one virtual IP.
-type frontSockets struct {
-	readiness.Front
-	tcp, udp []socket
-	// checked are the TCP ports of the servers' own checks. One that is forwarded to a container has no socket.
-	checked []uint16
-}
-
-// socket listens at a virtual IP.
+// socket is a listening one.
 type socket struct {
-	port
+	readiness.Port
 	owner owner
+	// atAddress says that it takes what is sent to the virtual IP.
+	atAddress bool
 }
 
 // owner is whom a socket serves. A greater one has a better claim to the virtual IP.
@@ -72,42 +43,40 @@ const (
 // proxies listen on behalf of others. systemd and the kernel have no name.
 var proxies = []string{"", "docker-proxy", "conmon", "rootlessport"}
 
-func (in *inspector) socketsAt(resource string) (frontSockets, error) {
-	f, err := in.front(resource)
-	if err != nil {
-		return frontSockets{}, err
-	}
-	tenants := in.cluster.Tenants(in.Node)
-	atAddress := func(listeners []footprint.Listener) (all []socket) {
-		for _, l := range listeners {
-			if l.Blocks(netip.AddrPortFrom(f.Address, l.Addr.Port())) {
-				all = append(all, socketOf(l, f, tenants, in.cluster.Fronts()))
-			}
-		}
-		return all
-	}
-	return frontSockets{f, atAddress(footprint.Sockets()), atAddress(footprint.UDPListeners()), in.checkedPorts(f)}, nil
+// TCPPorts returns those that the holder of a virtual IP knows.
+func (c *Checker) TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.Port, error) {
+	return ask(ctx, c, f.Node, portsPath, c.tcpPorts, f.Resource)
 }
 
-func (in *inspector) checkedPorts(f readiness.Front) (ports []uint16) {
-	for port, text := range in.cluster.OwnChecks(f) {
-		if spec, err := check.Parse(text); err == nil && spec.AsksTarget() && !spec.Kind.SendsDatagrams() {
-			ports = append(ports, port)
-		}
+func (c *Checker) tcpPorts(_ context.Context, resource string) ([]readiness.Port, error) {
+	a, err := c.address(resource)
+	return slices.DeleteFunc(clientPorts(a, c.layout()), func(p readiness.Port) bool { return p.UDP }), err
+}
+
+func clientPorts(a readiness.Address, l *layout) []readiness.Port {
+	var sockets []socket
+	for _, listener := range footprint.Sockets() {
+		sockets = append(sockets, socketOf(listener, a.Front, l.tenants, l.fronts))
 	}
-	return ports
+	for _, listener := range footprint.UDPListeners() {
+		s := socketOf(listener, a.Front, l.tenants, l.fronts)
+		s.UDP = true
+		sockets = append(sockets, s)
+	}
+	return choosePorts(a, sockets, virtualServices(a))
 }
 
 func socketOf(l footprint.Listener, f readiness.Front, tenants []readiness.Tenant, fronts []readiness.Front) socket {
 	known, _ := servers.Lookup(l.Program)
-	p := port{l.Addr.Port(), known.Kind}
-	if p.Number == 22 || p.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
-		return socket{p, somethingElse} // fail2ban would shut out a node that keeps knocking at SSH
+	s := socket{Port: readiness.Port{Number: l.Addr.Port(), Server: known.Kind}}
+	s.atAddress = l.Blocks(netip.AddrPortFrom(f.Address, s.Number))
+	if s.Number == 22 || s.Number >= firstEphemeral || l.Program == "sshd" || l.Program == "systoled" {
+		return s // fail2ban would shut out a node that keeps connecting to SSH
 	}
 	var holders []string
 	for _, t := range tenants {
-		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == p.Number {
-			p.Server = cmp.Or(p.Server, server.Kind)
+		if server := risk.Server(t.Agent); l.Of(t.Resource, t.Agent) || server.KernelPort == s.Number {
+			s.Server = cmp.Or(s.Server, server.Kind)
 			holders = append(holders, t.Resource)
 		}
 	}
@@ -116,58 +85,134 @@ func socketOf(l footprint.Listener, f readiness.Front, tenants []readiness.Tenan
 	}
 	switch bound := l.Addr.Addr() == f.Address; {
 	case leadsToHolder(f), bound && holders == nil && slices.Contains(proxies, l.Program):
-		return socket{p, behindAddress}
+		s.owner = behindAddress
 	case bound && !slices.ContainsFunc(fronts, leadsToHolder):
-		return socket{p, boundToAddress}
-	case holders != nil:
-		return socket{p, somethingElse}
+		s.owner = boundToAddress
+	case holders == nil:
+		s.owner = unmanaged
 	}
-	return socket{p, unmanaged}
+	return s
 }
 
-// served is the owner to whom the address leads. A time server, which binds each address for UDP, has no say.
-func (f frontSockets) served() owner {
-	if slices.ContainsFunc(f.udp, func(s socket) bool { return s.owner == behindAddress }) {
-		return behindAddress
-	}
-	best := unmanaged
-	for _, s := range f.tcp {
-		best = max(best, s.owner)
-	}
-	return best
-}
-
-// tcpPorts include those of a web server outside the cluster, which is likely to be the service's reverse proxy.
-func (f frontSockets) tcpPorts() (ports []port) {
-	served := f.served()
-	numbers, kinds := slices.Clone(f.Ports), map[uint16]servers.Kind{80: servers.Web, 443: servers.Web}
-	for _, s := range f.tcp {
-		isWeb := s.Number == 80 || s.Number == 443
-		used := s.owner == served || isWeb && s.owner != somethingElse
-		if used && f.Ports == nil {
-			numbers = append(numbers, s.Number)
+// virtualServices reads the ports of an address from the configurations of the directors. Their monitors report a mistake.
+func virtualServices(a readiness.Address) (ports []readiness.Port) {
+	for _, params := range a.Directors {
+		file, _ := os.ReadFile(params["config"])
+		parsed, _ := config.Parse(cmp.Or(string(plaintext.Read(file)), params["services"]), config.Defaults{})
+		for _, v := range parsed.Virtuals {
+			if v.Addr.Addr() == a.Address && v.Addr.Port() != 0 && v.Protocol != table.SCTP {
+				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared, Forwarded: true})
+			}
 		}
-		kinds[s.Number] = cmp.Or(kinds[s.Number], s.Server)
-	}
-	if f.Ports == nil {
-		numbers = append(numbers, f.checked...)
-	}
-	slices.Sort(numbers)
-	for _, number := range slices.Compact(numbers) {
-		ports = append(ports, port{number, kinds[number]})
 	}
 	return ports
 }
 
-// udpPorts are those of the servers behind the address. Another program's DNS counts if there are none, or if it is listed.
-func (f frontSockets) udpPorts() (ports []uint16) {
-	hasOwn := f.served() == behindAddress
-	for _, s := range f.udp {
-		listed := slices.Contains(f.Ports, s.Number)
-		isItsDNS := s.Number == dnsPort && (listed || !hasOwn && s.owner != somethingElse)
-		if (listed || f.Ports == nil) && (s.owner == behindAddress || isItsDNS) {
-			ports = append(ports, s.Number)
+// specAt is the check for a port; zero if there is none.
+func specAt(a readiness.Address, port uint16) check.Spec {
+	spec, _ := check.Parse(a.Checks[port].Text)
+	return spec
+}
+
+func asksForPage(spec check.Spec) bool {
+	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
+}
+
+// checkedPorts leaves out a page that names the primary, which is likely to be a manager's and not for clients.
+func checkedPorts(a readiness.Address) (ports []readiness.Port) {
+	for number, own := range a.Checks {
+		spec := specAt(a, number)
+		asksManager := own.Primary && asksForPage(spec) && spec.Port == 0
+		if spec.Kind != "" && spec.Kind != check.Ping && spec.AsksTarget() && number != 0 && !asksManager {
+			isUDP := spec.Kind.SendsDatagrams() && !spec.TLS && spec.Port == 0
+			ports = append(ports, readiness.Port{Number: number, UDP: isUDP, Certainty: readiness.Declared})
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(ports)))
+	return ports
+}
+
+// choosePorts takes the listed ports, or else those of the directors, the checks and the listeners.
+func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Port) (ports []readiness.Port) {
+	open := slices.DeleteFunc(slices.Clone(sockets), func(s socket) bool { return !s.atAddress })
+	known := slices.Concat(forwarded, checkedPorts(a), guessPorts(open))
+	if a.Ports != nil {
+		known = listedPorts(a.Ports, known, open)
+	}
+	isLikely := func(p readiness.Port) bool { return p.Certainty >= readiness.Likely }
+	if a.Ports == nil && !slices.ContainsFunc(known, isLikely) { // the server may listen on the wrong address
+		known = append(known, guessPorts(slices.DeleteFunc(sockets, func(s socket) bool { return s.owner != behindAddress || s.UDP }))...)
+	}
+	for _, p := range known {
+		if slices.ContainsFunc(ports, samePort(p)) {
+			continue
+		}
+		if i := slices.IndexFunc(open, func(s socket) bool { return samePort(p)(s.Port) }); i >= 0 {
+			p.Listens, p.Server = true, open[i].Server
+		}
+		if p.Number == 80 || p.Number == 443 {
+			p.Server = servers.Web
+		}
+		ports = append(ports, p)
+	}
+	slices.SortStableFunc(ports, func(a, b readiness.Port) int { return cmp.Compare(a.Number, b.Number) })
+	return ports
+}
+
+func samePort(p readiness.Port) func(readiness.Port) bool {
+	return func(q readiness.Port) bool { return p.Number == q.Number && p.UDP == q.UDP }
+}
+
+// listedPorts takes a number for TCP, unless it is in use only for UDP.
+func listedPorts(numbers []uint16, known []readiness.Port, open []socket) (ports []readiness.Port) {
+	for _, s := range open {
+		known = append(known, s.Port)
+	}
+	for _, number := range numbers {
+		uses := slices.DeleteFunc(slices.Clone(known), func(p readiness.Port) bool { return p.Number != number })
+		if len(uses) == 0 {
+			uses = []readiness.Port{{Number: number}}
+		}
+		for _, p := range uses {
+			p.Certainty = readiness.Declared
+			ports = append(ports, p)
+		}
+	}
+	return ports
+}
+
+// guessPorts takes the sockets of the owner with the best claim, and those of a web server outside the cluster, which is likely
+// to be a reverse proxy. Of another program's UDP ports only DNS counts: a time server binds each address.
+func guessPorts(open []socket) (ports []readiness.Port) {
+	served := unmanaged
+	for _, s := range open {
+		if !s.UDP || s.owner == behindAddress {
+			served = max(served, s.owner)
+		}
+	}
+	for _, s := range open {
+		isWeb, isDNS := s.Number == 80 || s.Number == 443, s.Number == 53 && served != behindAddress
+		isUsed := s.owner == behindAddress || s.owner != somethingElse && (isDNS || !s.UDP && (isWeb || s.owner == served))
+		if s.owner > unmanaged || isWeb || isDNS || s.Server != "" && s.Server != servers.Other {
+			s.Certainty = readiness.Likely
+		}
+		if isUsed {
+			ports = append(ports, s.Port)
+		}
+	}
+	return ports
+}
+
+// remembering adds to the present ports what they have done before. It keeps a guessed port that has answered and has closed,
+// unless another is as likely: a server that has died has no ports.
+func remembering(before, now []readiness.Port) []readiness.Port {
+	all := slices.Clone(now)
+	for _, old := range before {
+		isReplaced := slices.ContainsFunc(now, func(p readiness.Port) bool { return p.Certainty >= old.Certainty })
+		if i := slices.IndexFunc(now, samePort(old)); i >= 0 {
+			all[i].Answered, all[i].Visited, all[i].Page = old.Answered, old.Visited, old.Page
+		} else if old.Answered && old.Certainty != readiness.Declared && !isReplaced {
+			all = append(all, old)
+		}
+	}
+	return all
 }

@@ -3,26 +3,48 @@ package standby
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"systole/agents/footprint"
 	"systole/crm/view/readiness"
 	"systole/resources"
 )
 
+// named is "port 80! port 443 port 9100?" for a declared, a likely and a possible port.
+func named(ports []readiness.Port) string {
+	var names []string
+	for _, p := range ports {
+		names = append(names, fmt.Sprint(p, []string{"?", "", "!"}[p.Certainty]))
+	}
+	return strings.Join(names, " ")
+}
+
 func TestPortsOfAnAddress(t *testing.T) {
 	tenants := []readiness.Tenant{{Resource: "nfs", Agent: resources.AgentID{Class: resources.ClassSystemd, Type: "nfs-server"}}}
-	for want, f := range map[string]readiness.Front{
-		"[{80 web server} {2049 other}]":    {Behind: []string{"nfs"}},
-		"[{80 web server} {3306 database}]": {},
-		"[{25 } {3306 database}]":           {Ports: []uint16{3306, 25}},
-		"[]":                                {Ports: []uint16{}},
+	nfs := readiness.Front{Behind: []string{"nfs"}}
+	checked := func(text string, primary bool) map[uint16]readiness.OwnCheck {
+		return map[uint16]readiness.OwnCheck{8008: {Text: text, Primary: primary}}
+	}
+	director := []map[string]string{{"services": "virtual tcp 192.0.2.7:81; real 192.0.2.30:81; virtual udp 192.0.2.7:53; real 192.0.2.30:53; " +
+		"virtual tcp 192.0.2.8:82; real 192.0.2.30:82"}}
+	for want, a := range map[string]readiness.Address{
+		"port 80 port 2049":                       {Front: nfs, Checks: checked("/primary", true)},
+		"port 80 port 2049 port 8008!":            {Front: nfs, Checks: checked("/primary port=9000", true)},
+		"port 80 port 2049 UDP port 8008!":        {Front: nfs, Checks: checked("dns:example.org", false)},
+		"UDP port 53! port 80 port 81! port 2049": {Front: nfs, Directors: director},
+		"port 80 port 3306 port 9100?":            {},
+		"port 25! port 3306!":                     {Front: readiness.Front{Ports: []uint16{3306, 25}}},
+		"":                                        {Front: readiness.Front{Ports: []uint16{}}, Checks: checked("tcp", false)},
 	} {
+		a.Address = netip.MustParseAddr("192.0.2.7")
 		var sockets []socket
-		for number, program := range map[uint16]string{22: "", 2222: "sshd", 80: "docker-proxy", 2049: "", 3306: "mariadbd", 40001: "rpc.statd"} {
-			sockets = append(sockets, socketOf(footprint.Listener{Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), number), Program: program}, f, tenants, nil))
+		for number, program := range map[uint16]string{22: "", 2222: "sshd", 80: "docker-proxy", 2049: "", 3306: "mariadbd", 9100: "exporter", 40001: "rpc.statd"} {
+			sockets = append(sockets, socketOf(footprint.Listener{Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), number), Program: program}, a.Front, tenants, nil))
 		}
-		if got := fmt.Sprint(frontSockets{Front: f, tcp: sockets}.tcpPorts()); got != want {
+		if got := named(choosePorts(a, sockets, virtualServices(a))); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -41,25 +63,57 @@ func TestOwnerOutranksBoundAddress(t *testing.T) {
 }
 
 func TestNeighbourOutsideTheCluster(t *testing.T) {
-	dns, exporter := socket{port{Number: 53}, boundToAddress}, socket{port{Number: 9100}, unmanaged}
-	mail, dhcp := socket{port{Number: 25}, behindAddress}, socket{port{Number: 67}, behindAddress}
-	for want, f := range map[string]frontSockets{
-		"[{25 }] []":   {tcp: []socket{dns, exporter, mail}, udp: []socket{dns}},
-		"[] [67]":      {tcp: []socket{dns, exporter}, udp: []socket{dns, dhcp}},
-		"[{53 }] [53]": {tcp: []socket{dns, exporter}, udp: []socket{dns}},
+	tcp := func(number uint16, o owner) socket { return socket{readiness.Port{Number: number}, o, true} }
+	udp := func(number uint16, o owner) socket { return socket{readiness.Port{Number: number, UDP: true}, o, true} }
+	others := []socket{tcp(53, boundToAddress), udp(53, boundToAddress), udp(123, boundToAddress), tcp(9100, unmanaged)}
+	for want, sockets := range map[string][]socket{
+		"port 25":             append(others, tcp(25, behindAddress)),
+		"UDP port 67":         append(others, udp(67, behindAddress)),
+		"port 53 UDP port 53": others,
+		"port 6379":           {{readiness.Port{Number: 6379}, behindAddress, false}}, // only on loopback
 	} {
-		if got := fmt.Sprint(f.tcpPorts(), f.udpPorts()); got != want {
+		if got := named(choosePorts(readiness.Address{}, sockets, nil)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
 
-func TestForwardedPortIsAsked(t *testing.T) {
-	at := frontSockets{checked: []uint16{8080}}
-	if got := at.tcpPorts(); len(got) != 1 || got[0].Number != 8080 {
-		t.Errorf("got %v, want the checked port", got)
+func TestDeadServerKeepsItsPort(t *testing.T) {
+	before := []readiness.Port{{Number: 80, Certainty: readiness.Likely, Answered: true}}
+	for want, now := range map[string]readiness.Port{
+		"port 9100? port 80": {Number: 9100},
+		"port 8080":          {Number: 8080, Certainty: readiness.Likely},
+	} {
+		if got := named(remembering(before, []readiness.Port{now})); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
-	if at.Ports = []uint16{}; at.tcpPorts() != nil {
-		t.Errorf("with client-ports=none, got %v", at.tcpPorts())
-	}
+}
+
+// "ufw limit" rejects the sixth connection in 30 s.
+func TestProbesStayBelowTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pacer
+		var sent []time.Time
+		last := map[string]time.Time{}
+		for range 600 {
+			for _, port := range []string{"80", "443", "25", "143", "993", "587"} {
+				p.pace(port, func() readiness.Reply {
+					sent, last[port] = append(sent, time.Now()), time.Now()
+					return readiness.Reply{}
+				})
+			}
+			time.Sleep(time.Second)
+		}
+		for i := range sent[4:] {
+			if span := sent[i+4].Sub(sent[i]); span <= limitWindow {
+				t.Fatalf("five probes in %v", span)
+			}
+		}
+		for port, at := range last {
+			if len(last) != 6 || time.Since(at) > 2*time.Minute {
+				t.Errorf("%d ports were asked, %s last %v ago", len(last), port, time.Since(at))
+			}
+		}
+	})
 }

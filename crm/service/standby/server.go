@@ -1,13 +1,16 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/crm/problem"
 	"systole/crm/service/cluster"
 	"systole/crm/view/readiness"
@@ -27,19 +30,42 @@ const (
 	portsPath = QuestionsPrefix + "ports"
 	visitPath = QuestionsPrefix + "visit"
 
-	udpPortsPath = QuestionsPrefix + "udp-ports"
-	visitorsPath = QuestionsPrefix + "visitors"
-	memoryPath   = QuestionsPrefix + "traces"
-	dataPath     = QuestionsPrefix + "left-behind"
+	probePath     = QuestionsPrefix + "probe"
+	standbyPath   = QuestionsPrefix + "standby"
+	addressesPath = QuestionsPrefix + "addresses"
+	reportPath    = QuestionsPrefix + "report"
+	memoryPath    = QuestionsPrefix + "traces"
+	dataPath      = QuestionsPrefix + "left-behind"
 )
 
 // answerWithin bounds the wait for a node's round, which goes on afterwards.
 const answerWithin = time.Minute
 
-// Report is the outcome of one node's round.
+// answerTakes is what each node on the way keeps of a deadline for its own answer.
+const answerTakes = 400 * time.Millisecond
+
+// withDeadline passes the deadline of ctx in the query of a path, which earlier releases ignore.
+func withDeadline(ctx context.Context, path string) string {
+	deadline, _ := ctx.Deadline()
+	return fmt.Sprintf("%s?within=%dms", path, (time.Until(deadline) - answerTakes).Milliseconds())
+}
+
+// obeyingDeadline is the other end of [withDeadline].
+func obeyingDeadline(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		within, _ := time.ParseDuration(r.URL.Query().Get("within")) // earlier releases give none
+		ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(within, answerWithin-answerTakes))
+		defer cancel()
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// Report has the last result of each of a node's checks.
 type Report struct {
 	Node     string
 	Findings []readiness.Finding
+	// At is the time on the node's clock.
+	At time.Time `json:",omitzero"`
 	// Problems are all that the node's checks have open now.
 	Problems []problem.Problem
 	// Error says why the node has checked nothing. Without a Node, no node could be asked.
@@ -53,7 +79,7 @@ func unfinished(node, why string) readiness.Finding {
 
 // Gaps returns the checks that have not come to a conclusion. While there are any, nobody may say that the cluster is ready.
 func Gaps(reports []Report) []readiness.Finding {
-	return With(reports, readiness.Unanswered, readiness.Hung)
+	return With(reports, readiness.Unanswered, readiness.Hung, readiness.Overdue)
 }
 
 // With returns the findings that have one of some verdicts. A node that has checked nothing is unanswered.
@@ -68,17 +94,21 @@ func With(reports []Report, verdicts ...readiness.Verdict) (all []readiness.Find
 }
 
 // PeerHandler answers other daemons.
-func (c *Checker) PeerHandler() http.Handler { return api.Endpoint(api.MaxBody, c.now) }
+func (c *Checker) PeerHandler() http.Handler {
+	return obeyingDeadline(api.Endpoint(api.MaxBody, c.now))
+}
 
 // QuestionsHandler answers what the checks of other daemons want to know.
 func (c *Checker) QuestionsHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+usagePath, api.Endpoint(api.MaxBody, c.usage))
 	mux.Handle("POST "+skewPath, api.Endpoint(api.MaxBody, c.packageSkew))
-	mux.Handle("POST "+portsPath, api.Endpoint(api.MaxBody, c.ports))
+	mux.Handle("POST "+portsPath, api.Endpoint(api.MaxBody, c.tcpPorts))
 	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
-	mux.Handle("POST "+udpPortsPath, api.Endpoint(api.MaxBody, c.udpPorts))
-	mux.Handle("POST "+visitorsPath, api.Endpoint(api.MaxBody, c.getsVisitors))
+	mux.Handle("POST "+probePath, api.Endpoint(api.MaxBody, c.probePorts))
+	mux.Handle("POST "+standbyPath, api.Endpoint(api.MaxBody, c.describeStandby))
+	mux.Handle("POST "+addressesPath, api.Endpoint(api.MaxBody, c.addressFindings))
+	mux.Handle("POST "+reportPath, api.Endpoint(api.MaxBody, c.report))
 	mux.Handle("POST "+memoryPath, api.Endpoint(api.MaxBody, c.recall))
 	mux.Handle("POST "+dataPath, api.Endpoint(api.MaxBody, c.dataNow))
 	return mux
@@ -95,51 +125,48 @@ func ask[In, Out any](ctx context.Context, c *Checker, node, path string, local 
 
 // AdminHandler answers [Cluster].
 func (c *Checker) AdminHandler() http.Handler {
-	return api.Endpoint(api.MaxBody, func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil })
+	everywhere := func(ctx context.Context, _ struct{}) ([]Report, error) { return c.Everywhere(ctx), nil }
+	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
+// now runs all checks. One that has not ended when ctx does counts with its last result.
 func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
 		return Report{}, errors.New("it has no contact with a DC")
 	}
 	c.cfg.CatchUp(ctx)
-	answer := make(chan []readiness.Finding, 1)
-	select {
-	case c.requests <- request{answer}:
-	case <-ctx.Done():
+	for _, done := range []<-chan struct{}{requestRound(c.requests[standbyChecks], asked), requestRound(c.requests[addressChecks], asked)} {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
 	}
-	select {
-	case findings := <-answer:
-		return Report{Node: c.cfg.Node, Findings: findings, Problems: c.Problems()}, nil
-	case <-ctx.Done():
-		return Report{}, errors.New("its checks are still running")
-	}
+	c.ledger.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
+	return c.report(ctx, struct{}{})
 }
 
 // Everywhere has all nodes run their checks now.
 func (c *Checker) Everywhere(ctx context.Context) []Report {
-	var none struct{}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	return api.FromAll(c.cfg.Workers(), func(node string) (r Report) {
-		var err error
-		if node == c.cfg.Node {
-			r, err = c.now(ctx, none)
-		} else {
-			err = api.AskNode(ctx, c.cfg.Peers, node, PeerPath, api.MaxBody, none, &r)
+	return api.FromAll(c.cfg.Workers(), func(node string) Report {
+		if node != c.cfg.Node && !command.RecordOf(c.cfg.CIB(), node).Online {
+			return Report{Node: node, Error: "it is offline"}
 		}
+		r, err := ask(ctx, c, node, withDeadline(ctx, PeerPath), c.now, struct{}{})
 		if err != nil {
 			return Report{Node: node, Error: err.Error()}
 		}
+		c.collect(r)
 		return r
 	})
 }
 
-// Cluster has all nodes run their checks now, through a running daemon.
+// Cluster has all nodes run their checks now, through a running daemon. It returns before ctx ends, with the last results of slow checks.
 func Cluster(ctx context.Context, c *api.Client) (all []Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin+5*time.Second)
 	defer cancel()
-	err = c.Do(ctx, http.MethodPost, AdminPath, struct{}{}, &all)
+	err = c.Do(ctx, http.MethodPost, withDeadline(ctx, AdminPath), struct{}{}, &all)
 	return all, err
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/problem"
+	"systole/crm/view/readiness"
 	"systole/resources"
 )
 
@@ -34,6 +35,8 @@ type machine struct {
 	hangsOnA          atomic.Bool
 	codeOnA           atomic.Int32
 	running           atomic.Int32
+	// mount is set while a validation would hang in a file system, where no context ends it.
+	mount atomic.Pointer[chan struct{}]
 }
 
 func (m *machine) MetaData(context.Context) ([]byte, error) {
@@ -56,6 +59,9 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 		return resources.Result{Code: resources.Code(m.codeOnA.Load())}
 	}
 	m.validations.Add(1)
+	if mount := m.mount.Load(); mount != nil {
+		<-*mount
+	}
 	if m.hangs.Load() {
 		<-ctx.Done()
 	}
@@ -90,7 +96,7 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			defer cancel()
-			time.Sleep(time.Second) // between the rounds
+			time.Sleep(tick / 2) // between the rounds
 			story(m)
 		}()
 		m.Run(ctx)
@@ -109,7 +115,7 @@ func (m *machine) after(d time.Duration, code resources.Code, want int) {
 
 func TestOpensAndCloses(t *testing.T) {
 	onStandby(t, nil, func(m *machine) {
-		m.after(firstAfter+time.Hour, resources.OK, 0)
+		m.after(tick+time.Hour, resources.OK, 0)
 		if got := m.validations.Load(); got != 21 {
 			t.Errorf("%d validations in an idle hour, want 21", got)
 		}
@@ -133,13 +139,18 @@ func TestNoAnswerIsNoNews(t *testing.T) {
 	earlier := []problem.Problem{{Kind: problem.NotReady, Subject: "web", SeenBy: "b"}, {Kind: problem.NotReady, Subject: "web", SeenBy: "c"}}
 	onStandby(t, earlier, func(m *machine) {
 		m.after(0, resources.ErrInstalled, 1)
-		m.after(firstAfter, resources.ErrInstalled, 1)
+		m.after(tick, resources.ErrInstalled, 1)
 		m.hangs.Store(true)
 		m.after(time.Hour, resources.OK, 1)
 		m.hangs.Store(false)
 		m.after(checkEvery, resources.OK, 0)
-		m.operate(time.Hour)
+		m.operate(readiness.ExpiresAfter / 2)
 		m.after(0, resources.ErrInstalled, 0)
+		m.operate(readiness.ExpiresAfter)
+		if got := m.Problems(); len(got) != 1 || got[0].Kind != problem.Unchecked {
+			t.Errorf("after a long time without a result: got %v", got)
+		}
+		m.after(2*confirmAfter, resources.OK, 0)
 	})
 }
 
@@ -189,12 +200,42 @@ func TestHangIsAFaultOnlyIfItLasts(t *testing.T) {
 	})
 }
 
+func TestSlowValidationCountsWithItsLastResult(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.check()
+		m.hangs.Store(true)
+		ctx, cancel := context.WithTimeout(m.t.Context(), 5*time.Second)
+		defer cancel()
+		if reports := m.Everywhere(ctx); len(With(reports, readiness.Passed)) != 1 || len(Gaps(reports)) != 0 {
+			t.Errorf("got %+v, want the last result", reports)
+		}
+	})
+}
+
+func TestDeadMountIsAProblem(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.after(time.Minute, resources.OK, 0)
+		mount := make(chan struct{})
+		m.mount.Store(&mount)
+		m.after(time.Hour, resources.OK, 1)
+		if p := m.Problems(); len(p) != 1 || p[0].Kind != problem.Unchecked || m.validations.Load() != 2 {
+			t.Errorf("got %v after %d validations, want an unfinished check that is not repeated", p, m.validations.Load())
+		}
+		if !m.cfg.Gate.soon(m.t.Context(), noAgent, func(context.Context) {}) {
+			t.Error("the check that hangs keeps out the others")
+		}
+		m.mount.Store(nil)
+		close(mount)
+		m.after(checkEvery, resources.OK, 0)
+	})
+}
+
 func TestStartDoesNotWait(t *testing.T) {
 	for stubborn, delay := range map[bool]time.Duration{false: 0, true: startWaits} {
 		onStandby(t, nil, func(m *machine) {
 			m.hangs.Store(true)
 			m.stubborn.Store(stubborn)
-			time.Sleep(firstAfter)
+			time.Sleep(tick)
 			op := resources.Op{Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "other", Type: "web"}}
 			agent, _ := m.cfg.Gate.Agents(m.cfg.Lookup)(op.Agent)
 			began := time.Now()

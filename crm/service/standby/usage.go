@@ -25,9 +25,6 @@ type observed struct {
 	err error
 }
 
-// passing is an inspector for a request, outside of the rounds.
-func (c *Checker) passing() *inspector { return c.inspector(func(readiness.Key) bool { return false }) }
-
 // open returns a resource as this machine has it.
 func (in *inspector) open(ctx context.Context, resource string) (usage.Server, error) {
 	i := slices.IndexFunc(in.workloads(), func(w readiness.Workload) bool { return w.Resource == resource })
@@ -47,8 +44,9 @@ func (c *Checker) usage(ctx context.Context, resource string) (usage.Usage, erro
 
 // bothSides asks the active node once in a round. One of an older release seems to use nothing.
 func (in *inspector) bothSides(ctx context.Context, d readiness.Duty) (usage.Server, usage.Usage, error) {
-	there, asked := in.usages[d.Resource]
-	if !asked {
+	in.watchdog.readsFiles()
+	there, known := in.usages[d.Resource]
+	if !known {
 		there.err = api.AskNode(ctx, in.Peers, d.Peer, usagePath, api.MaxBody, d.Resource, &there.Usage)
 		if api.ExitCode(there.err) == api.CodeProtocol {
 			there.err = nil

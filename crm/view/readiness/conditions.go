@@ -66,7 +66,7 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 	}
 	e.Forecast = e.Forecast.Given(e.Problems)
 	for _, f := range e.Findings {
-		if !f.Verdict.Concludes() && !f.Check.concernsServing() {
+		if !f.Verdict.Concludes() && !f.Check.ConcernsServing() {
 			e.Forecast = e.Forecast.Without(f.Resource, f.Node)
 		}
 	}
@@ -77,16 +77,13 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 	return e.Forecast
 }
 
-// concernsServing says whether a check is about the present node of an address, and not about a failover.
-func (c Check) concernsServing() bool { return c == Reached || c == Duplicate || c == Certificate }
-
 func (e Evidence) serving(v Outline) forecast.Condition {
 	for _, p := range e.Problems {
 		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
 			return e.fromProblem(status, p)
 		}
 	}
-	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "it has no running virtual IP"}}
+	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "there is no running virtual IP to ask"}}
 	if len(v.Fronts) > 0 {
 		all = nil
 	}
@@ -128,7 +125,7 @@ func (e Evidence) servingAt(front Front) forecast.Condition {
 	f := e.Findings[i]
 	f.Node = cmp.Or(f.Peer, f.Node) // the node that has asked
 	switch f.Verdict {
-	case Passed:
+	case Passed, Noted:
 		return e.fromFinding(forecast.ConditionTrue, f, f.Detail)
 	case NotChecked:
 		return e.fromFinding(forecast.ConditionNotChecked, f, f.Detail)
@@ -169,7 +166,7 @@ func (e Evidence) readyByFindings(v Outline, s forecast.Service) forecast.Condit
 		onStandby := f.Node == s.To || s.To == "" && f.Node != s.Node
 		involved := v.has(f.Resource) || s.ReliesOnCheck(f.Resource, f.Node) || f.Resource == "" && onStandby
 		switch passed := e.fromFinding(forecast.ConditionTrue, f, f.Node+" has passed its checks"); {
-		case !involved, f.Check.concernsServing():
+		case !involved, f.Check.ConcernsServing():
 		case !f.Verdict.Concludes():
 			return e.fromFinding(forecast.ConditionUnknown, f, f.String())
 		case !onStandby, s.Verdict == forecast.Unknown:

@@ -23,7 +23,6 @@ const (
 	Stray       = Check(problem.Stray)        // whether a unit runs that should not; the detail of a fault lists the units
 	Held        = Check(problem.Held)         // whether a file system could be unmounted
 	Versions    = Check(problem.Versions)     // whether the active node has the same software
-	Clients     = Check(problem.Unreachable)  // whether a virtual IP answers as it did on the Peer
 	Reached     = Check(problem.Unanswered)   // whether a virtual IP of the Node answers the Peer
 	Duplicate   = Check(problem.Duplicate)    // whether another machine answers for a virtual IP
 	Certificate = Check(problem.Certificate)  // whether the certificates at a virtual IP are valid for long enough
@@ -32,6 +31,17 @@ const (
 	LeftBehind  = Check(problem.LeftBehind)   // whether all data of a service would move with it
 	Enabled     = Check(problem.NotEnabled)   // whether the daemon starts at boot
 )
+
+// checkTopics say what some checks are about.
+var checkTopics = map[Check]string{
+	Validation: "its configuration and the paths in it", Files: "its files", Versions: "its programs", Held: "its users", LeftBehind: "its data",
+}
+
+// ConcernsServing says whether a check is about the present node of a virtual IP, and not about a failover.
+func (c Check) ConcernsServing() bool { return c == Reached || c == Duplicate || c == Certificate }
+
+// OfAddress says whether a check is made by the node of a virtual IP.
+func (c Check) OfAddress() bool { return c.ConcernsServing() || c == Ports }
 
 // Key identifies a check on one node.
 type Key struct {
@@ -42,7 +52,11 @@ type Key struct {
 // KeyOf returns the check that has found a problem; false if the problem is of another kind.
 func KeyOf(p problem.Problem) (Key, bool) {
 	check := Check(p.Kind)
-	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Clients, Reached, Watched, LeftBehind, Enabled}, check)
+	if p.Kind == problem.Unreachable {
+		check = Reached
+	}
+	return Key{check, p.Subject}, slices.Contains([]Check{Validation, Files, Stray, Held, Versions, Reached, Watched, LeftBehind, Enabled,
+		Duplicate, Certificate, Ports, Check(problem.Unchecked)}, check)
 }
 
 // Verdict is the outcome of a check.
@@ -56,6 +70,8 @@ const (
 	CannotFence  Verdict = "cannot-fence" // the resource is a fence device, and does not work for the Peer
 	Unreadable   Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
 	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
+	Unreached    Verdict = "unreached"    // a client port does not answer, but an outage is not certain
+	Expiring     Verdict = "expiring"     // a certificate is not valid for much longer
 	Twinned      Verdict = "twinned"      // a service has a directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
 	Overdue      Verdict = "overdue"      // the check itself hangs, or has long had no result
@@ -82,7 +98,7 @@ type Finding struct {
 	At time.Time `json:",omitzero"`
 	// Detail is one line for people.
 	Detail string
-	// Remedy and Command are those of a fault of the kind [LeftBehind].
+	// Remedy and Command are those of a fault of the kind [LeftBehind], or of a virtual IP.
 	Remedy, Command string `json:",omitempty"`
 }
 
@@ -103,6 +119,8 @@ func (f Finding) String() string {
 		return "all nodes: " + f.Detail
 	case f.Resource == "":
 		return "node " + f.Node + ": " + f.Detail
+	case f.Verdict == Overdue:
+		return "the check of " + f.Resource + " on " + f.Node + " " + f.Detail
 	case f.Check == Files:
 		return "the files of " + f.Resource + " on " + f.Node + ": " + f.Detail
 	}
@@ -123,11 +141,12 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Cause = "The device fails its check: " + p.Cause
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
-	case f.Verdict == Misaddressed:
-		p.Severity, p.Nodes, p.Resources = problem.Critical, []string{f.Peer}, []string{f.Resource}
-		p.Summary = fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Peer)
-		p.Cause += " Clients discard such answers."
-		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
+	case f.Verdict == Overdue:
+		p.Kind, p.Summary = problem.Unchecked, fmt.Sprintf("A check of %s on %s does not finish", f.Resource, f.Node)
+		p.Cause = fmt.Sprintf("The check of %s %s", cmp.Or(checkTopics[f.Check], "it"), p.Cause)
+		p.Remedy = fmt.Sprintf("Look for a mount that hangs on %s, then run %q.", strings.TrimSuffix(f.Node+" or "+f.Peer, " or "), p.Command)
+	case f.Verdict == Misaddressed, f.Verdict == Unreached, f.Verdict == Expiring, f.Verdict == Faulty && f.Check.OfAddress():
+		return f.clientProblem(p), true
 	case f.Verdict == Twinned:
 		p.Summary = f.Resource + " keeps its data under the host name"
 		p.Cause = "It has both " + f.Detail + ", so each machine serves different data."
@@ -152,16 +171,6 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = fmt.Sprintf("The software of %s differs between %s and %s", f.Resource, f.Peer, f.Node)
 		p.Resources = []string{f.Resource}
 		p.Remedy = fmt.Sprintf("Finish the upgrade, so that both have the same release, then run %q.", p.Command)
-	case f.Check == Clients:
-		p.Summary = fmt.Sprintf("%s does not serve clients on %s as it did on %s", f.Resource, f.Node, f.Peer)
-		p.Resources = []string{f.Resource}
-		p.Remedy = fmt.Sprintf("Check the firewall, the network and the server on %s, or move the service back. "+
-			"If the change is intended, list the other ports in the meta attribute %s.", f.Node, ClientPorts)
-	case f.Check == Reached:
-		p.Severity, p.Nodes, p.Resources = problem.Critical, []string{f.Peer}, []string{f.Resource}
-		p.Summary = fmt.Sprintf("%s has stopped answering on %s", f.Resource, f.Peer)
-		p.Remedy = fmt.Sprintf("Check that the provider or router sends the address to %s, and check the firewall and the server there. "+
-			`If only %s is shut out, run "crm resource meta %s set %s none".`, f.Peer, f.Node, f.Resource, ClientPorts)
 	case f.Check == Watched:
 		p.Summary = "The cluster would not notice a failure of " + f.Resource + " on " + f.Node
 		p.Command = "crm configure edit " + f.Resource

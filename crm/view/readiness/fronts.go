@@ -41,7 +41,7 @@ type Front struct {
 	Ports []uint16
 	// Behind are the primitives that it depends on, or that depend on it.
 	Behind []string
-	// Partial says that one of those is stopped or unmanaged, so that a port may be closed on purpose.
+	// Partial says that one of those is not running, or is unmanaged, so that a port may be closed on purpose.
 	Partial bool
 }
 
@@ -78,11 +78,12 @@ func (c *Cluster) Fronts() []Front {
 func (c *Cluster) front(r *status.Resource, address netip.Addr) Front {
 	f := Front{Resource: r.BaseID, Node: c.s.NameOf(r.Active[0]), Address: address}
 	f.Ports, _ = ParsePorts(r.Meta[ClientPorts]) // the commit has warned
+	f.Partial = isChanging(r)
 	works := map[string]bool{}
 	for i := range c.s.Resources {
 		other := &c.s.Resources[i]
 		if other.Kind == model.Primitive && c.related(r.BaseID, other.BaseID) {
-			works[other.BaseID] = works[other.BaseID] || other.Managed && other.IsActive()
+			works[other.BaseID] = works[other.BaseID] || other.Managed && other.IsActive() && !isChanging(other)
 		}
 	}
 	for id, working := range works {
@@ -91,6 +92,10 @@ func (c *Cluster) front(r *status.Resource, address netip.Addr) Front {
 	}
 	slices.Sort(f.Behind)
 	return f
+}
+
+func isChanging(r *status.Resource) bool {
+	return r.Failed || r.PendingTask == "start" || r.PendingTask == "stop"
 }
 
 func (c *Cluster) related(a, b string) bool { return c.prerequisites(a)[b] || c.prerequisites(b)[a] }

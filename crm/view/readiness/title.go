@@ -10,11 +10,11 @@ import (
 // Catalog returns the services of the cluster.
 func (c *Cluster) Catalog() catalog.Index { return catalog.NewIndex(c.s) }
 
-// ProblemIn is [Finding.Problem] with a summary that names the service. The details and commands keep the resource's ID.
-func (f Finding) ProblemIn(services catalog.Index) (problem.Problem, bool) {
+// ProblemTitled is [Finding.Problem] with a summary that has the title of the service. The details and commands keep the resource's ID.
+func (f Finding) ProblemTitled(title string) (problem.Problem, bool) {
 	p, faulty := f.Problem()
 	id := f.Resource
-	if f.Resource = services.Title(id); !faulty || f.Resource == id {
+	if f.Resource = title; !faulty || f.Resource == id {
 		return p, faulty
 	}
 	titled, _ := f.Problem()

@@ -1,0 +1,34 @@
+package client
+
+import (
+	"errors"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+)
+
+// IsRejected says whether a port that has refused a connection does so with an ICMP error, as a firewall does. A port on
+// which nothing listens sends a reset. connect(2) reports both alike, but only the error is queued (ip(7), IP_RECVERR).
+func IsRejected(at netip.AddrPort) bool {
+	family, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_RECVERR
+	var to unix.Sockaddr = &unix.SockaddrInet6{Addr: at.Addr().As16(), Port: int(at.Port())}
+	if at.Addr().Is4() {
+		family, level, option = unix.AF_INET, unix.IPPROTO_IP, unix.IP_RECVERR
+		to = &unix.SockaddrInet4{Addr: at.Addr().As4(), Port: int(at.Port())}
+	}
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	_ = unix.SetsockoptInt(fd, level, option, 1) // then no error is queued
+	_ = unix.Connect(fd, to)                     // it goes on in the background
+	for {
+		_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, int(connectWithin.Milliseconds()))
+		if !errors.Is(err, unix.EINTR) {
+			break
+		}
+	}
+	_, _, _, _, err = unix.Recvmsg(fd, make([]byte, 1), nil, unix.MSG_ERRQUEUE)
+	return err == nil
+}

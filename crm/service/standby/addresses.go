@@ -1,0 +1,324 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/agents/client"
+	"systole/agents/footprint"
+	"systole/crm/api"
+	"systole/crm/view/readiness"
+	"systole/resources/servers"
+)
+
+// This file gathers the evidence about the virtual IPs of this node. It moves nothing.
+
+const (
+	// parallelAddresses bounds the connections of a node with many addresses.
+	parallelAddresses = 16
+	// visitorsWithin is how long the holder waits for a real client.
+	visitorsWithin = 2500 * time.Millisecond
+	// retryAfter keeps one lost packet, or a server that is just opening its port, from being a fault.
+	retryAfter = 500 * time.Millisecond
+)
+
+// heldAddress is a virtual IP of this node, with what has been learned since it has arrived.
+type heldAddress struct {
+	*Checker
+	readiness.Address
+	arrived time.Time
+	ports   []readiness.Port
+	// watched are the ports that are asked between the full inspections.
+	watched []readiness.Port
+	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice.
+	protocols map[uint16]client.Question
+}
+
+// addressRound asks each address of this node.
+func (c *Checker) addressRound(ctx context.Context, o occasion) {
+	held, titles := map[string]*heldAddress{}, map[checkID]string{}
+	var all []*heldAddress
+	for _, a := range c.layout().addresses {
+		if a.Node != c.cfg.Node {
+			continue
+		}
+		h := c.held[a.Resource]
+		if h == nil || clientConfig(h.Address) != clientConfig(a) {
+			h = &heldAddress{Checker: c, arrived: time.Now(), protocols: map[uint16]client.Question{}, ports: c.handedOver(a)}
+		}
+		if !reflect.DeepEqual(h.Address, a) {
+			h.Address, h.watched = a, nil
+		}
+		held[a.Resource], all = h, append(all, h)
+		for _, id := range h.checks() {
+			titles[id] = a.Title
+		}
+	}
+	c.held = held
+	c.assign(addressChecks, titles)
+	for some := range slices.Chunk(all, parallelAddresses) {
+		var running sync.WaitGroup
+		for _, h := range some {
+			running.Go(func() { c.safely(func() { h.round(ctx, o) }) })
+		}
+		running.Wait()
+	}
+}
+
+// clientConfig is what the ports of an address depend on. After a change, it is forgotten which have answered.
+func clientConfig(a readiness.Address) string {
+	return fmt.Sprint(a.Address, a.Ports, a.Behind, a.Checks)
+}
+
+func (h *heldAddress) id(check readiness.Check, standby string) checkID {
+	return checkID{readiness.Key{Check: check, Resource: h.Resource}, standby}
+}
+
+func (h *heldAddress) checks() []checkID {
+	ids := []checkID{h.id(readiness.Duplicate, "")}
+	if h.Unasked() != "" {
+		return ids
+	}
+	for _, s := range h.Standbys {
+		ids = append(ids, h.id(readiness.Ports, s.Node))
+	}
+	return append(ids, h.id(readiness.Reached, ""), h.id(readiness.Certificate, ""))
+}
+
+// round sends only handshakes while all is well.
+func (h *heldAddress) round(ctx context.Context, o occasion) {
+	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.ledger.get(id).isDue(o) })
+	mayStillOpenPorts := time.Since(h.arrived) < confirmAfter
+	if isDue || o == repeated && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
+		h.inspect(ctx, o)
+	}
+}
+
+func (h *heldAddress) stillAnswers(ctx context.Context) bool {
+	if h.watched == nil {
+		return true
+	}
+	got, err := h.probeFrom(ctx, cmp.Or(h.Asker, h.Node), h.watched)
+	if err != nil || got.OnNIC || slices.ContainsFunc(got.Replies, readiness.Reply.Failed) {
+		return false
+	}
+	h.ledger.with(h.id(readiness.Reached, ""), func(e *entry) { e.finding.At = time.Now() })
+	return true
+}
+
+func (h *heldAddress) inspect(ctx context.Context, o occasion) {
+	record := func(f readiness.Finding) {
+		if ctx.Err() == nil {
+			h.ledger.record(f, o)
+		}
+	}
+	record(h.lookForDuplicates(ctx))
+	if h.Unasked() != "" {
+		return
+	}
+	seen, err := h.observe(ctx)
+	if err != nil {
+		record(readiness.Finding{Key: h.id(readiness.Reached, "").Key, Node: h.Node}.With(readiness.Unanswered, err.Error()))
+		return
+	}
+	certificates := h.visitPorts(ctx, seen)
+	h.ports, h.watched = nil, nil
+	for _, one := range seen {
+		h.ports = append(h.ports, one.Port)
+		if !one.UDP && !one.Remote.Failed() && h.Serves(one) {
+			h.watched = append(h.watched, one.Port)
+		}
+	}
+	record(h.Judge(seen))
+	record(h.JudgeCertificates(certificates, time.Now()))
+	var running sync.WaitGroup
+	for _, s := range h.Standbys {
+		running.Go(func() { record(h.inspectStandby(ctx, s)) })
+	}
+	running.Wait()
+}
+
+// lookForDuplicates sends no probe while another node may be taking the address, because that would take it for a rival's.
+func (h *heldAddress) lookForDuplicates(ctx context.Context) readiness.Finding {
+	f := readiness.Finding{Key: h.id(readiness.Duplicate, "").Key, Node: h.Node}
+	var holders []string
+	for _, s := range h.Standbys {
+		got, err := h.probeFrom(ctx, s.Node, nil)
+		if err != nil && !isOlderRelease(err) {
+			return f.With(readiness.Unanswered, err.Error())
+		}
+		if got.OnNIC {
+			holders = append(holders, s.Node)
+		}
+	}
+	if !h.layout().allOnline || !client.IsLocal(h.Address.Address) {
+		return f.With(readiness.Passed, "")
+	}
+	macs := h.cfg.Rivals(ctx, h.Params)
+	if macs == nil {
+		return f.With(readiness.Passed, "")
+	}
+	text := fmt.Sprintf("The MAC address %s answers for %s", strings.Join(macs, " and "), h.Address.Address)
+	if holders != nil {
+		text += ", which is also on " + strings.Join(holders, " and ")
+	}
+	return f.With(readiness.Faulty, text)
+}
+
+func isOlderRelease(err error) bool { return api.ExitCode(err) == api.CodeProtocol }
+
+// observe has the asker try all ports. It examines further those that do not answer.
+func (h *heldAddress) observe(ctx context.Context) ([]readiness.Observation, error) {
+	ports := remembering(h.ports, clientPorts(h.Address, h.layout()))
+	replies := make([]readiness.Reply, len(ports))
+	if h.Asker != "" {
+		switch got, err := h.probeFrom(ctx, h.Asker, ports); {
+		case isOlderRelease(err):
+			replies = slices.Repeat([]readiness.Reply{{Error: h.Asker + " runs an earlier release"}}, len(ports))
+		case err != nil:
+			return nil, err
+		default:
+			replies = got.Replies
+		}
+	}
+	var seen []readiness.Observation
+	for i, p := range ports {
+		seen = append(seen, readiness.Observation{Port: p, Remote: replies[i]})
+	}
+	var running sync.WaitGroup
+	for i := range seen {
+		running.Go(func() { h.examine(ctx, &seen[i]) })
+	}
+	running.Wait()
+	return seen, ctx.Err()
+}
+
+func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
+	askSelf := func() {
+		if !o.Forwarded { // a real server would answer itself
+			o.Local = h.probe(ctx, h.Address, h.Address.Address, o.Port)
+		}
+	}
+	if o.Remote.Outcome == "" {
+		askSelf()
+	}
+	mayMatter := o.Certainty >= readiness.Likely || o.Answered
+	if mayMatter && (o.Remote.Failed() || o.Local.Failed()) {
+		watching, stop := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() { o.Clients = h.hasClients(watching, o.Port) })
+		time.Sleep(retryAfter)
+		running.Go(askSelf)
+		if got, err := h.probeFrom(ctx, h.Asker, []readiness.Port{o.Port}); err == nil && got.Replies[0].Outcome == readiness.Accepted {
+			o.Remote = got.Replies[0]
+			stop()
+		}
+		running.Wait()
+		stop()
+	}
+	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Asker == "" && o.Local.Outcome == readiness.Accepted
+	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted
+	o.Visited = !isAccepted && (o.Visited || o.Clients)
+}
+
+func (h *heldAddress) hasClients(ctx context.Context, p readiness.Port) bool {
+	ports := footprint.Ports{TCP: []uint16{p.Number}}
+	if p.UDP {
+		ports = footprint.Ports{UDP: ports.TCP}
+	}
+	has, _ := footprint.AnswersOthers(ctx, h.Address.Address, ports, visitorsWithin) // then none was seen
+	return has
+}
+
+// visitPorts fetches the front pages and the certificates, and notes in seen which pages work.
+func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observation) (certificates []readiness.Validity) {
+	for i := range seen {
+		o := &seen[i]
+		q := h.question(o.Port)
+		isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
+		if !isOpen || !q.HTTP && !q.TLS {
+			continue
+		}
+		from := h.Node
+		if o.Forwarded && !o.Listens {
+			from = h.Asker
+		}
+		answers, err := h.visitFrom(ctx, from, visit{Resource: h.Resource, Questions: []client.Question{q}, Own: o.Forwarded && o.Listens})
+		if err != nil || answers[0].Refusal != "" {
+			continue
+		}
+		a := answers[0]
+		if _, known := h.protocols[o.Number]; !known && o.Number != 80 && o.Number != 443 {
+			q.HTTP, q.TLS = a.Status != 0, a.Certificate != nil
+			h.protocols[o.Number] = q
+		}
+		if fault := pageFault(a); o.Page && q.HTTP {
+			o.PageFault = fault
+		} else {
+			o.Page = fault == ""
+		}
+		if c := a.Certificate; c != nil {
+			certificates = append(certificates, readiness.Validity{Port: o.Number, Name: c.Names[0], From: c.NotBefore, Till: c.NotAfter})
+		}
+	}
+	return certificates
+}
+
+// question leaves a page to the monitor that asks for one. A database may count a connection as a failed login.
+func (h *heldAddress) question(p readiness.Port) client.Question {
+	const mysqlPort = 3306
+	if q, known := h.protocols[p.Number]; known && !p.UDP {
+		return q
+	}
+	if p.UDP || p.Server == servers.Database || p.Number == mysqlPort || p.Certainty == readiness.Possible {
+		return client.Question{}
+	}
+	isMonitored := h.Site != "" || p.Forwarded || asksForPage(specAt(h.Address, p.Number))
+	return client.Question{Port: p.Number, HTTP: p.Server == servers.Web && !isMonitored, TLS: p.Number != 80, ServerName: h.Site}
+}
+
+// pageFault is "" for a page that works, or that wants a login.
+func pageFault(a client.Answer) string {
+	const firstError, unauthorized = 400, 401
+	switch {
+	case a.Status == 0:
+		return "no longer answers HTTP requests"
+	case a.Status >= firstError && a.Status != unauthorized:
+		return fmt.Sprintf("answers GET / with HTTP status %d", a.Status)
+	}
+	return ""
+}
+
+// inspectStandby asks a standby at its own address on the ports that clients use here.
+func (h *heldAddress) inspectStandby(ctx context.Context, s readiness.Standby) readiness.Finding {
+	f := readiness.Finding{Key: h.id(readiness.Ports, "").Key, Node: h.Node, Peer: s.Node}
+	q := standbyQuestion{Resource: h.Resource, Config: clientConfig(h.Address)}
+	for _, p := range h.ports {
+		if p.Certainty == readiness.Declared || p.Certainty == readiness.Likely && (p.Answered || p.Visited) {
+			q.Ports, q.Questions = append(q.Ports, p), append(q.Questions, h.question(p))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, visitWithin)
+	defer cancel()
+	there, err := ask(ctx, h.Checker, s.Node, standbyPath, h.describeStandby, q)
+	switch {
+	case isOlderRelease(err):
+		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which runs an earlier release")
+	case err != nil:
+		return f.With(readiness.Unanswered, err.Error())
+	}
+	var running sync.WaitGroup
+	for i := range there.Ports {
+		if o := &there.Ports[i]; there.Own.IsValid() && (!o.UDP || o.CoversOwn) {
+			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, target{s.Node, there.Own, there.Limited}, o.Port) })
+		}
+	}
+	running.Wait()
+	return h.JudgeStandby(s, there.Ports)
+}

@@ -1,0 +1,139 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/control/forecast"
+	"systole/crm/problem"
+	"systole/crm/view/readiness"
+)
+
+// This file collects the last findings of all nodes for [readiness.Assess].
+
+// A screen waits for a node's findings for collectWithin, or for refreshWithin if it has earlier ones to show.
+const (
+	collectWithin = time.Second
+	refreshWithin = 300 * time.Millisecond
+)
+
+// layout is what one CIB says about the services and their addresses. It is immutable.
+type layout struct {
+	of        *cib.CIB
+	services  []readiness.Outline
+	fronts    []readiness.Front
+	addresses []readiness.Address
+	tenants   []readiness.Tenant // of this node
+	allOnline bool
+}
+
+func (c *Checker) layout() *layout {
+	doc := c.cfg.CIB()
+	if last := c.lastLayout.Load(); last != nil && last.of == doc {
+		return last
+	}
+	cluster := readiness.Read(doc.Root(), time.Now())
+	l := &layout{doc, cluster.Outlines(), cluster.Fronts(), cluster.Addresses(), cluster.Tenants(c.cfg.Node), allOnline(doc)}
+	c.lastLayout.Store(l)
+	return l
+}
+
+// allOnline is also true if some nodes have been shut down or fenced.
+func allOnline(doc *cib.CIB) bool {
+	for r := range command.Records(doc) {
+		if !r.Online && !r.Gone() {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Checker) address(resource string) (readiness.Address, error) {
+	for _, a := range c.layout().addresses {
+		if a.Resource == resource {
+			return a, nil
+		}
+	}
+	return readiness.Address{}, errors.New(resource + " is not a running virtual IP")
+}
+
+// Assess returns a plain forecast with the conditions that follow from the open problems and from the last findings.
+func (c *Checker) Assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) (assessed forecast.Forecast) {
+	online := slices.DeleteFunc(c.cfg.Workers(), func(node string) bool { return !command.RecordOf(c.cfg.CIB(), node).Online })
+	reports := api.FromAll(online, func(node string) Report { return c.lastReport(ctx, node) })
+	e := readiness.Evidence{Now: time.Now(), Forecast: plain, Problems: Update(open, reports)}
+	for _, r := range reports {
+		e.Findings = append(e.Findings, r.Findings...)
+	}
+	assessed = plain.Given(open).Without("", "")
+	c.safely(func() { assessed = readiness.Assess(c.layout().services, e) })
+	return assessed
+}
+
+// lastReport has an Error if the node has not answered. Its findings are then the last known ones, which expire.
+func (c *Checker) lastReport(ctx context.Context, node string) Report {
+	c.mu.Lock()
+	known, within := c.collected[node], refreshWithin
+	c.mu.Unlock()
+	if known == nil {
+		known, within = []readiness.Finding{unfinished(node, "it does not answer")}, collectWithin
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	r, err := ask(ctx, c, node, reportPath, c.report, struct{}{})
+	if isOlderRelease(err) {
+		known = []readiness.Finding{readiness.Finding{Node: node}.With(readiness.NotChecked, "it runs an earlier release")}
+	}
+	if err != nil {
+		return Report{Node: node, Findings: known, Error: err.Error()}
+	}
+	c.collect(r)
+	return r
+}
+
+// collect keeps the findings of a report, and converts their times to this node's clock.
+func (c *Checker) collect(r Report) {
+	for i := range r.Findings {
+		if f := &r.Findings[i]; !f.At.IsZero() {
+			f.At = time.Now().Add(f.At.Sub(r.At))
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.collected[r.Node] = slices.Clone(r.Findings)
+}
+
+func (c *Checker) report(context.Context, struct{}) (Report, error) {
+	r := Report{Node: c.cfg.Node, At: time.Now(), Problems: c.Problems()}
+	c.ledger.each(func(e *entry) { r.Findings = append(r.Findings, e.finding) })
+	if !c.assigned[standbyChecks].Load() {
+		r.Findings = append(r.Findings, unfinished(c.cfg.Node, "its checks have not begun yet"))
+	}
+	return r, nil
+}
+
+// AddressFindings has a node inspect its virtual IPs now. That opens no problem sooner than the rounds would.
+func (c *Checker) AddressFindings(ctx context.Context, node string) ([]readiness.Finding, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	return ask(ctx, c, node, addressesPath, c.addressFindings, struct{}{})
+}
+
+func (c *Checker) addressFindings(ctx context.Context, _ struct{}) (all []readiness.Finding, _ error) {
+	c.cfg.CatchUp(ctx)
+	select {
+	case <-requestRound(c.requests[addressChecks], routine):
+	case <-ctx.Done():
+	}
+	c.ledger.each(func(e *entry) {
+		if e.finding.Check.OfAddress() {
+			all = append(all, e.finding)
+		}
+	})
+	return all, ctx.Err()
+}

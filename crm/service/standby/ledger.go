@@ -1,0 +1,184 @@
+package standby
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/problem"
+	"systole/crm/view/readiness"
+)
+
+// This file keeps the last result of each check of this node, and decides when a fault becomes a problem.
+
+// mostHung bounds the attempts of one check that hang at the same time, because each has a thread.
+const mostHung = 4
+
+// checkID names a check. Only one of the kind [readiness.Ports] is made for each standby.
+type checkID struct {
+	readiness.Key
+	standby string
+}
+
+func idOf(f readiness.Finding) checkID {
+	if f.Check == readiness.Ports {
+		return checkID{f.Key, f.Peer}
+	}
+	return checkID{Key: f.Key}
+}
+
+// entry is the state of one check.
+type entry struct {
+	title   string
+	finding readiness.Finding
+	// inconclusive says that the last attempt has found out nothing, or that there has been none.
+	inconclusive bool
+	// fault is nil unless the last result is one. It is a problem once it is confirmed.
+	fault        *problem.Problem
+	confirmed    bool
+	failingSince time.Time
+	// waited is for how long there has been no result, while there could have been one.
+	waited  time.Duration
+	running int
+	took    time.Duration // the last attempt with a result
+}
+
+// ledger has an entry for each check that is this node's duty. The zero value is empty, and it is safe for concurrent use.
+type ledger struct {
+	mu      sync.Mutex
+	entries map[checkID]*entry
+}
+
+// assign replaces the duties of one group, which have the titles of their resources. A new entry takes over its problem from
+// an earlier run of the daemon.
+func (l *ledger) assign(node string, group func(readiness.Check) bool, duties map[checkID]string, inherited []problem.Problem) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.entries == nil {
+		l.entries = map[checkID]*entry{}
+	}
+	maps.DeleteFunc(l.entries, func(id checkID, _ *entry) bool { return group(id.Check) && duties[id] == "" })
+	for id, title := range duties {
+		if l.entries[id] != nil {
+			continue
+		}
+		e := &entry{title: title, inconclusive: true}
+		e.finding = readiness.Finding{Key: id.Key, Node: node, Peer: id.standby}.With(readiness.Unanswered, "it has not been checked yet")
+		for _, p := range inherited {
+			if key, _ := readiness.KeyOf(p); key == id.Key && (id.standby == "" || slices.Contains(p.Nodes, id.standby)) {
+				e.fault, e.confirmed = &p, true
+			}
+		}
+		l.entries[id] = e
+	}
+}
+
+// with calls use for the entry of a check, unless that is no longer a duty.
+func (l *ledger) with(id checkID, use func(*entry)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e := l.entries[id]; e != nil {
+		use(e)
+	}
+}
+
+// each calls use for all entries, in the order of their names.
+func (l *ledger) each(use func(*entry)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	byName := func(a, b checkID) int {
+		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Check, b.Check), cmp.Compare(a.standby, b.standby))
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(l.entries), byName) {
+		use(l.entries[id])
+	}
+}
+
+func (l *ledger) get(id checkID) (e entry) {
+	l.with(id, func(current *entry) { e = *current })
+	return e
+}
+
+func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
+
+// isDue says whether a round runs the check. One that hangs is not repeated often, because it may hang on a peer too.
+func (e entry) isDue(o occasion) bool {
+	switch {
+	case o == asked:
+		return e.running < mostHung
+	case e.running > 0:
+		return false
+	case o == routine:
+		return true
+	}
+	return !e.hangs() && (e.inconclusive || o == repeated && e.fault != nil)
+}
+
+func (l *ledger) record(f readiness.Finding, o occasion) {
+	l.with(idOf(f), func(e *entry) { e.record(f, o) })
+}
+
+func (e *entry) record(f readiness.Finding, o occasion) {
+	f.At = time.Now()
+	e.inconclusive = f.Verdict == readiness.Unanswered || f.Verdict == readiness.Overdue
+	switch {
+	case f.Verdict == readiness.Overdue && o == asked:
+		e.finding, e.waited = f, readiness.ExpiresAfter
+	case f.Verdict == readiness.Overdue: // the machine may just have paused
+		e.finding, e.waited = f, max(e.waited, readiness.ExpiresAfter-confirmAfter)
+	case !e.inconclusive:
+		e.finding, e.waited = f, 0
+		e.judge(o)
+	case o == asked && !e.hangs(), e.finding.Verdict == readiness.Unanswered:
+		e.finding = f
+	}
+}
+
+func (e *entry) judge(o occasion) {
+	p, faulty := e.finding.ProblemTitled(e.title)
+	if !faulty {
+		e.fault, e.confirmed, e.failingSince = nil, false, time.Time{}
+		return
+	}
+	e.fault, e.failingSince = &p, cmp.Or(e.failingSince, time.Now())
+	wait := confirmAfter
+	switch {
+	case e.finding.Verdict == readiness.Hung: // the machine may just have paused
+	case o == asked:
+		wait = 0
+	case e.finding.Check.ConcernsServing():
+		wait = warmUp
+	}
+	e.confirmed = e.confirmed || time.Since(e.failingSince) >= wait
+}
+
+// problems has one for all checks of a resource that are overdue, and one for all its standbys.
+func (l *ledger) problems() (open []problem.Problem) {
+	add := func(p problem.Problem) {
+		i := slices.IndexFunc(open, func(q problem.Problem) bool { return q.ID() == p.ID() })
+		if i < 0 {
+			open = append(open, p)
+		} else if !slices.Equal(open[i].Nodes, p.Nodes) {
+			open[i].Nodes, open[i].Cause = slices.Concat(open[i].Nodes, p.Nodes), open[i].Cause+" "+p.Cause
+		}
+	}
+	l.each(func(e *entry) {
+		if e.confirmed {
+			add(*e.fault)
+		}
+		if e.waited >= readiness.ExpiresAfter {
+			p, _ := e.overdue().ProblemTitled(e.title)
+			add(p)
+		}
+	})
+	return open
+}
+
+func (e entry) overdue() readiness.Finding {
+	if e.hangs() {
+		return e.finding
+	}
+	return e.finding.With(readiness.Overdue, "has had no result for "+problem.Length(readiness.ExpiresAfter))
+}

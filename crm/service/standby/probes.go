@@ -1,0 +1,239 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"systole/agents/check"
+	"systole/agents/client"
+	"systole/agents/footprint"
+	"systole/agents/netquery"
+	"systole/crm/view/readiness"
+)
+
+// This file has what a node does for the holder of a virtual IP. Each request names a resource, so that a node can be made
+// to connect only to the cluster's own addresses.
+
+const (
+	probeWithin = 5 * time.Second
+	visitWithin = client.Within + 5*time.Second
+)
+
+// probeQuestion asks a node to try some ports of a virtual IP.
+type probeQuestion struct {
+	Resource string
+	Ports    []readiness.Port
+	// Limited says that the holder's firewall counts connections.
+	Limited bool
+}
+
+// probeAnswer has a reply for each port.
+type probeAnswer struct {
+	Replies []readiness.Reply
+	// OnNIC says that the node has the address too, and not as a real server of LVS.
+	OnNIC bool
+}
+
+func (h *heldAddress) probeFrom(ctx context.Context, node string, ports []readiness.Port) (probeAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeWithin)
+	defer cancel()
+	return ask(ctx, h.Checker, node, probePath, h.probePorts, probeQuestion{h.Resource, ports, node != h.Node && footprint.CountsConnections()})
+}
+
+func (c *Checker) probePorts(ctx context.Context, q probeQuestion) (probeAnswer, error) {
+	a, err := c.address(q.Resource)
+	if err != nil {
+		return probeAnswer{}, err
+	}
+	got := probeAnswer{make([]readiness.Reply, len(q.Ports)), a.Node != c.cfg.Node && client.IsOnNIC(a.Address)}
+	var running sync.WaitGroup
+	for i, p := range q.Ports {
+		running.Go(func() { got.Replies[i] = c.pacedProbe(ctx, a, target{a.Node, a.Address, q.Limited}, p) })
+	}
+	running.Wait()
+	return got, ctx.Err()
+}
+
+// probe sends nothing that a server logs, or counts as a failed login.
+func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr, p readiness.Port) readiness.Reply {
+	const dnsPort = 53
+	at, spec, sender := netip.AddrPortFrom(to, p.Number), specAt(a, p.Number), to
+	var err error
+	switch isRealServer := to == a.Address && a.Node != c.cfg.Node && client.IsLocal(to); {
+	case isRealServer:
+		return knock(ctx, to, p)
+	case !p.UDP:
+		err = client.Touch(ctx, at)
+	case spec.Kind == check.UDP && !spec.Expect.Empty():
+		sender, err = client.Exchange(ctx, at, spec.Send, spec.Expect.Match)
+	case spec.Kind == check.DNS || p.Number == dnsPort:
+		sender, err = client.Query(ctx, at)
+	default:
+		return readiness.Reply{Error: "it has no check"}
+	}
+	switch {
+	case err == syscall.ECONNREFUSED && (to == a.Address || !client.IsRejected(at)):
+		return readiness.Reply{Outcome: readiness.Refused, Error: err.Error()}
+	case err != nil:
+		return readiness.Reply{Outcome: readiness.Dropped, Error: err.Error()}
+	case sender != to:
+		return readiness.Reply{Outcome: readiness.Accepted, Sender: sender}
+	}
+	return readiness.Reply{Outcome: readiness.Accepted}
+}
+
+// knock is the probe of a real server of LVS, which has the address itself.
+func knock(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
+	if p.UDP {
+		return readiness.Reply{Error: "the other node has that address too"}
+	}
+	switch a, err := client.Knock(ctx, address, p.Number); {
+	case err != nil:
+		return readiness.Reply{Error: "the other node has that address too, and " + err.Error()}
+	case a.Refusal != "":
+		return readiness.Reply{Outcome: readiness.Dropped, Error: a.Refusal}
+	}
+	return readiness.Reply{Outcome: readiness.Accepted}
+}
+
+// visit asks a node to connect to a virtual IP. Releases up to 1.3.0 send it too.
+type visit struct {
+	Resource  string
+	Questions []client.Question
+	// Own replaces the virtual IP with the node's own address in that network.
+	Own bool `json:",omitempty"`
+	// MayKnock is set by release 1.3.0, and is ignored.
+	MayKnock bool `json:",omitempty"`
+}
+
+// Visit has a node ask a virtual IP. It returns an answer for each question.
+func (c *Checker) Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error) {
+	return c.visitFrom(ctx, node, visit{Resource: resource, Questions: questions})
+}
+
+func (c *Checker) visitFrom(ctx context.Context, node string, v visit) ([]client.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, visitWithin)
+	defer cancel()
+	return ask(ctx, c, node, visitPath, c.visit, v)
+}
+
+func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
+	a, err := c.address(v.Resource)
+	switch {
+	case err != nil:
+		return nil, err
+	case v.Own:
+		a.Address = ownAddress(ctx, a.Address)
+	case a.Node != c.cfg.Node && client.IsLocal(a.Address):
+		return nil, errors.New(c.cfg.Node + " has that address too")
+	}
+	answers := make([]client.Answer, len(v.Questions))
+	var running sync.WaitGroup
+	for i, q := range v.Questions {
+		running.Go(func() {
+			if answers[i].Port = q.Port; q.HTTP || q.TLS {
+				answers[i] = client.Ask(ctx, a.Address, q)
+			} else if err := client.Touch(ctx, netip.AddrPortFrom(a.Address, q.Port)); err != nil {
+				answers[i].Refusal = err.Error()
+			}
+		})
+	}
+	running.Wait()
+	return answers, ctx.Err()
+}
+
+// ownAddress is this machine's address in the network of a virtual IP, or else the one at which a peer has asked it.
+func ownAddress(ctx context.Context, virtual netip.Addr) netip.Addr {
+	around, _ := netquery.Around(virtual) // then there is none
+	if i := slices.IndexFunc(around, func(a netquery.Address) bool { return a.IP != virtual }); i >= 0 {
+		return around[i].IP
+	}
+	local, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
+	at, _ := netip.ParseAddrPort(fmt.Sprint(local))
+	if own := at.Addr().Unmap(); own.Is4() == virtual.Is4() {
+		return own
+	}
+	return netip.Addr{}
+}
+
+// standbyQuestion tells a standby how the ports of a virtual IP answer, and asks what it has at them.
+type standbyQuestion struct {
+	Resource string
+	// Config is the [clientConfig] for which the Ports are valid. Questions has one for each of them.
+	Config    string
+	Ports     []readiness.Port
+	Questions []client.Question
+}
+
+// standbyAnswer lacks the replies, which the holder gets at the address Own.
+type standbyAnswer struct {
+	Own     netip.Addr
+	Limited bool
+	Ports   []readiness.StandbyObservation
+}
+
+func (c *Checker) describeStandby(ctx context.Context, q standbyQuestion) (standbyAnswer, error) {
+	a, err := c.address(q.Resource)
+	if err != nil {
+		return standbyAnswer{}, err
+	}
+	c.handOver(q)
+	here := standbyAnswer{Own: ownAddress(ctx, a.Address), Limited: footprint.CountsConnections()}
+	tcp, udp := footprint.Bound()
+	for i, p := range q.Ports {
+		o, sockets := readiness.StandbyObservation{Port: p}, tcp
+		if p.UDP {
+			sockets = udp
+		}
+		for _, l := range sockets {
+			if l.Addr.Port() == p.Number {
+				o.Bound = append(o.Bound, l.Addr.Addr())
+				o.CoversAddress = o.CoversAddress || l.Blocks(netip.AddrPortFrom(a.Address, p.Number))
+				o.CoversOwn = o.CoversOwn || l.Blocks(netip.AddrPortFrom(here.Own, p.Number))
+			}
+		}
+		if question := q.Questions[i]; o.CoversOwn && o.CoversAddress && (question.TLS || p.Page) {
+			o.Fault = serverFault(client.Ask(ctx, here.Own, question), p.Page)
+		}
+		here.Ports = append(here.Ports, o)
+	}
+	return here, nil
+}
+
+func serverFault(a client.Answer, hasPage bool) string {
+	switch {
+	case a.Certificate != nil && a.Certificate.Expired:
+		return "has an expired certificate"
+	case hasPage && a.Refusal == "":
+		return pageFault(a)
+	}
+	return ""
+}
+
+func (c *Checker) handOver(q standbyQuestion) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.handovers[q.Resource] = q
+}
+
+// handedOver returns the ports of an address as its last holder has seen them. Each node has a firewall of its own.
+func (c *Checker) handedOver(a readiness.Address) (ports []readiness.Port) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if q := c.handovers[a.Resource]; q.Config == clientConfig(a) {
+		ports = slices.Clone(q.Ports)
+	}
+	delete(c.handovers, a.Resource)
+	for i := range ports {
+		ports[i].Visited = false
+	}
+	return ports
+}

@@ -1,0 +1,121 @@
+package readiness
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	"systole/crm/control/drill"
+	"systole/crm/effective"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file says what the configuration knows about the clients of a virtual IP, and which nodes take part in asking it.
+
+// Address is a virtual IP, with all that its checks need. Get them from [Cluster.Addresses].
+type Address struct {
+	Front
+	// Title names it in a headline.
+	Title  string
+	Params map[string]string
+	// Checks are those with which its node monitors the servers, by port.
+	Checks map[uint16]OwnCheck
+	// Directors are the parameters of the LVS directors on its node.
+	Directors []map[string]string
+	// Site is the host name of a web site behind it that has a monitor of its own; "" if there is none.
+	Site string
+	// Asker is the node that acts as a client; "" if no other one is online.
+	Asker    string
+	Standbys []Standby
+	// Cleared has the suspicions about standbys that a drill has disproved.
+	Cleared string
+}
+
+// OwnCheck is the health check of a server.
+type OwnCheck struct {
+	Text string
+	// Primary says that it passes on one node by design.
+	Primary bool
+}
+
+// Standby is an online node that could hold an address.
+type Standby struct {
+	Node string
+	// Warm says that a failover would start nothing but the address there.
+	Warm bool
+}
+
+// Addresses returns one for each of the [Cluster.Fronts].
+func (c *Cluster) Addresses() (all []Address) {
+	index, running := c.Catalog(), map[string][]configured{}
+	for _, f := range c.Fronts() {
+		if running[f.Node] == nil {
+			running[f.Node] = c.configuredOn(f.Node)
+		}
+		a := Address{Front: f, Title: index.Title(f.Resource), Checks: map[uint16]OwnCheck{}, Cleared: drill.Cleared(c.s.Source, f.Resource)}
+		for _, r := range running[f.Node] {
+			a.note(r)
+		}
+		a.Asker, a.Standbys = c.othersFor(f)
+		all = append(all, a)
+	}
+	return all
+}
+
+// configured is a running primitive with its parameters, which include those of its operations.
+type configured struct {
+	*status.Resource
+	params map[string]string
+}
+
+func (c *Cluster) configuredOn(node string) (all []configured) {
+	n, _ := c.s.Node(node)
+	for _, i := range n.Active {
+		r := configured{&c.s.Resources[i], map[string]string{}}
+		maps.Copy(r.params, c.ev.Params(i, n.Index))
+		for k := 0; r.Config != nil && k < len(r.Config.Ops); k++ {
+			maps.Copy(r.params, c.ev.OpParams(&r.Config.Ops[k], n.Index))
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func (a *Address) note(r configured) {
+	at, _ := netip.ParseAddrPort(r.params[resources.CheckAddressParam])
+	switch agent := agentOf(r.Resource); {
+	case r.BaseID == a.Resource:
+		a.Params = r.params
+	case agent.Type == "ipvs":
+		a.Directors = append(a.Directors, r.params)
+	case at.Addr() == a.Address:
+		a.Checks[at.Port()] = OwnCheck{r.params[resources.CheckParam], effective.TruthOr(r.params[resources.CheckPrimaryParam], false)}
+	case IsSite(agent) && slices.Contains(a.Behind, r.BaseID):
+		if site, err := url.Parse(r.params["url"]); err == nil {
+			a.Site = site.Hostname()
+		}
+	}
+}
+
+// othersFor prefers a standby as the asker, because that is on the network of the address.
+func (c *Cluster) othersFor(f Front) (asker string, standbys []Standby) {
+	address := slices.IndexFunc(c.s.Resources, func(r status.Resource) bool { return r.BaseID == f.Resource })
+	for _, i := range c.s.NodesByName {
+		n := &c.s.Nodes[i]
+		if n.Name == f.Node || !works(n) || n.Maintenance || !c.Online(n.Name) {
+			continue
+		}
+		asker = cmp.Or(asker, n.Name)
+		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(f.Behind, r.BaseID) }
+		if c.eligible.Allows(c.s.Resources[address].Index, i) {
+			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absent(i), wouldStart)})
+		}
+	}
+	if standbys != nil {
+		return standbys[0].Node, standbys
+	}
+	return asker, nil
+}

@@ -1,0 +1,288 @@
+package readiness
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/problem"
+	"systole/resources/servers"
+)
+
+// This file judges what clients get at a virtual IP, and what they would get on a standby ("Asking as a client" in DESIGN.md).
+
+// Certainty is how sure it is that clients use a port.
+type Certainty uint8
+
+// The certainties.
+const (
+	Possible Certainty = iota // some program listens there
+	Likely                    // a resource behind the address, or a known server, does
+	Declared                  // the configuration names it
+)
+
+// Port is a client port of a virtual IP.
+type Port struct {
+	Number    uint16
+	UDP       bool
+	Certainty Certainty
+	// Server is the kind of what listens there; "" if that is not known.
+	Server servers.Kind
+	// Listens says that the node of the address has a socket for it, and Forwarded that a director passes it on.
+	Listens, Forwarded bool
+	// Answered says that it has answered another node, and Page that its front page has worked, here or before a move.
+	Answered, Page bool
+	// Visited says that real clients were seen since it last answered another node.
+	Visited bool
+}
+
+// String is "port 80" or "UDP port 53".
+func (p Port) String() string {
+	if p.UDP {
+		return fmt.Sprint("UDP port ", p.Number)
+	}
+	return fmt.Sprint("port ", p.Number)
+}
+
+// Outcome is the result of one handshake or query.
+type Outcome string
+
+// The outcomes. The zero value is that of a port that cannot be asked.
+const (
+	Accepted Outcome = "accepted"
+	Refused  Outcome = "refused"  // by a reset, so no firewall was in the way
+	Dropped  Outcome = "dropped"  // by silence, or by an ICMP error
+	Deferred Outcome = "deferred" // nothing was sent yet, because the firewall counts connections
+)
+
+// Reply is what a port has done.
+type Reply struct {
+	Outcome Outcome
+	Error   string
+	// Sender is valid if a datagram was answered from another address.
+	Sender netip.Addr
+}
+
+// Failed says whether the port was asked in vain.
+func (r Reply) Failed() bool { return r.Outcome == Refused || r.Outcome == Dropped }
+
+// Observation is all that one round has seen of a port.
+type Observation struct {
+	Port
+	// Remote is its reply to the asker. Local is that to its own node, which asks only if Remote is no proof.
+	Remote, Local Reply
+	// Clients says that it was seen to answer other hosts.
+	Clients bool
+	// PageFault says how its front page fails, if that has worked before.
+	PageFault string
+}
+
+// Serves says whether the port was seen to answer.
+func (a Address) Serves(o Observation) bool {
+	return o.Remote.Outcome == Accepted || o.Clients || a.Asker == "" && o.Local.Outcome == Accepted
+}
+
+// fails is false for a port that only shuts out the asker, also while it has no clients.
+func (a Address) fails(o Observation) bool {
+	return !a.Serves(o) && (o.Local.Failed() || o.Remote.Failed() && !o.Visited)
+}
+
+// Judge returns the finding of the kind [Reached].
+func (a Address) Judge(seen []Observation) Finding {
+	f := Finding{Key: Key{Reached, a.Resource}, Node: a.Node, Peer: a.Asker}
+	served := filter(seen, a.Serves)
+	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
+	faults := filter(seen, func(o Observation) bool {
+		return a.fails(o) && (o.Certainty == Declared || o.Answered || o.Visited || o.Certainty == Likely && !servesClients)
+	})
+	isOutage := func(o Observation) bool {
+		isSure := o.Answered || o.Visited || o.Certainty == Declared && o.Local.Outcome == Refused
+		return isSure && (o.Certainty == Declared || served == nil || o.Certainty == Likely && !servesClients)
+	}
+	misaddressed := filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
+	pages := filter(seen, func(o Observation) bool { return o.PageFault != "" })
+	rest := filter(seen, func(o Observation) bool { return !a.Serves(o) || o.Remote.Failed() })
+	switch {
+	case misaddressed != nil:
+		o := misaddressed[0]
+		return f.With(Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(a.Address, o.Number), o.Remote.Sender))
+	case slices.ContainsFunc(faults, isOutage):
+		return a.withRemedy(f, faults).With(Faulty, a.describe(faults))
+	case faults != nil || pages != nil:
+		return a.withRemedy(f, faults).With(Unreached, a.describe(append(faults, pages...)))
+	case slices.ContainsFunc(seen, func(o Observation) bool { return o.Remote.Outcome == Deferred }):
+		return f.With(Unanswered, "the firewall on "+a.Node+" limits connections, so not all ports have been asked yet")
+	case seen == nil:
+		return f.With(NotChecked, "no client port of "+a.Address.String()+" is known")
+	case served == nil:
+		return f.With(NotChecked, a.describe(rest))
+	}
+	answered := filter(served, func(o Observation) bool { return !o.Remote.Failed() })
+	text := ""
+	if answered != nil {
+		text = fmt.Sprintf("%s reaches %s %s", cmp.Or(a.Asker, a.Node), a.Address, join(answered, ", ", Observation.String))
+	}
+	if rest != nil {
+		return f.With(Noted, strings.TrimPrefix(text+"; "+a.describe(rest), "; "))
+	}
+	return f.With(Passed, text)
+}
+
+func (a Address) describe(ports []Observation) string {
+	return join(ports, "; ", func(o Observation) string {
+		at := fmt.Sprint(a.Address, " ", o.Port)
+		switch {
+		case o.PageFault != "":
+			return at + " " + o.PageFault
+		case o.Clients || o.Visited && !o.Local.Failed():
+			return fmt.Sprintf("%s takes other clients, but not %s", at, a.Asker)
+		case o.Local.Failed():
+			return fmt.Sprintf("%s does not answer on %s itself (%s)", at, a.Node, o.Local.Error)
+		case o.Remote.Failed():
+			return fmt.Sprintf("%s on %s does not answer %s (%s), and no other client was seen", at, a.Node, a.Asker, o.Remote.Error)
+		}
+		return at + " cannot be asked" + strings.TrimSuffix(" ("+o.Remote.Error+")", " ()")
+	})
+}
+
+func (a Address) withRemedy(f Finding, faults []Observation) Finding {
+	switch {
+	case faults == nil:
+		f.Command = "systemctl reload systoled"
+		f.Remedy = fmt.Sprintf("Repair the web server on %s. If the change is intended, run %q there.", a.Node, f.Command)
+	case faults[0].Local.Outcome == Refused:
+		f.Command = "crm resource meta " + a.Resource + " set " + ClientPorts + " none"
+		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, f.Command)
+	default:
+		f.Command = "crm resource meta " + a.Resource + " set " + ClientPorts + " none"
+		f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there. If only %s is shut out, run %q.",
+			openPort(faults[0].Port, a.Node), a.Address, a.Asker, f.Command)
+	}
+	return f
+}
+
+func openPort(p Port, node string) string {
+	rule := fmt.Sprint(p.Number, "/tcp")
+	if p.UDP {
+		rule = fmt.Sprint(p.Number, "/udp")
+	}
+	return fmt.Sprintf(`Open %s in the firewall on %s ("ufw allow %s", or "firewall-cmd --add-port=%[3]s" with and without --permanent)`, p, node, rule)
+}
+
+// StandbyObservation is what has been seen of a client port on a standby.
+type StandbyObservation struct {
+	Port
+	// Reply is that of the standby's own address.
+	Reply Reply
+	// Bound are the addresses at which the port is open there. The others say whether one of them covers the virtual
+	// IP, and the standby's own address.
+	Bound                    []netip.Addr
+	CoversAddress, CoversOwn bool
+	// Fault says how its front page or its certificate is worse than on the active node.
+	Fault string
+}
+
+// JudgeStandby returns the finding of the kind [Ports].
+func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
+	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
+	var suspicions []string
+	suspect := func(remedy, format string, args ...any) {
+		suspicions = append(suspicions, fmt.Sprintf(format, args...))
+		f.Remedy = cmp.Or(f.Remedy, remedy)
+	}
+	for _, o := range seen {
+		listenEverywhere := "Make the server on " + s.Node + " listen on all addresses"
+		switch {
+		case o.Reply.Outcome == Deferred:
+			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
+		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn:
+			suspect(openPort(o.Port, s.Node), "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
+		case !s.Warm || !o.Listens || o.Forwarded:
+		case o.Bound == nil:
+			suspect("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
+		case !o.CoversAddress:
+			suspect(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
+		case o.Fault != "":
+			suspect("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
+		}
+	}
+	f = f.With(Faulty, strings.Join(suspicions, "; "))
+	if suspicions == nil || strings.Contains(a.Cleared, f.Detail) {
+		return f.With(Passed, "")
+	}
+	f.Remedy += fmt.Sprintf(`. If clients would be served all the same, prove it with %q, or run "crm resource meta %s set %s none".`,
+		f.Command, a.Resource, ClientPorts)
+	return f
+}
+
+// Validity is the period for which clients accept the certificate at a port.
+type Validity struct {
+	Port       uint16
+	Name       string
+	From, Till time.Time
+}
+
+// expiryNotice is how long before a certificate's end its owner is warned. certbot renews 30 days before.
+const expiryNotice = 14 * 24 * time.Hour
+
+// JudgeCertificates returns the finding of the kind [Certificate].
+func (a Address) JudgeCertificates(all []Validity, now time.Time) Finding {
+	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node}
+	for _, v := range slices.SortedFunc(slices.Values(all), func(a, b Validity) int { return a.Till.Compare(b.Till) }) {
+		subject := fmt.Sprintf("The certificate of %s at %s", v.Name, netip.AddrPortFrom(a.Address, v.Port))
+		switch left, day := v.Till.Sub(now), v.Till.UTC().Format(time.DateOnly); {
+		case left < 0:
+			return f.With(Faulty, subject+" expired on "+day)
+		case left < min(expiryNotice, v.Till.Sub(v.From)/5):
+			return f.With(Expiring, subject+" expires on "+day)
+		}
+	}
+	return f.With(Passed, "")
+}
+
+// clientProblem completes the problem of a fault that concerns the clients of an address.
+func (f Finding) clientProblem(p problem.Problem) problem.Problem {
+	p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
+	switch {
+	case f.Check == Ports:
+		p.Summary = fmt.Sprintf("%s may serve no clients after a failover to %s", f.Resource, f.Peer)
+		p.Nodes, p.Cause = []string{f.Peer}, "It seems that "+p.Cause
+	case f.Check == Duplicate:
+		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
+		p.Remedy = "Remove the address from that machine, and from its network configuration."
+	case f.Check == Certificate:
+		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+"."
+		if f.Verdict == Faulty {
+			p.Severity, p.Summary = problem.Critical, "The certificate of "+f.Resource+" has expired"
+		}
+	case f.Verdict == Misaddressed:
+		p.Severity, p.Summary = problem.Critical, fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Node)
+		p.Cause += " Clients discard such answers."
+		p.Remedy = "Make the server answer from the address that was asked (Unbound: interface-automatic: yes), or bind it to the virtual IP."
+	case f.Verdict == Unreached:
+		p.Kind, p.Summary = problem.Unreachable, fmt.Sprintf("%s may not serve clients on %s", f.Resource, f.Node)
+	default:
+		p.Severity, p.Summary = problem.Critical, fmt.Sprintf("%s does not answer clients on %s", f.Resource, f.Node)
+	}
+	return p
+}
+
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
+	for _, one := range all {
+		if keep(one) {
+			kept = append(kept, one)
+		}
+	}
+	return kept
+}
+
+func join[T any](all []T, separator string, text func(T) string) string {
+	var texts []string
+	for _, one := range all {
+		texts = append(texts, text(one))
+	}
+	return strings.Join(texts, separator)
+}

@@ -1,0 +1,86 @@
+package readiness
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+)
+
+var accepted, refused, dropped = Reply{Outcome: Accepted}, Reply{Outcome: Refused}, Reply{Outcome: Dropped}
+
+func TestJudgeAddress(t *testing.T) {
+	declared, likely, possible := Port{Number: 80, Certainty: Declared}, Port{Number: 443, Certainty: Likely}, Port{Number: 9100}
+	known := func(p Port) Port { p.Answered = true; return p }
+	visited := declared
+	visited.Visited = true
+	web := Observation{Port: declared, Remote: accepted}
+	for name, row := range map[string]struct {
+		asker string
+		seen  []Observation
+		want  Verdict
+	}{
+		"answers":                     {"b", []Observation{web}, Passed},
+		"never reached":               {"b", []Observation{{Port: declared, Remote: dropped, Local: accepted}}, Unreached},
+		"has stopped":                 {"b", []Observation{{Port: known(declared), Remote: dropped, Local: accepted}}, Faulty},
+		"refused on its own node":     {"b", []Observation{{Port: declared, Remote: refused, Local: refused}}, Faulty},
+		"only real clients":           {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true}}, Noted},
+		"a night without them":        {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted}}, NotChecked},
+		"their server has died":       {"b", []Observation{{Port: visited, Remote: dropped, Local: refused}}, Faulty},
+		"alone":                       {"", []Observation{{Port: declared, Local: accepted}}, Passed},
+		"alone and refused":           {"", []Observation{{Port: declared, Local: refused}}, Faulty},
+		"beside an earlier release":   {"b", []Observation{{Port: declared, Local: accepted}}, NotChecked},
+		"a guess is closed":           {"b", []Observation{web, {Port: likely, Remote: dropped}}, Noted},
+		"a guess has closed":          {"b", []Observation{web, {Port: known(likely), Remote: dropped}}, Unreached},
+		"only an exporter answers":    {"b", []Observation{{Port: likely, Remote: dropped}, {Port: possible, Remote: accepted}}, Unreached},
+		"only an exporter is left":    {"b", []Observation{{Port: known(likely), Remote: refused}, {Port: possible, Remote: accepted}}, Faulty},
+		"a gateway's closed exporter": {"b", []Observation{{Port: possible, Remote: dropped}}, NotChecked},
+		"its page fails":              {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
+		"no port":                     {"b", nil, NotChecked},
+	} {
+		if got := (Address{Asker: row.asker}).Judge(row.seen); got.Verdict != row.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
+		}
+	}
+}
+
+func TestJudgeStandby(t *testing.T) {
+	port := Port{Number: 80, Listens: true}
+	for name, row := range map[string]struct {
+		warm bool
+		seen StandbyObservation
+		want Verdict
+	}{
+		"open, and to be started": {false, StandbyObservation{Port: port, Reply: refused}, Passed},
+		"closed":                  {false, StandbyObservation{Port: port, Reply: dropped}, Faulty},
+		"reset by a firewall":     {false, StandbyObservation{Port: port, Reply: refused, CoversOwn: true}, Faulty},
+		"nothing would start it":  {true, StandbyObservation{Port: port, Reply: refused}, Faulty},
+		"on its own address":      {true, StandbyObservation{Port: port, Reply: accepted, Bound: loopback, CoversOwn: true}, Faulty},
+		"on the virtual IP":       {true, StandbyObservation{Port: port, Reply: refused, Bound: loopback, CoversAddress: true}, Passed},
+	} {
+		a, s, seen := Address{}, Standby{"b", row.warm}, []StandbyObservation{row.seen}
+		got := a.JudgeStandby(s, seen)
+		if got.Verdict != row.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
+		}
+		a.Cleared = got.Detail
+		if a.JudgeStandby(s, seen).Verdict != Passed || a.JudgeStandby(Standby{"c", row.warm}, seen).Verdict != row.want {
+			t.Errorf("%s: a drill must clear the suspicion for b, and only for b", name)
+		}
+	}
+}
+
+var loopback = []netip.Addr{netip.IPv6Loopback()}
+
+func TestJudgeCertificates(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, row := range []struct {
+		life, left time.Duration
+		want       Verdict
+	}{{90 * day, 15 * day, Passed}, {90 * day, 13 * day, Expiring}, {90 * day, -day, Faulty}, {6 * day, 2 * day, Passed}, {6 * day, day, Expiring}} {
+		all := []Validity{{From: now, Till: now.Add(99 * day)}, {From: now.Add(row.left - row.life), Till: now.Add(row.left)}}
+		if got := (Address{}).JudgeCertificates(all, now); got.Verdict != row.want {
+			t.Errorf("%v left of %v: got %s, want %s", row.left, row.life, got.Verdict, row.want)
+		}
+	}
+}
