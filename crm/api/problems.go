@@ -89,10 +89,10 @@ func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Pr
 			return word
 		})
 	}
-	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.Summary, &p.Cause, &p.Remedy, &p.Command, &p.Fix.Target} {
+	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.ActOn, &p.Summary, &p.Cause, &p.Remedy, &p.Command, &p.Fix.Target} {
 		*text = blot(*text)
 	}
-	for _, names := range []*[]string{&p.Nodes, &p.Resources} {
+	for _, names := range []*[]string{&p.Services, &p.Nodes, &p.Resources} {
 		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return blot(name) != name })
 	}
 	return p

@@ -71,6 +71,11 @@ type Problem struct {
 	Command string `json:"command,omitempty"`
 	// Fix is the same command for programs, if it is one of the common ones. Events do not have it.
 	Fix Fix `json:"fix,omitzero"`
+	// ActOn is the node on which to repair the fault and run the command. If it is empty, that is the node in seen_by, or
+	// else any node. Events do not have it.
+	ActOn string `json:"act_on,omitempty"`
+	// Services are the names of the services to which the resources belong. Events do not have them.
+	Services []string `json:"services,omitempty"`
 	// Nodes are the affected nodes.
 	Nodes []string `json:"nodes,omitempty"`
 	// Resources are the IDs of the affected primitives.

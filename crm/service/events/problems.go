@@ -17,7 +17,7 @@ import (
 
 // Announcement is the event that a problem has opened, has become graver or is over.
 func Announcement(p problem.Problem, now time.Time) command.Told {
-	p.Fix = problem.Fix{} // release 1.0.0 refuses a log entry with a field that it does not know
+	p.Fix, p.ActOn, p.Services = problem.Fix{}, "", nil // earlier releases refuse a log entry with a field that they do not know
 	return command.Told{Kind: string(api.EventProblem), Time: now, Warning: !p.Over(), Text: p.String(), Nodes: p.Nodes, Resources: p.Resources, Problem: &p}
 }
 
