@@ -7,7 +7,7 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// Design is what a template says about one site. It needs a Configuration and an Afterwards; the rest may be zero. What
+// Design is what a template says about one site. It needs a Configuration and a Serving; the rest may be zero. What
 // follows from the [Pair], such as the files and packages of the storage, is added to it.
 type Design struct {
 	// Configuration is the text for crm -f.
@@ -44,9 +44,10 @@ type Design struct {
 	// Caveat is the first line of [Site.Price].
 	Caveat     string
 	Acceptance Acceptance
-	// Afterwards says what a person does when the site is loaded. It is printed only if Server answers.
+	// Serving says who answers where. It is printed only if the condition of that name is true.
+	Serving string
+	// Afterwards says what a person does when the site is loaded. It claims nothing.
 	Afterwards string
-	Server     Server
 	// ClientPorts is empty if they are not known.
 	ClientPorts []ClientPort
 	// Trials are the checks in the configuration.
@@ -116,12 +117,6 @@ type Further struct {
 type Acceptance struct {
 	Question      string
 	Configuration string // for a person who agrees
-}
-
-// Server is what a site's last word claims to answer. It is zero if that claims no such thing.
-type Server struct {
-	At    netip.AddrPort
-	Check Check
 }
 
 // Ask adds the questions by which it is known whether a machine meets the needs.

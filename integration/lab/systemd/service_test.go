@@ -79,7 +79,7 @@ func TestServices(t *testing.T) {
 	count("systemctl -q is-enabled counter; " + direct(a))
 	say(b, template+"--apply name=counter", "keeps the data of a", "Next, on a")
 	count(direct(a))
-	say(a, apply, "port 8080 is open")
+	say(a, apply, "counter answers at", "port 8080")
 	count(getCount)
 	moveTo(b, "counter")
 	count(getCount)

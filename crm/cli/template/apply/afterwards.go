@@ -1,114 +1,127 @@
 package apply
 
 import (
-	"cmp"
 	"context"
-	"fmt"
+	"slices"
 	"time"
 
-	"systole/agents/check/probe"
-	"systole/agents/client"
+	"systole/crm/cli/source"
 	"systole/crm/cli/template"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
-	"systole/crm/service/inspect"
-	"systole/crm/service/standby"
-	"systole/crm/view/readiness"
+	"systole/crm/control/forecast"
+	"systole/crm/status"
 )
 
-// This file asks a new site as its clients will, before the template says that the server answers.
+// This file has the closing text of a template. It reports the conditions of the site's service, and judges nothing.
 
-const (
-	serverListensWithin = 10 * time.Second
-	serverAnswersWithin = 5 * time.Second
-)
+// servesWithin gives a server time to listen, because its unit may be active before that. Its address is asked again
+// in that time.
+const servesWithin = 15 * time.Second
 
-// conclude prints the last word of a template whose site is running. The standby checks need all machines prepared.
+// conclude prints the closing text for a site that has just been loaded. Its standby counts once it is prepared.
 func (s *setup) conclude(ctx context.Context, site template.Site, allPrepared bool) {
-	doubt := s.tryServer(ctx, site.Server)
-	var reports []standby.Report
 	if allPrepared {
-		reports = s.askStandbysOf(ctx, site)
+		s.AskStandbys(ctx)
 	}
-	if site.Server.At.IsValid() {
-		doubt = cmp.Or(doubt, doubtOfStandby(reports, site.Names().ID(catalog.VIP)))
+	s.tellOutcome(site, s.awaitServing(ctx, site), allPrepared)
+}
+
+func (s *setup) tellOutcome(site template.Site, c forecast.Conditions, allPrepared bool) {
+	switch c.Serving.Status {
+	case forecast.ConditionTrue:
+		s.IO.Printf("%s (%s).\n", site.Serving, c.Serving.Evidence)
+	case forecast.ConditionNotChecked:
+		s.IO.Printf("%s is up. Whether clients are served was not checked: %s.\n", site.Address, c.Serving.Evidence)
+	default:
+		s.tellNotServing(c)
 	}
-	if doubt == "" {
-		s.IO.Printf("%s", site.Afterwards)
-	} else {
-		s.IO.Printf("WARNING: the %s is running, but %s\n", s.template.Noun, doubt)
+	s.IO.Printf("%s", site.Afterwards)
+	if allPrepared {
+		s.tellNotReady(c)
 	}
-	s.warnOfStandby(reports)
 	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))
 }
 
-// doubtOfStandby is "" if the node that asks an address in the standby checks has nothing to say against it.
-func doubtOfStandby(reports []standby.Report, address string) string {
-	for _, f := range standby.With(reports, readiness.Faulty, readiness.Misaddressed, readiness.NotChecked) {
-		switch {
-		case f.Check != readiness.Reached || f.Resource != address:
-		case f.Verdict == readiness.NotChecked:
-			return "not all of it could be checked: " + f.Detail
-		default:
-			return "its clients are not served"
-		}
-	}
-	return ""
-}
-
-// tryServer returns why the server may not answer its clients, or "".
-func (s *setup) tryServer(ctx context.Context, server template.Server) (doubt string) {
+// concludeLoaded is for a machine that has just been prepared for a site that was running already.
+func (s *setup) concludeLoaded(ctx context.Context, site template.Site) {
+	s.AskStandbys(ctx)
+	c := s.awaitServing(ctx, site)
 	switch {
-	case !server.At.IsValid():
-		return ""
-	case server.Check.Spec().Kind.SendsDatagrams():
-		return s.tryDatagrams(ctx, server)
+	case isOpen(c.Serving):
+		s.tellNotServing(c)
+	case isOpen(c.Ready):
+		s.tellNotReady(c)
+	default:
+		s.tellDone()
 	}
-	return s.tryConnections(ctx, server)
+	s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
 }
 
-func (s *setup) tryConnections(ctx context.Context, server template.Server) (doubt string) {
-	awaitServer(ctx, func(ctx context.Context) error { return client.Touch(ctx, server.At) })
-	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Hosts: []string{server.At.String()}})
-	if err != nil {
-		return fmt.Sprintf("%s could not be tested: %v", server.At, err)
+// isOpen says that a condition is false or unknown.
+func isOpen(c forecast.Condition) bool {
+	return c.Status != forecast.ConditionTrue && c.Status != forecast.ConditionNotChecked
+}
+
+func (s *setup) tellDone() {
+	s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
+}
+
+func (s *setup) tellNotServing(c forecast.Conditions) {
+	s.IO.Printf("WARNING: the %s is running, but has not been seen to serve clients: %s; see crm health\n",
+		s.template.Noun, c.Serving.Evidence)
+}
+
+func (s *setup) tellNotReady(c forecast.Conditions) {
+	if isOpen(c.Ready) {
+		s.IO.Printf("The %s is running, but a failover may not work yet: %s; see crm health\n",
+			s.template.Noun, c.Ready.Evidence)
 	}
-	for _, m := range machines {
-		if len(m.Silent) > 0 {
-			return fmt.Sprintf("%s cannot connect to %s; %s", m.Node, server.At, checkThePath)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, serverAnswersWithin)
+}
+
+func (s *setup) awaitServing(ctx context.Context, site template.Site) (c forecast.Conditions) {
+	waiting, cancel := context.WithTimeout(ctx, servesWithin)
 	defer cancel()
-	if server.Check != template.TCPCheck && probe.Alive(ctx, server.At) != nil {
-		return fmt.Sprintf("the server at %s does not answer; run crm health", server.At)
-	}
-	return ""
+	wake.Until(waiting, 500*time.Millisecond, func() bool {
+		c = s.conditionsOf(ctx, site)
+		return !isOpen(c.Serving)
+	})
+	return c
 }
 
-const checkThePath = "check the firewall, and where the server listens"
-
-// tryDatagrams has each machine run the site's check, because the server need not have a TCP port.
-func (s *setup) tryDatagrams(ctx context.Context, server template.Server) (doubt string) {
-	awaitServer(ctx, func(ctx context.Context) error { return probe.Once(ctx, server.Check.Spec(), server.At) })
-	trials := []inspect.Trial{{Check: string(server.Check), At: server.At}}
-	machines, err := inspect.Cluster(ctx, s.client, inspect.Questions{Trials: trials})
+func (s *setup) conditionsOf(ctx context.Context, site template.Site) forecast.Conditions {
+	service, _, _ := s.serviceOf(ctx, site)
+	f, err := s.client.Failover(ctx, false)
+	if i := slices.IndexFunc(f.Conditions, func(c forecast.Conditions) bool { return c.Service == service.Name }); i >= 0 {
+		return f.Conditions[i]
+	}
+	missing := forecast.Condition{Status: forecast.ConditionNotChecked, Evidence: "the daemon reports nothing about it"}
 	if err != nil {
-		return fmt.Sprintf("%s could not be tested: %v", server.At, err)
+		missing = forecast.Condition{Status: forecast.ConditionUnknown, Evidence: source.Message(err)}
 	}
-	for _, m := range machines {
-		for _, tried := range m.Trials {
-			if tried.Outcome != inspect.Passed {
-				return fmt.Sprintf("%s fails its check from %s: %s; %s", server.At, m.Node, tried.Answer, checkThePath)
-			}
-		}
-	}
-	return ""
+	return forecast.Conditions{Serving: missing, Ready: missing}
 }
 
-// awaitServer gives a server time to listen, because its unit may be active before that.
-func awaitServer(ctx context.Context, ask func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(ctx, serverListensWithin)
-	defer cancel()
-	wake.Until(ctx, 200*time.Millisecond, func() bool { return ask(ctx) == nil })
+// serviceOf finds a loaded site by its virtual IP; false if the CIB cannot be read, or the owner has renamed that.
+func (s *setup) serviceOf(ctx context.Context, site template.Site) (catalog.Service, *status.Status, bool) {
+	doc, err := s.Source.Read(ctx)
+	if err != nil {
+		return catalog.Service{}, nil, false
+	}
+	now := status.Unpack(doc.Root(), s.Now())
+	v, found := catalog.NewIndex(now).Of(site.Names().ID(catalog.VIP))
+	return v, now, found
+}
+
+// tellDrill prints the command that tests the site's failover. No drill moves an address that follows a primary.
+func (s *setup) tellDrill(ctx context.Context, site template.Site) {
+	v, now, found := s.serviceOf(ctx, site)
+	if !found {
+		return
+	}
+	if _, follows := catalog.Followed(catalog.PrimaryChecks(now), site.Names().ID(catalog.VIP)); follows {
+		s.IO.Println("To test a failover, use the server's own switchover.")
+		return
+	}
+	s.IO.Printf("To test a failover once the standby is ready: crm cluster drill %s\n", v.Name)
 }

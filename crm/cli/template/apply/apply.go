@@ -21,7 +21,6 @@ import (
 	"systole/crm/exit"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
-	"systole/crm/service/standby"
 	"systole/crm/status"
 )
 
@@ -145,11 +144,10 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 		if err := s.running(ctx, site); err != nil {
 			return err
 		}
-		if prepared || !s.warnOfStandby(s.askStandbysOf(ctx, site)) {
-			s.IO.Printf("The %s is running; there is nothing left to do.\n", s.template.Noun)
-		}
-		if !prepared {
-			s.IO.Printf("%s", site.FirewallAdvice(s.Cluster))
+		if prepared {
+			s.tellDone()
+		} else {
+			s.concludeLoaded(ctx, site)
 		}
 		s.tellDrill(ctx, site)
 		return nil
@@ -164,22 +162,6 @@ func (s *setup) apply(ctx context.Context, site template.Site, plan template.Pla
 	s.tellNext(slices.Sorted(maps.Keys(plan.Steps))...)
 	s.tellDrill(ctx, site)
 	return nil
-}
-
-// warnOfStandby tells what fresh standby checks have found, which crm health would show only after their next round.
-// It says whether they have left something to do: a problem to mend, or a check to repeat.
-func (s *setup) warnOfStandby(reports []standby.Report) bool {
-	gaps := standby.Gaps(reports)
-	if len(gaps) > 0 {
-		s.Warn("the standby checks did not finish (%s); repeat them with crm health --check", gaps[0])
-	}
-	found := standby.Update(nil, reports)
-	if len(found) == 0 {
-		return len(gaps) > 0
-	}
-	s.IO.Printf("The %s is running, but a failover may not work yet.\n", s.template.Noun)
-	s.TellProblems(found, nil)
-	return true
 }
 
 // tellNext names the nodes on which the same command is still to be run.

@@ -16,8 +16,9 @@ import (
 	"systole/crm/cli/shell"
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
+	"systole/crm/cli/template/lvs"
+	"systole/crm/control/forecast"
 	"systole/crm/exit"
-	"systole/crm/service/standby"
 )
 
 // person reads standard error, and types an answer whenever it ends in a question.
@@ -150,19 +151,27 @@ func siteOf(script string) template.Output {
 	return template.Output{Nodes: []string{"a", "b"}, Files: []template.File{{Path: "site.crm", Text: script}}}
 }
 
-func TestTemplateTellsOfAnUnfinishedCheck(t *testing.T) {
-	for why, want := range map[string]string{
-		"":          "",
-		"no answer": "WARNING: the standby checks did not finish (node b: no answer); repeat them with crm health --check\n",
+func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
+	site, err := lvs.Template.Render(form.Answers{}, template.Cluster{}, "2027-01-01")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for status, want := range map[forecast.ConditionStatus]string{
+		forecast.ConditionTrue:       "answers at 10.77.0.100 (evidence)",
+		forecast.ConditionFalse:      "has not been seen to serve clients: evidence",
+		forecast.ConditionUnknown:    "a failover may not work yet: evidence",
+		forecast.ConditionNotChecked: "was not checked: evidence",
 	} {
-		c, warnings := newCall(t)
-		s := setup{Call: c}
-		warned := s.warnOfStandby([]standby.Report{{Node: "b", Error: why}})
-		if warned != (want != "") {
-			t.Errorf("with the error %q, something is left to do: %v", why, warned)
-		}
-		if warnings.String() != want {
-			t.Errorf("got %q, want %q", warnings, want)
+		var out strings.Builder
+		c, _ := newCall(t)
+		c.IO.Out = &out
+		s := setup{Call: c, template: lvs.Template}
+		condition := forecast.Condition{Status: status, Evidence: "evidence"}
+		s.tellOutcome(site, forecast.Conditions{Serving: condition, Ready: condition}, true)
+		text := out.String()
+		claims := strings.Contains(text, site.Serving)
+		if !strings.Contains(text, want) || !strings.Contains(text, site.Afterwards) || claims != (status == forecast.ConditionTrue) {
+			t.Errorf("%s: want %q and the instructions in\n%s", status, want, text)
 		}
 	}
 }

@@ -185,10 +185,7 @@ func (s *story) load(site Site, plan Plan, c Cluster) {
 	generated := slices.DeleteFunc([]string{"wordpress db_password", "wordpress admin_password", "db test_passwd"},
 		func(secret string) bool { return !slices.Contains(site.Secrets, secret) })
 	s.out.say("generated: %q", generated)
-	if server := site.Server; server.At.IsValid() {
-		s.out.say("tested: %s by %s", server.At, server.Check)
-	}
-	s.out.quote(site.Afterwards)
+	s.out.quote(site.Serving + "\n" + site.Afterwards)
 }
 
 // checkCatalog holds the names in the texts against those by which the daemon knows a site.

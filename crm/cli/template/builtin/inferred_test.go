@@ -21,6 +21,7 @@ func TestPortFollowsFromTheCheck(t *testing.T) {
 		{"vip", []string{"service=none", "check=mysql port=3307"}, "3307"},
 		{"vip", []string{"service=none", "check=https:/primary port=8008"}, "5432"},
 		{"vip", []string{"service=haproxy", "check=https:/stats port=8404"}, "80"},
+		{"vip", []string{"service=none", "check=tcp port=6379"}, "6379"},
 		{"lvs-pair", []string{"check=smtp"}, "25"},
 		{"service", []string{"units=dovecot", "check=imap"}, "143"},
 	} {

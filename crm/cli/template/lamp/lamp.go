@@ -168,6 +168,10 @@ func (v *Values) Design() (template.Design, error) {
 		Volume: v.Volume(), SmallestDisk: template.SmallestDisk,
 		ClientPorts: []template.ClientPort{"80/tcp", "443/tcp"},
 	}
+	d.Serving = "WordPress answers at http://" + v.Host + "/"
+	if v.App == Own {
+		d.Serving = "An empty site answers at http://" + v.Host + "/"
+	}
 	for _, f := range v.siteFiles() {
 		file := template.File{Path: f.path, Text: texts.Render(f.name, v)}
 		d.Files = append(d.Files, template.SiteFile{File: file, Check: f.check})

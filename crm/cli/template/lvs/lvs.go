@@ -112,6 +112,7 @@ func (v *Values) Stake() template.Stake { return template.NoStake }
 // Design implements [template.Values].
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
+	d.Serving = "The site answers at " + v.Address.String()
 	d.ClientPorts = template.ClientPorts(v.Port, template.TCPCheck)
 	d.Modules = []string{"ip_vs"}
 	for _, server := range v.Servers {

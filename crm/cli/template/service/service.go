@@ -145,6 +145,7 @@ func (v *Values) Design() (template.Design, error) {
 	d := template.Design{
 		Configuration: texts.Render("service.crm", v), Afterwards: texts.Render("service.txt", v),
 		Attribute: v.Names().Attribute(), Volume: v.Volume(), SmallestDisk: smallestVolume, MayShareDisk: true,
+		Serving: v.Name + " answers at " + v.Address.String(),
 	}
 	unit := v.CheckedUnit()
 	isUncheckedByDefault := v.Check == template.AutoCheck && v.Checked() == template.NoCheck
@@ -162,11 +163,8 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	if v.Port != 0 {
 		d.ClientPorts = append(d.ClientPorts, template.ClientPorts(v.Port, v.Check)...)
-		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
-		d.Trials = template.Trial{Check: v.Checked(), At: d.Server.At, Unit: v.CheckedUnit(), DataOn: v.From}.OfUnit()
-	}
-	if d.Server.Check == template.NoCheck {
-		d.Server.Check = template.TCPCheck
+		at := netip.AddrPortFrom(v.Address, v.Port)
+		d.Trials = template.Trial{Check: v.Checked(), At: at, Unit: v.CheckedUnit(), DataOn: v.From}.OfUnit()
 	}
 	return d, nil
 }

@@ -80,11 +80,16 @@ func (f finder) servesDNS() bool {
 	return f.isNew() && template.IsDNSServer(f.Unit) && !f.c.Any(lacksPort)
 }
 
-// inferPort knows that the clients of Patroni connect to PostgreSQL.
-func inferPort(answers form.Answers) string {
+// inferPort knows that the clients of Patroni connect to PostgreSQL. Of a server without a unit, nothing is known but
+// the port of its check.
+func (f finder) inferPort(answers form.Answers) string {
 	given := answers[template.CheckVariable]
-	if asksForPrimary(given) && template.Check(given).Spec().Port != 0 {
+	switch spec := template.Check(given).Spec(); {
+	case spec.Port == 0:
+	case asksForPrimary(given):
 		return fmt.Sprint(check.PgSQL.WellKnownPort())
+	case f.Unit == "" && spec.AsksTarget():
+		return fmt.Sprint(spec.Port)
 	}
 	return template.UsualPort(answers)
 }

@@ -52,22 +52,20 @@ func (v *Values) foreignDesign() (template.Design, error) {
 			*Values
 			Interval, Timeout string
 		}{v, fmt.Sprint(spec.Interval.Milliseconds(), "ms"), fmt.Sprint(int(spec.Timeout.Seconds())+20, "s")}),
-		Afterwards: texts.Render("foreign.txt", v),
-		Caveat:     "The cluster only moves the address. It starts and stops no server, and copies no data.",
-		IsNew:      true,
+		Serving: "The server answers at " + v.Address.String(),
+		Caveat:  "The cluster only moves the address. It starts and stops no server, and copies no data.",
+		IsNew:   true,
 	}
 	d.Programs = v.Claim.programs()
 	d.ClientPorts = v.clientPorts()
 	at := netip.AddrPortFrom(v.Address, v.Port)
 	switch {
 	case unchecked:
-	case v.FollowsPrimary(): // its check may ask a port that clients never use
+	case v.FollowsPrimary():
+		d.Afterwards = v.Address.String() + " is on the primary, and will follow it.\n"
 		d.Trials = []template.Trial{{Check: v.Check, At: at, Foreign: inspect.ForeignPrimary}}
 	default:
 		d.Trials = []template.Trial{{Check: v.Checked(), At: at, Foreign: inspect.ForeignServer}}
-		if spec.AsksTarget() {
-			d.Server = template.Server{At: at, Check: v.Checked()}
-		}
 	}
 	return d, nil
 }

@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"slices"
 
+	"systole/agents/check"
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
 	"systole/crm/control/catalog"
 	"systole/crm/control/risk"
+	"systole/crm/view/readiness"
 )
 
 //go:embed texts
@@ -87,7 +89,7 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
 		Meaning: "the port to which clients connect; the check asks it too, unless it has a port of its own",
-		Default: "80", Asked: form.Never, Infer: inferPort, Find: f.port,
+		Default: "80", Asked: form.Never, Infer: f.inferPort, Find: f.port,
 		Follows: unitVariable, Update: form.Changeable,
 	},
 		v.Check.Variable(f.check, form.Changeable),
@@ -119,6 +121,15 @@ func (v *Values) Checked() template.Check {
 	return v.Check.Of(v.Unit)
 }
 
+// AddressMeta tells the cluster of a port that the owner has chosen, and that it cannot learn from the check.
+func (v *Values) AddressMeta() string {
+	spec := v.Checked().Spec()
+	if v.Port == httpPort || spec.AsksTarget() && spec.Kind != check.Ping {
+		return ""
+	}
+	return fmt.Sprintf(" %s=%d", readiness.ClientPorts, v.Port)
+}
+
 // clientPorts is nil if the port is only the default, which no check has confirmed.
 func (v *Values) clientPorts() []template.ClientPort {
 	if v.Port == httpPort && !v.Checked().Spec().AsksTarget() {
@@ -145,7 +156,7 @@ func (v *Values) Design() (template.Design, error) {
 	}
 	d := template.Design{
 		Configuration: v.configuration(""),
-		Afterwards:    texts.Render("vip.txt", v),
+		Serving:       v.Unit + " answers at " + v.Address.String(),
 		Caveat: "This template copies no data: whatever " + v.Unit +
 			" stores on one machine is missing on the other after a failover.",
 		IsNew: len(v.Nodes.List()) != 2,
@@ -158,11 +169,8 @@ func (v *Values) Design() (template.Design, error) {
 	} else {
 		d.Assumed = texts.Render("assumed.crm", v)
 	}
-	if v.Checked() != template.NoCheck {
-		d.Server = template.Server{At: netip.AddrPortFrom(v.Address, v.Port), Check: v.Checked()}
-	}
 	if v.Clone == "" {
-		d.Trials = template.Trial{Check: v.Checked(), At: d.Server.At, Unit: v.Unit}.OfUnit()
+		d.Trials = template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(v.Address, v.Port), Unit: v.Unit}.OfUnit()
 	}
 	if v.isSeparateDatabase() {
 		d.Acceptance = template.Acceptance{
