@@ -26,7 +26,7 @@ var Metadata = resources.Metadata{
 	Name: "website", Version: "1.0", API: "1.0",
 	Short: "Watches a web application",
 	Long: "Watches a web application that has its own configuration, such as an imported WordPress site. The resource is degraded if the front page " +
-		"does not render, if the site's installer is open, or if the certificate is not trusted or is about to expire. " +
+		"does not render, if the site's installer is open, or if the certificate is not trusted or is for another name. " +
 		"If two monitors in a row find the site down, crm health is critical. The agent never causes a restart. " +
 		"While the resource runs, the file /run/systole-website/RESOURCE exists, which a cron job can test for.",
 	Parameters: []resources.Parameter{

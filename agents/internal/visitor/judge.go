@@ -27,8 +27,6 @@ const (
 	settleTime = 3500 * time.Millisecond
 	// checkWithin bounds a whole check, because the cluster's next transition waits for a resource's first monitor.
 	checkWithin = 15 * time.Second
-	// expiryNotice is how long before a certificate's end its owner is warned. certbot renews 30 days before.
-	expiryNotice = 14 * 24 * time.Hour
 )
 
 // Server is the server of the pages, for the monitor of a resource that only watches it.
@@ -148,27 +146,18 @@ func (s Site) Flaw(front Page, now time.Time) error {
 	return ocferr.Warnings(s.newRefusal(front), certificateFlaw(host, front, now))
 }
 
+// certificateFlaw is for what only the site's name and this machine's authorities reveal. The daemon reports the end of a
+// certificate, as for any virtual IP.
 func certificateFlaw(host string, front Page, now time.Time) error {
 	c := front.Certificate
-	if c == nil {
-		return nil
-	}
-	end := c.NotAfter.UTC().Format(time.DateOnly)
-	notice := min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/6)
 	switch {
-	case now.After(c.NotAfter):
-		return ocferr.Outage(ocferr.Lastingf("the certificate of %s expired on %s; renew it, and reload the web server", host, end))
-	case now.Add(notice).After(c.NotAfter):
-		return ocferr.Advisef("the certificate of %s expires on %s; renew it, and reload the web server", host, end)
+	case c == nil, now.After(c.NotAfter):
+		return nil
 	case c.VerifyHostname(host) != nil:
 		return ocferr.Lastingf("the web server's certificate is not valid for %s; get one for that name", host)
 	}
 	if err := Distrust(c, front.Issuers, now); err != nil {
 		return ocferr.Advisef("clients may reject the certificate of %s: %w", host, err)
-	}
-	if first := FirstToExpire(c, front.Issuers, now); now.Add(notice).After(first.NotAfter) {
-		return ocferr.Advisef("%q in the certificate chain of %s expires on %s; get a current chain, and reload the web server",
-			first.Subject, host, first.NotAfter.UTC().Format(time.DateOnly))
 	}
 	return nil
 }

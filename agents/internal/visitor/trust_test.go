@@ -64,11 +64,11 @@ func TestAnIntermediateExpiresFirst(t *testing.T) {
 	leaf := issueFor(t, "example.com", brief, long)
 	trust(t, root)
 	for want, issuers := range map[string][]*x509.Certificate{
-		`"CN=between" in the certificate chain of example.com expires`: {brief},
-		"<nil>": {brief, renewed},
+		"between":     {brief},
+		"example.com": {brief, renewed},
 	} {
-		if got := site(t, "https://example.com", "").Flaw(Page{Certificate: leaf, Issuers: issuers}, time.Now()); !strings.Contains(fmt.Sprint(got), want) {
-			t.Errorf("got %v, want %q", got, want)
+		if got := FirstToExpire(leaf, issuers, time.Now()); got.Equal(brief) != (want == "between") {
+			t.Errorf("got %v, want %q", got.Subject, want)
 		}
 	}
 }
