@@ -11,6 +11,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/conf/release"
+	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/consensus/transport"
 	"systole/crm/service/lvs/directors"
@@ -33,6 +34,10 @@ func (d *daemon) source() metrics.Source {
 		Directors:        ownDirectors(),
 	}
 	s.Problems, _ = d.node.Backend().Problems(context.Background()) // a node always knows its own
+	if forecaster, ok := d.node.Backend().(api.Forecaster); ok {
+		f, _ := forecaster.Failover(context.Background(), false) // it does not fail either
+		s.Conditions = f.Conditions
+	}
 	if r, paired := d.node.Pair(); paired {
 		s.Pair = r.Shown()
 	}

@@ -8,8 +8,8 @@ var metaAttributes = []resources.Parameter{
 		"or may differ between the nodes. This ends the warning in crm health"),
 	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
-	text("client-ports", "", "For a virtual IP: the TCP ports, separated by spaces, that another node tries before and after a move, or \"none\". "+
-		"By default, they are the ports on which its services listen"),
+	text("client-ports", "", "For a virtual IP: the ports, separated by spaces, that must answer clients, or \"none\". "+
+		"By default, they are those of its checks, its director and its servers"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),
 	number("clone-min", "1", "Minimum number of running instances; until this number is reached, resources that are ordered after the clone cannot start"),
 	number("clone-node-max", "1", "Maximum number of instances on one node"),

@@ -108,7 +108,7 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	for _, f := range unchecked {
 		a.NotChecked = append(a.NotChecked, f.String())
 	}
-	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked)...)
+	a.unchecked = append(byReason(unchecked), notSeenServing(outlook.Conditions, unchecked, len(all) == 0)...)
 	for _, v := range outlook.Conditions {
 		if reports != nil {
 			a.notes = append(a.notes, v.Notes...)
@@ -126,11 +126,13 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 }
 
 // notSeenServing has a line for each reason why it is not known whether services serve, unless a listed finding gives it.
-func notSeenServing(all []forecast.Conditions, listed []readiness.Finding) (lines []string) {
+// If there is no problem, that includes a fault which has not lasted long enough to be one.
+func notSeenServing(all []forecast.Conditions, listed []readiness.Finding, noProblem bool) (lines []string) {
 	services := map[string][]string{}
 	for _, v := range all {
 		isListed := slices.ContainsFunc(listed, func(f readiness.Finding) bool { return f.Detail == v.Serving.Evidence })
-		if v.Serving.Status == forecast.ConditionNotChecked && !isListed {
+		isUnexplained := v.Serving.Status == forecast.ConditionNotChecked || noProblem && v.Serving.Status != forecast.ConditionTrue
+		if isUnexplained && !isListed {
 			services[v.Serving.Evidence] = append(services[v.Serving.Evidence], v.Service)
 		}
 	}

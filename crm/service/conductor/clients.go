@@ -131,7 +131,7 @@ func (r *run) checkAddress(ctx context.Context, a address, node string) (evidenc
 		return "", err
 	}
 	for _, page := range a.pages {
-		f.Detail += fmt.Sprintf(" (%s)", page)
+		f.Detail += "; " + page.String()
 	}
 	if a.suspicion == "" {
 		return f.Detail, nil

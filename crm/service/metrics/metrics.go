@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"systole/crm/cib"
+	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/status"
 )
@@ -32,7 +33,8 @@ type Source struct {
 	// Pair is this node's state in a pair as people see it, "" if it is in none.
 	Pair string
 	// Problems are those that are open.
-	Problems []problem.Problem
+	Problems   []problem.Problem
+	Conditions []forecast.Conditions
 
 	// Lease is how long this node may still run resources.
 	Lease time.Duration
@@ -107,6 +109,7 @@ func gather(s Source) []prometheus.Metric {
 	began := time.Now()
 	own(out, s)
 	problems(out, s.Problems)
+	conditions(out, s.Conditions)
 	corosync(out, s)
 	directors(out, s.Directors)
 	if s.CIB != nil {

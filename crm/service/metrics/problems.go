@@ -1,6 +1,9 @@
 package metrics
 
-import "systole/crm/problem"
+import (
+	"systole/crm/control/forecast"
+	"systole/crm/problem"
+)
 
 // The list of problems, as "crm health" shows it. The words are in a series of their own, so that an alert of Prometheus
 // stays the same alert when they change.
@@ -9,6 +12,9 @@ var (
 	problemInfo  = gauge("systole_problem_info", "The description of each open problem, as labels; always 1.", "id", "summary", "details")
 	problemSince = gauge("systole_problem_since_timestamp_seconds", "The time at which a problem began, in seconds since 1970.", "id")
 	problemCount = gauge("systole_problems", "The number of open problems.", "severity")
+
+	serviceCondition = gauge("systole_service_condition", "One series with the value 1 for each of a service's conditions, serving and ready. "+
+		"The status label is true, false, unknown or not-checked.", "service", "condition", "status")
 )
 
 func problems(out *series, open []problem.Problem) {
@@ -23,5 +29,12 @@ func problems(out *series, open []problem.Problem) {
 	}
 	for _, s := range []problem.Severity{problem.Warning, problem.Critical} {
 		out.add(problemCount, count[s], string(s))
+	}
+}
+
+func conditions(out *series, all []forecast.Conditions) {
+	for _, c := range all {
+		out.add(serviceCondition, 1, c.Service, "serving", string(c.Serving.Status))
+		out.add(serviceCondition, 1, c.Service, "ready", string(c.Ready.Status))
 	}
 }

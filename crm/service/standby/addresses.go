@@ -36,8 +36,9 @@ type heldAddress struct {
 	ports   []readiness.Port
 	// watched are the ports that are asked between the full inspections.
 	watched []readiness.Port
-	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice.
+	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice a day.
 	protocols map[uint16]client.Question
+	learned   time.Time
 }
 
 // addressRound asks each address of this node.
@@ -50,7 +51,7 @@ func (c *Checker) addressRound(ctx context.Context, o occasion) {
 		}
 		h := c.held[a.Resource]
 		if h == nil || clientConfig(h.Address) != clientConfig(a) {
-			h = &heldAddress{Checker: c, arrived: time.Now(), protocols: map[uint16]client.Question{}, ports: c.handedOver(a)}
+			h = &heldAddress{Checker: c, arrived: time.Now(), ports: c.handedOver(a)}
 		}
 		if !reflect.DeepEqual(h.Address, a) {
 			h.Address, h.watched = a, nil
@@ -94,7 +95,7 @@ func (h *heldAddress) checks() []checkID {
 // round sends only handshakes while all is well.
 func (h *heldAddress) round(ctx context.Context, o occasion) {
 	isDue := slices.ContainsFunc(h.checks(), func(id checkID) bool { return h.ledger.get(id).isDue(o) })
-	mayStillOpenPorts := time.Since(h.arrived) < confirmAfter
+	mayStillOpenPorts := h.watched == nil && time.Since(h.arrived) < confirmAfter
 	if isDue || o == repeated && (mayStillOpenPorts || !h.stillAnswers(ctx)) {
 		h.inspect(ctx, o)
 	}
@@ -215,8 +216,8 @@ func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
 		running.Go(func() { o.Clients = h.hasClients(watching, o.Port) })
 		time.Sleep(retryAfter)
 		running.Go(askSelf)
-		if got, err := h.probeFrom(ctx, h.Asker, []readiness.Port{o.Port}); err == nil && got.Replies[0].Outcome == readiness.Accepted {
-			o.Remote = got.Replies[0]
+		if reply := h.askAgain(ctx, *o); reply.Outcome == readiness.Accepted {
+			o.Remote = reply
 			stop()
 		}
 		running.Wait()
@@ -225,6 +226,15 @@ func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
 	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Asker == "" && o.Local.Outcome == readiness.Accepted
 	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted
 	o.Visited = !isAccepted && (o.Visited || o.Clients)
+}
+
+func (h *heldAddress) askAgain(ctx context.Context, o readiness.Observation) readiness.Reply {
+	if o.Remote.Failed() {
+		if got, err := h.probeFrom(ctx, h.Asker, []readiness.Port{o.Port}); err == nil {
+			return got.Replies[0]
+		}
+	}
+	return o.Remote
 }
 
 func (h *heldAddress) hasClients(ctx context.Context, p readiness.Port) bool {
@@ -238,6 +248,9 @@ func (h *heldAddress) hasClients(ctx context.Context, p readiness.Port) bool {
 
 // visitPorts fetches the front pages and the certificates, and notes in seen which pages work.
 func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observation) (certificates []readiness.Validity) {
+	if time.Since(h.learned) > 24*time.Hour {
+		h.protocols, h.learned = map[uint16]client.Question{}, time.Now()
+	}
 	for i := range seen {
 		o := &seen[i]
 		q := h.question(o.Port)
@@ -270,13 +283,13 @@ func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observati
 	return certificates
 }
 
-// question leaves a page to the monitor that asks for one. A database may count a connection as a failed login.
+// question leaves a page to the monitor that asks for one. MySQL and PostgreSQL begin without TLS, and would log an error.
 func (h *heldAddress) question(p readiness.Port) client.Question {
-	const mysqlPort = 3306
+	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {
 		return q
 	}
-	if p.UDP || p.Server == servers.Database || p.Number == mysqlPort || p.Certainty == readiness.Possible {
+	if p.UDP || p.Number == mysqlPort || p.Number == postgresPort || p.Certainty == readiness.Possible {
 		return client.Question{}
 	}
 	isMonitored := h.Site != "" || p.Forwarded || asksForPage(specAt(h.Address, p.Number))
@@ -312,10 +325,12 @@ func (h *heldAddress) inspectStandby(ctx context.Context, s readiness.Standby) r
 		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which runs an earlier release")
 	case err != nil:
 		return f.With(readiness.Unanswered, err.Error())
+	case !there.Own.IsValid() && q.Ports != nil:
+		return f.With(readiness.NotChecked, "the ports of "+s.Node+", which has no address of its own in that network")
 	}
 	var running sync.WaitGroup
 	for i := range there.Ports {
-		if o := &there.Ports[i]; there.Own.IsValid() && (!o.UDP || o.CoversOwn) {
+		if o := &there.Ports[i]; !o.UDP || o.CoversOwn {
 			running.Go(func() { o.Reply = h.pacedProbe(ctx, h.Address, target{s.Node, there.Own, there.Limited}, o.Port) })
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/control/drill"
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/view/readiness"
@@ -37,7 +38,7 @@ func (c *Checker) layout() *layout {
 	if last := c.lastLayout.Load(); last != nil && last.of == doc {
 		return last
 	}
-	cluster := readiness.Read(doc.Root(), time.Now())
+	cluster := readiness.Read(drill.Pinned(doc.Root(), nil), time.Now()) // the node that a drill has left is a standby
 	l := &layout{doc, cluster.Outlines(), cluster.Fronts(), cluster.Addresses(), cluster.Tenants(c.cfg.Node), allOnline(doc)}
 	c.lastLayout.Store(l)
 	return l
@@ -53,11 +54,15 @@ func allOnline(doc *cib.CIB) bool {
 	return true
 }
 
-func (c *Checker) address(resource string) (readiness.Address, error) {
-	for _, a := range c.layout().addresses {
-		if a.Resource == resource {
-			return a, nil
+// address catches up if it does not know the resource, because the node that asks may have a newer CIB.
+func (c *Checker) address(ctx context.Context, resource string) (readiness.Address, error) {
+	for range 2 {
+		for _, a := range c.layout().addresses {
+			if a.Resource == resource {
+				return a, nil
+			}
 		}
+		c.cfg.CatchUp(ctx)
 	}
 	return readiness.Address{}, errors.New(resource + " is not a running virtual IP")
 }
@@ -110,7 +115,9 @@ func (c *Checker) collect(r Report) {
 
 func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	r := Report{Node: c.cfg.Node, At: time.Now(), Problems: c.Problems()}
-	c.ledger.each(func(e *entry) { r.Findings = append(r.Findings, e.finding) })
+	for _, e := range c.ledger.matching(func(*entry) bool { return true }) {
+		r.Findings = append(r.Findings, e.finding)
+	}
 	if !c.assigned[standbyChecks].Load() {
 		r.Findings = append(r.Findings, unfinished(c.cfg.Node, "its checks have not begun yet"))
 	}
@@ -130,10 +137,8 @@ func (c *Checker) addressFindings(ctx context.Context, _ struct{}) (all []readin
 	case <-requestRound(c.requests[addressChecks], routine):
 	case <-ctx.Done():
 	}
-	c.ledger.each(func(e *entry) {
-		if e.finding.Check.OfAddress() {
-			all = append(all, e.finding)
-		}
-	})
+	for _, e := range c.ledger.matching(func(e *entry) bool { return e.finding.Check.OfAddress() }) {
+		all = append(all, e.finding)
+	}
 	return all, ctx.Err()
 }

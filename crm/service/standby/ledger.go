@@ -84,16 +84,26 @@ func (l *ledger) with(id checkID, use func(*entry)) {
 	}
 }
 
-// each calls use for all entries, in the order of their names.
 func (l *ledger) each(use func(*entry)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	byName := func(a, b checkID) int {
-		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Check, b.Check), cmp.Compare(a.standby, b.standby))
+	for _, e := range l.entries {
+		use(e)
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(l.entries), byName) {
-		use(l.entries[id])
-	}
+}
+
+// matching returns copies of some entries, in the order of their names.
+func (l *ledger) matching(matches func(*entry) bool) (some []entry) {
+	l.each(func(e *entry) {
+		if matches(e) {
+			some = append(some, *e)
+		}
+	})
+	slices.SortFunc(some, func(a, b entry) int {
+		f, g := a.finding, b.finding
+		return cmp.Or(cmp.Compare(f.Resource, g.Resource), cmp.Compare(f.Check, g.Check), cmp.Compare(f.Peer, g.Peer))
+	})
+	return some
 }
 
 func (l *ledger) get(id checkID) (e entry) {
@@ -108,7 +118,7 @@ func (e entry) isDue(o occasion) bool {
 	switch {
 	case o == asked:
 		return e.running < mostHung
-	case e.running > 0:
+	case e.running > 0 && e.hangs():
 		return false
 	case o == routine:
 		return true
@@ -148,7 +158,7 @@ func (e *entry) judge(o occasion) {
 	case e.finding.Verdict == readiness.Hung: // the machine may just have paused
 	case o == asked:
 		wait = 0
-	case e.finding.Check.ConcernsServing():
+	case e.finding.Check.OfAddress():
 		wait = warmUp
 	}
 	e.confirmed = e.confirmed || time.Since(e.failingSince) >= wait
@@ -164,7 +174,7 @@ func (l *ledger) problems() (open []problem.Problem) {
 			open[i].Nodes, open[i].Cause = slices.Concat(open[i].Nodes, p.Nodes), open[i].Cause+" "+p.Cause
 		}
 	}
-	l.each(func(e *entry) {
+	for _, e := range l.matching(func(e *entry) bool { return e.confirmed || e.waited >= readiness.ExpiresAfter }) {
 		if e.confirmed {
 			add(*e.fault)
 		}
@@ -172,7 +182,7 @@ func (l *ledger) problems() (open []problem.Problem) {
 			p, _ := e.overdue().ProblemTitled(e.title)
 			add(p)
 		}
-	})
+	}
 	return open
 }
 

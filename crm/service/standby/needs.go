@@ -171,8 +171,8 @@ func otherGroups(n needs, active string) (lacks []string) {
 
 // missingRoute finds what no drill can, because the nodes need no router to reach each other. A resource or its script may add the route.
 func (in *inspector) missingRoute(n needs, d readiness.Duty) []string {
-	f, err := in.checker.address(d.Resource)
-	if err != nil || !n.DefaultRoute || footprint.HasDefaultRoute(f.Address) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
+	lacksRoute := func(f readiness.Front) bool { return f.Resource == d.Resource && !footprint.HasDefaultRoute(f.Address) }
+	if !n.DefaultRoute || !slices.ContainsFunc(in.cluster.Fronts(), lacksRoute) || slices.ContainsFunc([]string{"Route", "notify", "script"}, in.cluster.HasAgent) {
 		return nil
 	}
 	return []string{"there is no default route as on " + d.Peer + ", so clients in other networks would get no answer"}

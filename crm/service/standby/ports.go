@@ -48,8 +48,8 @@ func (c *Checker) TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.
 	return ask(ctx, c, f.Node, portsPath, c.tcpPorts, f.Resource)
 }
 
-func (c *Checker) tcpPorts(_ context.Context, resource string) ([]readiness.Port, error) {
-	a, err := c.address(resource)
+func (c *Checker) tcpPorts(ctx context.Context, resource string) ([]readiness.Port, error) {
+	a, err := c.address(ctx, resource)
 	return slices.DeleteFunc(clientPorts(a, c.layout()), func(p readiness.Port) bool { return p.UDP }), err
 }
 

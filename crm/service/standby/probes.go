@@ -49,7 +49,7 @@ func (h *heldAddress) probeFrom(ctx context.Context, node string, ports []readin
 }
 
 func (c *Checker) probePorts(ctx context.Context, q probeQuestion) (probeAnswer, error) {
-	a, err := c.address(q.Resource)
+	a, err := c.address(ctx, q.Resource)
 	if err != nil {
 		return probeAnswer{}, err
 	}
@@ -126,7 +126,7 @@ func (c *Checker) visitFrom(ctx context.Context, node string, v visit) ([]client
 }
 
 func (c *Checker) visit(ctx context.Context, v visit) ([]client.Answer, error) {
-	a, err := c.address(v.Resource)
+	a, err := c.address(ctx, v.Resource)
 	switch {
 	case err != nil:
 		return nil, err
@@ -181,7 +181,7 @@ type standbyAnswer struct {
 }
 
 func (c *Checker) describeStandby(ctx context.Context, q standbyQuestion) (standbyAnswer, error) {
-	a, err := c.address(q.Resource)
+	a, err := c.address(ctx, q.Resource)
 	if err != nil {
 		return standbyAnswer{}, err
 	}

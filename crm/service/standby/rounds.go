@@ -59,8 +59,8 @@ func requestRound(requests chan<- request, o occasion) <-chan struct{} {
 	return r.done
 }
 
-// loop runs the rounds of one group of checks until ctx is done.
-func (c *Checker) loop(ctx context.Context, requests <-chan request, round func(context.Context, occasion)) {
+// loop runs the rounds of one group of checks until ctx is done. longestRest bounds the pause after a slow one.
+func (c *Checker) loop(ctx context.Context, requests <-chan request, longestRest time.Duration, round func(context.Context, occasion)) {
 	var lastRoutine, lastRepeated, rested time.Time
 	var previous, checked *cib.CIB
 	ticker := time.NewTicker(tick)
@@ -89,7 +89,7 @@ func (c *Checker) loop(ctx context.Context, requests <-chan request, round func(
 		}
 		checked = current
 		c.safely(func() { round(ctx, o) })
-		rested = began.Add(min(restFactor*time.Since(began), confirmAfter))
+		rested = began.Add(min(restFactor*time.Since(began), longestRest))
 	}
 }
 

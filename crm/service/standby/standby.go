@@ -135,8 +135,8 @@ func (c *Checker) assign(g group, titles map[checkID]string) {
 // Run checks until ctx is done. It does not wait for a check that hangs in a file system, which would keep the daemon from ending.
 func (c *Checker) Run(ctx context.Context) {
 	var loops sync.WaitGroup
-	loops.Go(func() { c.loop(ctx, c.requests[standbyChecks], c.standbyRound) })
-	loops.Go(func() { c.loop(ctx, c.requests[addressChecks], c.addressRound) })
+	loops.Go(func() { c.loop(ctx, c.requests[standbyChecks], confirmAfter, c.standbyRound) })
+	loops.Go(func() { c.loop(ctx, c.requests[addressChecks], recheckEvery, c.addressRound) })
 	for wake.Next(ctx, recheckEvery) {
 		c.age()
 	}

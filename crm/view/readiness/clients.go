@@ -249,7 +249,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 	switch {
 	case f.Check == Ports:
 		p.Summary = fmt.Sprintf("%s may serve no clients after a failover to %s", f.Resource, f.Peer)
-		p.Nodes, p.Cause = []string{f.Peer}, "It seems that "+p.Cause
+		p.Nodes, p.ActOn, p.Cause = []string{f.Peer}, f.Peer, "It seems that "+p.Cause
 	case f.Check == Duplicate:
 		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
 		p.Remedy = "Remove the address from that machine, and from its network configuration."

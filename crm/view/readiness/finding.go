@@ -144,7 +144,8 @@ func (f Finding) Problem() (problem.Problem, bool) {
 	case f.Verdict == Overdue:
 		p.Kind, p.Summary = problem.Unchecked, fmt.Sprintf("A check of %s on %s does not finish", f.Resource, f.Node)
 		p.Cause = fmt.Sprintf("The check of %s %s", cmp.Or(checkTopics[f.Check], "it"), p.Cause)
-		p.Remedy = fmt.Sprintf("Look for a mount that hangs on %s, then run %q.", strings.TrimSuffix(f.Node+" or "+f.Peer, " or "), p.Command)
+		p.Remedy = fmt.Sprintf("Look for a mount that hangs on %s, then run %q. "+
+			`If that mount is gone, run "systemctl reload systoled".`, strings.TrimSuffix(f.Node+" or "+f.Peer, " or "), p.Command)
 	case f.Verdict == Misaddressed, f.Verdict == Unreached, f.Verdict == Expiring, f.Verdict == Faulty && f.Check.OfAddress():
 		return f.clientProblem(p), true
 	case f.Verdict == Twinned:

@@ -268,7 +268,7 @@ func TestDockerRecipe(t *testing.T) {
 
 	const wall = "nft 'table ip wall { chain in { type filter hook prerouting priority -200; %s tcp dport 8080 drop; }; }'"
 	run(t, first, fmt.Sprintf(wall, "iif eth0")) // port 80 still answers
-	comesToSay(t, first, "crm health --check", "has stopped answering")
+	comesToSay(t, first, "crm health --check", "does not answer clients")
 	run(t, first, "nft delete table ip wall; "+fmt.Sprintf(wall, "ip saddr "+s.besides(first).node.Addr.String()))
 	comesToSay(t, first, "crm health --check", "takes other clients")
 	run(t, first, "crm health --check; nft delete table ip wall")

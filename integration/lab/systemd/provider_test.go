@@ -159,7 +159,7 @@ func TestFloatingIP(t *testing.T) {
 
 	t.Log("the provider loses the route")
 	must(t, api.route("nobody", "10.77.0.99"))
-	comesToSay(t, holder, "crm health --check", "has stopped answering")
+	comesToSay(t, holder, "crm health --check", "does not answer clients")
 	api.awaitTarget(t, holder)
 	until(t, holder, "crm health --check")
 

@@ -117,15 +117,15 @@ crm -w resource meta service set same-files 'except /etc/nginx/conf.d/local.conf
 	)
 
 	d.Run(b, closePort+"; chmod 0 /var/www/html/index*")
-	d.Ready(a)
+	d.Refused(a, "crm health --check", "the firewall on b closes port 443", "port 80 on b answers GET / with HTTP status 403")
 	d.Run(a, "crm -w resource move vip b")
-	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'does not serve clients'", 55*time.Second)) // sooner than a routine check could
-	d.Refused(a, "crm health --check", "vip does not serve clients on b as it did on a", ":443 cannot be reached", "instead of 200")
+	d.Must(a.Await(t.Context(), "sleep 2; crm health | grep 'may not serve clients'", 55*time.Second)) // sooner than a routine check could
+	d.Refused(a, "crm health --check", "vip may not serve clients on b", "port 443 on b does not answer a", "HTTP status 403")
 	d.Run(a, "crm resource locate vip | grep 'on: b'; crm -w resource clear vip")
-	d.Ready(a)
-	d.Refused(a, "crm cluster drill --yes", "with vip on b, asked from a", ":443 cannot be reached", "instead of 200")
+	d.Until(a, "crm resource locate vip | grep 'on: a' && crm health --check | grep 'after a failover to b'")
+	d.Refused(a, "crm cluster drill --yes", "with vip on b", "port 443 on b does not answer a", "HTTP status 403")
 	d.AtHome(a, vip)
 	d.Run(b, "nft delete table inet f; chmod 644 /var/www/html/index*")
-	d.Run(a, "crm cluster drill --yes | tee /dev/stderr | grep -c 'a reaches 10.77.0.10 port 443 with TLS, HTTP 200'")
+	d.Run(a, "crm cluster drill --yes | tee /dev/stderr | grep -c 'a reaches 10.77.0.10 port 80, port 443.*port 443 with TLS, HTTP 200'")
 	d.Until(a, "crm health --check | grep 'and on the drill of'")
 }

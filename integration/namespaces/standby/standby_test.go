@@ -192,7 +192,7 @@ func TestValidationThatHangs(t *testing.T) {
 	const include = "; echo 'include /run/extra.conf;' >>/run/etc/nginx.conf"
 	p.sh("a", "touch /run/extra.conf"+include)
 	p.sh("b", "mkfifo /run/extra.conf"+include)
-	p.says("a", "health --check", "UNKNOWN: The standby checks did not finish", "not checked (", "proxy on b: the validation did not finish")
+	p.within(time.Minute, "a", "health --check", "UNKNOWN: The standby checks did not finish", "not checked (", "proxy on b: the validation did not finish")
 	p.says("a", "cluster drill --yes", "the drill was not started", "proxy")
 	p.within(5*time.Minute, "a", "health", "WARNING: b is not ready to take over site (proxy)")
 	p.sh("b", "rm /run/extra.conf; touch /run/extra.conf")
