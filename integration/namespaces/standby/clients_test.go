@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -19,15 +20,15 @@ func TestClientsAreAsked(t *testing.T) {
 	p.within(time.Minute, "b", "health --check -o json", `"state": "OK"`, "b reaches 10.77.0.100 port 80", "b has passed its checks")
 
 	p.wall("a", "tcp dport 80 drop")
-	p.says("b", "health --check", "CRITICAL: site (vip) does not answer clients on a", "ufw allow 80/tcp")
+	p.says("b", "health --check", "CRITICAL: site (10.77.0.100) does not answer clients on a", "ufw allow 80/tcp")
 	p.says("a", "-w resource meta vip set client-ports none")
 	p.within(time.Minute, "a", "health --check", healthy, "client-ports=none")
 	p.says("a", "-w resource meta vip set client-ports 80")
-	p.within(time.Minute, "a", "health --check", "WARNING: site (vip) may not serve clients on a", "port 80")
+	p.within(time.Minute, "a", "health --check", "WARNING: site (10.77.0.100) may not serve clients on a", "port 80")
 	p.wall("a", "accept")
 
 	p.wall("b", "tcp dport 80 reject") // nothing listens there, so the port refuses connections anyway
-	p.within(time.Minute, "a", "health --check", "WARNING: site (vip) may serve no clients after a failover to b", "at risk")
+	p.within(time.Minute, "a", "health --check", "WARNING: site (10.77.0.100) may serve no clients after a failover to b", "at risk")
 	p.wall("b", "accept")
 
 	p.sh("b", "ip address add 10.77.0.100/24 dev eth0")
@@ -37,8 +38,10 @@ func TestClientsAreAsked(t *testing.T) {
 }
 
 func TestDrillDecidesASuspicion(t *testing.T) {
-	p := drilled(t, 2, "location first vip 50: a\n")
-	p.says("a", "-w resource meta vip set client-ports 80")
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	p := begin(t, stage.Bin())
 	for _, node := range []string{"a", "b"} {
 		p.wall(node, "ip daddr != 10.77.0.100 tcp dport 80 drop")
 	}
