@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"systole/crm/cib"
-	"systole/crm/control/forecast"
 	"systole/crm/cli/goldentest"
+	"systole/crm/control/forecast"
 )
 
 func source(t testing.TB, file string) Source {

@@ -62,4 +62,5 @@ var forecastEffects = map[problem.ForecastEffect]string{
 	problem.RiskMachine:         "to that node; those that need its tie-breaker",
 	problem.RiskUnfenced:        "all",
 	problem.RiskDrill:           "those of that service",
+	problem.RiskUnchecked:       "of the resource",
 }

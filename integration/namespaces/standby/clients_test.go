@@ -34,7 +34,7 @@ func TestClientsAreAsked(t *testing.T) {
 	p.sh("b", "ip address add 10.77.0.100/24 dev eth0")
 	p.says("a", "health --check", "Another machine than a answers", "also on b")
 	p.sh("b", "ip address delete 10.77.0.100/24 dev eth0")
-	p.within(time.Minute, "a", "health --check", healthy, "ready, to b")
+	p.within(time.Minute, "a", "health --check", healthy, "manual, to b")
 }
 
 func TestDrillDecidesASuspicion(t *testing.T) {
