@@ -149,6 +149,9 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 		if i := slices.IndexFunc(open, func(s socket) bool { return samePort(p)(s.Port) }); i >= 0 {
 			p.Listens, p.Server = true, open[i].Server
 		}
+		if p.Number == 443 && a.AwaitsTLS && !p.Listens {
+			continue
+		}
 		if p.Number == 80 || p.Number == 443 {
 			p.Server = servers.Web
 		}

@@ -36,6 +36,8 @@ func TestPortsOfAnAddress(t *testing.T) {
 		"port 80 port 2049 UDP port 8008!":        {Front: nfs, Checks: checked("dns:example.org", false)},
 		"UDP port 53! port 80 port 81! port 2049": {Front: nfs, Directors: director},
 		"port 80 port 3306 port 9100?":            {},
+		"port 80!":                                {Front: readiness.Front{Ports: []uint16{80, 443}}, AwaitsTLS: true},
+		"port 80! port 443!":                      {Front: readiness.Front{Ports: []uint16{80, 443}}},
 		"port 25! port 3306!":                     {Front: readiness.Front{Ports: []uint16{3306, 25}}},
 		"":                                        {Front: readiness.Front{Ports: []uint16{}}, Checks: checked("tcp", false)},
 	} {

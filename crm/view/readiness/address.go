@@ -6,7 +6,9 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/drill"
 	"systole/crm/effective"
 	"systole/crm/status"
@@ -27,6 +29,8 @@ type Address struct {
 	Directors []map[string]string
 	// Site is the host name of a web site behind it that has a monitor of its own; "" if there is none.
 	Site string
+	// AwaitsTLS says that it belongs to a site of lamp-pair without HTTPS. Port 443 is listed there all the same.
+	AwaitsTLS bool
 	// Asker is the node that acts as a client; "" if no other one is online.
 	Asker    string
 	Standbys []Standby
@@ -60,9 +64,18 @@ func (c *Cluster) Addresses() (all []Address) {
 			a.note(r)
 		}
 		a.Asker, a.Standbys = c.othersFor(f)
+		if service, found := index.Of(f.Resource); found && service.Site == catalog.Lamp {
+			a.AwaitsTLS = !slices.ContainsFunc(service.Primitives(), c.hasSecureURL)
+		}
 		all = append(all, a)
 	}
 	return all
+}
+
+func (c *Cluster) hasSecureURL(r *status.Resource) bool {
+	return slices.ContainsFunc(r.Active, func(node status.NodeID) bool {
+		return strings.HasPrefix(c.ev.Params(r.Index, node)["url"], "https:")
+	})
 }
 
 // configured is a running primitive with its parameters, which include those of its operations.

@@ -19,6 +19,8 @@ type Outline struct {
 	Name string
 	// Resources are the IDs of its parts and primitives.
 	Resources []string
+	// Sites are those of them whose monitors request the front page.
+	Sites []string
 	// Fronts are its running virtual IPs.
 	Fronts []Front
 }
@@ -32,6 +34,9 @@ func (c *Cluster) Outlines() (all []Outline) {
 		}
 		for _, r := range v.Primitives() {
 			o.Resources = append(o.Resources, r.BaseID)
+			if IsSite(agentOf(r)) {
+				o.Sites = append(o.Sites, r.BaseID)
+			}
 		}
 		o.Fronts = slices.DeleteFunc(slices.Clone(c.Fronts()), func(f Front) bool { return !o.has(f.Resource) })
 		all = append(all, o)
@@ -81,6 +86,11 @@ func (e Evidence) serving(v Outline) forecast.Condition {
 	for _, p := range e.Problems {
 		if status := servingDespite(p); status != forecast.ConditionTrue && slices.ContainsFunc(p.Resources, v.has) {
 			return e.fromProblem(status, p)
+		}
+	}
+	for _, p := range e.Problems {
+		if p.Kind == problem.Degraded && slices.Contains(v.Sites, p.Subject) { // a page must fail twice to be an outage
+			return e.fromProblem(forecast.ConditionUnknown, p)
 		}
 	}
 	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "there is no running virtual IP to ask"}}

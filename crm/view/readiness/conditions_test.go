@@ -20,32 +20,34 @@ func TestAssess(t *testing.T) {
 	old.At = now.Add(-ExpiresAfter - time.Second)
 	outage := problem.Problem{Kind: problem.Down, Severity: problem.Critical, Resources: []string{"web"}}
 	lost := problem.Problem{Kind: problem.PairWaits, Severity: problem.Critical, Resources: []string{"web"}}
+	page := problem.Problem{Kind: problem.Degraded, Subject: "web", Resources: []string{"web"}}
 	full := problem.Problem{Kind: problem.Machine, Subject: "disk", SeenBy: "b", Nodes: []string{"b"}}
 	for name, row := range map[string]struct {
 		findings []Finding
 		problems []problem.Problem
 		want     string // serving, ready, and the verdict
 	}{
-		"all seen":            {[]Finding{answers, valid}, nil, "true true ready"},
-		"address not asked":   {[]Finding{valid}, nil, "unknown true ready"},
-		"seen on other node":  {[]Finding{seen(Reached, "ip", "b", Passed), valid}, nil, "unknown true ready"},
-		"refused":             {[]Finding{seen(Reached, "ip", "a", Faulty), valid}, nil, "false true ready"},
-		"monitor's outage":    {[]Finding{answers, valid}, []problem.Problem{outage}, "false true ready"},
-		"holder lost":         {[]Finding{answers, valid}, []problem.Problem{lost}, "unknown true ready"},
-		"only UDP":            {[]Finding{seen(Reached, "ip", "a", NotChecked), valid}, nil, "not-checked true ready"},
-		"expired":             {[]Finding{answers, old}, nil, "true unknown unknown"},
-		"hangs":               {[]Finding{answers, valid, seen(Files, "site", "b", Overdue)}, nil, "true unknown unknown"},
-		"silent standby":      {[]Finding{answers, seen("", "", "b", Unanswered)}, nil, "true unknown unknown"},
-		"silent third node":   {[]Finding{answers, valid, seen("", "", "c", Unanswered)}, nil, "true true ready"},
-		"another service":     {[]Finding{answers, valid, seen(Validation, "mail", "b", Hung)}, nil, "true true ready"},
-		"invalid":             {[]Finding{answers, seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
-		"fault beside a hang": {[]Finding{answers, seen(Files, "site", "b", Overdue), seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
-		"standby's disk":      {[]Finding{answers, valid}, []problem.Problem{full}, "true false at-risk"},
-		"a guess":             {[]Finding{answers, valid, seen(LeftBehind, "site", "a", Noted)}, nil, "true true ready"},
-		"earlier standby":     {[]Finding{answers, seen("", "", "b", NotChecked)}, nil, "true not-checked ready"},
-		"earlier holder":      {[]Finding{seen("", "", "a", NotChecked), valid}, nil, "not-checked true ready"},
+		"all seen":             {[]Finding{answers, valid}, nil, "true true ready"},
+		"address not asked":    {[]Finding{valid}, nil, "unknown true ready"},
+		"seen on other node":   {[]Finding{seen(Reached, "ip", "b", Passed), valid}, nil, "unknown true ready"},
+		"refused":              {[]Finding{seen(Reached, "ip", "a", Faulty), valid}, nil, "false true ready"},
+		"monitor's outage":     {[]Finding{answers, valid}, []problem.Problem{outage}, "false true ready"},
+		"page has failed once": {[]Finding{answers, valid}, []problem.Problem{page}, "unknown false at-risk"},
+		"holder lost":          {[]Finding{answers, valid}, []problem.Problem{lost}, "unknown true ready"},
+		"only UDP":             {[]Finding{seen(Reached, "ip", "a", NotChecked), valid}, nil, "not-checked true ready"},
+		"expired":              {[]Finding{answers, old}, nil, "true unknown unknown"},
+		"hangs":                {[]Finding{answers, valid, seen(Files, "site", "b", Overdue)}, nil, "true unknown unknown"},
+		"silent standby":       {[]Finding{answers, seen("", "", "b", Unanswered)}, nil, "true unknown unknown"},
+		"silent third node":    {[]Finding{answers, valid, seen("", "", "c", Unanswered)}, nil, "true true ready"},
+		"another service":      {[]Finding{answers, valid, seen(Validation, "mail", "b", Hung)}, nil, "true true ready"},
+		"invalid":              {[]Finding{answers, seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
+		"fault beside a hang":  {[]Finding{answers, seen(Files, "site", "b", Overdue), seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
+		"standby's disk":       {[]Finding{answers, valid}, []problem.Problem{full}, "true false at-risk"},
+		"a guess":              {[]Finding{answers, valid, seen(LeftBehind, "site", "a", Noted)}, nil, "true true ready"},
+		"earlier standby":      {[]Finding{answers, seen("", "", "b", NotChecked)}, nil, "true not-checked ready"},
+		"earlier holder":       {[]Finding{seen("", "", "a", NotChecked), valid}, nil, "not-checked true ready"},
 	} {
-		site := Outline{Name: "site", Resources: []string{"ip", "web"},
+		site := Outline{Name: "site", Resources: []string{"ip", "web"}, Sites: []string{"web"},
 			Fronts: []Front{{Resource: "ip", Node: "a", Address: netip.MustParseAddr("192.0.2.7")}}}
 		plain := forecast.Forecast{Services: []forecast.Service{
 			{Name: "site", Node: "a", To: "b", Verdict: forecast.Ready, Resources: site.Resources}}}
