@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/consensus/store"
@@ -58,9 +59,14 @@ type verdict struct {
 
 // run announces problems until ctx is done.
 func (l *lookout) run(ctx context.Context) {
-	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name })
+	journalGrown := l.inherit()
 	var last, timing verdict
 	for w := following; wake.Next(ctx, announceEvery); {
+		select {
+		case <-journalGrown:
+			journalGrown = l.inherit()
+		default:
+		}
 		l.view.liveness.poll(ctx, l.lost())
 		if l.view.right.RidesOut() || l.regime().RidingOut { // a hiccup wakes nobody
 			continue
@@ -113,6 +119,14 @@ func (l *lookout) change(from, to watch) {
 		defer l.mu.Unlock()
 		l.book.Forget(inCIB)
 	}
+}
+
+// inherit takes over what an earlier run of the daemon has announced. After a power cut or with a full disk, the journal gets
+// that only later, so inherit must be called again when the channel is closed.
+func (l *lookout) inherit() <-chan struct{} {
+	_, grown := l.history.events.List(api.EventQuery{Last: 1}, nil)
+	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name && !l.history.handled[p.ID()] })
+	return grown
 }
 
 // takeOver goes on with problems that the history shows as open, so that they are not announced again.

@@ -31,6 +31,8 @@ type history struct {
 	toRemember *wake.Queue[command.Told]
 	// late are announcements of problems that only this node's journal has so far. Only the lookout's goroutine uses them.
 	late []command.Told
+	// handled has the IDs of the problems that this run has announced or taken over as its own. The same goroutine uses it.
+	handled map[string]bool
 }
 
 // maxRemembered is how many events may wait for the log. If more come, they are dropped.
@@ -66,6 +68,7 @@ func (h *history) announce(ctx context.Context, news []problem.Problem, quorate 
 	var told []command.Told
 	for _, p := range news {
 		told = append(told, events.Announcement(p, time.Now()))
+		h.handled[p.ID()] = true
 	}
 	switch all := slices.Concat(h.late, told); {
 	case len(all) > 0 && quorate && h.write(ctx, all):
@@ -86,6 +89,7 @@ func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Prob
 		}
 		if open = append(open, *t.Problem); t.Problem.SeenBy == h.name {
 			h.late = append(h.late, t)
+			h.handled[t.Problem.ID()] = true
 		}
 	}
 	return open

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/problem"
+	"systole/crm/service/events"
 	"systole/resources"
 )
 
@@ -92,6 +93,23 @@ func (w *world) told() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.alerts)
+}
+
+// A daemon whose disk was full has not stored its announcement of that, and learns of it only after its start.
+func TestProblemOfAnEarlierDaemonIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growOnline(t, 3)
+		full := problem.Problem{Kind: problem.Machine, Subject: "disk", SeenBy: "b", Nodes: []string{"b"}, Since: time.Now(),
+			Severity: problem.Warning, Handling: problem.NeedsPerson, Summary: "The disk is full"}
+		c.dc().Remember(t.Context(), events.Announcement(full, time.Now()))
+		time.Sleep(time.Minute)
+		for name, n := range c.nodes {
+			story := strings.Join(n.story(t), "\n")
+			if strings.Count(story, full.Summary) != 2 || n.problems(t) != nil {
+				t.Errorf("%s lists %q, and has the history\n%s", name, n.problems(t), story)
+			}
+		}
+	})
 }
 
 // Only the DC knows that fencing fails, and every node shows it.

@@ -164,7 +164,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	history := &history{name: n.name, log: n.log, store: n.store, cib: n.cib,
-		events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
+		events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told](), handled: map[string]bool{}}
 	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, regime: n.regime,
 		proofs: n.partner, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: untold}
