@@ -212,6 +212,8 @@ func serverFault(a client.Answer, hasPage bool) string {
 	switch {
 	case a.Certificate != nil && a.Certificate.Expired:
 		return "has an expired certificate"
+	case a.Certificate != nil && time.Now().Before(a.Certificate.NotBefore):
+		return "has a certificate that is not valid yet"
 	case hasPage && a.Refusal == "":
 		return pageFault(a)
 	}

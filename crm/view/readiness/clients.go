@@ -231,16 +231,19 @@ const expiryNotice = 14 * 24 * time.Hour
 // JudgeCertificates returns the finding of the kind [Certificate].
 func (a Address) JudgeCertificates(all []Validity, now time.Time) Finding {
 	f := Finding{Key: Key{Certificate, a.Resource}, Node: a.Node}
-	for _, v := range slices.SortedFunc(slices.Values(all), func(a, b Validity) int { return a.Till.Compare(b.Till) }) {
+	f = f.With(Passed, "")
+	for _, v := range all {
 		subject := fmt.Sprintf("The certificate of %s at %s", v.Name, netip.AddrPortFrom(a.Address, v.Port))
 		switch left, day := v.Till.Sub(now), v.Till.UTC().Format(time.DateOnly); {
 		case left < 0:
 			return f.With(Faulty, subject+" expired on "+day)
+		case now.Before(v.From):
+			return f.With(Faulty, subject+" is not valid before "+v.From.UTC().Format(time.DateTime)+" UTC")
 		case left < min(expiryNotice, v.Till.Sub(v.From)/5):
-			return f.With(Expiring, subject+" expires on "+day)
+			f = f.With(Expiring, subject+" expires on "+day)
 		}
 	}
-	return f.With(Passed, "")
+	return f
 }
 
 // clientProblem completes the problem of a fault that concerns the clients of an address.
@@ -256,7 +259,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 	case f.Check == Certificate:
 		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+"."
 		if f.Verdict == Faulty {
-			p.Severity, p.Summary = problem.Critical, "The certificate of "+f.Resource+" has expired"
+			p.Severity, p.Summary = problem.Critical, "Clients reject the certificate of "+f.Resource
 		}
 	case f.Verdict == Misaddressed:
 		p.Severity, p.Summary = problem.Critical, fmt.Sprintf("The server behind %s on %s answers UDP from the wrong address", f.Resource, f.Node)

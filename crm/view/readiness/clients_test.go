@@ -77,7 +77,8 @@ func TestJudgeCertificates(t *testing.T) {
 	for _, row := range []struct {
 		life, left time.Duration
 		want       Verdict
-	}{{90 * day, 15 * day, Passed}, {90 * day, 13 * day, Expiring}, {90 * day, -day, Faulty}, {6 * day, 2 * day, Passed}, {6 * day, day, Expiring}} {
+	}{{90 * day, 15 * day, Passed}, {90 * day, 13 * day, Expiring}, {90 * day, -day, Faulty}, {6 * day, 2 * day, Passed}, {6 * day, day, Expiring},
+		{90 * day, 91 * day, Faulty}} {
 		all := []Validity{{From: now, Till: now.Add(99 * day)}, {From: now.Add(row.left - row.life), Till: now.Add(row.left)}}
 		if got := (Address{}).JudgeCertificates(all, now); got.Verdict != row.want {
 			t.Errorf("%v left of %v: got %s, want %s", row.left, row.life, got.Verdict, row.want)

@@ -133,6 +133,9 @@ func (e Evidence) servingAt(front Front) forecast.Condition {
 		return forecast.Condition{Status: forecast.ConditionUnknown, Evidence: front.Address.String() + " has not been asked yet"}
 	}
 	f := e.Findings[i]
+	if f.Resource == "" {
+		f.Detail = f.String()
+	}
 	f.Node = cmp.Or(f.Peer, f.Node) // the node that has asked
 	switch f.Verdict {
 	case Passed, Noted:
