@@ -37,7 +37,7 @@ func (s *setup) tellOutcome(site template.Site, c forecast.Conditions, allPrepar
 		s.tellNotServing(c)
 	}
 	s.IO.Printf("%s", site.Afterwards)
-	if allPrepared {
+	if allPrepared && !isOpen(c.Serving) {
 		s.tellNotReady(c)
 	}
 	s.IO.Printf("%s%s", site.FirewallAdvice(s.Cluster), site.AlertAdvice(s.Cluster))

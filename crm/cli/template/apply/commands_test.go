@@ -159,7 +159,7 @@ func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
 	for status, want := range map[forecast.ConditionStatus]string{
 		forecast.ConditionTrue:       "answers at 10.77.0.100 (evidence)",
 		forecast.ConditionFalse:      "has not been seen to serve clients: evidence",
-		forecast.ConditionUnknown:    "a failover may not work yet: evidence",
+		forecast.ConditionUnknown:    "has not been seen to serve clients: evidence",
 		forecast.ConditionNotChecked: "was not checked: evidence",
 	} {
 		var out strings.Builder
@@ -167,8 +167,12 @@ func TestClosingTextClaimsOnlyWhatWasSeen(t *testing.T) {
 		c.IO.Out = &out
 		s := setup{Call: c, template: lvs.Template}
 		condition := forecast.Condition{Status: status, Evidence: "evidence"}
-		s.tellOutcome(site, forecast.Conditions{Serving: condition, Ready: condition}, true)
+		unfinished := forecast.Condition{Status: forecast.ConditionUnknown, Evidence: "b has not answered"}
+		s.tellOutcome(site, forecast.Conditions{Serving: condition, Ready: unfinished}, true)
 		text := out.String()
+		if status == forecast.ConditionTrue && !strings.Contains(text, "a failover may not work yet: b has not answered") {
+			t.Errorf("the unfinished check is missing in\n%s", text)
+		}
 		claims := strings.Contains(text, site.Serving)
 		if !strings.Contains(text, want) || !strings.Contains(text, site.Afterwards) || claims != (status == forecast.ConditionTrue) {
 			t.Errorf("%s: want %q and the instructions in\n%s", status, want, text)
