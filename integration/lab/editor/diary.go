@@ -64,7 +64,11 @@ type Diary struct {
 	maybes  []string // tokens of posts and comments that were sent and not acknowledged
 	last    []error  // the newest errors, to print when a test fails
 	serial  int
+	waits   []wait
 }
+
+// wait is the duration of a visit, whether it has failed or not.
+type wait struct{ began, ended time.Time }
 
 // entry is an acknowledged post or comment.
 type entry struct {
@@ -192,13 +196,29 @@ func (d *Diary) comment(ctx context.Context) error {
 }
 
 func (d *Diary) visit(ctx context.Context) {
+	began := time.Now()
 	page, err := d.Read(ctx, "/")
+	d.mu.Lock()
+	d.waits = append(d.waits, wait{began, time.Now()})
+	d.mu.Unlock()
 	switch {
 	case err != nil:
 		d.refused("", err)
 	case bytes.Contains(page, []byte("</html>")):
 		d.Visits.Mark()
 	}
+}
+
+// LongestWait returns how long the slowest visit took, of those that have ended after since.
+func (d *Diary) LongestWait(since time.Time) (longest time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.waits {
+		if w.ended.After(since) {
+			longest = max(longest, w.ended.Sub(w.began))
+		}
+	}
+	return longest
 }
 
 // somePost returns the number of one of the newest posts, or 0 if there are none.

@@ -183,8 +183,8 @@ func (s *shopSite) suffer(f fault) seen {
 	for _, kind := range []shop.Kind{shop.Insert, shop.Upload, shop.Session, shop.Static} {
 		outages = append(outages, fmt.Sprintf("%s %.1f s", kind, v.requests.Outage(kind).Seconds()))
 	}
-	s.Logf("longest outage: %s; %s requests failed\n%s",
-		strings.Join(outages, ", "), v.failed(), v.requests.Failures(v.began))
+	s.Logf("longest outage: %s; longest wait of a visitor: %.1f s; %s requests failed\n%s",
+		strings.Join(outages, ", "), v.requests.LongestWait().Seconds(), v.failed(), v.requests.Failures(v.began))
 	lost, err := crowd.Lost(s.Context())
 	s.must(err)
 	for _, write := range lost {

@@ -121,6 +121,14 @@ func (l Log) Outage(kind Kind) time.Duration {
 	return longest
 }
 
+// LongestWait returns how long the slowest request took, of those that have ended, whether it failed or not.
+func (l Log) LongestWait() (longest time.Duration) {
+	for _, r := range l {
+		longest = max(longest, r.Ended.Sub(r.Sent))
+	}
+	return longest
+}
+
 // Failures has a line for each way in which requests have failed, with the seconds after since at which they were sent.
 func (l Log) Failures(since time.Time) string {
 	var lines strings.Builder

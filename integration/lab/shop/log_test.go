@@ -39,6 +39,14 @@ func TestOutage(t *testing.T) {
 	}
 }
 
+func TestLongestWait(t *testing.T) {
+	l := inserts(6)
+	l[1].Ended, l[5].Ended = at(8), time.Time{}
+	if got := l.LongestWait(); got != 7*time.Second {
+		t.Errorf("one visitor has waited 7 s while the others were served, but got %v", got)
+	}
+}
+
 func TestCalm(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(*Request)

@@ -80,7 +80,8 @@ func (s *Story) Play(f Fault) {
 	s.Must(f.Name+", repair and reading back", errors.Join(err, read))
 	s.Lab.Recovered()
 	_, _, _, after := s.Diary.Counts()
-	r := row{f.Name, s.Diary.Visits.Outage(began, now), s.Diary.Comments.Outage(began, now), after - before, Targets{s.Target(f.Reads), s.Target(f.Writes)}}
+	r := row{f.Name, s.Diary.Visits.Outage(began, now), s.Diary.Comments.Outage(began, now), s.Diary.LongestWait(began),
+		after - before, Targets{s.Target(f.Reads), s.Target(f.Writes)}}
 	s.rows = append(s.rows, r)
 	from, to := s.Diary.Comments.Gap(began, now)
 	s.Logf("%6.1f s  %-44s reads %5.2f s  writes %5.2f s, from %.2f s to %.2f s  unsure %d  (back after %.0f s, whole %.0f s, read back %.0f s)", time.Since(s.began).Seconds(),

@@ -11,6 +11,7 @@ import (
 type row struct {
 	name          string
 	reads, writes time.Duration // the longest time without a success
+	wait          time.Duration // the longest wait of a visitor
 	unsure        int           // how many posts and comments were not acknowledged
 	target        Targets
 }
@@ -21,9 +22,10 @@ func (s *Story) print() {
 	took := time.Since(s.began)
 	fmt.Printf("\n%s, %s, commit %s, %.1f times as slow as the reference machine, detect-within %v: %d posts (%.1f a minute), %d of them with a picture, %d comments (%.1f a second) acknowledged in %.0f s; %d unsure\n\n",
 		s.Name, time.Now().UTC().Format(time.DateOnly), s.commit(), s.Lab.Slowness(), s.DetectWithin, posts, float64(posts)/took.Minutes(), pictures, comments, float64(comments)/took.Seconds(), took.Seconds(), unsure)
-	fmt.Print("| fault | reads | target | writes | target |\n|---|---|---|---|---|\n")
+	fmt.Print("| fault | reads | target | writes | target | longest wait |\n|---|---|---|---|---|---|\n")
 	for _, r := range s.rows {
-		fmt.Printf("| %s | %.1f s | %s | %.1f s | %s |\n", r.name, r.reads.Seconds(), aim(r.target.Reads), r.writes.Seconds(), aim(r.target.Writes))
+		fmt.Printf("| %s | %.1f s | %s | %.1f s | %s | %.1f s |\n",
+			r.name, r.reads.Seconds(), aim(r.target.Reads), r.writes.Seconds(), aim(r.target.Writes), r.wait.Seconds())
 	}
 	fmt.Println()
 }
