@@ -362,6 +362,8 @@ func TestReaderAndOperator(t *testing.T) {
 	}{
 		{"status", http.MethodGet, PathStatus, nil, true, true},
 		{"cluster status", http.MethodGet, PathCluster + "status", nil, true, true},
+		{"the check before a move", http.MethodGet, PathCluster + "readiness/move", nil, true, true},
+		{"all standby checks", http.MethodGet, PathCluster + "readiness", nil, false, false},
 		{"directors", http.MethodGet, PathDirectors, nil, true, true},
 		{"metrics", http.MethodGet, PathMetrics, nil, true, true},
 		{"move", http.MethodPost, PathCIB, Proposal{Operations: []CIBOperation{{Op: OpCreate, Section: "constraints", XML: `<rsc_location id="cli-prefer-rsc-bbb" rsc="rsc-bbb" node="node-bbb" score="INFINITY"/>`}}}, false, true},

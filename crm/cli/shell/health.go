@@ -117,6 +117,8 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	switch {
 	case len(all) > 0:
 		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
+	case firstFalse(outlook.Conditions) != "":
+		a.State, a.Summary = "WARNING", firstFalse(outlook.Conditions)
 	case len(gaps) > 0:
 		a.State, a.Summary = "UNKNOWN", "The standby checks did not finish"
 	default:
@@ -125,13 +127,25 @@ func judgeHealth(all []problem.Problem, outlook forecast.Forecast, reports []sta
 	return a
 }
 
+// firstFalse returns the evidence against a condition, or "". A fault is seen some time before it is announced as a problem.
+func firstFalse(all []forecast.Conditions) string {
+	for _, v := range all {
+		for _, c := range []forecast.Condition{v.Serving, v.Ready} {
+			if c.Status == forecast.ConditionFalse {
+				return c.Evidence
+			}
+		}
+	}
+	return ""
+}
+
 // notSeenServing has a line for each reason why it is not known whether services serve, unless a listed finding gives it.
-// If there is no problem, that includes a fault which has not lasted long enough to be one.
+// If there is no problem, that includes a check that has no result yet.
 func notSeenServing(all []forecast.Conditions, listed []readiness.Finding, noProblem bool) (lines []string) {
 	services := map[string][]string{}
 	for _, v := range all {
 		isListed := slices.ContainsFunc(listed, func(f readiness.Finding) bool { return f.Detail == v.Serving.Evidence })
-		isUnexplained := v.Serving.Status == forecast.ConditionNotChecked || noProblem && v.Serving.Status != forecast.ConditionTrue
+		isUnexplained := v.Serving.Status == forecast.ConditionNotChecked || noProblem && v.Serving.Status == forecast.ConditionUnknown
 		if isUnexplained && !isListed {
 			services[v.Serving.Evidence] = append(services[v.Serving.Evidence], v.Service)
 		}

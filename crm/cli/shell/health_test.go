@@ -57,6 +57,15 @@ func TestUnfinishedCheckIsNotOK(t *testing.T) {
 	}
 }
 
+func TestFalseConditionIsNotOK(t *testing.T) {
+	closed := forecast.Condition{Status: forecast.ConditionFalse, Evidence: "the port is closed"}
+	for _, c := range []forecast.Conditions{{Serving: closed}, {Ready: closed}} {
+		if got := judgeHealth(nil, forecast.Forecast{Conditions: []forecast.Conditions{c}}, nil); got.State != "WARNING" || got.Summary != closed.Evidence {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
 func TestOneReasonIsOneLine(t *testing.T) {
 	var findings []readiness.Finding
 	for _, id := range []string{"r1", "r2", "r3", "r4", "r5"} {

@@ -115,6 +115,9 @@ func (h *heldAddress) stillAnswers(ctx context.Context) bool {
 
 func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 	record := func(f readiness.Finding) {
+		if _, faulty := f.Problem(); faulty && o != asked && f.Check == readiness.Reached && time.Since(h.arrived) < warmUp {
+			f = f.With(readiness.Unanswered, "its server may still be starting: "+f.Detail)
+		}
 		if ctx.Err() == nil {
 			h.ledger.record(f, o)
 		}

@@ -20,7 +20,7 @@ const (
 	// that is copied at once, pages nobody.
 	checkEvery   = 3 * time.Minute
 	confirmAfter = time.Minute
-	// warmUp is confirmAfter for what clients see.
+	// warmUp is confirmAfter for what clients see. A server also gets that long to answer after its address has arrived.
 	warmUp = 20 * time.Second
 	// recheckEvery is how often addresses are asked, and the checks without a good result are repeated.
 	recheckEvery = 10 * time.Second

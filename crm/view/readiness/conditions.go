@@ -60,7 +60,7 @@ type Evidence struct {
 // Assess returns the forecast with the conditions of the services. It promises no failover for which the evidence is
 // missing or adverse.
 func Assess(services []Outline, e Evidence) forecast.Forecast {
-	e.Findings, e.Problems = slices.Clone(e.Findings), slices.Clone(e.Problems)
+	e.Findings, e.Problems = current(services, e.Findings), slices.Clone(e.Problems)
 	for i, f := range e.Findings {
 		if age := e.Now.Sub(f.At); !f.At.IsZero() && age > ExpiresAfter {
 			e.Findings[i] = f.With(Unanswered, "its last result is "+problem.Length(age)+" old")
@@ -80,6 +80,20 @@ func Assess(services []Outline, e Evidence) forecast.Forecast {
 			forecast.Conditions{Service: v.Name, Serving: e.serving(v), Ready: e.ready(v), Notes: e.notes(v)})
 	}
 	return e.Forecast
+}
+
+// current leaves out what a node has seen of an address that has left it since, or whose service is changing.
+func current(services []Outline, all []Finding) []Finding {
+	fronts := map[string]Front{}
+	for _, v := range services {
+		for _, f := range v.Fronts {
+			fronts[f.Resource] = f
+		}
+	}
+	return filter(all, func(f Finding) bool {
+		front := fronts[f.Resource]
+		return !f.Check.OfAddress() || front.Node == f.Node && (front.Unasked() == "" || f.Check == Duplicate)
+	})
 }
 
 func (e Evidence) serving(v Outline) forecast.Condition {
