@@ -27,6 +27,12 @@ func (c *testCluster) told(by string) func(context.Context, alerts.Call) error {
 			if e.Kind == alerts.Fencing {
 				what = fmt.Sprintf("%s %d", e.Task, e.RC)
 			}
+			if e.Incidents != nil { // a mail
+				e.Problem, e.RC = e.Incidents[0].Problem, 1
+				if e.Problem.Over() {
+					e.RC = 0
+				}
+			}
 			if e.Kind == alerts.Problem {
 				what = fmt.Sprintf("%s %d", e.Problem.ID(), e.RC)
 			}

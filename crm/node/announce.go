@@ -12,6 +12,7 @@ import (
 	"systole/crm/consensus/wake"
 	"systole/crm/control/controller"
 	"systole/crm/problem"
+	"systole/crm/view/incident"
 )
 
 // This file announces problems as alerts and events. crm/problem/DESIGN.md says which node announces which.
@@ -61,6 +62,8 @@ type verdict struct {
 func (l *lookout) run(ctx context.Context) {
 	journalGrown := l.inherit()
 	var last, timing verdict
+	var absent []string
+	down := lastOutages{}
 	for w := following; wake.Next(ctx, announceEvery); {
 		select {
 		case <-journalGrown:
@@ -75,6 +78,10 @@ func (l *lookout) run(ctx context.Context) {
 			l.change(w, now)
 			w, last = now, verdict{}
 		}
+		if now := l.absent(w); !slices.Equal(now, absent) {
+			absent = now
+			l.answerFor(absent)
+		}
 		l.noteQuorum(ctx)
 		l.noteServing(ctx)
 		last = l.look(w, last)
@@ -82,13 +89,16 @@ func (l *lookout) run(ctx context.Context) {
 			timing.found = l.slow()
 			timing.at = time.Now()
 		}
-		found := slices.Concat(l.own(), timing.found, last.found)
+		found := slices.Concat(l.named(l.own()), timing.found, last.found)
+		unanswered := l.unanswered(ctx, down, found)
 		l.mu.Lock()
-		l.book.Prolong(found, time.Now())
+		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
 		news := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
 		l.mu.Unlock()
 		if news != nil {
-			l.teller.Announce(news, l.shown(found))
+			l.history.events.CatchUp()
+			before := l.named(l.history.events.OpenProblems())
+			l.teller.Announce(incident.Update{At: time.Now(), Before: before, Changed: news, Open: l.shown(found)})
 		}
 		l.history.announce(ctx, news, w != cutOff)
 	}
@@ -129,9 +139,29 @@ func (l *lookout) inherit() <-chan struct{} {
 	return grown
 }
 
+// absent returns the nodes for whose outages the DC answers, because they cannot announce that these have ended.
+func (l *lookout) absent(w watch) (nodes []string) {
+	for r := range command.Records(l.cib()) {
+		if w == leading && !r.Online && r.Name != l.name {
+			nodes = append(nodes, r.Name)
+		}
+	}
+	return nodes
+}
+
+// answerFor takes over the outages that absent nodes have announced, and gives back those of the others.
+func (l *lookout) answerFor(absent []string) {
+	l.mu.Lock()
+	l.book.Forget(func(p problem.Problem) bool { return !inCIB(p) && p.SeenBy != l.name })
+	l.mu.Unlock()
+	l.takeOver(func(p problem.Problem) bool {
+		return p.Severity == problem.Critical && slices.Contains(absent, p.SeenBy)
+	})
+}
+
 // takeOver goes on with problems that the history shows as open, so that they are not announced again.
 func (l *lookout) takeOver(mine func(problem.Problem) bool) {
-	open := l.history.takeOver(mine)
+	open := l.named(l.history.takeOver(mine))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.book.Adopt(open)

@@ -15,6 +15,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/consensus/store"
 	"systole/crm/consensus/transport"
+	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/control/pair"
 	"systole/crm/lease"
@@ -46,6 +47,7 @@ type lookout struct {
 
 	forecaster forecaster
 	recent     atomic.Pointer[verdict] // the last one, whoever has asked for it
+	services   atomic.Pointer[namedServices]
 
 	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
 	book    problem.Book
@@ -83,9 +85,29 @@ func (l *lookout) shown(found []problem.Problem) []problem.Problem {
 	l.mu.Lock()
 	mine := l.book.Open()
 	l.mu.Unlock()
-	return problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
+	return l.named(problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
 		return node != l.name && l.view.sight.hasQuorum() && command.RecordOf(l.cib(), node).Online
-	})
+	}))
+}
+
+// namedServices is the catalog of one configuration.
+type namedServices struct {
+	catalog.Index
+	of *cib.Element
+}
+
+// named sets the services of problems, and returns these.
+func (l *lookout) named(all []problem.Problem) []problem.Problem {
+	if len(all) == 0 {
+		return all
+	}
+	c, known := l.cib(), l.services.Load()
+	if conf := c.Configuration(); known == nil || known.of != conf {
+		known = &namedServices{catalog.NewIndex(status.Unpack(c.Root().WithChildren(conf), time.Now())), conf}
+		l.services.Store(known)
+	}
+	known.NameServices(all)
+	return all
 }
 
 // judgement is what follows from one CIB.

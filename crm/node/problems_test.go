@@ -89,6 +89,53 @@ func TestProblemOutlivesItsDC(t *testing.T) {
 	})
 }
 
+// A confirmation changes the cause of an outage, and who finds it. Only the start of the service ends it.
+func TestOutageIsResolvedWhenTheServiceRuns(t *testing.T) {
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
+		c.alert(strings.Replace(pager, `path="file"`, `path="mail"`, 1))
+		c.world.change(func() { c.world.failOn["start db "+b.name] = resources.ErrGeneric })
+		time.Sleep(time.Second)
+		a.powerOff()
+		time.Sleep(time.Minute)
+		if err := b.confirm(a.name); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Minute)
+		from, waits := "problem "+b.name+" ", "pair-waits:"+a.name+"@"+b.name
+		want := []string{from + waits + " 1", from + "down:db 1"}
+		if got := c.heard(b.name, "pager"); !slices.Equal(got, want) {
+			t.Errorf("while db is down, the mails are %q, want %q", got, want)
+		}
+		a.start(nil)
+		c.runsOn("db", a.name)
+		time.Sleep(time.Minute)
+		want = append(want, from+waits+" 0")
+		if got := c.heard(b.name, "pager"); !slices.Equal(got, want) || c.heard(a.name, "pager") != nil {
+			t.Errorf("the mails are %q, want %q", c.world.told(), want)
+		}
+	})
+}
+
+// The DC ends an outage whose announcer has died.
+func TestOutageOutlivesItsAnnouncer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.allIn()
+		c.alert(strings.Replace(pager, `path="file"`, `path="mail"`, 1))
+		n := c.holder("r1")
+		refused := problem.Problem{Kind: problem.Unanswered, Subject: "r1", SeenBy: n.name, Severity: problem.Critical,
+			Handling: problem.NeedsPerson, Resources: []string{"r1"}, Since: time.Now()}
+		other := c.nodes[map[bool]string{true: "b", false: "a"}[n.name == "a"]]
+		other.Remember(t.Context(), events.Announcement(refused, time.Now()))
+		n.powerOff()
+		time.Sleep(time.Minute)
+		if told := strings.Join(c.world.told(), "\n"); strings.Count(told, refused.ID()+" 0") != 1 {
+			t.Errorf("the mails are\n%s", told)
+		}
+	})
+}
+
 func (w *world) told() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -24,6 +24,20 @@ func (p Problem) ComingUp() bool {
 	return (p.Kind == Down || p.Kind == NoPrimary) && p.Handling == Recovering
 }
 
+// IsOutage says whether the problem keeps its resources from serving, or may.
+func (p Problem) IsOutage() bool {
+	return len(p.Resources) > 0 && (p.Severity == Critical || p.Kind == Down || p.Kind == NoPrimary)
+}
+
+// SharesService says whether two problems affect the same service.
+func (p Problem) SharesService(q Problem) bool {
+	return overlap(p.Services, q.Services) || overlap(p.Resources, q.Resources)
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+}
+
 // Obscuring returns the problem because of which the node self has only old knowledge of another node. Its Since is the age of that knowledge.
 func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	return first(all, func(p Problem) bool {

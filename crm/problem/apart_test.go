@@ -22,7 +22,7 @@ func TestOutageOutlastsTheReturnOfThePeer(t *testing.T) {
 	if all := Merge([]Problem{shared}, []Problem{own}, func(string) bool { return true }); len(all) != 1 {
 		t.Errorf("the peer lists %v", all)
 	}
-	if news := b.Step(nil, now.Add(steady)); len(news) != 1 || !news[0].Over() || b.AwaitsRepair() {
+	if news := b.Step(nil, now.Add(settling)); len(news) != 1 || !news[0].Over() || b.AwaitsRepair() {
 		t.Errorf("after the repair: %v", news)
 	}
 }

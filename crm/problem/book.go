@@ -16,6 +16,9 @@ var patience = map[Handling]time.Duration{Deliberate: time.Hour, Recovering: 30 
 // retryCycle is long enough for a failure to expire, and for the next attempt to show whether it comes back.
 const retryCycle = time.Minute
 
+// settling is how long an outage must stay away. One of its causes may end a moment before the next is found.
+const settling = 3 * time.Second
+
 // openAfter is how long a problem must last before it is announced.
 func (p Problem) openAfter() time.Duration {
 	if p.Intermittent && p.Handling == Recovering {
@@ -26,14 +29,17 @@ func (p Problem) openAfter() time.Duration {
 
 // closeAfter is how long a problem must stay away before it is over.
 func (p Problem) closeAfter() time.Duration {
-	if p.Intermittent {
+	switch {
+	case p.Intermittent:
 		return retryCycle
+	case p.IsOutage():
+		return settling
 	}
 	return steady
 }
 
 // Book follows the problems that one node answers for, so that each is announced once when it opens, again only if it gets
-// graver, and once when it is over. The zero value is an empty book.
+// graver or is no longer critical, and once when it is over. The zero value is an empty book.
 type Book struct{ pages map[string]*page }
 
 // page is what is known of one problem.
@@ -68,7 +74,11 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 	present := map[string]bool{}
 	for _, p := range found {
 		present[p.ID()] = true
-		if pg := b.note(p, now); pg.due(now) {
+		b.note(p, now)
+	}
+	b.Prolong(found, now)
+	for _, p := range found {
+		if pg := b.pages[p.ID()]; pg.due(now) && !b.awaitsRecovery(p) {
 			pg.announced = new(pg.found)
 			news = append(news, pg.found)
 		}
@@ -78,9 +88,9 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 		case present[id]:
 		case pg.announced == nil:
 			delete(b.pages, id)
-		case pg.gone.IsZero() || slices.ContainsFunc(found, pg.found.partOf):
+		case pg.gone.IsZero():
 			pg.gone = now
-		case now.Sub(pg.gone) >= pg.found.closeAfter():
+		case now.Sub(pg.gone) >= max(pg.found.closeAfter(), pg.announced.closeAfter()):
 			over := *pg.announced
 			over.Until = pg.gone
 			news = append(news, over)
@@ -92,7 +102,7 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 }
 
 // note writes down that a problem was found.
-func (b *Book) note(p Problem, now time.Time) *page {
+func (b *Book) note(p Problem, now time.Time) {
 	pg := b.pages[p.ID()]
 	switch {
 	case pg == nil:
@@ -108,12 +118,14 @@ func (b *Book) note(p Problem, now time.Time) *page {
 	}
 	pg.found, pg.gone = p, time.Time{}
 	b.put(pg)
-	return pg
 }
 
 // due says whether the problem is to be announced now.
 func (pg *page) due(now time.Time) bool {
 	p := pg.found
+	if pg.eased() {
+		return now.Sub(pg.changed) >= settling
+	}
 	if pg.announced != nil && !p.Graver(*pg.announced) {
 		return false
 	}
@@ -121,36 +133,61 @@ func (pg *page) due(now time.Time) bool {
 	return restless || now.Sub(pg.changed) >= p.openAfter()
 }
 
-// partOf says whether p has only merged into another problem. It is not over then: a resource that failed is no better for running
-// nowhere, and one that runs nowhere is no better for a maintenance.
-func (p Problem) partOf(q Problem) bool {
-	if q.Kind == Maintenance {
-		return p.Severity == Critical && p.Resources != nil
-	}
-	first := p.Subject
-	if p.Kind == NoPrimary && len(p.Resources) > 0 { // the subject is the clone
-		first = p.Resources[0]
-	}
-	return q.Severity == Critical && (slices.Contains(q.Resources, first) || q.Subject == p.Subject)
+// eased says whether a problem that was announced as critical has become a warning, and is no outage.
+func (pg *page) eased() bool {
+	return pg.announced != nil && pg.announced.Severity == Critical && pg.found.Severity != Critical && !pg.found.IsOutage()
 }
 
-// foundApart says whether this is an outage that a node has found on itself while it was cut off.
-func (p Problem) foundApart() bool { return p.SeenBy != "" && (p.Kind == Down || p.Kind == Blocked) }
-
-// AwaitsRepair says whether the book has an outage from a time when its node was cut off.
-func (b *Book) AwaitsRepair() bool {
+// awaitsRecovery delays a warning while a failover is under way, so that its announcement can say how that has ended.
+func (b *Book) awaitsRecovery(p Problem) bool {
+	if p.Severity == Critical {
+		return false
+	}
 	for _, pg := range b.pages {
-		if pg.found.foundApart() {
+		q := pg.found
+		if pg.announced == nil && q.Severity == Critical && q.ComingUp() && (p.Kind == NodeOffline || p.SharesService(q)) {
 			return true
 		}
 	}
 	return false
 }
 
-// Prolong keeps such an outage open while it is part of one of these problems. The return of a peer repairs nothing.
+// partOf says whether p has only merged into another problem. It is not over then: an outage lasts until its service serves,
+// whatever the cause is by then, and a resource that failed is no better for running nowhere.
+func (p Problem) partOf(q Problem) bool {
+	switch {
+	case !p.IsOutage():
+		return q.Severity == Critical && (slices.Contains(q.Resources, p.Subject) || q.Subject == p.Subject)
+	case q.Kind == Maintenance: // it hides what is in the CIB
+		return p.SeenBy == "" || p.foundApart()
+	}
+	return (q.Severity == Critical || q.ComingUp()) && p.SharesService(q)
+}
+
+// foundApart says whether this is an outage that a node has found while it was cut off.
+func (p Problem) foundApart() bool {
+	return p.SeenBy != "" && (p.Kind == Down || p.Kind == Blocked || p.Kind == NoQuorum || p.Kind == PairWaits)
+}
+
+// AwaitsRepair says whether the book has an outage, whose end depends on the problems in the CIB.
+func (b *Book) AwaitsRepair() bool {
+	for _, pg := range b.pages {
+		if pg.announced != nil && pg.announced.IsOutage() {
+			return true
+		}
+	}
+	return false
+}
+
+// Prolong keeps announcements open while they are part of one of these problems, which another node may answer for.
 func (b *Book) Prolong(found []Problem, now time.Time) {
 	for _, pg := range b.pages {
-		if pg.found.foundApart() && slices.ContainsFunc(found, pg.found.partOf) {
+		switch {
+		case pg.announced == nil, pg.gone.IsZero() && !pg.eased():
+		case !slices.ContainsFunc(found, pg.announced.partOf) && !slices.ContainsFunc(found, pg.found.partOf):
+		case pg.gone.IsZero():
+			pg.changed = now
+		default:
 			pg.gone = now
 		}
 	}

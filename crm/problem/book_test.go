@@ -56,25 +56,25 @@ func TestAnnouncements(t *testing.T) {
 		want   []string
 	}{
 		"once when it opens, once with its length": {[]phase{during(62*s, down)},
-			[]string{"1s needs-person: www runs nowhere", "1m3s needs-person: Resolved after 1 min 2 s: www runs nowhere"}},
+			[]string{"1s needs-person: www runs nowhere", "1m5s needs-person: Resolved after 1 min 2 s: www runs nowhere"}},
 		"a failover is no problem": {[]phase{during(s/2, down), during(20*s, starting), during(s/2, down)}, nil},
 		"a recovery that takes long is one": {[]phase{during(40*s, starting)},
-			[]string{"30s recovering: www runs nowhere", "41s recovering: Resolved after 40 s: www runs nowhere"}},
+			[]string{"30s recovering: www runs nowhere", "43s recovering: Resolved after 40 s: www runs nowhere"}},
 		"so is one that never comes to rest": {slices.Repeat([]phase{during(20*s, starting), during(s/2, down)}, 3),
-			[]string{"1m0s recovering: www runs nowhere", "1m2.5s recovering: Resolved after 1 min 2 s: www runs nowhere"}},
+			[]string{"1m0s recovering: www runs nowhere", "1m4.5s recovering: Resolved after 1 min 2 s: www runs nowhere"}},
 		"a ban of 30 s may end late": {[]phase{during(35*s, intermittent(with(failed, Recovering)))}, nil},
 		"a ban that keeps coming back is one problem": {
 			append(slices.Repeat([]phase{during(30*s, intermittent(failed)), during(20 * s)}, 3), during(time.Minute)),
 			[]string{"1s needs-person: www has failed", "3m10s needs-person: Resolved after 2 min 10 s: www has failed"}},
 		"a cleanup that does not help is no news": {[]phase{during(5*s, down), during(s / 2), during(5*s, starting), during(5*s, down)},
-			[]string{"1s needs-person: www runs nowhere", "16.5s needs-person: Resolved after 16 s: www runs nowhere"}},
+			[]string{"1s needs-person: www runs nowhere", "18.5s needs-person: Resolved after 16 s: www runs nowhere"}},
 		"giving up is news, the next round is not": {slices.Repeat([]phase{during(10*s, unfenced), during(10*s, with(unfenced, NeedsPerson))}, 2),
 			[]string{"1s retrying: a cannot be fenced", "11s needs-person: a cannot be fenced", "41s needs-person: Resolved after 40 s: a cannot be fenced"}},
 		"what has become worse is not resolved": {[]phase{during(5*s, failed), during(5*s, down)},
 			[]string{"1s needs-person: www has failed", "6s needs-person: www runs nowhere",
-				"10.5s needs-person: Resolved after 10 s: www has failed", "11s needs-person: Resolved after 5 s: www runs nowhere"}},
+				"10.5s needs-person: Resolved after 10 s: www has failed", "13s needs-person: Resolved after 5 s: www runs nowhere"}},
 		"nor is what a maintenance hides": {[]phase{during(5*s, down), during(5*s, Problem{Kind: Maintenance, Severity: Warning, Handling: Deliberate}), during(5*s, down)},
-			[]string{"1s needs-person: www runs nowhere", "16s needs-person: Resolved after 15 s: www runs nowhere"}},
+			[]string{"1s needs-person: www runs nowhere", "18s needs-person: Resolved after 15 s: www runs nowhere"}},
 		"a move is forgotten after an hour": {[]phase{during(59*time.Minute, moved), during(s), during(61*time.Minute, moved)},
 			[]string{"1h59m1s deliberate: www was moved", "2h0m2s deliberate: Resolved after 1 h 1 min: www was moved"}},
 	} {
@@ -93,7 +93,7 @@ func TestHandOver(t *testing.T) {
 	if got := announcements(&last); got != nil {
 		t.Errorf("the last DC announces %q", got)
 	}
-	want := []string{"11s needs-person: Resolved after 1 min 10 s: www runs nowhere"}
+	want := []string{"13s needs-person: Resolved after 1 min 10 s: www runs nowhere"}
 	if got := announcements(&next, during(10*time.Second, down)); !slices.Equal(got, want) {
 		t.Errorf("the next DC announces %q, want %q", got, want)
 	}

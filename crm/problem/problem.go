@@ -134,9 +134,13 @@ func (p Problem) Brief() string { return strings.TrimRight(p.Summary+". "+p.Caus
 // Explanation is the details on one line.
 func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 
-// Details are the sentences below the headline: the cause, who handles it, and the remedy.
+// Details are the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait.
 func (p Problem) Details() []string {
-	return slices.DeleteFunc([]string{p.Cause, p.Handling.Sentence(), p.Remedy}, func(s string) bool { return s == "" })
+	handling := ""
+	if p.Handling == Recovering || p.Handling == Retrying && p.Remedy == "" && p.Command == "" {
+		handling = p.Handling.Sentence()
+	}
+	return slices.DeleteFunc([]string{p.Cause, handling, p.Remedy}, func(s string) bool { return s == "" })
 }
 
 // Graver says whether p is more severe than q or, at the same severity, further beyond the cluster's own means.

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/view/display"
+	"systole/crm/view/incident"
 	"systole/resources"
 )
 
@@ -47,6 +49,8 @@ type Picture struct {
 	Level    Level     `json:"level"`
 	Headline string    `json:"headline"`
 	Problems []Problem `json:"problems"` // worst first
+	// Incidents are what the page lists, the worst first.
+	Incidents []Incident `json:"incidents"`
 	// Notes are the daemon's warnings. They do not count for the headline.
 	Notes []string `json:"notes,omitempty"`
 	Work  Work     `json:"work"`
@@ -61,12 +65,33 @@ type Picture struct {
 // Problem is one of the daemon's problems, with what the page adds to it.
 type Problem struct {
 	problem.Problem
-	Key   string `json:"id"`
-	Level Level  `json:"level"`
-	// Handled is the handling as a sentence.
-	Handled string `json:"handled"`
+	Key    string          `json:"id"`
+	Level  Level           `json:"level"`
+	Advice incident.Advice `json:"advice"`
 	// Wish is what its button does; nil if the console cannot help.
 	Wish *Wish `json:"wish,omitempty"`
+}
+
+// Incident is all that is wrong with a service or a node.
+type Incident struct {
+	Key     string    `json:"id"` // that of its worst problem
+	Level   Level     `json:"level"`
+	Summary string    `json:"summary"`
+	Since   time.Time `json:"since,omitzero"`
+	// Causes are the keys of its problems, the root cause first.
+	Causes []string `json:"causes"`
+}
+
+func incidentsOf(problems []problem.Problem) []Incident {
+	all := []Incident{}
+	for _, in := range incident.Group(problems) {
+		shown := Incident{Key: in.ID(), Level: levelOf(in.Problem), Summary: in.Summary, Since: in.Since}
+		for _, p := range in.Causes {
+			shown.Causes = append(shown.Causes, p.ID())
+		}
+		all = append(all, shown)
+	}
+	return all
 }
 
 // Work is what the cluster does now.
@@ -140,10 +165,10 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 		p.Notes = append(p.Notes, "Data is not protected: "+b.Danger)
 	}
 	if st.Pair != nil {
-		p.Pair = "Pair: " + st.Pair.State + "."
+		p.Pair = "Pair: " + pair.Describe(st.Pair.State, st.Pair.Peer) + "."
 	}
 	for _, x := range problems {
-		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), x.Handling.Sentence(), wishFor(x)})
+		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), incident.AdviceOn(x), wishFor(x)})
 	}
 	for _, n := range b.Nodes {
 		if n.Kind != "ping" {
@@ -152,10 +177,11 @@ func draw(b display.Board, calm string, st api.Status, problems []problem.Proble
 			p.Nodes = append(p.Nodes, node)
 		}
 	}
+	p.Incidents = incidentsOf(problems)
 	p.Rows = rowsOf(b, p.Nodes, problems)
 	switch {
 	case len(problems) > 0:
-		p.Level, p.Headline = levelOf(problems[0]), problems[0].Summary
+		p.Level, p.Headline = p.Incidents[0].Level, p.Incidents[0].Summary
 	case p.Work.Why != "":
 		p.Level, p.Headline = Busy, "The cluster is making changes"
 	default:

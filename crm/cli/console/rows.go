@@ -86,8 +86,10 @@ func (t *table) row(r *display.ResourceState, in string) Row {
 	switch p, troubled := problem.Of(t.problems, out.Parts...); {
 	case troubled:
 		out.State, out.Level = p.Kind.Label(), levelOf(p)
-		if p.Kind == problem.Down && !idle && len(parts) > 1 {
-			out.State = "partly down"
+		for i, c := range out.Cells {
+			if p.Kind == problem.Down && c.Level == Fine { // only other parts run there
+				out.Cells[i] = Cell{Level: out.Level, State: "down"}
+			}
 		}
 	case len(parts) == 0:
 		out.State, out.Level = "nothing to run", Off

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"systole/crm/cli/source"
 	"systole/crm/consensus/wake"
@@ -19,6 +21,7 @@ import (
 	"systole/crm/problem"
 	"systole/crm/service/standby"
 	"systole/crm/status"
+	"systole/crm/view/incident"
 	"systole/crm/view/readiness"
 	"systole/resources/plaintext"
 )
@@ -189,6 +192,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	}
 	s := status.Unpack(doc.Root(), c.Now())
 	index, ev := catalog.NewIndex(s), s.Evaluator()
+	index.NameServices(a.Problems) // those of --check have none yet
 	a.captions = map[string]string{}
 	for _, v := range index.Services {
 		a.captions[v.Name] = v.Caption(ev)
@@ -224,24 +228,13 @@ func (c *Call) AskStandbys(ctx context.Context) (reports []standby.Report) {
 	return reports
 }
 
+// tellHealth leaves out what does not help to end an outage, if a terminal has no room for it.
 func tellHealth(c *Call, a healthAnswer) error {
-	more := ""
-	if len(a.Problems) > 1 {
-		more = fmt.Sprintf(" (and %d more)", len(a.Problems)-1)
-	}
-	text := a.State + ": " + a.Summary + more + "\n"
-	for _, p := range a.Problems {
-		text += "\n" + c.describeProblem(p)
-	}
-	text += failoverTable(a.Failover, a.captions)
-	if a.Basis != "" {
-		text += "\n" + a.Basis + "\n"
-	}
-	if len(a.unchecked) > 0 {
-		text += "\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n"
-	}
-	if len(a.notes) > 0 {
-		text += "\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n"
+	layout, height := c.screen()
+	text := healthText(layout, a)
+	if a.State == "CRITICAL" && len(a.Problems) > 0 && height > 0 && strings.Count(text, "\n") >= height {
+		layout.Brief = true
+		text = incidentsText(layout, a) + `"crm health | less" shows all details.` + "\n"
 	}
 	if !c.IO.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
 		text = strings.ReplaceAll(text, "|", "¦")
@@ -250,27 +243,65 @@ func tellHealth(c *Call, a healthAnswer) error {
 	return nil
 }
 
-// describeProblem is a problem as a paragraph.
-func (c *Call) describeProblem(p problem.Problem) string {
-	text := fmt.Sprintf("%s [%s]", p.Summary, p.Severity)
-	if !p.Since.IsZero() {
-		text += fmt.Sprintf(", since %s (%s)", p.Since.Local().Format(time.DateTime+" MST"), problem.Length(c.Now().Sub(p.Since)))
-	}
-	return text + "\n  " + strings.Join(p.Details(), "\n  ") + "\n"
-}
-
-// TellProblems ends a status with the problems, and with those of the daemon's warnings that they do not repeat. Only critical
-// problems go to standard output, where scripts look for the names of resources.
-func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
-	for _, p := range all {
-		if p.Severity == problem.Critical {
-			c.IO.Printf("\n%s", c.describeProblem(p))
-		} else {
-			c.Warn("%s", p)
+// incidentsText begins with the verdict, which is the headline of the worst incident unless the command itself has failed.
+func incidentsText(layout incident.Layout, a healthAnswer) string {
+	all := incident.Group(a.Problems)
+	text := layout.Wrap("", a.State+": "+a.Summary)
+	for i, in := range all {
+		switch {
+		case i == 0 && a.Summary == a.Problems[0].Summary:
+			text = layout.Wrap("", incident.Lead(all)) + layout.Body(in)
+		case layout.Brief && in.Severity != problem.Critical:
+			text += layout.Headline(in)
+		default:
+			text += "\n" + layout.Text(in)
 		}
 	}
+	return text
+}
+
+func healthText(layout incident.Layout, a healthAnswer) string {
+	text := incidentsText(layout, a)
+	text += failoverTable(a.Failover, a.captions)
+	if a.Basis != "" {
+		text += "\n" + layout.Wrap("", a.Basis)
+	}
+	if len(a.unchecked) > 0 {
+		text += "\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n"
+	}
+	if len(a.notes) > 0 {
+		text += "\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n"
+	}
+	return text
+}
+
+// screen returns the layout for the output, and the height of the terminal; 0 if there is none.
+func (c *Call) screen() (layout incident.Layout, height int) {
+	layout.Now = c.Now()
+	if f, isFile := c.IO.Out.(*os.File); isFile && c.IO.Terminal {
+		layout.Width, height, _ = term.GetSize(int(f.Fd())) // zeros if it has no size
+	}
+	return layout, height
+}
+
+// TellProblems ends an output with those of the daemon's warnings that no problem repeats, and then with the incidents, the
+// worst last. Only critical ones go to standard output, where scripts look for the names of resources.
+func (c *Call) TellProblems(all []problem.Problem, warnings []string) {
+	layout, height := c.screen()
 	for _, w := range problem.Unquoted(all, warnings) {
-		c.Warn("%s", w)
+		fmt.Fprint(c.IO.Err, layout.Wrap("", "WARNING: "+w))
+	}
+	for _, in := range slices.Backward(incident.Group(all)) {
+		layout.Brief = c.IO.Terminal && in.Severity == problem.Critical
+		text := layout.Text(in)
+		if height > 0 && strings.Count(text, "\n") >= height {
+			text += layout.Headline(in)
+		}
+		if in.Severity == problem.Critical {
+			c.IO.Printf("\n%s", text)
+		} else {
+			fmt.Fprint(c.IO.Err, text)
+		}
 	}
 }
 

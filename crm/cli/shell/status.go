@@ -43,6 +43,9 @@ func showStatus(ctx context.Context, c *Call) error {
 	st, _ := daemon.Status() // the status itself has been shown
 	all, _ := daemon.Problems()
 	c.TellProblems(all, statusWarnings(st))
+	if c.IO.Terminal && len(all) == 0 && daemon.Verdict != "" { // the first line may have scrolled away
+		c.IO.Printf("\n%s\n", daemon.Verdict)
+	}
 	return nil
 }
 

@@ -37,6 +37,22 @@ func ScopeOf(s *status.Status, ids ...string) Scope {
 	return scope
 }
 
+// NameServices sets the services of problems.
+func (x Index) NameServices(all []problem.Problem) {
+	for i, p := range all {
+		all[i].Services = nil
+		ids := p.Resources
+		if ids == nil && p.Kind.Traits().Topics == problem.OfResources {
+			ids = []string{p.Subject}
+		}
+		for _, id := range ids {
+			if v, owned := x.Of(id); owned && !slices.Contains(all[i].Services, v.Name) {
+				all[i].Services = append(all[i].Services, v.Name)
+			}
+		}
+	}
+}
+
 // Covers is false for a resource of an unrelated service.
 func (c Scope) Covers(id string) bool {
 	v, owned := c.index.Of(id)

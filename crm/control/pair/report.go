@@ -72,6 +72,17 @@ func (r Report) Shown() string {
 	return ShownWaiting
 }
 
+// Describe is a shown state for screens that have no room for [Report.Sentence].
+func Describe(shown, peer string) string {
+	switch shown {
+	case ShownWaiting:
+		return "waiting for " + peer
+	case ShownProvisional:
+		return "alone; " + peer + " is unreachable, and not known to be off"
+	}
+	return shown
+}
+
 // Waits says whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
 func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownProvisional }
 

@@ -27,6 +27,7 @@ import (
 	"systole/crm/redact"
 	"systole/crm/transition"
 	"systole/crm/view/display"
+	"systole/crm/view/incident"
 	"systole/resources"
 )
 
@@ -83,9 +84,9 @@ type Event struct {
 	// Service is a virtual service of the director Resource, Server one of its real servers, "" for the quorum.
 	Service, Server string
 
-	// Problem is what is announced, Open all that are open at that moment.
-	Problem problem.Problem
-	Open    []problem.Problem
+	// Problem is what is announced. A mail has none, but the Incidents that it is about and the Unresolved others.
+	Problem               problem.Problem
+	Incidents, Unresolved []incident.Incident
 }
 
 // Between is what happened from one state of the CIB to a later one, in order.
@@ -239,12 +240,21 @@ func NotFenced(f fencing.Event, err error, now time.Time) Event {
 }
 
 // announced is the event of an announcement.
-func announced(node string, p problem.Problem, open []problem.Problem, now time.Time) Event {
-	e := Event{Kind: Problem, Time: now, Node: node, Desc: OneLine(p.String()), RC: 1, Problem: p, Open: open}
+func announced(node string, p problem.Problem, now time.Time) Event {
+	e := Event{Kind: Problem, Time: now, Node: node, Desc: OneLine(p.String()), RC: 1, Problem: p}
 	if p.Over() {
 		e.RC = 0
 	}
 	return e
+}
+
+// notice is the event of a mail about incidents; false if the update is not worth one.
+func notice(node string, u incident.Update) (Event, bool) {
+	incidents, rest := u.Notices()
+	if incidents == nil {
+		return Event{}, false
+	}
+	return Event{Kind: Problem, Time: u.At, Node: node, Desc: incidents[0].Headline(), Incidents: incidents, Unresolved: rest}, true
 }
 
 // Failed says that something is not as it should be.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/crm/problem"
+	"systole/crm/view/incident"
 )
 
 // This file writes the mail for some events. Whoever is woken by it may read only the subject.
@@ -19,14 +20,17 @@ import (
 // maxSubject keeps the subject readable in a list of mails.
 const maxSubject = 150
 
+// letterWidth is below the length at which quoted-printable breaks a line.
+const letterWidth = 72
+
 // letter is the mail. Whatever users' names hold, a header stays one header.
 func letter(c Call, from, to *mail.Address) []byte {
-	problems, others := sorted(c.events())
+	incidents, unresolved, others := sorted(c.events())
 	more := ""
-	if n := len(c.Later); n > 0 {
+	if n := len(incidents) + len(others) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %d more)", n)
 	}
-	subject := []rune(OneLine("[" + c.Cluster + "] " + worst(problems, others)))
+	subject := []rune(OneLine("[" + c.Cluster + "] " + worst(incidents, others)))
 	if len(subject) > maxSubject {
 		subject = append(subject[:maxSubject], '…')
 	}
@@ -43,62 +47,56 @@ func letter(c Call, from, to *mail.Address) []byte {
 	header("Content-Transfer-Encoding", "quoted-printable")
 	b.WriteString("\r\n")
 	body := quotedprintable.NewWriter(&b) // a buffer takes everything
-	writeProblems(body, problems, c.stillOpen())
+	layout := incident.Layout{Now: time.Now(), Width: letterWidth, Brief: true}
+	writeIncidents(body, layout, incidents, unresolved)
 	for _, e := range others {
 		fmt.Fprintf(body, "%s  %s\n", e.Time.Format(letterTime), e.Text())
 	}
-	fmt.Fprintf(body, "\nSent by the cluster %s. \"crm health\" shows what is wrong now, and \"crm history events\" shows what happened.\n", OneLine(c.Cluster))
+	fmt.Fprint(body, "\n", layout.Wrap("", "Sent by the cluster "+c.Cluster+`. "crm health" shows what is wrong now, and "crm history events" shows what happened.`))
 	body.Close()
 	return b.Bytes()
 }
 
 const letterTime = time.DateTime + " MST"
 
-// sorted returns the last word about each problem, the worst first, and the other events in their order.
-func sorted(events []Event) (problems []problem.Problem, others []Event) {
+// sorted returns the last word about each incident, the worst first, the others that were open then, and the other events.
+func sorted(events []Event) (incidents, unresolved []incident.Incident, others []Event) {
 	for _, e := range events {
 		if e.Kind != Problem {
 			others = append(others, e)
 			continue
 		}
-		problems = append(slices.DeleteFunc(problems, func(p problem.Problem) bool { return p.ID() == e.Problem.ID() }), e.Problem)
+		incidents = slices.DeleteFunc(incidents, func(earlier incident.Incident) bool {
+			return slices.ContainsFunc(e.Incidents, func(later incident.Incident) bool { return later.Includes(earlier.Problem) })
+		})
+		incidents, unresolved = append(incidents, e.Incidents...), e.Unresolved
 	}
-	slices.SortFunc(problems, problem.Compare)
-	return problems, others
+	slices.SortFunc(incidents, func(a, b incident.Incident) int { return problem.Compare(a.Problem, b.Problem) })
+	return incidents, unresolved, others
 }
 
-// worst is the subject: an open problem, else something that failed, else a problem that is over, else the first event.
-func worst(problems []problem.Problem, others []Event) string {
+// worst is the subject: an open incident, else something that failed, else an incident that is over, else the first event.
+func worst(incidents []incident.Incident, others []Event) string {
 	failed := slices.IndexFunc(others, Event.Failed)
-	if len(problems) > 0 && (failed < 0 || !problems[0].Over()) {
-		return problems[0].Headline()
+	if len(incidents) > 0 && (failed < 0 || !incidents[0].Over()) {
+		return incidents[0].Headline()
 	}
 	return others[max(failed, 0)].Text()
 }
 
-// stillOpen returns the problems that were open at the last announcement in a call.
-func (c Call) stillOpen() (open []problem.Problem) {
-	for _, e := range c.events() {
-		if e.Kind == Problem {
-			open = e.Open
+// writeIncidents gives the unresolved ones in full after an end, because what an outage leaves behind gets no mail of its own.
+func writeIncidents(w io.Writer, layout incident.Layout, incidents, unresolved []incident.Incident) {
+	for _, in := range incidents {
+		if in.Over() {
+			fmt.Fprintf(w, "%s  It began at %s.\n\n", layout.Wrap("", in.Headline()), in.Since.Local().Format(letterTime))
+		} else {
+			fmt.Fprintln(w, layout.Text(in))
 		}
 	}
-	return open
-}
-
-func writeProblems(w io.Writer, news, open []problem.Problem) {
-	for _, p := range news {
-		fmt.Fprintf(w, "%s (since %s)\n", OneLine(p.Headline()), p.Since.Local().Format(letterTime))
-		if !p.Over() {
-			for _, line := range p.Details() {
-				fmt.Fprintf(w, "  %s\n", OneLine(line))
-			}
-		}
-		fmt.Fprintln(w)
-	}
-	for _, p := range open {
-		if !slices.ContainsFunc(news, func(q problem.Problem) bool { return q.ID() == p.ID() }) {
-			fmt.Fprintf(w, "Also unresolved: %s\n\n", OneLine(p.String()))
+	for _, in := range unresolved {
+		fmt.Fprint(w, layout.Wrap("", "Also unresolved: "+in.Summary))
+		if slices.ContainsFunc(incidents, incident.Incident.Over) {
+			fmt.Fprintln(w, layout.Body(in))
 		}
 	}
 }

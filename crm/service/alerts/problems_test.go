@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/crm/problem"
+	"systole/crm/view/incident"
 )
 
 var (
@@ -28,14 +29,16 @@ func over(p problem.Problem) problem.Problem {
 
 func TestSubjectIsTheWorst(t *testing.T) {
 	started, failed := Event{Kind: Resource, Task: "start", Resource: "cache", Node: "a", Desc: "ok"}, Event{Kind: Resource, Task: "start", Resource: "db", Node: "a", Desc: "error", RC: 1}
-	of := func(p problem.Problem, open ...problem.Problem) Event { return announced("a", p, open, time.Now()) }
+	of := func(p problem.Problem, open ...problem.Problem) Event {
+		return Event{Kind: Problem, Incidents: incident.Group([]problem.Problem{p}), Unresolved: incident.Group(open)}
+	}
 	for _, c := range []struct {
 		events        []Event
 		subject, body string
 	}{
-		{[]Event{started, of(offline), of(down), failed}, "www runs nowhere (and 3 more)", "\n  Its start failed.\r\n  This needs an administrator.\r\n  Fix it.\r\n"},
+		{[]Event{started, of(offline), of(down), failed}, "www runs nowhere (and 3 more)", "\n  Its start failed.\r\n  Fix it.\r\n"},
 		{[]Event{started, of(over(down)), failed}, "start of db on a: error (and 2 more)", "Resolved after 1 min 0 s: www runs nowhere"},
-		{[]Event{of(down), of(over(down), offline)}, "Resolved after 1 min 0 s: www runs nowhere (and 1 more)", "Also unresolved: Node b is offline."},
+		{[]Event{of(down), of(over(down), offline)}, "Resolved after 1 min 0 s: www runs nowhere", "Also unresolved: Node b is offline"},
 		{[]Event{started}, "start of cache on a: ok", "start of cache on a: ok"},
 	} {
 		somebody := &mail.Address{Address: "a@example.org"}
@@ -64,11 +67,12 @@ func TestOnlyProblems(t *testing.T) {
 		teller.See(state0(t, people, state("b", `crmd="offline"`, "")))
 		synctest.Wait()
 		dc.Store(false)
-		teller.Announce([]problem.Problem{down, offline}, nil)
+		both := []problem.Problem{down, offline}
+		teller.Announce(incident.Update{Changed: both, Open: both})
 		time.Sleep(time.Second)
-		teller.Announce([]problem.Problem{over(down)}, nil)
+		teller.Announce(incident.Update{Before: both, Changed: []problem.Problem{over(down)}, Open: both[1:]})
 		synctest.Wait()
-		if want := []string{"m1 " + down.String() + ", " + offline.String(), "m1 " + over(down).String()}; !slices.Equal(l.all(), want) {
+		if want := []string{"m1 " + down.Summary, "m1 " + over(down).String()}; !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)
 		}
 	})
@@ -86,7 +90,7 @@ func TestUndelivered(t *testing.T) {
 			return l.deliver(ctx, c)
 		}
 		teller.See(state0(t, people, state("a", `crmd="online"`, "")))
-		teller.Announce([]problem.Problem{down}, nil)
+		teller.Announce(incident.Update{Changed: []problem.Problem{down}, Open: []problem.Problem{down}})
 		time.Sleep(5 * time.Hour)
 		if got := teller.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
 			t.Errorf("while the server is down: %v", got)

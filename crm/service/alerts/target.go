@@ -107,13 +107,15 @@ func selected(choice *cib.Element) (kinds []Kind, names []string) {
 
 // Wants says whether an event is to be told.
 func (t Target) Wants(e Event) bool {
-	if e.Kind == Problem {
-		own := e.Problem.Kind == problem.Undelivered && e.Problem.Subject == t.ID && !t.Ready() // its failure would be news again
-		return !own && slices.ContainsFunc(topics(e.Problem.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
-	}
 	return slices.Contains(t.kinds, e.Kind) &&
 		(e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)) &&
 		!(t.Ready() && e.Routine())
+}
+
+// selects says whether a problem is to be told.
+func (t Target) selects(p problem.Problem) bool {
+	own := p.Kind == problem.Undelivered && p.Subject == t.ID && !t.Ready() // its failure would be news again
+	return !own && slices.ContainsFunc(topics(p.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
 }
 
 // topics are the choices that include a kind of problem.

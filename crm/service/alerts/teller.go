@@ -10,8 +10,8 @@ import (
 	"systole/crm/cib"
 	"systole/crm/consensus/wake"
 	"systole/crm/control/catalog"
-	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/crm/view/incident"
 )
 
 // Call is one event for one target.
@@ -78,6 +78,7 @@ type Teller struct {
 type news struct {
 	cib    *cib.CIB
 	events []Event
+	update incident.Update
 }
 
 // line is what waits for one target.
@@ -100,16 +101,11 @@ func (t *Teller) See(c *cib.CIB) { t.post(news{cib: c}) }
 // Tell takes an event that only this node knows of. It never waits.
 func (t *Teller) Tell(e Event) { t.post(news{events: []Event{e}}) }
 
-// Announce takes problems that have opened or are over, and all that are open. It never waits. A nil Teller tells nobody.
-func (t *Teller) Announce(changed, open []problem.Problem) {
-	if t == nil {
-		return
+// Announce takes problems that have opened or are over. It never waits. A nil Teller tells nobody.
+func (t *Teller) Announce(u incident.Update) {
+	if t != nil {
+		t.post(news{update: u})
 	}
-	var n news
-	for _, p := range changed {
-		n.events = append(n.events, announced(t.Node, p, open, time.Now()))
-	}
-	t.post(n)
 }
 
 func (t *Teller) post(n news) {
@@ -155,6 +151,10 @@ func (t *Teller) Run(ctx context.Context) {
 
 // hear finds out what is new and hands it on.
 func (t *Teller) hear(n news, now time.Time) {
+	if n.update.Changed != nil {
+		t.announce(n.update, now)
+		return
+	}
 	events := n.events
 	if n.cib != nil {
 		before := t.last
@@ -169,7 +169,7 @@ func (t *Teller) hear(n news, now time.Time) {
 	}
 	if t.last == nil {
 		for _, e := range events {
-			if e.Kind == Pair || e.Kind == Problem {
+			if e.Kind == Pair {
 				t.tell(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })
 			}
 		}
@@ -203,6 +203,20 @@ func (t *Teller) hear(n news, now time.Time) {
 	}
 }
 
+// announce mails the incidents, and gives all other targets each problem.
+func (t *Teller) announce(u incident.Update, now time.Time) {
+	for _, to := range Targets(t.Known().Configuration(), now) {
+		selected := u.Only(to.selects)
+		if !to.gathers() {
+			for _, p := range selected.Changed {
+				t.queue(to, announced(t.Node, p, u.At))
+			}
+		} else if e, worthMail := notice(t.Node, selected); worthMail {
+			t.queue(to, e)
+		}
+	}
+}
+
 // services reads those of the last CIB, once for each configuration.
 func (t *Teller) services() catalog.Index {
 	if conf := t.last.Configuration(); conf != t.indexed {
@@ -218,16 +232,16 @@ func (t Target) once(e Event) bool { return t.Ready() || e.Kind == Attribute }
 // tell queues one event for those of the targets that want it and are this node's to tell.
 func (t *Teller) tell(targets []Target, e Event, mine func(Target) bool) {
 	for _, to := range targets {
-		if !to.Wants(e) || !mine(to) {
-			continue
+		if to.Wants(e) && mine(to) {
+			t.queue(to, e)
 		}
-		t.number++
-		t.queue(Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number})
 	}
 }
 
 // queue appends to the target's line.
-func (t *Teller) queue(c Call) {
+func (t *Teller) queue(to Target, e Event) {
+	t.number++
+	c := Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number}
 	l := t.lines[c.ID]
 	if l == nil {
 		l = &line{urgent: make(chan struct{}, 1)}

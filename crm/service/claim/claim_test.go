@@ -177,7 +177,9 @@ func TestFailuresBackOffAndAreAProblem(t *testing.T) {
 		w.do("start")
 		expect("exited with status 22: error: 429. The cluster is working on it.")
 		w.at(70, func() { w.refuses = false })
-		expect("The cluster keeps trying.")
+		if got := w.claimer.Problems(); len(got) != 1 || got[0].Handling != problem.Retrying {
+			t.Errorf("the problems are %v, want one that is being retried", got)
+		}
 		w.at(92, func() {})
 		expect("[]")
 	})

@@ -2,7 +2,7 @@ package events
 
 import (
 	"encoding/json"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -10,8 +10,8 @@ import (
 )
 
 func TestAnnouncementIsReadableByRelease100(t *testing.T) {
-	text, err := json.Marshal(Announcement(problem.Problem{Fix: problem.Fix{Action: problem.Cleanup, Target: "www"}}, time.Time{}))
-	if err != nil || strings.Contains(string(text), `"fix"`) {
+	text, err := json.Marshal(Announcement(problem.Problem{Fix: problem.Fix{Action: problem.Cleanup, Target: "www"}, ActOn: "a", Services: []string{"www"}}, time.Time{}))
+	if err != nil || regexp.MustCompile(`"(fix|act_on|services)"`).Match(text) {
 		t.Errorf("%s, %v", text, err)
 	}
 }

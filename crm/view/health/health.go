@@ -93,6 +93,7 @@ func Find(f Facts) []problem.Problem {
 	c.hiccups()
 	c.reassure()
 	c.excuseMoves()
+	c.index.NameServices(c.found)
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found
 }

@@ -125,7 +125,7 @@ func (c *cluster) stateOf(members []*service) string {
 		case len(nodes) > 0:
 			active = append(active, nodes...)
 		case c.cutOff:
-			return "not on " + c.Node
+			return "may be down (not running on " + c.Node + ")"
 		case disabled(v.instances[0]):
 			remark = " (partly disabled)"
 		default:

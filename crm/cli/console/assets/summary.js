@@ -1,4 +1,4 @@
-// The top of the first page: the daemon's problems, the worst as the headline, and what the cluster is doing now.
+// The top of the first page: the incidents, the worst as the headline, and what the cluster is doing now.
 import { button, count, el, sign } from "./dom.js";
 import { redraw } from "./server.js";
 import { age, when } from "./time.js";
@@ -8,11 +8,11 @@ import { deed } from "./deeds.js";
 const listed = 3;
 
 export function summary(p) {
-  const [worst, ...others] = p.problems;
+  const [worst, ...others] = p.incidents;
   return el("section", { class: "state is-" + p.level, "aria-label": "State of the cluster" },
     el("div", { class: "worst" },
       el("div", { class: "headline" }, el("h1", { role: "status" }, sign(p.level), " ", p.headline), worst ? since(worst) : el("span", { class: "soft" }, census(p))),
-      worst ? details(worst, p) : p.failover && el("p", {}, `Failover: ${p.failover}.`),
+      worst ? causes(worst, p) : p.failover && el("p", {}, `Failover: ${p.failover}.`),
       p.farm && el("p", { class: "farm" }, p.farm + ".")),
     el("div", { class: "others" }, some(others.map((x) => folded(x, p)), "more problem")),
     work(p.work), notes(p));
@@ -28,20 +28,18 @@ const some = (items, thing) => items.length <= listed + 1 ? items :
   [items.slice(0, listed), el("details", { "data-key": "more" }, el("summary", { class: "soft" }, count(items.length - listed, thing)), items.slice(listed))];
 
 export const folded = (x, p, open) => el("details", { class: "problem", "data-key": x.id, open },
-  el("summary", {}, el("span", {}, sign(x.level), " ", x.summary), since(x)), details(x, p));
+  el("summary", {}, el("span", {}, sign(x.level), " ", x.summary), since(x)), x.causes ? causes(x, p) : details(x, p));
+
+// causes shows the root cause and the worst problem of an incident, and the others behind a click.
+const causes = (incident, p) => incident.causes.map((id) => p.problems.find((x) => x.id === id))
+  .map((x, i) => x.id === incident.id ? details(x, p) : el("div", { class: "cause" }, folded(x, p, i === 0)));
 
 function details(x, p) {
   const about = p.rows.find((r) => r.id === x.subject) ?? p.rows.find((r) => r.parts.includes(x.subject));
   return el("div", { class: "details" },
-    x.cause && el("p", {}, withCommand(x.cause, x.command)),
-    el("p", {}, el("b", {}, x.handled), " ", withCommand(x.remedy ?? "", x.command)),
+    x.advice.sentences?.map((text) => el("p", {}, text)),
+    x.advice.command && el("p", {}, el("b", {}, x.advice.place), " ", el("code", { class: "command" }, x.advice.command)),
     el("div", { class: "do" }, x.wish && deed(x.wish, { main: x.wish.do !== "confirm" }), about && button("Why?", { "data-resource": about.id, "data-why": true })));
-}
-
-// withCommand sets off the command in a sentence.
-function withCommand(text, command) {
-  const [before, ...after] = command ? text.split(`"${command}"`) : [text];
-  return [before, after.map((rest) => [el("code", { class: "command" }, command), rest])];
 }
 
 const work = (w) => el("div", { class: "work" }, w.why && [

@@ -2,9 +2,11 @@ package monitor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"systole/crm/problem"
+	"systole/crm/view/incident"
 )
 
 // This file shows the daemon's problems: above the table as far as there is room, and in full on a page.
@@ -14,26 +16,36 @@ const othersShown = 2
 
 // problems are the worst problem with its cause and remedy, and the headlines of the next ones, in at most so many lines.
 func (m Model) problems(width, height int) []Line {
-	all := m.facts.Problems
+	all := incident.Group(m.facts.Problems)
 	if len(all) == 0 {
 		return nil
 	}
-	worst, others := all[0], all[1:]
+	worst, others := all[0].Problem, all[1:]
 	out := styled(styleOf(worst), clipped(m.headline(worst), width, min(max(height, 1), noticeLines)))
-	// The remedy comes before the cause and the other problems when lines are scarce, because it has the command.
-	remedy := clipped("  "+strings.TrimSpace(worst.Handling.Sentence()+" "+worst.Remedy), width, height-len(out)-min(len(others), 1))
-	room := height - len(out) - len(remedy)
-	listed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
-	if worst.Cause != "" {
-		out = append(out, styled(Plain, clipped("  "+worst.Cause, width, room-listed))...)
+	// The command comes before the cause and the other incidents when lines are scarce.
+	advice := incident.AdviceOn(all[0].Causes[0])
+	if root := all[0].Causes[0]; root.ID() != worst.ID() {
+		advice.Sentences = slices.Insert(advice.Sentences, 0, root.Summary+".")
 	}
-	out = append(out, styled(Plain, remedy)...)
+	var command []string
+	if advice.Command != "" {
+		command = slices.Concat(wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
+	}
+	if len(command) >= height-len(out) {
+		command = nil
+	}
+	room := height - len(out) - len(command)
+	listed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
+	if advice.Sentences != nil {
+		out = append(out, styled(Plain, clipped("  "+strings.Join(advice.Sentences, " "), width, room-listed))...)
+	}
+	out = append(out, styled(Plain, command)...)
 	for i, p := range others[:max(listed, 0)] {
 		more := ""
 		if i == listed-1 && listed < len(others) {
 			more = fmt.Sprintf("  and %d more (press p)", len(others)-listed)
 		}
-		out = append(out, append(line(styleOf(p), clipped(m.headline(p), width-len(more), 1)[0]), Span{more, Quiet}))
+		out = append(out, append(line(styleOf(p.Problem), clipped(m.headline(p.Problem), width-len(more), 1)[0]), Span{more, Quiet}))
 	}
 	return out
 }
@@ -58,12 +70,8 @@ func (m Model) problemsInFull() (lines []string) {
 	if m.facts == nil {
 		return nil
 	}
-	for _, p := range m.facts.Problems {
-		lines = append(lines, m.headline(p))
-		for _, sentence := range p.Details() {
-			lines = append(lines, "  "+sentence)
-		}
-		lines = append(lines, "")
+	for _, in := range incident.Group(m.facts.Problems) {
+		lines = append(lines, strings.Split(incident.Layout{Now: m.now}.Text(in), "\n")...)
 	}
 	for _, w := range problem.Unquoted(m.facts.Problems, m.facts.Status.Warnings) {
 		lines = append(lines, "Note: "+w)

@@ -149,6 +149,9 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 				}
 			}
 		}
+		if p.Kind == problem.Down && style == Good {
+			word, style = "down", styleOf(p)
+		}
 		if _, old := m.obscuring(n.Name); old && word != "-" && word != unknown {
 			word, style = "was "+word, Quiet
 		}

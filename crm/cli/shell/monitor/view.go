@@ -8,6 +8,7 @@ import (
 
 	"github.com/clipperhouse/displaywidth"
 	"systole/crm/api"
+	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/view/display"
 )
@@ -33,7 +34,7 @@ func (m Model) View(width, height int) []Line {
 	bottom := m.bottom(width, height/2)
 	top = append(top, m.problems(width, (height-len(top)-len(bottom))*2/5)...)
 	if p := m.facts.Status.Pair; p != nil && m.away.IsZero() {
-		top = append(top, line(Plain, cut(clean("Pair: "+p.State), width)))
+		top = append(top, line(Plain, cut(clean("Pair: "+pair.Describe(p.State, p.Peer)), width)))
 	}
 	if m.facts.Failover != "" && m.away.IsZero() {
 		top = append(top, line(Plain, cut(clean("Failover: "+m.facts.Failover), width)))

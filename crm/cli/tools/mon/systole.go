@@ -4,10 +4,12 @@ import (
 	"strings"
 
 	"systole/crm/api"
+	"systole/crm/control/pair"
 	"systole/crm/problem"
 	"systole/crm/service/lvs"
 	"systole/crm/view/display"
 	"systole/crm/view/health"
+	"systole/crm/view/incident"
 )
 
 // This file has what crm status shows and crm_mon does not.
@@ -16,6 +18,8 @@ import (
 type Daemon struct {
 	Status   func() (api.Status, error)
 	Problems func() ([]problem.Problem, error)
+	// Verdict is the first line of the status, once that has been shown.
+	Verdict string
 }
 
 // introduce puts the result at the top of a view.
@@ -23,17 +27,17 @@ func (d *Daemon) introduce(v *display.View, st api.Status) {
 	// The daemon's version, which differs from this program's between an upgrade and the reload.
 	v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
 	if v.Pair != "" {
-		v.Pair = st.Pair.State
+		v.Pair = pair.Describe(st.Pair.State, st.Pair.Peer)
 	}
 	v.Farm = lvs.FarmText(v.Status)
 	all, err := d.Problems()
 	if err != nil {
 		return
 	}
-	result := "OK: " + health.Calm(v.Status)
+	d.Verdict = "OK: " + health.Calm(v.Status)
 	if len(all) > 0 {
-		result = problem.Lead(all)
+		d.Verdict = incident.Lead(incident.Group(all))
 	}
-	v.Heading = display.OneLine(result) + "\n\n" + v.Heading
+	v.Heading = display.OneLine(d.Verdict) + "\n\n" + v.Heading
 	v.Services = health.Services(v.Status, st.Node, all)
 }

@@ -1,0 +1,108 @@
+// Package incident turns the list of problems into what people get: one incident for each service, in one shape, with one
+// opening and one closing mail. Programs get the list itself.
+//
+// It is pure. See crm/problem/DESIGN.md.
+package incident
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/problem"
+	"systole/resources/plaintext"
+)
+
+// Incident is all that is wrong with a service, or with several that share a cause, or with a node. Get them from [Group].
+type Incident struct {
+	// Problem is the worst cause. Its Summary says the effect on users, and its Since is when that effect began.
+	problem.Problem
+	// Causes are all its problems, the root cause first.
+	Causes []problem.Problem
+}
+
+// together is how close in time a fault and its effect are noticed.
+const together = time.Minute
+
+// Group puts each problem into exactly one incident, and returns the worst first.
+func Group(problems []problem.Problem) (all []Incident) {
+	for _, p := range slices.SortedFunc(slices.Values(problems), problem.Compare) {
+		i := slices.IndexFunc(all, func(in Incident) bool { return in.Includes(p) })
+		if i < 0 {
+			i = len(all)
+			all = append(all, Incident{Problem: p})
+			all[i].Summary = headline(p)
+		}
+		all[i].add(p)
+	}
+	return all
+}
+
+// Includes says whether a problem belongs to the incident. A warning links no further problems to an outage.
+func (in Incident) Includes(p problem.Problem) bool {
+	return slices.ContainsFunc(in.Causes, func(q problem.Problem) bool { return q.Severity == in.Severity && related(p, q) })
+}
+
+func (in *Incident) add(p problem.Problem) {
+	at := len(in.Causes)
+	if in.beganWith(p) {
+		at = 0
+	}
+	in.Causes = slices.Insert(in.Causes, at, p)
+	if p.Severity == in.Severity && !p.Since.IsZero() && (in.Since.IsZero() || p.Since.Before(in.Since)) {
+		in.Since = p.Since
+	}
+}
+
+// beganWith says whether a problem is a fault of a machine or a disk that appeared along with the incident.
+func (in Incident) beganWith(p problem.Problem) bool {
+	isFault := p.Kind == problem.Machine || p.Kind == problem.Advisory
+	return isFault && p.Kind != in.Kind && !p.Since.IsZero() && p.Since.Sub(in.Since).Abs() < together
+}
+
+func related(p, q problem.Problem) bool {
+	sameNode := aboutNode(p) && aboutNode(q) && sharesNode(p, q)
+	return p.ID() == q.ID() || p.SharesService(q) || sameNode || mayCause(p, q) || mayCause(q, p)
+}
+
+func aboutNode(p problem.Problem) bool {
+	return p.Kind.Traits().Topics.Has(problem.OfNodes) && p.Kind != problem.Undelivered && p.Kind != problem.Votes
+}
+
+func sharesNode(p, q problem.Problem) bool {
+	return slices.ContainsFunc(p.Nodes, func(node string) bool { return slices.Contains(q.Nodes, node) })
+}
+
+// mayCause says whether a problem of a node can explain one of a service. One that came later cannot.
+func mayCause(cause, effect problem.Problem) bool {
+	if !effect.Since.IsZero() && cause.Since.Sub(effect.Since) > together {
+		return false
+	}
+	switch cause.Kind {
+	case problem.NodeOffline:
+		lacksNode := effect.IsOutage() && (effect.Nodes == nil || sharesNode(cause, effect))
+		return lacksNode || effect.Kind == problem.Degraded || effect.Kind == problem.NoFailover
+	case problem.Machine:
+		return effect.IsOutage() && sharesNode(cause, effect)
+	}
+	return false
+}
+
+// headline puts the services before a summary that is about a node. All other critical summaries begin with them.
+func headline(p problem.Problem) string {
+	const shown = 3
+	if p.Severity != problem.Critical || len(p.Services) == 0 || p.Kind != problem.NoQuorum && p.Kind != problem.Unfenced {
+		return p.Summary
+	}
+	ofNode, _, _ := strings.Cut(p.Summary, "; ")
+	return plaintext.Some(p.Services, shown) + " may be down: " + ofNode
+}
+
+// Lead is the first line of a report on incidents, of which there is at least one: "CRITICAL: www is down (and 1 more)".
+func Lead(all []Incident) string {
+	worst := make([]problem.Problem, len(all))
+	for i, in := range all {
+		worst[i] = in.Problem
+	}
+	return problem.Lead(worst)
+}

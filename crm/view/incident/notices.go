@@ -1,0 +1,122 @@
+package incident
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/problem"
+)
+
+// This file decides which announcements of problems are worth a mail.
+
+// Update is what one node announces at one moment, with its context. It needs no memory beyond the event history.
+type Update struct {
+	At time.Time
+	// Before are the announcements that were open until now, whichever node has made them.
+	Before []problem.Problem
+	// Changed are the problems that have opened, have changed their gravity or are over.
+	Changed []problem.Problem
+	// Open are the present problems, announced or not.
+	Open []problem.Problem
+}
+
+// Only returns the update with just the problems that a recipient has selected.
+func (u Update) Only(selected func(problem.Problem) bool) Update {
+	return Update{u.At, filter(u.Before, selected), filter(u.Changed, selected), filter(u.Open, selected)}
+}
+
+// Notices returns the incidents that have begun, have become worse or need another action, and then those that are over.
+// The others that are open are the rest.
+func (u Update) Notices() (notices, rest []Incident) {
+	for _, in := range Group(filter(u.Open, u.mayMention)) {
+		known := filter(u.Before, in.Includes)
+		isNew := func(p problem.Problem) bool {
+			return !p.Over() && has(in.Causes, p) && !slices.ContainsFunc(known, func(k problem.Problem) bool { return covers(k, p) })
+		}
+		if slices.ContainsFunc(u.Changed, isNew) {
+			notices = append(notices, in)
+		} else {
+			rest = append(rest, in)
+		}
+	}
+	evicted := filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
+	for _, in := range Group(slices.Concat(u.Before, evicted)) {
+		if first := in.opener(u); !u.end(first).IsZero() {
+			in.Problem = first
+			in.Summary, in.Until = headline(first), u.end(first)
+			notices = append(notices, in)
+		}
+	}
+	return notices, rest
+}
+
+// mayMention is false for an outage that is not announced, because no mail would say that it has ended.
+func (u Update) mayMention(p problem.Problem) bool {
+	return has(u.Before, p) || has(u.Changed, p) || !p.IsOutage() && p.Severity != problem.Critical
+}
+
+// covers says whether somebody who knows one problem of an incident need not be notified of another.
+func covers(known, p problem.Problem) bool {
+	switch {
+	case known.Severity != p.Severity:
+		return known.Severity == problem.Critical
+	case !needsAction(p):
+		return true
+	case !needsAction(known):
+		return false
+	case p.Severity == problem.Critical:
+		spreads := slices.ContainsFunc(p.Services, func(name string) bool { return !slices.Contains(known.Services, name) })
+		return !spreads && (p.Command == known.Command || p.Since.Sub(known.Since).Abs() < sameFault)
+	}
+	return p.ID() == known.ID() || p.Since.Sub(known.Since).Abs() < together
+}
+
+// sameFault is how soon after an outage another critical problem is taken for a symptom of it.
+const sameFault = 2 * time.Second
+
+func needsAction(p problem.Problem) bool {
+	return p.Handling == problem.Retrying || p.Handling == problem.NeedsPerson
+}
+
+// opener returns the cause whose end is that of the incident. For an outage that is the oldest one, which the book keeps open
+// until the service serves, so that of several announcing nodes one sends the mail. Warnings end with the last one of this node.
+func (in Incident) opener(u Update) problem.Problem {
+	causes := filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
+	slices.SortStableFunc(causes, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) })
+	if in.Severity == problem.Critical {
+		return append(filter(causes, problem.Problem.IsOutage), causes...)[0]
+	}
+	ended := filter(causes, func(p problem.Problem) bool { return !u.end(p).IsZero() })
+	if ended == nil {
+		return causes[0]
+	}
+	lasting := filter(causes, func(p problem.Problem) bool { return p.SeenBy == ended[0].SeenBy && !has(ended, p) })
+	return append(lasting, ended...)[0]
+}
+
+// end returns when an announced problem has ended or has ceased to be critical; zero if the update says neither.
+func (u Update) end(announced problem.Problem) time.Time {
+	for _, p := range u.Changed {
+		switch {
+		case p.ID() != announced.ID():
+		case p.Over():
+			return p.Until
+		case announced.Graver(p):
+			return u.At
+		}
+	}
+	return time.Time{}
+}
+
+func has(all []problem.Problem, p problem.Problem) bool {
+	return slices.ContainsFunc(all, func(q problem.Problem) bool { return q.ID() == p.ID() })
+}
+
+func filter(all []problem.Problem, keep func(problem.Problem) bool) (kept []problem.Problem) {
+	for _, p := range all {
+		if keep(p) {
+			kept = append(kept, p)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,132 @@
+package incident
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"systole/crm/problem"
+	"systole/crm/view/display"
+)
+
+// This file gives every incident the same shape: the effect, the cause, the machine, and the command.
+
+// Advice is the details of one problem, with its command taken out of the sentences.
+type Advice struct {
+	Sentences []string `json:"sentences,omitempty"`
+	// Place introduces the command: "On b:".
+	Place   string `json:"place,omitempty"`
+	Command string `json:"command,omitempty"`
+}
+
+// AdviceOn returns that of a problem. It has a command only if a sentence says when to run it.
+func AdviceOn(p problem.Problem) (a Advice) {
+	quoted := `"` + p.Command + `"`
+	refer := strings.NewReplacer(". "+quoted, ". The command below", quoted, "the command below")
+	for _, sentence := range p.Details() {
+		if p.Command != "" && strings.Contains(sentence, quoted) {
+			sentence = strings.TrimPrefix(refer.Replace(". "+sentence), ". ")
+			a.Place, a.Command = "On "+cmp.Or(p.ActOn, p.SeenBy, "any online node")+":", display.OneLine(p.Command)
+		}
+		a.Sentences = append(a.Sentences, display.Folded(sentence))
+	}
+	return a
+}
+
+// Layout says how incidents are written as text.
+type Layout struct {
+	Now time.Time
+	// Width is where lines are wrapped; 0 for a pipe, where a script may look for a phrase.
+	Width int
+	// Brief gives only the summaries of the causes that are not needed to end the incident.
+	Brief bool
+}
+
+// mostListed is how many causes a brief layout lists by their summaries.
+const mostListed = 3
+
+// Text is an incident with its headline.
+func (l Layout) Text(in Incident) string { return l.Headline(in) + l.Body(in) }
+
+// Headline is the severity and the effect.
+func (l Layout) Headline(in Incident) string { return l.Wrap("", Lead([]Incident{in})) }
+
+// Body is all that follows the headline.
+func (l Layout) Body(in Incident) string {
+	text, listed := "", 0
+	if !in.Since.IsZero() {
+		text = fmt.Sprintf("  Since %s (%s).\n", in.Since.Local().Format(time.DateTime+" MST"), problem.Length(l.Now.Sub(in.Since)))
+	}
+	for i, p := range in.Causes {
+		switch {
+		case p.ID() == in.ID():
+			text += l.advice("  ", p)
+		case i == 0:
+			text += l.Wrap("  ", "Cause: "+p.Summary+".") + l.advice("    ", p)
+		case !l.Brief || in.needs(i):
+			text += l.Wrap("  ", "Also: "+p.Summary+".") + l.advice("    ", p)
+		default:
+			if listed++; listed <= mostListed {
+				text += l.Wrap("  ", "Also: "+p.Summary+".")
+			}
+		}
+	}
+	if listed > mostListed {
+		text += fmt.Sprintf("  Also: %d more.\n", listed-mostListed)
+	}
+	return text
+}
+
+// needs says whether a cause takes an action of its own to end the incident.
+func (in Incident) needs(cause int) bool {
+	p := in.Causes[cause]
+	isAlike := func(q problem.Problem) bool { return q.Kind == p.Kind && q.Severity == p.Severity }
+	return p.Severity == in.Severity && needsAction(p) && !slices.ContainsFunc(in.Causes[:cause], isAlike)
+}
+
+func (l Layout) advice(indent string, p problem.Problem) (text string) {
+	a := AdviceOn(p)
+	for _, sentence := range a.Sentences {
+		text += l.Wrap(indent, sentence)
+	}
+	if a.Command != "" {
+		text += indent + a.Place + "\n" + indent + "    " + a.Command + "\n"
+	}
+	return text
+}
+
+// Wrap returns a text as indented lines. It breaks no word, and no quotation that fits on a line, which may be a command.
+func (l Layout) Wrap(indent, text string) string {
+	text = display.Folded(text)
+	if l.Width == 0 {
+		return indent + text + "\n"
+	}
+	var lines []string
+	room := l.Width - len(indent)
+	for _, word := range words(text, room) {
+		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= room {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return indent + strings.Join(lines, "\n"+indent) + "\n"
+}
+
+// words splits a text at its spaces, except inside quotations of at most some length.
+func words(text string, longest int) (all []string) {
+	for rest := strings.Fields(text); len(rest) > 0; {
+		n := 1
+		if strings.HasPrefix(rest[0], `"`) && strings.Count(rest[0], `"`) == 1 {
+			n += 1 + slices.IndexFunc(rest[1:], func(word string) bool { return strings.Contains(word, `"`) })
+		}
+		if len(strings.Join(rest[:n], " ")) > longest {
+			n = 1
+		}
+		all, rest = append(all, strings.Join(rest[:n], " ")), rest[n:]
+	}
+	return all
+}
