@@ -11,8 +11,8 @@ import (
 
 // This file keeps an outage open after the start of its service, until the virtual IP has answered.
 
-// answersWithin bounds that wait. An address that has not answered by then is a problem of its own.
-const answersWithin = 40 * time.Second
+// servesWithin bounds that wait. An address that has not answered by then is a problem of its own.
+const servesWithin = 40 * time.Second
 
 // lastOutages has the time at which each service was last found to be down.
 type lastOutages map[string]time.Time
@@ -26,7 +26,7 @@ func (l *lookout) unanswered(ctx context.Context, down lastOutages, found []prob
 		return nil
 	}
 	now := time.Now()
-	maps.DeleteFunc(down, func(_ string, at time.Time) bool { return now.Sub(at) > answersWithin })
+	maps.DeleteFunc(down, func(_ string, at time.Time) bool { return now.Sub(at) > servesWithin })
 	started := maps.Clone(down)
 	for _, p := range found {
 		for _, name := range p.Services {

@@ -76,13 +76,6 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 		present[p.ID()] = true
 		b.note(p, now)
 	}
-	b.Prolong(found, now)
-	for _, p := range found {
-		if pg := b.pages[p.ID()]; pg.due(now) && !b.awaitsRecovery(p) {
-			pg.announced = new(pg.found)
-			news = append(news, pg.found)
-		}
-	}
 	for id, pg := range b.pages {
 		switch {
 		case present[id]:
@@ -90,7 +83,15 @@ func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
 			delete(b.pages, id)
 		case pg.gone.IsZero():
 			pg.gone = now
-		case now.Sub(pg.gone) >= max(pg.found.closeAfter(), pg.announced.closeAfter()):
+		}
+	}
+	b.Prolong(found, now)
+	for id, pg := range b.pages {
+		switch {
+		case present[id] && pg.due(now) && !b.awaitsOutage(pg, now):
+			pg.announced = new(pg.found)
+			news = append(news, pg.found)
+		case !present[id] && pg.settled(now) && !b.awaitsOutage(pg, now):
 			over := *pg.announced
 			over.Until = pg.gone
 			news = append(news, over)
@@ -138,14 +139,22 @@ func (pg *page) eased() bool {
 	return pg.announced != nil && pg.announced.Severity == Critical && pg.found.Severity != Critical && !pg.found.IsOutage()
 }
 
-// awaitsRecovery delays a warning while a failover is under way, so that its announcement can say how that has ended.
-func (b *Book) awaitsRecovery(p Problem) bool {
-	if p.Severity == Critical {
-		return false
-	}
-	for _, pg := range b.pages {
-		q := pg.found
-		if pg.announced == nil && q.Severity == Critical && q.ComingUp() && (p.Kind == NodeOffline || p.SharesService(q)) {
+// settled says whether an announced problem has stayed away for long enough.
+func (pg *page) settled(now time.Time) bool {
+	return now.Sub(pg.gone) >= max(pg.found.closeAfter(), pg.announced.closeAfter())
+}
+
+// awaitsOutage delays an announcement for another page. A warning waits while a failover is under way, so that it can say how
+// that has ended. The causes of an outage end together.
+func (b *Book) awaitsOutage(pg *page, now time.Time) bool {
+	opensWarning := pg.announced == nil && pg.found.Severity != Critical
+	endsOutage := pg.announced != nil && pg.announced.IsOutage() && (pg.eased() || !pg.gone.IsZero())
+	for _, other := range b.pages {
+		switch q := other.found; {
+		case q.Severity != Critical:
+		case opensWarning && other.announced == nil && q.ComingUp() && (pg.found.Kind == NodeOffline || pg.found.SharesService(q)):
+			return true
+		case endsOutage && !other.gone.IsZero() && !other.settled(now) && pg.announced.SharesService(q):
 			return true
 		}
 	}
