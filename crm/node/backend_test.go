@@ -254,21 +254,21 @@ func TestReplacedCIBKeepsQuorum(t *testing.T) {
 	}
 }
 
-// catalog is what is installed on a toy node.
-type catalog struct{}
+// agentCatalog is what is installed on a toy node.
+type agentCatalog struct{}
 
-func (catalog) Classes() []string         { return []string{"ocf", "systemd"} }
-func (catalog) Providers(string) []string { return []string{"heartbeat", "systole"} }
+func (agentCatalog) Classes() []string         { return []string{"ocf", "systemd"} }
+func (agentCatalog) Providers(string) []string { return []string{"heartbeat", "systole"} }
 
-func (catalog) List(class, provider string) ([]string, error) {
+func (agentCatalog) List(class, provider string) ([]string, error) {
 	return []string{class + provider + "A", class + provider + "B"}, nil
 }
 
-func (catalog) MetaData(context.Context, resources.AgentID) ([]byte, error) { return nil, nil }
+func (agentCatalog) MetaData(context.Context, resources.AgentID) ([]byte, error) { return nil, nil }
 
 // GET /agents as crm/api's client documents it.
 func TestAgentLists(t *testing.T) {
-	b := agentList{catalog{}}
+	b := agentList{agentCatalog{}}
 	for _, c := range []struct{ class, provider, want string }{
 		{"", "", "[ocf systemd]"},
 		{"ocf", "", "[heartbeat:ocfheartbeatA heartbeat:ocfheartbeatB systole:ocfsystoleA systole:ocfsystoleB]"},

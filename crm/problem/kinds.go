@@ -53,9 +53,9 @@ const (
 var table = []Traits{
 	{NoQuorum, Critical, "no quorum", OfNodes | OfResources, BarsDrill, AllowsMove, NoRisk,
 		"This node is not part of a majority."},
-	{PairWaits, Critical, "waits", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, NoRisk,
+	{PairWaits, Critical, "may be down", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, NoRisk,
 		"The peer is lost, without proof that it is off. This is a warning if no resource waits."},
-	{Unfenced, Critical, "waits", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, RiskUnfenced,
+	{Unfenced, Critical, "may be down", OfNodes | OfFencing | OfResources, BarsDrill, AllowsMove, RiskUnfenced,
 		"A node has yet to be fenced, so its resources cannot fail over."},
 	{NodeOffline, Warning, "", OfNodes, BarsDrill, AllowsMove, NoRisk,
 		"A node is offline. A clean shutdown counts as [deliberate](../operating/troubleshooting.md#when-you-are-notified)."},

@@ -21,25 +21,19 @@ func (m Model) problems(width, height int) []Line {
 		return nil
 	}
 	worst, others := all[0].Problem, all[1:]
-	out := styled(styleOf(worst), clipped(m.headline(worst), width, min(max(height, 1), noticeLines)))
-	// The command comes before the cause and the other incidents when lines are scarce.
-	advice := incident.AdviceOn(all[0].Causes[0])
-	if root := all[0].Causes[0]; root.ID() != worst.ID() {
-		advice.Sentences = slices.Insert(advice.Sentences, 0, root.Summary+".")
+	headline := m.headline(worst)
+	if n := len(all[0].Causes); n > 1 {
+		headline += fmt.Sprintf("; %d causes (press p)", n)
 	}
-	var command []string
-	if advice.Command != "" {
-		command = slices.Concat(wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
-	}
-	if len(command) >= height-len(out) {
-		command = nil
-	}
-	room := height - len(out) - len(command)
+	out := styled(styleOf(worst), clipped(headline, width, min(max(height, 1), noticeLines)))
+	// The remedy comes before the cause and the other incidents when lines are scarce.
+	cause, remedy := causeAndRemedy(all[0], width, height-len(out)-min(len(others), 1))
+	room := height - len(out) - len(remedy)
 	listed := min(len(others), othersShown, max(room-noticeLines, min(room, 1)))
-	if advice.Sentences != nil {
-		out = append(out, styled(Plain, clipped("  "+strings.Join(advice.Sentences, " "), width, room-listed))...)
+	if cause != "" {
+		out = append(out, styled(Plain, clipped("  "+cause, width, room-listed))...)
 	}
-	out = append(out, styled(Plain, command)...)
+	out = append(out, styled(Plain, remedy)...)
 	for i, p := range others[:max(listed, 0)] {
 		more := ""
 		if i == listed-1 && listed < len(others) {
@@ -48,6 +42,26 @@ func (m Model) problems(width, height int) []Line {
 		out = append(out, append(line(styleOf(p.Problem), clipped(m.headline(p.Problem), width-len(more), 1)[0]), Span{more, Quiet}))
 	}
 	return out
+}
+
+// causeAndRemedy are those of the root cause. The command is shown only with the whole remedy, which says when it is safe.
+func causeAndRemedy(in incident.Incident, width, height int) (cause string, remedy []string) {
+	root := in.Causes[0]
+	advice := incident.AdviceOn(root)
+	first := 0
+	if root.Remedy != "" {
+		first = len(advice.Sentences) - 1
+	}
+	if root.ID() != in.ID() {
+		cause = root.Summary + ". "
+	}
+	cause = strings.TrimSpace(cause + strings.Join(advice.Sentences[:first], " "))
+	text := "  " + strings.Join(advice.Sentences[first:], " ")
+	whole := slices.Concat(wrap(text, width), wrap("  "+advice.Place, width), wrap("      "+advice.Command, width))
+	if advice.Command == "" || len(whole) > height {
+		return cause, clipped(text, width, height)
+	}
+	return cause, whole
 }
 
 func (m Model) headline(p problem.Problem) string {
