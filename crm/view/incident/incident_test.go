@@ -178,6 +178,8 @@ func TestMails(t *testing.T) {
 			[]string{"0 db is down", "2 Resolved: db is down"}},
 		"another action is needed": {[]phase{during(90, silent), during(5, starting), during(90, broken), during(5, starting)},
 			[]string{"0 " + silent.Summary, "2 db is down", "4 Resolved: " + silent.Summary}},
+		"the cluster gives up": {[]phase{during(10, edited(broken, func(p *problem.Problem) { p.Handling = problem.Retrying })), during(10, broken)},
+			[]string{"0 db is down", "1 db is down", "2 Resolved: db is down"}},
 		"a quick failover": {[]phase{during(10, starting, offline), during(60, offline)},
 			[]string{"1 Node a is offline", "2 Resolved: Node a is offline"}},
 		"a takeover while the peer stays silent": {[]phase{during(10, silent), during(60, takenOver)},

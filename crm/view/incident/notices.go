@@ -62,7 +62,7 @@ func covers(known, p problem.Problem) bool {
 		return known.Severity == problem.Critical
 	case !needsAction(p):
 		return true
-	case !needsAction(known):
+	case !needsAction(known), p.ID() == known.ID() && p.Graver(known):
 		return false
 	case p.Severity == problem.Critical:
 		spreads := slices.ContainsFunc(p.Services, func(name string) bool { return !slices.Contains(known.Services, name) })

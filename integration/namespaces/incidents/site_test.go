@@ -189,7 +189,12 @@ func (s *site) views(node string, p told) map[string]func() string {
 
 // records are the outputs that keep what was announced.
 func (s *site) records(node string) map[string]func() string {
-	return map[string]func() string{"the history": func() string { return s.crm(node, "history", "events") }, "the mails": s.mails.String, "the webhook": s.hooks.String}
+	return map[string]func() string{"the history": func() string { return s.crm(node, "history", "events") }, "the mails": s.mailText, "the webhook": s.hooks.String}
+}
+
+// mailText is the mails without their line breaks, and without the services before a headline about a node.
+func (s *site) mailText() string {
+	return strings.ReplaceAll(strings.Join(strings.Fields(s.mails.String()), " "), "web may be down: Node", "Node")
 }
 
 // expect waits until crm health names a problem. All outputs must then do so within seconds.
