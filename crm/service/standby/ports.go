@@ -118,12 +118,15 @@ func asksForPage(spec check.Spec) bool {
 	return spec.Kind == check.Page || spec.Kind == check.HTTP || spec.Kind == check.HTTPS
 }
 
-// checkedPorts leaves out a page that names the primary, which is likely to be a manager's and not for clients.
+// checkedPorts leaves out a page that names the primary, which is likely to be a manager's and not for clients. It also leaves
+// out port 80 beside a check of another port, because templates write 80 when nobody has named one.
 func checkedPorts(a readiness.Address) (ports []readiness.Port) {
 	for number, own := range a.Checks {
 		spec := specAt(a, number)
 		asksManager := own.Primary && asksForPage(spec) && spec.Port == 0
-		if spec.Kind != "" && spec.Kind != check.Ping && spec.AsksTarget() && number != 0 && !asksManager {
+		mayBeDefault := number == 80 && spec.Port != 0 && spec.Port != number
+		asksPort := spec.Kind != "" && spec.Kind != check.Ping && spec.AsksTarget() && number != 0
+		if asksPort && !asksManager && !mayBeDefault {
 			isUDP := spec.Kind.SendsDatagrams() && !spec.TLS && spec.Port == 0
 			ports = append(ports, readiness.Port{Number: number, UDP: isUDP, Certainty: readiness.Declared})
 		}

@@ -52,6 +52,14 @@ func TestPortsOfAnAddress(t *testing.T) {
 	}
 }
 
+func TestDefaultPortBesideACheckOfAnother(t *testing.T) {
+	a := readiness.Address{Checks: map[uint16]readiness.OwnCheck{80: {Text: "tcp port=6379"}}}
+	sockets := []socket{{readiness.Port{Number: 6379}, behindAddress, true}}
+	if got, want := named(choosePorts(a, sockets, nil)), "port 6379"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestOwnerOutranksBoundAddress(t *testing.T) {
 	l := footprint.Listener{Addr: netip.MustParseAddrPort("192.0.2.21:2049"), Program: "nfsd"}
 	f := readiness.Front{Address: l.Addr.Addr(), Behind: []string{"app"}}
