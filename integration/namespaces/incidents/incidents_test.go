@@ -80,7 +80,7 @@ func TestStopFails(t *testing.T) {
 	s.must(os.Remove(state))
 	s.must(os.MkdirAll(filepath.Join(state, "busy"), 0o755))
 	s.crm("a", "resource", "stop", "backup")
-	p := told{summary: "backup is blocked on a", cause: "is a directory", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
+	p := told{summary: "backup is blocked on a", cause: "not a regular file", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
 	s.expect("b", p)
 	s.must(os.RemoveAll(state))
 	s.crm("a", "resource", "cleanup", "backup")
