@@ -137,7 +137,7 @@ func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 // Details are the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait.
 func (p Problem) Details() []string {
 	handling := ""
-	if p.Handling == Recovering || p.Handling == Retrying && p.Remedy == "" && p.Command == "" {
+	if p.Handling == Recovering {
 		handling = p.Handling.Sentence()
 	}
 	return slices.DeleteFunc([]string{p.Cause, handling, p.Remedy}, func(s string) bool { return s == "" })
