@@ -143,6 +143,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	st.fragment = property[string](p, "FragmentPath")
 	st.source = property[string](p, "SourcePath")
 	st.launch = readLaunch(p)
+	st.mainExit = mainExit{property[int32](p, "ExecMainCode"), property[int32](p, "ExecMainStatus")}
 	st.activation = activation{time.UnixMicro(int64(property[uint64](p, "StateChangeTimestamp"))), property[uint64](p, "TimeoutStartUSec")}
 	st.ID = property[string](p, "Id")
 	st.Parts = property[[]string](p, "Triggers")

@@ -1,9 +1,7 @@
 package systemd
 
 import (
-	"context"
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -35,6 +33,7 @@ type State struct {
 	fragment   string // the unit file
 	source     string // the file from which that was generated
 	launch     launch
+	mainExit   mainExit
 	ties       ties
 	activation activation
 }
@@ -76,26 +75,7 @@ func (st State) String() string {
 	case st.down() && st.Job != 0:
 		return "waiting for its job (see systemctl list-jobs)"
 	case st.Active == "failed" && st.Result != "":
-		return "failed (" + st.Result + ")"
+		return "failed (" + st.Result + ")" + st.howItEnded()
 	}
 	return st.Active
-}
-
-// journalPatience bounds lastWords, which only improves a message.
-const journalPatience = time.Second
-
-// lastWords returns the end of what the programs of a unit's last run have logged, or "".
-func (st State) lastWords(ctx context.Context) string {
-	if st.Invocation == "" {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, journalPatience)
-	defer cancel()
-	words := journal(ctx, "--lines=3", "--output=cat", "_SYSTEMD_INVOCATION_ID="+st.Invocation)
-	return strings.ReplaceAll(strings.TrimSpace(strings.ToValidUTF8(string(words), "?")), "\n", "; ")
-}
-
-// withLastWords adds them to a message, if there are any.
-func (st State) withLastWords(ctx context.Context, message string) string {
-	return strings.TrimSuffix(message+": "+st.lastWords(ctx), ": ")
 }

@@ -1,0 +1,90 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file says how a unit has ended, and quotes its log.
+
+// mainExit is how the main process has ended, as waitid(2) reports it. It is zero if that process has not.
+type mainExit struct{ code, status int32 }
+
+// The values of si_code.
+const (
+	cldExited = 1
+	cldKilled = 2
+	cldDumped = 3
+)
+
+// howItEnded continues "is failed". It is "" unless the main process or the OOM killer has a part in that.
+func (st State) howItEnded() string {
+	switch e := st.mainExit; {
+	case st.Result == "oom-kill":
+		return " after the OOM killer ended one of its processes"
+	case e.code == cldKilled, e.code == cldDumped:
+		return " after its main process was killed by " + cmp.Or(unix.SignalName(unix.Signal(e.status)), fmt.Sprint("signal ", e.status))
+	case e.code == cldExited && e.status != 0:
+		return fmt.Sprint(" after its main process exited with status ", e.status)
+	}
+	return ""
+}
+
+// journalPatience bounds lastWords, which only improves a message.
+const journalPatience = time.Second
+
+// lastWords returns the end of what the programs of a unit's last run have logged, or "".
+func (st State) lastWords(ctx context.Context) string {
+	if st.Invocation == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalPatience)
+	defer cancel()
+	return quote(string(journal(ctx, "--lines=20", "--output=cat", "_SYSTEMD_INVOCATION_ID="+st.Invocation)))
+}
+
+// withLastWords adds them to a message, if there are any.
+func (st State) withLastWords(ctx context.Context, message string) string {
+	return strings.TrimSuffix(message+": "+st.lastWords(ctx), ": ")
+}
+
+// longestQuote is in characters. It leaves most of a screen of 80 by 24 for the rest of a problem.
+const longestQuote = 480
+
+// quote joins the distinct lines of a log. If they are too long, it drops the least specific ones, the oldest first.
+func quote(log string) string {
+	var lines []string
+	for line := range strings.Lines(strings.ToValidUTF8(log, "?")) {
+		line = fmt.Sprintf("%.*s", longestQuote*2/3, strings.TrimSpace(line))
+		if line != "" && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	for utf8.RuneCountInString(strings.Join(lines, "; ")) > longestQuote {
+		vaguest := slices.MinFunc(lines, func(a, b string) int { return specificity(a) - specificity(b) })
+		lines = slices.DeleteFunc(lines, func(line string) bool { return line == vaguest })
+	}
+	return strings.Join(lines, "; ")
+}
+
+// specificity is 2 for a line that seems to name a mistake, 1 for one that only reports a failure, and otherwise 0.
+func specificity(line string) int {
+	line = strings.ToLower(line)
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
+	}
+	switch {
+	case has("unknown", "unrecognized", "invalid", "syntax", "denied", "no such", "not found", "in use", "no space", "out of memory"):
+		return 2
+	case has("error", "fatal", "emerg", "panic", "fail", "cannot", "can't", "could not", "unable"):
+		return 1
+	}
+	return 0
+}
