@@ -24,7 +24,7 @@ func (d *daemon) reachable() error {
 		return nil // a name, which the others resolve
 	}
 	if !onInterface(addr.Addr()) {
-		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, set \"advertise\" in systole.conf to the new address", addr.Addr())
+		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, %s", addr.Addr(), d.howToRenumber())
 	}
 	if !transport.Covers(d.conf.Bind, addr) {
 		return fmt.Errorf("this node's address is %s, but the daemon listens on %s; change the bind or advertise setting in systole.conf so that the two match", addr, d.conf.Bind)
@@ -38,12 +38,16 @@ func (d *daemon) lostAddress() string {
 	if err != nil || onInterface(addr.Addr()) {
 		return ""
 	}
-	remedy := `stop systoled, run "crm cluster address NEW-ADDRESS" here, and start systoled again`
-	if d.conf.Advertise.IsValid() {
-		remedy = `set "advertise" in systole.conf to the new one, and restart systoled`
-	}
 	return fmt.Sprintf("The other nodes know it as %s, which is on no interface. Restore that address, or %s. "+
-		"A node needs a fixed address.", addr.Addr(), remedy)
+		"A node needs a fixed address.", addr.Addr(), d.howToRenumber())
+}
+
+// howToRenumber is the one remedy for a changed address.
+func (d *daemon) howToRenumber() string {
+	if d.conf.Advertise.IsValid() {
+		return `set "advertise" in systole.conf to the new one, and restart systoled`
+	}
+	return `stop systoled, run "crm cluster address NEW-ADDRESS" here, and start systoled again`
 }
 
 func onInterface(ip netip.Addr) bool {

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -280,8 +281,40 @@ func (c *Client) lost(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot reach systoled at %s (is it running? Check with systemctl status systoled. On a new machine, first run crm cluster init or crm cluster join): %v", c.name, err)}
+	message := fmt.Sprintf("cannot reach systoled at %s (is it running? %s)", c.name, howToStart(defaultClusterDir))
+	if !errors.Is(err, syscall.ENOENT) && !errors.Is(err, syscall.ECONNREFUSED) {
+		message += ": " + rootCause(err).Error()
+	}
+	return &Error{Code: CodeNotConnected, Message: message}
 }
+
+const defaultClusterDir = "/var/lib/systole"
+
+// howToStart is the advice for a daemon that is not running. It mentions a new cluster only where there is none.
+func howToStart(clusterDir string) string {
+	const check = "Check with systemctl status systoled"
+	if files, err := os.ReadDir(clusterDir); len(files) > 0 || errors.Is(err, os.ErrPermission) {
+		return check
+	}
+	return check + ". On a new machine, first run crm cluster init or crm cluster join"
+}
+
+// rootCause returns the error of the system call or the timeout behind a network error, and otherwise the error itself.
+func rootCause(err error) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return timedOut{err}
+	}
+	return err
+}
+
+// timedOut is a timeout in plain words.
+type timedOut struct{ error }
+
+func (timedOut) Error() string   { return "timed out" }
+func (t timedOut) Unwrap() error { return t.error }
 
 func get[T any](ctx context.Context, c *Client, path string, pairs ...string) (T, error) {
 	var out T

@@ -147,7 +147,7 @@ func postNode(ctx context.Context, peers *http.Client, node, path string, in any
 	}
 	resp, err := peers.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("node %s does not answer: %w", node, errors.Unwrap(err))
+		return nil, fmt.Errorf("node %s does not answer: %w", node, rootCause(errors.Unwrap(err)))
 	}
 	return resp, nil
 }

@@ -71,6 +71,9 @@ type Standing struct {
 	ProofBy time.Time
 }
 
+// ConfirmedByHand is the cause of a [Fencing] that no device has done. It is stored, so it never changes.
+const ConfirmedByHand = "confirmed by hand"
+
 // Fencing is the last successful fencing of a node; the zero value if there was none.
 type Fencing struct {
 	At    time.Time // in whole seconds

@@ -50,11 +50,8 @@ func Remedy(t Timing, m Measured, rule string) string {
 func Warnings(t Timing, m Measured) []string {
 	var out []string
 	for _, v := range Check(t, m) {
-		switch v.Name {
-		case ruleVoters:
+		if v.Name == ruleVoters {
 			out = append(out, v.Text)
-		case ruleGiveUp:
-			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this machine is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", rounded(m.WakeLag), Remedy(t, m, v.Name)))
 		}
 	}
 	if slow := TooSlow(t, m); slow != "" {

@@ -20,9 +20,7 @@ func TestTimingWarnings(t *testing.T) {
 			"Healthy nodes may be declared lost. To fix that, set detect-within to 1.2s on all nodes, or find out what is keeping this machine busy; see \"crm cluster timing\" for details."},
 		{Measured{Fsync: 4 * time.Second, Voters: 3}, "This machine is too slow for detect-within = 350ms: disk writes take 4s, timers fire 0s late, and the DC answers in 0s. " +
 			"Healthy nodes may be declared lost. To fix that, find out what is keeping this machine busy; even the largest allowed detect-within would be too short; see \"crm cluster timing\" for details."},
-		{Measured{WakeLag: 20*ms + 1, Voters: 3}, "Timers on this machine fire 20ms late, so if this machine is lost, a virtual IP may briefly be active on two nodes. " +
-			"To fix that, configure fencing, or find out why timers fire late here; changing detect-within does not help."},
-		{Measured{WakeLag: 20*ms + 1, Voters: 3, Fencing: true}, ""},
+		{Measured{WakeLag: 20*ms + 1, Voters: 3}, ""}, // only "crm cluster timing" shows it
 	} {
 		got := ""
 		for _, w := range Warnings(Default(), c.measured) {

@@ -84,6 +84,7 @@ func (l *lookout) run(ctx context.Context) {
 		}
 		l.noteQuorum(ctx)
 		l.noteServing(ctx)
+		l.noteClock(ctx)
 		last = l.look(w, last)
 		if time.Since(timing.at) >= judgeEvery {
 			timing.found = l.slow()

@@ -112,7 +112,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	if ctx.Err() != nil { // the node was not tried for long enough
 		return failed(context.Cause(ctx))
 	}
-	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
+	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: command.ConfirmedByHand, Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
 	if f.regime().Needs(target) { // there is no DC to ask
 		if _, heard := f.proofs.Heard(target); heard {

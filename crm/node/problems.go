@@ -53,7 +53,8 @@ type lookout struct {
 	book    problem.Book
 	silent  []string            // the voters that did not answer when they were last asked; nil with a DC
 	serving map[string][]string // see health.Facts
-	quorate bool                // at some time in this run of the daemon
+	skew    clockSkew
+	quorate bool // at some time in this run of the daemon
 }
 
 // Problems implements api.Backend.
@@ -155,9 +156,9 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 // own are the problems that only this node sees.
 func (l *lookout) own() []problem.Problem {
 	v := l.view
-	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(), l.renumbered(),
+	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(), l.renumbered(), l.wrongClock(),
 		l.fault("disk", "The disk on node "+l.name+" is full or hung", l.store.DiskWarnings()...),
-		l.fault("discarded", "Node "+l.name+" has discarded configuration changes", v.discarded()...))
+		l.fault("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
 	if r := l.regime(); r.Paired {
 		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}

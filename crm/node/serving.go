@@ -37,25 +37,32 @@ func (s sight) serving() (ids []string) {
 // takeServing answers POST /rpc/serving.
 func (s sight) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
 
-// noteServing asks the auxiliaries what they serve, if the CIB cannot know.
+// noteServing asks the auxiliaries and a peer that still answers what they serve, if the CIB cannot know.
 func (l *lookout) noteServing(ctx context.Context) {
-	var serving map[string][]string
+	var nodes []string
 	if l.store.DC().Apart || l.view.sight.unled() != nil {
-		serving = l.askAuxiliaries(ctx)
+		nodes = slices.Clone(l.view.sight.auxiliaries())
+	}
+	if r := l.regime(); r.Waits && l.view.liveness.answered(r.Report.Peer) {
+		nodes = append(nodes, r.Report.Peer)
+	}
+	var serving map[string][]string
+	if nodes != nil {
+		serving = l.askServing(ctx, nodes)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.serving = serving
 }
 
-// askAuxiliaries returns what each one serves. It leaves out those that do not answer, or run release 1.3.0.
-func (l *lookout) askAuxiliaries(ctx context.Context) map[string][]string {
+// askServing returns what each node serves. It leaves out those that do not answer, or run release 1.3.0.
+func (l *lookout) askServing(ctx context.Context, nodes []string) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
 	serving := map[string][]string{}
 	var mu sync.Mutex // guards serving
 	var wait sync.WaitGroup
-	for _, node := range l.view.sight.auxiliaries() {
+	for _, node := range nodes {
 		wait.Go(func() {
 			var ids []string
 			if node == l.name {

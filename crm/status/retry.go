@@ -13,6 +13,9 @@ import (
 // mostDoublings bounds the back-off: a repair that nobody reports is found after 16 times failure-retry at the latest.
 const mostDoublings = 4
 
+// ClockTolerance is how far the clocks of two nodes may differ before one of them counts as wrong.
+const ClockTolerance = time.Minute
+
 // retry is a ban of a primitive from a node that failure-retry may lift.
 type retry struct {
 	res   ResID
@@ -160,6 +163,9 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	}
 	pause := max(WholeSeconds(rsc.FailureRetry), time.Second) << min(max(doublings, 0), mostDoublings)
 	x.at = time.Unix(max(last.Unix(), b.failed.changed), 0).In(h.Now.Location()).Add(pause)
+	if x.at.Sub(h.Now) > pause+ClockTolerance { // a wrong clock has dated the failure, so its age is unknown
+		x.at = h.Now
+	}
 	h.retries = append(h.retries, x)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
 	"systole/crm/quorum"
 )
@@ -18,7 +19,7 @@ import (
 const failoverRows = 40
 
 // failoverTable has a row for each service, the worst first.
-func failoverTable(parts []forecast.Service, captions map[string]string) string {
+func failoverTable(parts []forecast.Service, captions map[string]string, index catalog.Index) string {
 	services := forecast.Wholes(parts)
 	if len(services) == 0 {
 		return ""
@@ -27,6 +28,9 @@ func failoverTable(parts []forecast.Service, captions map[string]string) string 
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nSERVICE\tNODE\tFAILOVER")
 	for _, s := range slices.SortedStableFunc(slices.Values(services), forecast.Compare)[:min(len(services), failoverRows)] {
+		if s.Verdict != forecast.AtRisk { // which blames the whole service
+			s.Cause.Subject = index.UnitOrID(s.Cause.Subject)
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(captions[s.Whole()], s.Whole()), s.Node, s.Outlook())
 	}
 	w.Flush()

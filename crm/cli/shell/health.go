@@ -45,8 +45,9 @@ type healthAnswer struct {
 	NotChecked []string `json:"not_checked,omitempty"`
 
 	captions  map[string]string // by the name of a service
-	notes     []string          // of --check
-	unchecked []string          // NotChecked for people
+	index     catalog.Index
+	notes     []string // of --check
+	unchecked []string // NotChecked for people
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
@@ -193,7 +194,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	s := status.Unpack(doc.Root(), c.Now())
 	index, ev := catalog.NewIndex(s), s.Evaluator()
 	index.NameServices(a.Problems) // those of --check have none yet
-	a.captions = map[string]string{}
+	a.index, a.captions = index, map[string]string{}
 	for _, v := range index.Services {
 		a.captions[v.Name] = v.Caption(ev)
 	}
@@ -262,7 +263,7 @@ func incidentsText(layout incident.Layout, a healthAnswer) string {
 
 func healthText(layout incident.Layout, a healthAnswer) string {
 	text := incidentsText(layout, a)
-	text += failoverTable(a.Failover, a.captions)
+	text += failoverTable(a.Failover, a.captions, a.index)
 	if a.Basis != "" {
 		text += "\n" + layout.Wrap("", a.Basis)
 	}

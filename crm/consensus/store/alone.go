@@ -162,10 +162,15 @@ func (s *Store) Discard() error {
 	if err == nil && s.cfg.Dir != "" {
 		err = save(s.cfg.Dir, c.Root().WithChildren(c.Configuration()).String())
 	}
-	if err == nil {
-		err = s.files.stable.SetUint64(keyDiscard, 1)
-	}
 	if err != nil {
+		return fmt.Errorf("cannot save this node's configuration before it is discarded: %w", err)
+	}
+	return s.discardUnsaved()
+}
+
+// discardUnsaved is [Store.Discard] for an auxiliary, which has never accepted a change of its own.
+func (s *Store) discardUnsaved() error {
+	if err := s.files.stable.SetUint64(keyDiscard, 1); err != nil {
 		return fmt.Errorf("cannot discard this node's copy of the replicated log: %w", err)
 	}
 	s.fail(ErrDiscarded)

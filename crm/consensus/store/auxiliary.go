@@ -82,7 +82,7 @@ func (s *Store) refuseFork(q *raft.AppendEntriesRequest) error {
 	}
 	s.forked.Do(func() {
 		s.log.Warn("the DC has continued from an older state of the cluster; this node is discarding its copy and will join again")
-		if err := s.Discard(); err != nil {
+		if err := s.discardUnsaved(); err != nil {
 			s.fail(err)
 		}
 	})

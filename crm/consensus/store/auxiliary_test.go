@@ -61,3 +61,17 @@ func TestAuxiliaryNoticesThatItIsForgotten(t *testing.T) {
 		}
 	})
 }
+
+func TestAuxiliarySavesNoDiscardedConfiguration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, x := withAuxiliary(t, 2)
+		c.dc().must(set("x", "1"))
+		c.sameCIB()
+		x.cfg.Dir = t.TempDir()
+		term := x.raft.CurrentTerm() + 1
+		fork := &raft.AppendEntriesRequest{Term: term, Entries: []*raft.Log{{Index: x.raft.AppliedIndex(), Term: term}}}
+		if err := x.refuseFork(fork); err != errForked || x.Discarded() != nil {
+			t.Errorf("got %v, and the files %v", err, x.Discarded())
+		}
+	})
+}

@@ -115,6 +115,6 @@ func roomWarning(dir string) string {
 	if !known || !r.short() {
 		return ""
 	}
-	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free, plus %d MiB reserved by the store). Free some space. The daemon keeps running only until the reserved space is used up.",
-		dir, r.free>>20, r.spare>>20)
+	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free). Free some space, or the daemon will soon stop.",
+		dir, r.free>>20)
 }

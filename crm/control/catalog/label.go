@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -73,13 +74,25 @@ func qualified(name, detail string) string {
 }
 
 // Title is what a headline calls a resource: "mail (postfix)" for mail-unit-postfix, and "mail (data)" for mail-data.
-// It is the ID unless a site or a group gives the resource's service a name.
+// Unless a site or a group gives the resource's service a name, it is the unit or else the ID.
 func (x Index) Title(id string) string {
 	v, found := x.Of(id)
 	if !found || !v.isNamed() {
-		return id
+		return x.UnitOrID(id)
 	}
 	return qualified(v.Name, v.memberName(id))
+}
+
+// UnitOrID is what a sentence calls a resource: "nginx" for a template's resource service.
+func (x Index) UnitOrID(id string) string {
+	if v, found := x.Of(id); found {
+		for _, r := range v.Primitives() {
+			if r.BaseID == id {
+				return cmp.Or(Unit(r), id)
+			}
+		}
+	}
+	return id
 }
 
 func (v Service) isNamed() bool {

@@ -2,6 +2,7 @@ package pair
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -125,6 +126,12 @@ func (r Report) Trouble() bool {
 // Replaced says that the peer is known to run without this machine, so that nobody must confirm that it is off.
 func (r Report) Replaced() bool {
 	return r.State == Removed || (r.State == Overruled && r.Facts.Contact != Silent) || (r.State == Listening && r.Facts.peerServesElsewhere())
+}
+
+// PeerKeepsServices says that the peer's heartbeats report active services, and a state in which it gives none of them up.
+func (r Report) PeerKeepsServices() bool {
+	f := r.Facts
+	return f.PeerBusy && f.PeerStops != Stopping && (f.peerIs(Together) || f.peerIs(Waiting) || f.peerIs(Provisional))
 }
 
 // ByItself says whether a machine that waits will go on without a person.
@@ -251,17 +258,19 @@ func (r Report) Sentence() string {
 	case !f.Armed:
 		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. %[1]s is waiting. " + next
 	case f.Contact == InTouch:
-		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
+		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s refuses configuration changes."
 	case f.Vacancy.Vacant != "": // the obstacle says what it takes
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. " +
-			"%[1]s keeps its resources running, and refuses configuration changes. " + next
+			"%[1]s refuses configuration changes. " + next
 	case f.Takeover > Nothing:
-		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s takes over " + takes[f.Takeover] +
 			" unless %[2]s makes contact or answers on a virtual IP. %[1]s refuses configuration changes. " + next
 	default:
-		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
+		text = "%[1]s has lost contact with %[2]s. Until %[2]s is known to be off, " +
+			"%[1]s does not take over its services, and refuses configuration changes. " + next
 	}
-	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers) + r.proxyNote() + r.obstacle()
+	failure := strings.TrimPrefix(r.Failure, "cannot fence "+r.Peer+": ")
+	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, failure, r.TieBreakers) + r.proxyNote() + r.obstacle()
 }
 
 const joinAgain = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."

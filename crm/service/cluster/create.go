@@ -147,7 +147,8 @@ func makeDir(path string) (*Dir, error) {
 
 // howToLeave is the remedy for a node that is in the wrong cluster.
 func howToLeave(path string) string {
-	return "If this node never finished joining, or is the cluster's last node, stop systoled and delete " + path +
+	return "If this machine is a copy of a member, never finished joining, or is the cluster's last node, " +
+		"stop systoled and delete " + path +
 		`. Otherwise, run "crm cluster leave" to take this node out of that cluster`
 }
 

@@ -15,7 +15,7 @@ func (j *Journal) Past(now time.Time) *health.Past {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	past := &health.Past{Failures: map[health.Site]int{}, FailedActions: map[health.Site]int{}, Fencings: map[string]int{},
-		LastFailed: map[health.Attempt]bool{}, Hiccups: map[string]int{}}
+		LastFailed: map[health.Attempt]bool{}, Hiccups: map[string]int{}, Shutdowns: map[string]time.Time{}}
 	for i := range j.events {
 		e := &j.events[i]
 		if e.Action != "" && len(e.Resources) == 1 && len(e.Nodes) == 1 {
@@ -29,6 +29,8 @@ func (j *Journal) Past(now time.Time) *health.Past {
 				past.Hiccups[node]++
 			}
 		case len(e.Nodes) != 1:
+		case e.Left:
+			past.Shutdowns[e.Nodes[0]] = e.Time
 		case e.Automatic && now.Sub(e.Time) < health.FencingsWithin:
 			past.Fencings[e.Nodes[0]]++
 		case len(e.Resources) != 1 || now.Sub(e.Time) >= health.FailuresWithin:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/control/promotion"
 	"systole/crm/model"
 	"systole/crm/scheduler"
@@ -29,6 +30,8 @@ type teller struct {
 	subject []status.ResID
 	// rivals are the instances that hold up promotions.
 	rivals []promotion.Wait
+	// index is nil until [teller.services] is called.
+	index *catalog.Index
 }
 
 func newTeller(result *scheduler.Result, subject []status.ResID) *teller {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/control/catalog"
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
 	"systole/crm/score"
@@ -107,6 +108,9 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason)
 			return t.follow(id, n, bond, other)
 		}
 	case placement.ByLocation:
+		if t.result.Status.Resources[id].FenceDevice && why.ID == name+"-elsewhere" { // as the templates write it
+			return obstacle{text: "a node does not run its own fence device"}, own
+		}
 		return obstacle{text: t.forbidden(name, why.ID)}, own
 	case placement.NodeRemote:
 		return obstacle{}, nothing // nobody expects it there
@@ -117,7 +121,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason)
 	case placement.NotOptedIn:
 		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
 	case placement.ExclusiveElsewhere:
-		return obstacle{text: "a location constraint with resource-discovery=exclusive restricts " + name + " to other nodes"}, own
+		return obstacle{text: t.restricted(id, n)}, own
 	case placement.NoCapacity:
 		return obstacle{text: t.room(id, n)}, own
 	case placement.TicketStandby:
@@ -130,6 +134,33 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason)
 		return obstacle{text: name + ": " + why.Text + t.lastFailure(id, n), kind: pastFailure}, own
 	}
 	return obstacle{text: name + ": " + why.Text}, own
+}
+
+// restricted says that a resource is confined to other nodes. The owner of a site has not written that constraint.
+func (t *teller) restricted(id status.ResID, n status.NodeID) string {
+	s := t.result.Status
+	switch v, _ := t.services().Of(s.Resources[id].BaseID); {
+	case v.Site == catalog.Site{}:
+		return "a location constraint with resource-discovery=exclusive restricts " + t.name(id) + " to other nodes"
+	case v.IsFarm(), slices.Contains(v.Prepared(), s.NameOf(n)):
+		return "the node is not set up to run " + t.name(id)
+	default:
+		return "the node was never set up for " + v.Name
+	}
+}
+
+// isSiteGroup says whether a template has made a group.
+func (t *teller) isSiteGroup(id string) bool {
+	v, _ := t.services().Of(id)
+	return v.Site != catalog.Site{} && v.Site.Group() == id
+}
+
+// services reads the services when they are first needed.
+func (t *teller) services() catalog.Index {
+	if t.index == nil {
+		t.index = new(catalog.NewIndex(t.result.Status))
+	}
+	return *t.index
 }
 
 // exhausted says that a resource's fail count keeps it from a node.
@@ -194,6 +225,9 @@ func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, oth
 		return obstacle{}, nothing
 	}
 	tie := "colocation " + b.ID
+	if group, isMirror := strings.CutSuffix(b.ID, "-on-disk"); isMirror && t.isSiteGroup(group) {
+		tie = "the mirrored disk"
+	}
 	if b.Implied {
 		tie = b.ID
 		if up := t.result.Status.Resources[id].Parent; up != status.NoRes && t.result.Status.Resources[up].Kind == model.Group {

@@ -2,14 +2,17 @@ package health
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"systole/crm/command"
+	"systole/crm/model"
 	"systole/crm/problem"
 	"systole/crm/status"
 	"systole/resources"
 )
 
-// This file passes on what agents advise.
+// This file adds to a remedy: what agents advise, where to act, and how to correct a password.
 
 // adviseRebuild replaces the advice to clean up if the agent of a banned database asks for a rebuild, which includes the cleanup.
 func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool {
@@ -25,4 +28,48 @@ func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool 
 		}
 	}
 	return false
+}
+
+// locateFault says on which node to repair what has failed. The files of a service with storage are on one node at most:
+// elsewhere the same paths show something else.
+func (c *cluster) locateFault(p *problem.Problem) {
+	p.ActOn = cmp.Or(p.ActOn, only(p.Nodes))
+	failed := c.service(p.Fix.Target)
+	if len(failed.instances) > 0 && failed.instances[0].FenceDevice {
+		p.Remedy = sentences(p.Remedy, c.passwordAdvice(failed.name))
+		return
+	}
+	v, _ := c.index.Of(failed.name)
+	mounts := slices.DeleteFunc(v.Primitives(), func(r *status.Resource) bool { return !isOwnMount(r) })
+	mountFailed := slices.ContainsFunc(mounts, func(r *status.Resource) bool { return r.BaseID == failed.name })
+	if p.Kind != problem.Down || len(mounts) == 0 || mountFailed {
+		return
+	}
+	switch node := only(c.places(c.service(mounts[0].BaseID))); {
+	case node != "":
+		p.ActOn, p.Remedy = node, sentences("The files of "+v.Name+" are on "+node+" now", p.Remedy)
+	case !c.cutOff && !slices.ContainsFunc(mounts, (*status.Resource).IsActive):
+		p.Remedy = sentences("The files of "+v.Name+" are mounted on no node now", p.Remedy)
+	}
+}
+
+// isOwnMount says whether a primitive mounts a file system on one node at a time.
+func isOwnMount(r *status.Resource) bool {
+	return r.Config != nil && r.Instance == "" && (r.Config.Type == "Filesystem" || strings.HasSuffix(r.Config.Type, ".mount"))
+}
+
+// passwordAdvice says how to correct the password of the fence device that a text names. It is "" if that has none.
+func (c *cluster) passwordAdvice(text string) string {
+	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(` :;,()"`, r) })
+	for _, r := range c.ev.View.Resources() {
+		if r.Kind != model.Primitive || r.Agent().Class != resources.ClassStonith || !slices.Contains(words, r.ID) {
+			continue
+		}
+		for _, name := range []string{"password", "passwd"} {
+			if _, has := c.ev.View.Params(r, nil)[name]; has {
+				return `If the login fails, correct the password with "crm resource secret set ` + r.ID + " " + name + `".`
+			}
+		}
+	}
+	return ""
 }

@@ -131,7 +131,7 @@ func (c *cluster) pairWaits() {
 	}
 	for _, v := range c.services {
 		needed := slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice
-		if needed && !c.servesOn(v, r.Node) && !c.keptByAuxiliary(v) && !c.critical(v.name) {
+		if needed && !c.servesOn(v, r.Node) && !c.reportedServing(v) && !c.keptByPeer(v) && !c.critical(v.name) {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}
@@ -144,7 +144,7 @@ func (c *cluster) pairWaits() {
 	}
 	switch {
 	case r.Failure != "":
-		p.Handling = problem.Retrying
+		p.Handling, p.Remedy = problem.Retrying, c.passwordAdvice(r.Failure)
 	case c.Starting, r.ByItself():
 		p.Handling = problem.Recovering
 	case r.State == pair.Provisional && p.Resources == nil: // as its owner chose; it keeps calling the peer
@@ -165,6 +165,12 @@ func (c *cluster) pairWaits() {
 		p.Fix = problem.Fix{}
 	}
 	c.add(p)
+}
+
+// keptByPeer says whether the peer's heartbeats show that it still runs a service, although the pair is apart.
+func (c *cluster) keptByPeer(v *service) bool {
+	_, answered := c.Serving[c.Pair.Peer] // that is the better evidence
+	return !answered && c.Pair.PeerKeepsServices() && c.lastRanOn(v, func(node string) bool { return node == c.Pair.Peer })
 }
 
 // takingOver says whether a machine without its peer still has something to do within its scope.

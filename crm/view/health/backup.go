@@ -24,5 +24,5 @@ func (c *cluster) siteBackup() {
 	default:
 		return
 	}
-	c.add(p)
+	c.add(c.onActiveNode(p))
 }

@@ -17,8 +17,8 @@ func (c *cluster) busy() {
 		}
 		p := problem.Problem{Kind: problem.Busy, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
 			Summary: c.titleOf(v) + " is busy on " + some(nodes), Nodes: nodes, Cause: sentences(reasons...),
-			Command: "crm history events --resource " + v.name,
-			Remedy:  "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
+			ActOn: only(nodes), Command: "crm history events --resource " + v.name,
+			Remedy: "A restart or a move would cut off its clients. If this happens often, raise the server's limit or reduce its load; %s shows when it was busy."}
 		if stalled, _, _ := c.complaints(v, busyAs(resources.BusyStalled)); stalled != nil {
 			p.Severity = problem.Critical
 			p.Handling = problem.NeedsPerson

@@ -91,7 +91,7 @@ func (c *cluster) ordinaryCheck(k catalog.Check) {
 	_, answers, _ := c.complaints(c.service(k.Resource.BaseID), func(command.Operation) bool { return true })
 	p := problem.Problem{
 		Kind: problem.NotReady, Subject: name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Resources: slices.Clone(k.Placed), Nodes: faulty, Cause: sentences(answers...),
+		Resources: slices.Clone(k.Placed), Nodes: faulty, ActOn: only(faulty), Cause: sentences(answers...),
 		Summary: "The server behind " + c.index.Title(name) + " fails its check on " + some(faulty),
 		Remedy:  "Repair or start the server there; the cluster only checks it.",
 	}

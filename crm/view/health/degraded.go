@@ -25,7 +25,7 @@ func (c *cluster) degraded() {
 		}
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
 			Summary: cmp.Or(c.fullDisk(v), c.titleOf(v)+" is degraded on "+some(nodes)), Nodes: nodes,
-			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the problem that the resource agent reports; %s shows what led to it."}
+			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the cause; %s shows what led to it."}
 		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
 		alone := c.replicated(v) && len(c.places(v)) == 1
 		failed, hasFailed := c.find(problem.Failed, v.name)
@@ -40,7 +40,7 @@ func (c *cluster) degraded() {
 		case alone && hasFailed && len(failed.Nodes) > 0:
 			why = "There is no replica, because " + v.name + " has failed on " + some(failed.Nodes)
 			p.Handling = failed.Handling
-			p.Fix = cleanup(v.name)
+			p.Fix, p.ActOn = cleanup(v.name), only(failed.Nodes)
 			p.Remedy = "Fix the cause on " + some(failed.Nodes) + ", then run %s."
 			c.adviseRebuild(&p, c.bans(c.failuresOf(v.name)))
 		case alone && isOffline:
@@ -48,7 +48,7 @@ func (c *cluster) degraded() {
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
 		case needsPerson:
 			p.Handling = problem.NeedsPerson
-			p.Remedy = "Follow the resource agent's advice; %s shows what led to the problem."
+			p.ActOn, p.Remedy = only(nodes), "%s shows what led to it."
 		case alone && resting != nil:
 			why = "There is no replica, because " + subject(resting, "is", "are") + " in standby"
 			p.Handling = problem.Deliberate

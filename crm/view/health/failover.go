@@ -98,7 +98,7 @@ func (c *cluster) briefBans(cause forecast.Cause) (bans []status.Failure) {
 func (c *cluster) justActed() bool {
 	for r := range command.RecordsIn(c.s.Source) {
 		for h := range r.Histories() {
-			if c.Now.Sub(h.Last().Changed()) < scoreWithin {
+			if c.recent(h.Last().Changed(), scoreWithin) {
 				return true
 			}
 		}

@@ -45,11 +45,12 @@ func (c *cluster) blocked() {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
 		p.Summary = c.titleOf(v) + " is blocked on " + some(p.Nodes)
-		effect := v.name + " may still be active on " + some(p.Nodes) + ", so the cluster does not start it elsewhere"
+		name := c.index.UnitOrID(v.name)
+		effect := name + " may still be active on " + some(p.Nodes) + ", so the cluster does not start it elsewhere"
 		if promoted := c.mayBePromoted(v.name, p.Nodes); promoted != nil {
-			effect = v.name + " may still be promoted on " + some(promoted) + ", so the cluster promotes no other instance"
+			effect = name + " may still be promoted on " + some(promoted) + ", so the cluster promotes no other instance"
 		}
-		p.Cause = sentences(cmp.Or(p.Cause, v.name+" was found active on more than one node"), effect)
+		p.Cause = sentences(cmp.Or(p.Cause, name+" was found active on more than one node"), effect)
 		p.Remedy = "Stop the resource by hand or fix the cause, then run %s."
 		c.add(p)
 	}
@@ -85,7 +86,7 @@ func (c *cluster) loops() {
 	for _, v := range c.services {
 		failed := c.failuresOf(v.name)
 		count, last := c.failCount(failed)
-		often := count >= loopCount && c.Now.Sub(last) < loopWithin
+		often := count >= loopCount && c.recent(last, loopWithin)
 		if !often || c.critical(v.name) || !slices.ContainsFunc(v.instances, c.wanted) {
 			continue
 		}
@@ -94,7 +95,7 @@ func (c *cluster) loops() {
 			continue
 		}
 		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
-			Summary: c.titleOf(v) + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
+			Summary: c.titleOf(v) + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", c.index.UnitOrID(v.name), count)),
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Fix: cleanup(v.name), Remedy: fixAndClean})
 	}
 }
@@ -143,7 +144,7 @@ func (c *cluster) failures() {
 			}
 		case c.recentFailures(failed) >= recurringCount:
 			p.Summary = c.titleOf(v) + " keeps failing on " + some(p.Nodes)
-			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", v.name, c.recentFailures(failed)))
+			p.Cause = sentences(p.Cause, fmt.Sprintf("Counting all causes, %s has failed %d times in the last hour", c.index.UnitOrID(v.name), c.recentFailures(failed)))
 		case unproven != nil:
 			p.Nodes = c.nodesOf(unproven)
 			p.Summary = fmt.Sprintf("%s may not be able to fail over: its last %s failed on %s", c.titleOf(v), action, some(p.Nodes))
@@ -156,7 +157,7 @@ func (c *cluster) failures() {
 		if !wanted && c.places(v) == nil { // it stays the problem that it was before somebody took it in hand
 			p.Kind = problem.Down
 			p.Handling = problem.Deliberate
-			p.Cause = sentences(p.Cause, v.name+" is stopped or unmanaged, so the cluster does not recover it")
+			p.Cause = sentences(p.Cause, c.index.UnitOrID(v.name)+" is stopped or unmanaged, so the cluster does not recover it")
 		}
 		c.add(p)
 	}
@@ -217,22 +218,38 @@ func (c *cluster) nodesOf(failed []status.Failure) (nodes []string) {
 // timesAndPids are what makes the same message of a server differ from node to node: "03:14:15.92", "[pid 653]", "[653]", "653#653".
 var timesAndPids = regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
 
-// describeAll describes failures; those that differ only in the node, together.
+// describeAll describes failures; those that differ only in the node, together. A unit's log is quoted only once.
 func (c *cluster) describeAll(failed []status.Failure) string {
-	var texts []string
+	var texts, quoted []string
 	gist := func(f status.Failure) string { return timesAndPids.ReplaceAllString(c.describe(f, ""), "") }
-	for _, f := range failed {
-		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return gist(g) != gist(f) })
-		if text := c.describe(alike[0], some(c.nodesOf(alike))); !slices.Contains(texts, text) {
-			texts = append(texts, text)
+	for i, f := range failed {
+		isAlike := func(g status.Failure) bool { return gist(g) == gist(f) }
+		if slices.ContainsFunc(failed[:i], isAlike) {
+			continue
 		}
+		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return !isAlike(g) })
+		text, log := c.describe(f, some(c.nodesOf(alike))), logOf(f)
+		plain := timesAndPids.ReplaceAllString(log, "")
+		if log != "" && slices.Contains(quoted, plain) {
+			text = strings.TrimSuffix(text, ": "+log) + ", with the same messages"
+		}
+		texts, quoted = append(texts, text), append(quoted, plain)
 	}
 	return sentences(texts...)
 }
 
+// logOf returns what the reason of a unit's failure quotes from its log; "" for other failures.
+func logOf(f status.Failure) string {
+	reason := command.ReadOperation(f.Op).Reason()
+	if _, log, _ := strings.Cut(reason, ": "); strings.HasPrefix(reason, "unit ") {
+		return log
+	}
+	return ""
+}
+
 // describe says how an operation has failed on some nodes, with the agent's own words.
 func (c *cluster) describe(f status.Failure, nodes string) string {
-	op, name := command.ReadOperation(f.Op), c.s.Resources[f.Res].BaseID
+	op, name := command.ReadOperation(f.Op), c.index.UnitOrID(c.s.Resources[f.Res].BaseID)
 	text := fmt.Sprintf("The %s of %s failed on %s", op.Action(), name, nodes)
 	switch {
 	case op.Status() == resources.StatusTimeout:

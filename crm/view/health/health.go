@@ -43,7 +43,7 @@ type Facts struct {
 	Silent []string
 	// Answering are the lost nodes whose daemons still answer this node.
 	Answering []string
-	// Serving has the primitives that each auxiliary has reported as working, while the pair has no DC.
+	// Serving has the primitives that each auxiliary or the peer has reported as working, while the pair has no DC.
 	Serving map[string][]string
 	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
 	Departed []string
@@ -128,11 +128,20 @@ func (c *cluster) sees(n status.NodeID) bool {
 	return !c.cutOff || c.Node == "" || c.s.NameOf(n) == c.Node
 }
 
+// recent says whether a time is at most some span ago. One that a wrong clock has put far ahead is not.
+func (c *cluster) recent(t time.Time, span time.Duration) bool {
+	age := c.Now.Sub(t)
+	return age < span && age >= -status.ClockTolerance
+}
+
 // add notes a problem. Its command, or that of its fix, takes the place of %s in the remedy.
 func (c *cluster) add(p problem.Problem) {
 	if p.Fix.Action == problem.Confirm && c.answers(p.Fix.Target) { // the daemon would refuse it
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
 		p.Fix = problem.Fix{}
+	}
+	if p.Fix.Action == problem.Cleanup {
+		c.locateFault(&p)
 	}
 	p.Command = cmp.Or(p.Fix.Command(), p.Command)
 	if p.Command != "" {
@@ -179,6 +188,14 @@ func some(names []string) string {
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}
 	return cmp.Or(names...)
+}
+
+// only returns the name in a list of one, and otherwise "".
+func only(names []string) string {
+	if len(names) != 1 {
+		return ""
+	}
+	return names[0]
 }
 
 // subject is [some] with the verb that fits their number.

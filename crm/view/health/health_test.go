@@ -34,6 +34,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	                         forget a (its history), unproven a, outdated a (its release)
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
 //	     [last-failed=(RESOURCE,ACTION,NODE)] [auxiliaries=(b,c)] [unled=(a,b)] [answering=(a,b)] [c-serves=(web,ip)]
+//	     [ago=AGE-OF-DEPARTURE] [reason=TEXT] [year-earlier]
 //	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -90,7 +91,20 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 		d.ScanArgs(t, "last-failed", &words)
 		f.Past = &Past{LastFailed: map[Attempt]bool{{Site{words[0], words[2]}, resources.Action(words[1])}: true}}
 	}
+	if f.Departed != nil {
+		ago := "0s"
+		d.MaybeScanArgs(t, "ago", &ago)
+		age, err := time.ParseDuration(ago)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Past = &Past{Shutdowns: map[string]time.Time{}}
+		for _, node := range f.Departed {
+			f.Past.Shutdowns[node] = now.Add(-age)
+		}
+	}
 	f.Starting = d.HasArg("starting")
+	d.MaybeScanArgs(t, "reason", &attempts.Reason)
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
 	if d.MaybeScanArgs(t, "pair", &state) {
 		f.Pair = &pair.Report{Node: f.Node, Peer: "a", State: map[string]pair.State{"waiting": pair.Waiting, "alone": pair.Alone}[state], Facts: pair.Facts{Armed: true}}
@@ -98,6 +112,9 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	}
 	if d.HasArg("later") {
 		f.Now = now.Add(time.Minute)
+	}
+	if d.HasArg("year-earlier") {
+		f.Now = now.AddDate(-1, 0, 0)
 	}
 	f.Fencings, f.Status = map[string]problem.Attempts{"a": attempts}, status.Unpack(root, f.Now)
 	return f

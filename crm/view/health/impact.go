@@ -37,8 +37,8 @@ func (c *cluster) unserved() {
 		nodes, reasons, _ := c.complaints(v, withImpact(resources.ImpactOutage))
 		p := problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{v.name},
 			Summary: c.titleOf(v) + " is down for every visitor", Nodes: nodes, Cause: sentences(reasons...),
-			Command: "crm history events --resource " + v.name,
-			Remedy:  "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."}
+			ActOn: only(nodes), Command: "crm history events --resource " + v.name,
+			Remedy: "The cluster does not restart or move it for this. Fix the cause on " + some(nodes) + "; %s shows when it began."}
 		if waiting, _, _ := c.complaints(v, endsByItself); len(waiting) == len(nodes) {
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		}
@@ -56,9 +56,9 @@ func (c *cluster) advisories() {
 			continue
 		}
 		reported = append(reported, cause)
-		summary := cmp.Or(c.fullDisk(v), c.titleOf(v)+" needs attention on "+some(nodes))
+		summary := cmp.Or(c.fullDisk(v), c.titleOf(v)+" has a warning on "+some(nodes))
 		c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: summary, Nodes: nodes, Cause: cause, Remedy: "Follow the resource agent's advice."})
+			Summary: summary, Nodes: nodes, Cause: cause, ActOn: only(nodes)})
 	}
 }
 
@@ -68,5 +68,5 @@ func (c *cluster) fullDisk(v *service) string {
 	if nodes == nil {
 		return ""
 	}
-	return "The disk of " + c.titleOf(v) + " is full on " + some(nodes)
+	return "The disk of " + c.index.NameOf(v.name) + " is full on " + some(nodes)
 }

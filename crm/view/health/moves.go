@@ -54,21 +54,44 @@ func (c *cluster) move(name string, kind problem.Kind) string {
 	for _, r := range c.services[i].instances {
 		from, to := c.releasedBy(r), o.goes[r.Index]
 		takesOver := kind == problem.Down || o.plan.Placement.Role[r.Index] == status.RolePromoted
-		if takesOver && from != status.NoNode && to != status.NoNode && from != to {
+		switch {
+		case !takesOver, to == status.NoNode:
+		case from != status.NoNode && from != to:
 			return c.index.NameOf(r.BaseID) + " is moving from " + c.s.NameOf(from) + " to " + c.s.NameOf(to)
+		case c.justShutDown() != "": // a node takes its history along
+			return c.index.NameOf(r.BaseID) + " is starting on " + c.s.NameOf(to) + " after the shutdown of " + c.justShutDown()
 		}
 	}
 	return ""
 }
 
+// justShutDown lists the nodes that have left in good order within moveWithin; "" if none has.
+func (c *cluster) justShutDown() string {
+	var nodes []string
+	for _, id := range c.s.NodesByName {
+		if name := c.s.NameOf(id); c.recent(c.shutdownOf(name), moveWithin) {
+			nodes = append(nodes, name)
+		}
+	}
+	return some(nodes)
+}
+
+// shutdownOf is when a node last left in good order; zero if that is not known.
+func (c *cluster) shutdownOf(node string) time.Time {
+	if c.Past == nil {
+		return time.Time{}
+	}
+	return c.Past.Shutdowns[node]
+}
+
 // releasedBy returns the node that has just stopped or demoted a resource on the DC's order.
 func (c *cluster) releasedBy(r *status.Resource) status.NodeID {
-	node, latest := status.NoNode, c.Now.Add(-moveWithin)
+	node, latest := status.NoNode, time.Time{}
 	for i := range c.s.Nodes {
 		n := &c.s.Nodes[i]
 		last := command.ReadRecord(n.State).History(r.HistoryName()).Last()
 		releases := last.Action() == resources.ActionStop || last.Action() == resources.ActionDemote
-		if releases && !last.StoppedByLease() && last.Changed().After(latest) {
+		if releases && !last.StoppedByLease() && c.recent(last.Changed(), moveWithin) && last.Changed().After(latest) {
 			node, latest = n.Index, last.Changed()
 		}
 	}
@@ -77,13 +100,12 @@ func (c *cluster) releasedBy(r *status.Resource) status.NodeID {
 
 // justFailed says whether a failure or a lost node may be the reason for a move. Its stops may have taken a while.
 func (c *cluster) justFailed() bool {
-	since := c.Now.Add(-2 * moveWithin)
 	for r := range command.RecordsIn(c.s.Source) {
-		if r.Fenced.At.After(since) || !r.Online && !r.Dismissed() {
+		if c.recent(r.Fenced.At, 2*moveWithin) || !r.Online && !r.Dismissed() {
 			return true
 		}
 		for h := range r.Histories() {
-			if h.LastFailure().Changed().After(since) {
+			if c.recent(h.LastFailure().Changed(), 2*moveWithin) {
 				return true
 			}
 		}

@@ -47,9 +47,11 @@ func (c *cluster) unfenced(n *status.Node) {
 	case f.Failures > 0:
 		p.Handling, p.Summary = problem.Retrying, "Node "+n.Name+" cannot be fenced"
 		p.Remedy = "Repair the fence device, or make sure that " + n.Name + " is off and run %s."
-		tried = "Fencing has failed: " + f.Reason
+		p.Remedy = sentences(p.Remedy, c.passwordAdvice(f.Reason))
+		reason := strings.TrimPrefix(f.Reason, "cannot fence "+n.Name+": ")
+		tried = "Fencing has failed: " + reason
 		if f.GivenUp {
-			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was abandoned after %d attempts: %s", f.Failures, f.Reason)
+			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was abandoned after %d attempts: %s", f.Failures, reason)
 		}
 	case c.s.CanFence(n.Index):
 		recovering(&p)
@@ -101,9 +103,9 @@ func (c *cluster) offline(n *status.Node) {
 	case !r.Seen || n.Pending:
 		p.Handling, why = problem.Recovering, "The node has not joined the cluster yet"
 	case slices.Contains(c.Departed, n.Name):
-		p.Handling, why = problem.Deliberate, "It was shut down"
-	case c.Now.Sub(r.Fenced.At) < time.Hour:
-		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
+		why = c.shutDown(&p, n)
+	case c.recent(r.Fenced.At, time.Hour):
+		why = c.describeFencing(r.Fenced)
 	}
 	if command.IsIdleWitness(c.s.Source, n.Name) {
 		left = "It is a witness and needs no fencing, but the cluster lacks its vote"
@@ -117,4 +119,27 @@ func (c *cluster) offline(n *status.Node) {
 	}
 	p.Cause = sentences(why, left, losses)
 	c.add(p)
+}
+
+// rebootWithin is how long a node may stay away after a clean shutdown before that needs a person.
+const rebootWithin = 10 * time.Minute
+
+// shutDown completes the problem of a node that has left in good order, and returns the cause.
+func (c *cluster) shutDown(p *problem.Problem, n *status.Node) string {
+	p.ActOn, p.Command = n.Name, "systemctl start systoled"
+	p.Remedy = `Start the machine. If it is up, run %s; if that fails, "journalctl -u systoled" shows why.`
+	at := c.shutdownOf(n.Name)
+	announced := n.Standby || n.Maintenance || c.s.Options.Maintenance
+	if announced || c.recent(at, rebootWithin) {
+		p.Handling = problem.Deliberate
+	}
+	return "It shut down cleanly at " + c.clock(at) + ", and is not back"
+}
+
+// describeFencing says how a node came to be known as off.
+func (c *cluster) describeFencing(f command.Fencing) string {
+	if f.Cause != command.ConfirmedByHand {
+		return "It was fenced at " + c.clock(f.At) + ": " + f.Cause
+	}
+	return "An administrator confirmed at " + c.clock(f.At) + " that it is off"
 }

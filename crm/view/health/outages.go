@@ -165,6 +165,9 @@ func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Fa
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
 	p.Cause = sentence(strings.ReplaceAll(strings.Join(others, "; "), ".; ", "; "))
 	onlyOthers := len(causes) > 0 && len(others) == len(causes)
+	if o.lacksPreparedNode(p, r) {
+		return nil
+	}
 	if failed == nil || onlyOthers {
 		p.Summary += ": it cannot start on any node"
 		return nil
@@ -223,10 +226,13 @@ func (o outage) noPrimary(clone *status.Resource) {
 		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
 		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
 	if slices.ContainsFunc(parts, func(r *status.Resource) bool {
-		fresh := r.IsActive() && o.Now.Sub(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed()) < scoreWithin
+		fresh := r.IsActive() && o.recent(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed(), scoreWithin)
 		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted
 	}) {
 		p.Handling = problem.Recovering
+	}
+	if p.Handling == problem.NeedsPerson && o.bans(o.failuresOf(name)) != nil {
+		p.Fix, p.Remedy = cleanup(name), sentences(fixAndClean, strings.Replace(p.Remedy, "%s", `"`+p.Command+`"`, 1))
 	}
 	o.explainWait(&p, clone)
 	o.add(p)

@@ -34,6 +34,8 @@ type Past struct {
 	Fencings map[string]int
 	// Hiccups counts, by node, the absences within [HiccupsWithin] that were ridden out.
 	Hiccups map[string]int
+	// Shutdowns has the time when each node last left in good order, even if it is back.
+	Shutdowns map[string]time.Time
 }
 
 // Site is a primitive on a node.
@@ -89,7 +91,7 @@ func (c *cluster) recentFailures(failed []status.Failure) (most int) {
 		switch {
 		case c.Past != nil:
 			most = max(most, c.Past.Failures[c.siteOf(f)])
-		case c.Now.Sub(last) < FailuresWithin && count < int32(score.Infinity):
+		case c.recent(last, FailuresWithin) && count < int32(score.Infinity):
 			most = max(most, int(count))
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/control/catalog"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -36,12 +35,7 @@ func servicesOf(s *status.Status) (all []*service) {
 }
 
 // title is what a headline calls a resource: by its service or, if that has no name, by its unit.
-func (c *cluster) title(r *status.Resource) string {
-	if title := c.index.Title(r.BaseID); title != r.BaseID {
-		return title
-	}
-	return cmp.Or(catalog.Unit(r), r.BaseID)
-}
+func (c *cluster) title(r *status.Resource) string { return c.index.Title(r.BaseID) }
 
 func (c *cluster) titleOf(v *service) string { return c.title(v.instances[0]) }
 

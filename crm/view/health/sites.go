@@ -1,8 +1,12 @@
 package health
 
 import (
+	"slices"
+
+	"systole/crm/cib"
 	"systole/crm/control/catalog"
 	"systole/crm/problem"
+	"systole/crm/status"
 )
 
 // This file finds the services whose template has to be run again.
@@ -10,15 +14,21 @@ import (
 func (c *cluster) sites() {
 	for _, v := range c.index.Services {
 		if v.Outdated() {
-			c.add(outdatedSite(v))
+			c.add(c.onActiveNode(outdatedSite(v)))
 		}
-		if v.LacksStandby() { // to the forecast, its constraint looks deliberate
-			c.add(unpreparedStandby(v))
+		if v.LacksStandby() && c.isOnline(v.Prepared()[0]) { // to the forecast, its constraint looks deliberate
+			c.add(unpreparedStandby(v, only(c.unprepared(v))))
 		}
 		for _, node := range v.CannotShare() {
 			c.add(halfGrownFarm(v, node))
 		}
 	}
+}
+
+// onActiveNode returns a problem of the web site, with the node that has its data as the one on which to act.
+func (c *cluster) onActiveNode(p problem.Problem) problem.Problem {
+	p.ActOn = only(c.places(c.service(catalog.Lamp.ID(catalog.Database))))
+	return p
 }
 
 func outdatedSite(v catalog.Service) problem.Problem {
@@ -32,20 +42,56 @@ func outdatedSite(v catalog.Service) problem.Problem {
 	}
 }
 
-func unpreparedStandby(v catalog.Service) problem.Problem {
+func (c *cluster) isOnline(node string) bool {
+	n, known := c.s.Node(node)
+	return known && n.Online
+}
+
+// unprepared returns the online nodes on which the template of a service has not been applied.
+func (c *cluster) unprepared(v catalog.Service) (nodes []string) {
+	for _, id := range c.s.NodesByName {
+		n := &c.s.Nodes[id]
+		if n.Online && !cib.True(n.Attributes["witness"]) && !slices.Contains(v.Prepared(), n.Name) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// lacksPreparedNode rewrites an outage if the only machine on which the service's template was applied is offline.
+// The template refuses to run without that machine.
+func (c *cluster) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool {
+	v, _ := c.index.Of(r.BaseID)
+	if !v.LacksStandby() || c.isOnline(v.Prepared()[0]) {
+		return false
+	}
+	lost := v.Prepared()[0]
+	p.Summary = v.Name + " is down: it was set up only on " + lost + ", which is offline"
+	p.Cause = "The template was never applied on another machine."
+	p.Nodes, p.ActOn, p.Command = []string{lost}, lost, ""
+	p.Remedy = "Bring " + lost + " back."
+	if other := only(c.unprepared(v)); other != "" {
+		p.ActOn, p.Command = other, "crm node attribute "+other+" set "+string(v.Site.Attribute())+" prepared"
+		p.Remedy += " If you cannot, and " + other + " has the same software and can reach the storage, run %s to start " + v.Name +
+			` there. Once both machines are up, run "` + v.Site.Command("--apply") + `" on ` + other + "."
+	}
+	return true
+}
+
+func unpreparedStandby(v catalog.Service, node string) problem.Problem {
 	return problem.Problem{
 		Kind: problem.NotReady, Subject: v.Site.Key(), Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: v.Name + " has no standby",
 		Cause:   "Only one machine is prepared for it",
-		Command: v.Site.Command("--apply"),
-		Remedy:  "Run %s on the other machine.",
+		Command: v.Site.Command("--apply"), ActOn: node,
+		Remedy: "Run %s on the other machine.",
 	}
 }
 
 func halfGrownFarm(v catalog.Service, node string) problem.Problem {
 	return problem.Problem{
 		Kind: problem.NotReady, Subject: string(catalog.ShareRole) + ":" + node,
-		Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{node},
+		Severity: problem.Warning, Handling: problem.NeedsPerson, Nodes: []string{node}, ActOn: node,
 		Summary: node + " is not prepared for the farm",
 		Cause:   "While it is active, no other machine can serve the site",
 		Command: v.Site.Command("--update"),

@@ -27,7 +27,7 @@ func (c *cluster) votes() {
 	_, chosen := o.Lookup("voting-nodes")
 	switch {
 	case !chosen && !needed && outdated == nil && slices.ContainsFunc(c.index.Services, catalog.Service.IsFarm):
-		c.add(votingFarm(spare))
+		c.add(c.onActiveNode(votingFarm(spare)))
 	case o.VotingNodes() == options.AllNodesVote:
 	case needed && o.Fencing() && o.ReliesOnWatchdog():
 		c.add(withoutEffect("Watchdog fencing needs three voters, so "+keep(spare), "crm cluster join --witness",
@@ -76,8 +76,8 @@ func votingFarm(spare []string) problem.Problem {
 	}
 }
 
-// keptByAuxiliary says whether an auxiliary reports that it still provides a service while the pair is apart.
-func (c *cluster) keptByAuxiliary(v *service) bool {
+// reportedServing says whether another node reports that it still provides a service while the pair is apart.
+func (c *cluster) reportedServing(v *service) bool {
 	return c.lastRanOn(v, func(node string) bool { return slices.Contains(c.Serving[node], v.name) })
 }
 
@@ -106,14 +106,14 @@ func (c *cluster) pairIsApart() {
 	if len(answering) == 1 {
 		lost := c.Silent[0]
 		p.Subject, p.Summary = lost, lost+" is not responding"
-		p.Command = "" // it works only there
-		p.Remedy = `Run "crm health" on ` + answering[0] + ". If that waits for you, make sure that " + lost +
+		p.ActOn = answering[0]
+		p.Remedy = "Run %s on " + answering[0] + ". If that waits for you, make sure that " + lost +
 			` is off, and run "` + confirm(lost).Command() + `" on ` + answering[0] + "."
 	}
 	anywhere := func(string) bool { return true }
 	isAnswering := func(node string) bool { return slices.Contains(answering, node) }
 	for _, v := range c.services {
-		served := c.lastRanOn(v, isAnswering) || c.keptByAuxiliary(v)
+		served := c.lastRanOn(v, isAnswering) || c.reportedServing(v)
 		if c.lastRanOn(v, anywhere) && !served && !v.instances[0].FenceDevice {
 			p.Resources = append(p.Resources, v.name)
 		}

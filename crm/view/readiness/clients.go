@@ -149,17 +149,16 @@ func (a Address) describe(ports []Observation) string {
 }
 
 func (a Address) withRemedy(f Finding, faults []Observation) Finding {
+	ignore := "crm resource meta " + a.Resource + " set " + ClientPorts + " none" // it repairs nothing, so it is not the command
 	switch {
 	case faults == nil:
 		f.Command = "systemctl reload systoled"
 		f.Remedy = fmt.Sprintf("Repair the web server on %s. If the change is intended, run %q there.", a.Node, f.Command)
 	case faults[0].Local.Outcome == Refused:
-		f.Command = "crm resource meta " + a.Resource + " set " + ClientPorts + " none"
-		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, f.Command)
+		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, ignore)
 	default:
-		f.Command = "crm resource meta " + a.Resource + " set " + ClientPorts + " none"
 		f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there. If only %s is shut out, run %q.",
-			openPort(faults[0].Port, a.Node), a.Address, a.Asker, f.Command)
+			openPort(faults[0].Port, a.Node), a.Address, a.Asker, ignore)
 	}
 	return f
 }

@@ -117,6 +117,8 @@ func (f Finding) String() string {
 	switch {
 	case f.Node == "":
 		return "all nodes: " + f.Detail
+	case f.Resource == "" && strings.HasPrefix(f.Detail, "node "+f.Node+" "):
+		return f.Detail
 	case f.Resource == "":
 		return "node " + f.Node + ": " + f.Detail
 	case f.Verdict == Overdue:
@@ -140,7 +142,8 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Summary = fmt.Sprintf("%s cannot fence %s with the device %s", f.Node, f.Peer, f.Resource)
 		p.Cause = "The device fails its check: " + p.Cause
 		p.Resources = []string{f.Resource}
-		p.Remedy = fmt.Sprintf("Fix the device or its parameters, then run %q.", p.Command)
+		p.Remedy = fmt.Sprintf(`Fix the device or its parameters ("crm resource secret set %s password" changes its password), then run %q.`,
+			f.Resource, p.Command)
 	case f.Verdict == Overdue:
 		p.Kind, p.Summary = problem.Unchecked, fmt.Sprintf("A check of %s on %s does not finish", f.Resource, f.Node)
 		p.Cause = fmt.Sprintf("The check of %s %s", cmp.Or(checkTopics[f.Check], "it"), p.Cause)
@@ -174,9 +177,10 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Remedy = fmt.Sprintf("Finish the upgrade, so that both have the same release, then run %q.", p.Command)
 	case f.Check == Watched:
 		p.Summary = "The cluster would not notice a failure of " + f.Resource + " on " + f.Node
-		p.Command = "crm configure edit " + f.Resource
-		p.Cause, p.Remedy = "It has no recurring monitor.", fmt.Sprintf(`Add "op monitor interval=10s" with %q.`, p.Command)
+		p.Command = "crm configure monitor " + f.Resource + " 10s"
+		p.Cause, p.Remedy = "It has no recurring monitor.", fmt.Sprintf("Add one with %q.", p.Command)
 		if f.Verdict == Faulty {
+			p.Command = "crm configure edit " + f.Resource
 			p.Cause, p.Remedy = "Its unit only groups other units.", fmt.Sprintf("Use %s instead; see %q.", f.Detail, p.Command)
 		}
 	case f.Check == Enabled:
