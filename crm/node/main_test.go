@@ -42,6 +42,8 @@ var basicTests = []func(*testing.T){
 	TestPairCutIsWonByTheActiveMachine, TestPairWaitsWithoutProof, TestPairDoesNotRunOnAnOldLog,
 	TestPairTakesAddresses, TestPairMeetsAgain, TestPairTieBreaker, TestPairAfterAFalseConfirmation,
 	TestPairTakesOverAtTheDeadline,
+	// Problems.
+	TestEveryKindHasTestedAdviceOrAReason,
 }
 
 func TestMain(m *testing.M) {
