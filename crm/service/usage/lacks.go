@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,6 +42,11 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 	if missing := slices.DeleteFunc(sorted(wanted), func(path string) bool { return !s.lacks(path) }); len(missing) > 0 {
 		lacks = append(lacks, fmt.Sprintf("there is no %s, which %s uses", few(missing, " or "), active))
 	}
+	for _, dir := range there.Mounts {
+		if slices.Contains(wanted, dir) && s.knowable(dir) && isUnmounted(dir) {
+			lacks = append(lacks, fmt.Sprintf("%s is empty, but %s has a file system mounted there", dir, active))
+		}
+	}
 	for _, path := range named {
 		if theirs, isCertificate := there.Expiry[path]; isCertificate && isOutdated(s.expiry(path), theirs) {
 			lacks = append(lacks, fmt.Sprintf("the certificate %s is valid only until %s, but %s has a newer one", path, s.expiry(path).Format(time.DateOnly), active))
@@ -52,6 +59,24 @@ func (s Server) Lacks(ctx context.Context, active string, there Usage) (lacks []
 		lacks = append(lacks, fmt.Sprintf("the server has not read its changed configuration (systemctl reload-or-restart %s)", s.Agent.Type))
 	}
 	return slices.Concat(lacks, s.closedDirs(wanted, active, there), missingMemberships(active, there), s.fullDisk(wanted)), ctx.Err()
+}
+
+// isUnmounted is false for a directory that has its files without a mount.
+func isUnmounted(dir string) bool { return !isMountPoint(dir) && isEmpty(dir) }
+
+func isMountPoint(dir string) bool {
+	var own, parent unix.Stat_t
+	return unix.Stat(dir, &own) == nil && unix.Stat(dir+"/..", &parent) == nil && own.Dev != parent.Dev
+}
+
+func isEmpty(dir string) bool {
+	f, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = f.Readdirnames(1)
+	return err == io.EOF
 }
 
 func isOutdated(own, theirs time.Time) bool {

@@ -24,6 +24,8 @@ import (
 type Usage struct {
 	// Paths are the existing files and directories that its unit or its configuration names.
 	Paths []string
+	// Mounts are the directories among them that are file systems with some content.
+	Mounts []string
 	// Expiry has the certificates among them.
 	Expiry   map[string]time.Time
 	Programs []Program
@@ -150,6 +152,9 @@ func (s Server) Usage(ctx context.Context) (u Usage, err error) {
 	for _, path := range u.Paths {
 		if info := s.stat(path); info != nil && info.IsDir() {
 			u.Access[path] = accessTo(info)
+			if isMountPoint(path) && !isEmpty(path) {
+				u.Mounts = append(u.Mounts, path)
+			}
 		}
 	}
 	u.Programs, err = s.programs(ctx, code)

@@ -42,6 +42,18 @@ func TestWhatAStandbyCannotLack(t *testing.T) {
 	}
 }
 
+func TestUnmountedShare(t *testing.T) {
+	empty := t.TempDir()
+	for dir, want := range map[string]bool{empty: true, empty + "/..": false, empty + "/absent": false, "/proc": false} {
+		if isUnmounted(dir) != want {
+			t.Errorf("isUnmounted(%s) is not %v", dir, want)
+		}
+	}
+	if !isMountPoint("/proc") || isMountPoint(empty) {
+		t.Error("want a mount point at /proc, and none at a new directory")
+	}
+}
+
 func TestMissedReload(t *testing.T) {
 	at := func(edited, loaded int64) Usage {
 		return Usage{Edited: time.Unix(edited, 0), Loaded: time.Unix(loaded, 0)}
