@@ -61,6 +61,11 @@ func (c *Checker) addressRound(ctx context.Context, o occasion) {
 			titles[id] = a.Title
 		}
 	}
+	for resource, h := range c.held {
+		if held[resource] == nil { // it may come back after a restart
+			c.handOver(standbyQuestion{Resource: resource, Config: clientConfig(h.Address), Ports: h.ports})
+		}
+	}
 	c.held = held
 	c.assign(addressChecks, titles)
 	for some := range slices.Chunk(all, parallelAddresses) {
@@ -286,7 +291,7 @@ func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observati
 	return certificates
 }
 
-// question leaves a page to the monitor that asks for one. MySQL and PostgreSQL begin without TLS, and would log an error.
+// question leaves the pages to a monitor that asks for another one than the front page. MySQL and PostgreSQL begin without TLS, and would log an error.
 func (h *heldAddress) question(p readiness.Port) client.Question {
 	const mysqlPort, postgresPort = 3306, 5432
 	if q, known := h.protocols[p.Number]; known && !p.UDP {
@@ -295,7 +300,8 @@ func (h *heldAddress) question(p readiness.Port) client.Question {
 	if p.UDP || p.Number == mysqlPort || p.Number == postgresPort || p.Certainty == readiness.Possible {
 		return client.Question{}
 	}
-	isMonitored := h.Site != "" || p.Forwarded || asksForPage(specAt(h.Address, p.Number))
+	spec := specAt(h.Address, p.Number)
+	isMonitored := h.Site != "" || p.Forwarded || asksForPage(spec) && spec.Path != "/"
 	return client.Question{Port: p.Number, HTTP: p.Server == servers.Web && !isMonitored, TLS: p.Number != 80, ServerName: h.Site}
 }
 
