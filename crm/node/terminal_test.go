@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/crm/api"
@@ -110,6 +111,7 @@ func (term *terminal) run(n *testNode, line string) (status int, output string) 
 			cancel()
 			r.answer <- answer
 			time.Sleep(50 * time.Millisecond) // for a program that polls
+			synctest.Wait()
 		}
 	}
 }

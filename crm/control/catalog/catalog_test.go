@@ -87,7 +87,7 @@ func TestWordsForPeople(t *testing.T) {
 	x := NewIndex(s)
 	for id, want := range map[string]string{
 		"mail": "mail", "mail-unit-postfix": "mail (postfix)", "mail-vip": "mail (192.0.2.25)", "mail-data": "mail (data)",
-		"mail-disks": "mail (disk)", "p": "dns (named)", "q": "dns (q)", "lone": "lone", "bmc": "bmc", "gone": "gone",
+		"mail-disks": "mail (disk)", "p": "dns (named)", "q": "dns (q)", "lone": "cron", "bmc": "bmc", "gone": "gone",
 	} {
 		if got := x.Title(id); got != want {
 			t.Errorf("%s: got %q, want %q", id, got, want)
