@@ -256,6 +256,10 @@ explore: ## look for new failures with fresh seeds and all fuzz targets (MINUTES
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
 
+oracle: build ## break sites at random; crm health must not say OK unless a client is served, also after a power cut (SEED= COUNT=100; root)
+	SYSTOLE_ORACLE_SEED=$(SEED) SYSTOLE_ORACLE_COUNT=$(if $(filter file,$(origin COUNT)),100,$(COUNT)) \
+		$(call suite,./integration/namespaces/oracle,-v -timeout 0 -run TestOracle)
+
 # Compressing the package would take over a minute, and each machine would have to unpack it.
 lab bench-year bench-host: export DPKG_DEB_COMPRESSOR_TYPE = none
 lab bench-year: PACKAGE_DIR = build/uncompressed
@@ -379,6 +383,9 @@ endif
 	SYSTOLE_ROOT=$$root SYSTOLE_SITE_ROOT=$$sites SYSTOLE_PACKAGE=$$deb SYSTOLE_LAB_DIR=$(CURDIR)/build/lab SYSTOLE_HOST=1 \
 	SYSTOLE_BENCH_ROWS='$(ROWS)' SYSTOLE_BENCH_PAIRS='$(PAIRS)' SYSTOLE_BENCH_SCALE=$(or $(SCALE),100) SYSTOLE_BENCH_TRIALS=$(or $(TRIALS),3) \
 		go test -C integration/lab/systemd -count=1 -timeout 60m -run '^TestHost$$' $(TESTFLAGS) | tee build/bench-host.log
+
+bench-idle: build ## processor time of an idle pair with a vip site, beside the latest release (FROM=another bin directory; root)
+	SYSTOLE_IDLE_FROM=$(or $(abspath $(FROM)),release) $(call suite,./integration/namespaces/oracle,-v -run TestIdleCost)
 
 bench-quiet: build demo-tool ## false alarms while the machine is idle, and while it is busy (IDLE=10m BUSY=2m D=350ms)
 	@bin/systole-demo quiet --time $(or $(IDLE),10m) $(if $(D),--detect-within $(D))

@@ -2,22 +2,17 @@ package systemd
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 
 	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/stage"
 )
-
-//go:embed boot.sh
-var bootScript string
 
 // rebootStatus is how systemd-nspawn says that its system wants to be booted again.
 const rebootStatus = 133
@@ -89,7 +84,7 @@ func (m *machine) thaw() error {
 
 // attend runs the system. Then it does what the firmware would: it switches the machine off, or resets it.
 func (m *machine) attend(boot int) {
-	out, err := m.node.Run(context.Background(), nil, "sh", "-c", bootScript, "boot.sh", m.name, m.root, m.cgroup)
+	out, err := m.node.Run(context.Background(), nil, stage.BootSystemd(m.name, m.root, m.cgroup)...)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.boots != boot || !m.node.Running() {
@@ -127,27 +122,4 @@ func (m *machine) Shell(ctx context.Context, script string) (string, error) {
 func (m *machine) journal() []byte {
 	out, _ := exec.Command("journalctl", "--directory", filepath.Join(m.root, "var/log/journal"), "--output=short-precise", "--no-pager").CombinedOutput()
 	return out
-}
-
-// mountCgroups makes a control group of version 2 for the machines, whichever version this computer uses.
-func mountCgroups(at string) (dir string, err error) {
-	if out, err := exec.Command("unshare", "--cgroup", "mount", "--mkdir", "-t", "cgroup2", "cgroup2", at).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("mount the control groups: %w: %s", err, out)
-	}
-	return os.MkdirTemp(at, "systole-test-")
-}
-
-// removeCgroups removes a control group and those below it. They must have no processes.
-func removeCgroups(top string) error {
-	var dirs []string
-	err := filepath.WalkDir(top, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() {
-			dirs = append(dirs, name)
-		}
-		return err
-	})
-	for _, dir := range slices.Backward(dirs) {
-		err = errors.Join(err, os.Remove(dir))
-	}
-	return err
 }

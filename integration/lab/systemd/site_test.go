@@ -135,13 +135,13 @@ func newNetwork(t *testing.T) (network *netlab.Lab, cgroups string) {
 	dir := t.TempDir()
 	must(t, syscall.Mount("disks", dir, "tmpfs", 0, ""))
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	cgroups, err := mountCgroups(filepath.Join(dir, "cgroup"))
+	cgroups, err := releases.MountCgroups(filepath.Join(dir, "cgroup"))
 	must(t, err)
 	network, err = netlab.New(dir)
 	must(t, err)
 	t.Cleanup(func() {
 		network.Close()
-		must(t, removeCgroups(cgroups))
+		must(t, releases.RemoveCgroups(cgroups))
 	})
 	return network, cgroups
 }
