@@ -36,7 +36,7 @@ func chores(t *testing.T) {
 		"echo 'From root' | install -D -o www-data -g mail -m 660 /dev/stdin /var/mail/www-data",
 		"logrotate --force --state /run/rotated /etc/logrotate.d/nginx",
 		"systemctl try-reload-or-restart nginx; systemctl daemon-reload",
-		"ufw reload",
+		"ufw reload; sleep 3", // it drops the cluster's packets for a moment, which health rightly shows
 	} {
 		for _, m := range s.pair {
 			m.run(chore)
