@@ -129,11 +129,13 @@ func (c *Checker) AdminHandler() http.Handler {
 	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
-// now runs all checks. One that has not ended when ctx does counts with its last result.
+// now runs all checks. One that has not ended when ctx does counts with its last result, except for the answer of an
+// address: that is slow only if packets are lost.
 func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
 		return Report{}, errors.New("it has no contact with a DC")
 	}
+	began := time.Now()
 	c.cfg.CatchUp(ctx)
 	for _, done := range []<-chan struct{}{requestRound(c.requests[standbyChecks], asked), requestRound(c.requests[addressChecks], asked)} {
 		select {
@@ -142,7 +144,13 @@ func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 		}
 	}
 	c.ledger.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
-	return c.report(ctx, struct{}{})
+	r, err := c.report(ctx, struct{}{})
+	for i, f := range r.Findings {
+		if f.Check == readiness.Reached && f.Verdict == readiness.Passed && f.At.Before(began) {
+			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
+		}
+	}
+	return r, err
 }
 
 // Everywhere has all nodes run their checks now.
