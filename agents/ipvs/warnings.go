@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -45,7 +46,7 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 				unserved = append(unserved, ocferr.Lastingf("the standby director has no live server for %s%s", v.Service, describe(failed)))
 			}
 		case !hasServer && v.Sorry == "":
-			waits = waits && v.Settling && failed == nil
+			waits = waits && v.Settling && failed == nil && !slices.ContainsFunc(v.Servers, isDownOutsideCluster)
 			unserved = append(unserved, ocferr.Outage(fmt.Errorf("%s has no live server%s", v.Service, describe(failed))))
 		case v.Settling && failed == nil:
 		case v.Sorry != "":
@@ -64,6 +65,11 @@ func serverWarning(st control.Status, accepts func(director.Virtual) bool) error
 		return ocferr.WithAdvice(resources.AdviceWait, warning)
 	}
 	return warning
+}
+
+// isDownOutsideCluster says whether a server fails its checks, and is none that the cluster may be starting.
+func isDownOutsideCluster(s director.Server) bool {
+	return s.State == director.StateDown && s.Node == ""
 }
 
 // describe continues a warning with its cause and remedy.

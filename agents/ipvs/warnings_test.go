@@ -78,6 +78,17 @@ func TestServerWarning(t *testing.T) {
 	}
 }
 
+func TestNobodyWaitsForDeadServersOutsideTheCluster(t *testing.T) {
+	for state, want := range map[string]resources.Advice{director.StateUnknown: resources.AdviceWait, director.StateDown: ""} {
+		v := director.Virtual{Settling: true, Servers: []director.Server{{State: state, Excused: true}}}
+		warning := serverWarning(control.Status{Role: control.Active, Services: []director.Virtual{v}}, nil)
+		got := ocferr.Warn(resources.Op{Action: resources.ActionMonitor, Interval: time.Second}, resources.Result{}, warning)
+		if got.Advice != want {
+			t.Errorf("%s: the advice is %q, want %q", state, got.Advice, want)
+		}
+	}
+}
+
 func TestAcceptsConnections(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
