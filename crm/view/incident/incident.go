@@ -35,7 +35,38 @@ func Group(problems []problem.Problem) (all []Incident) {
 		}
 		all[i].add(p)
 	}
+	for i := range all {
+		all[i].explainSilence()
+	}
 	return all
+}
+
+// explainSilence drops the remedy of an address that does not answer, which is a guess, if another problem says why.
+// That problem then comes first.
+func (in *Incident) explainSilence() {
+	for i := range in.Causes {
+		silent := &in.Causes[i]
+		at := slices.IndexFunc(in.Causes, func(p problem.Problem) bool { return explains(p, *silent) })
+		if at < 0 {
+			continue
+		}
+		silent.Remedy, silent.Command = "", ""
+		if silent.ID() == in.ID() {
+			in.Remedy, in.Command = "", ""
+		}
+		if cause := in.Causes[at]; at > i {
+			in.Causes = slices.Insert(slices.Delete(in.Causes, at, at+1), i, cause)
+		}
+	}
+}
+
+func explains(cause, effect problem.Problem) bool {
+	stopsAnswers := cause.Kind == problem.Duplicate || cause.IsOutage() && !isSilence(cause) && cause.Kind != problem.Certificate
+	return isSilence(effect) && stopsAnswers && cause.SharesService(effect)
+}
+
+func isSilence(p problem.Problem) bool {
+	return p.Kind == problem.Unanswered || p.Kind == problem.Unreachable
 }
 
 // Includes says whether a problem belongs to the incident. A warning links no further problems to an outage.

@@ -167,6 +167,29 @@ func mails(phases ...phase) (subjects []string) {
 	return subjects
 }
 
+func TestKnownCauseReplacesTheGuess(t *testing.T) {
+	closed := edited(critical(problem.Unanswered, "db-ip", "db does not answer", "db-ip"), func(p *problem.Problem) {
+		p.Cause, p.Remedy, p.Command = "Port 80 is silent.", `Run "ufw allow 80/tcp".`, "ufw allow 80/tcp"
+	})
+	for _, row := range []struct {
+		other    problem.Problem
+		explains bool
+	}{
+		{broken, true},
+		{starting, true},
+		{warning(problem.Duplicate, "db-ip", "Another machine answers", "db-ip"), true},
+		{critical(problem.Certificate, "db-ip", "Clients reject the certificate", "db-ip"), false},
+		{failed, false},
+	} {
+		in := Group([]problem.Problem{closed, row.other})[0]
+		text := Layout{}.Text(in)
+		isFirst, guesses := in.Causes[0].ID() == row.other.ID(), strings.Contains(text+in.Command, "ufw")
+		if isFirst != row.explains || guesses == row.explains {
+			t.Errorf("beside %s:\n%s", row.other.ID(), text)
+		}
+	}
+}
+
 func TestMails(t *testing.T) {
 	for name, c := range map[string]struct {
 		phases []phase
