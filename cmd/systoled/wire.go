@@ -43,15 +43,19 @@ func (wire) Stations(ctx context.Context, params map[string]string, verify bool)
 }
 
 // rivals returns the MAC addresses of the other machines that answer for an address. A link that cannot be asked has none.
-func (w wire) rivals(ctx context.Context, params map[string]string) (macs []string) {
+func (w wire) rivals(ctx context.Context, params map[string]string) (macs, proxies []string) {
 	ip, _ := netip.ParseAddr(params["ip"])
 	stations, _ := vip.Stations(ctx, params, true)
 	for _, s := range stations {
-		if !s.Relayed && !w.networks.IsProxy(ip, s.MAC) && !slices.Contains(vip.MACs(), s.MAC) {
+		switch {
+		case s.Relayed, slices.Contains(vip.MACs(), s.MAC):
+		case w.networks.IsProxy(ip, s.MAC):
+			proxies = append(proxies, s.MAC)
+		default:
 			macs = append(macs, s.MAC)
 		}
 	}
-	return macs
+	return macs, proxies
 }
 
 func (wire) MACs() []string { return vip.MACs() }

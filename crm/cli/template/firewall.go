@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"systole/agents/check"
-	"systole/crm/service/inspect"
 )
 
 // This file tells the owner which ports to open. No template changes a firewall.
@@ -41,46 +40,19 @@ func (s Site) FirewallAdvice(c Cluster) string {
 		advice += fmt.Sprintf(", and the other machine on %d/tcp for DRBD", s.Storage.MirrorPort())
 	}
 	advice += ".\n"
+	if slices.Contains(ports, "80/tcp") && !slices.Contains(ports, "443/tcp") {
+		advice += "For HTTPS, open 443/tcp in the same way.\n"
+	}
 	for _, node := range s.Members() {
 		var peer netip.Addr
 		if slices.Contains(s.Nodes.List(), node) {
 			peer = of(s.Pair, s.Storage.Mirror, s.PeerOf(node))
 		}
 		firewall := c.Machine(node).Firewall
-		if commands := openCommands(firewall, ports, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
+		if commands := firewall.OpenCommands(ports, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
 			advice += fmt.Sprintf("On %s, %s is active. To open them, run there:\n    %s\n",
 				node, firewall, strings.Join(commands, " && "))
 		}
 	}
 	return advice
-}
-
-// openCommands admit anybody on some ports. DRBD has no password, so its port admits only the address in mirror, if any.
-func openCommands(firewall inspect.Firewall, ports []string, mirror netip.AddrPort) (commands []string) {
-	switch firewall {
-	case inspect.UFW:
-		for _, port := range ports {
-			commands = append(commands, "ufw allow "+port)
-		}
-		if mirror.IsValid() {
-			commands = append(commands, fmt.Sprintf("ufw allow proto tcp from %s to any port %d", mirror.Addr(), mirror.Port()))
-		}
-	case inspect.Firewalld:
-		var options string
-		for _, port := range ports {
-			options += " --add-port=" + port
-		}
-		if mirror.IsValid() {
-			family := "ipv4"
-			if mirror.Addr().Is6() {
-				family = "ipv6"
-			}
-			options += fmt.Sprintf(" --add-rich-rule='rule family=%s source address=%s port port=%d protocol=tcp accept'",
-				family, mirror.Addr(), mirror.Port())
-		}
-		if options != "" {
-			commands = []string{"firewall-cmd --permanent" + options, "firewall-cmd --reload"}
-		}
-	}
-	return commands
 }

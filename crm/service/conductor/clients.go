@@ -23,7 +23,7 @@ import (
 
 // Clients has nodes ask virtual IPs; standby.Checker implements it.
 type Clients interface {
-	AddressFindings(ctx context.Context, node string) ([]readiness.Finding, error)
+	AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error)
 	TCPPorts(ctx context.Context, f readiness.Front) ([]readiness.Port, error)
 	Visit(ctx context.Context, node, resource string, questions []client.Question) ([]client.Answer, error)
 }
@@ -81,7 +81,7 @@ func (r *run) pages(ctx context.Context, f readiness.Front) []client.Answer {
 
 // finding returns a fresh one of a node; zero if it has no such check. An empty peer stands for any.
 func (r *run) finding(ctx context.Context, node string, key readiness.Key, peer string) (readiness.Finding, error) {
-	all, err := r.Clients.AddressFindings(ctx, node)
+	all, err := r.Clients.AddressFindings(ctx, node, key.Resource)
 	for _, f := range all {
 		if f.Key == key && (peer == "" || f.Peer == peer) {
 			return f, err

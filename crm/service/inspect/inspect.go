@@ -178,7 +178,7 @@ func (l Local) look(ctx context.Context, q Questions) (Machine, error) {
 	m.Rendered = rendered(q.Template)
 	m.Trials = try(ctx, q.Trials, m.Units)
 	m.Installer = LocalInstaller()
-	m.Firewall = activeFirewall(ctx)
+	m.Firewall = ActiveFirewall(ctx)
 	if slices.Contains(q.Files, PHPProgram) { // an earlier release would refuse a question of its own
 		m.PHP = phps(ctx)
 	}

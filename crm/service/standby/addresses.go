@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"systole/agents/client"
 	"systole/agents/footprint"
 	"systole/crm/api"
+	"systole/crm/service/inspect"
 	"systole/crm/view/readiness"
 	"systole/resources/servers"
 )
@@ -39,6 +41,8 @@ type heldAddress struct {
 	// protocols has what the first visit to a port has shown, so that no other server is sent TLS or HTTP twice a day.
 	protocols map[uint16]client.Question
 	learned   time.Time
+	// firstAnswers has the MAC addresses that have answered for it from the start; nil until the network has been asked.
+	firstAnswers []string
 }
 
 // addressRound asks each address of this node.
@@ -144,13 +148,24 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 			h.watched = append(h.watched, one.Port)
 		}
 	}
-	record(h.Judge(seen))
+	record(h.Judge(seen, h.openStandby())) // a standby may be slow
 	record(h.JudgeCertificates(certificates, time.Now()))
 	var running sync.WaitGroup
 	for _, s := range h.Standbys {
 		running.Go(func() { record(h.inspectStandby(ctx, s)) })
 	}
 	running.Wait()
+	record(h.Judge(seen, h.openStandby()))
+}
+
+// openStandby returns one whose client ports have passed their last check; "" if there is none.
+func (h *heldAddress) openStandby() string {
+	for _, s := range h.Standbys {
+		if h.ledger.get(h.id(readiness.Ports, s.Node)).finding.Verdict == readiness.Passed {
+			return s.Node
+		}
+	}
+	return ""
 }
 
 // lookForDuplicates sends no probe while another node may be taking the address, because that would take it for a rival's.
@@ -169,15 +184,31 @@ func (h *heldAddress) lookForDuplicates(ctx context.Context) readiness.Finding {
 	if !h.layout().allOnline || !client.IsLocal(h.Address.Address) {
 		return f.With(readiness.Passed, "")
 	}
-	macs := h.cfg.Rivals(ctx, h.Params)
-	if macs == nil {
-		return f.With(readiness.Passed, "")
+	macs, proxies := h.cfg.Rivals(ctx, h.Params)
+	return h.judgeRivals(f, macs, proxies, holders)
+}
+
+// judgeRivals believes in a proxy only if it has answered from the start, as a router would.
+func (h *heldAddress) judgeRivals(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
+	if h.firstAnswers == nil {
+		h.firstAnswers = append([]string{}, slices.Concat(macs, proxies)...)
 	}
-	text := fmt.Sprintf("The MAC address %s answers for %s", strings.Join(macs, " and "), h.Address.Address)
-	if holders != nil {
-		text += ", which is also on " + strings.Join(holders, " and ")
+	describe := func(macs []string) string {
+		return fmt.Sprintf("The MAC address %s answers for %s", strings.Join(macs, " and "), h.Address.Address)
 	}
-	return f.With(readiness.Faulty, text)
+	isNew := func(mac string) bool { return !slices.Contains(h.firstAnswers, mac) }
+	switch {
+	case macs != nil && holders != nil:
+		return f.With(readiness.Faulty, describe(macs)+", which is also on "+strings.Join(holders, " and "))
+	case macs != nil:
+		return f.With(readiness.Faulty, describe(macs))
+	case slices.ContainsFunc(proxies, isNew):
+		f.Remedy = `If it is a router that answers by proxy, run "systemctl reload systoled" on ` + h.Node + "."
+		return f.With(readiness.Faulty, describe(proxies))
+	case proxies != nil:
+		return f.With(readiness.Noted, describe(proxies)+" too, and is taken for a router")
+	}
+	return f.With(readiness.Passed, "")
 }
 
 func isOlderRelease(err error) bool { return api.ExitCode(err) == api.CodeProtocol }
@@ -221,7 +252,7 @@ func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
 	if mayMatter && (o.Remote.Failed() || o.Local.Failed()) {
 		watching, stop := context.WithCancel(ctx)
 		var running sync.WaitGroup
-		running.Go(func() { o.Clients = h.hasClients(watching, o.Port) })
+		running.Go(func() { o.Clients = h.answersLastStandby(watching, o.Port) || h.hasClients(watching, o.Port) })
 		time.Sleep(retryAfter)
 		running.Go(askSelf)
 		if reply := h.askAgain(ctx, *o); reply.Outcome == readiness.Accepted {
@@ -230,6 +261,9 @@ func (h *heldAddress) examine(ctx context.Context, o *readiness.Observation) {
 		}
 		running.Wait()
 		stop()
+		if o.Remote.Failed() && !o.Clients && !o.Visited {
+			o.OpenCommand = strings.Join(inspect.ActiveFirewall(ctx).OpenCommands([]string{o.Rule()}, netip.AddrPort{}), " && ")
+		}
 	}
 	isAccepted := o.Remote.Outcome == readiness.Accepted || h.Asker == "" && o.Local.Outcome == readiness.Accepted
 	o.Answered = o.Answered && !o.Clients || o.Remote.Outcome == readiness.Accepted
@@ -243,6 +277,15 @@ func (h *heldAddress) askAgain(ctx context.Context, o readiness.Observation) rea
 		}
 	}
 	return o.Remote
+}
+
+// answersLastStandby takes a third node for a client, because the firewall may shut out only the asker.
+func (h *heldAddress) answersLastStandby(ctx context.Context, p readiness.Port) bool {
+	if len(h.Standbys) < 2 {
+		return false
+	}
+	got, err := h.probeFrom(ctx, h.Standbys[len(h.Standbys)-1].Node, []readiness.Port{p})
+	return err == nil && got.Replies[0].Outcome == readiness.Accepted
 }
 
 func (h *heldAddress) hasClients(ctx context.Context, p readiness.Port) bool {
@@ -259,23 +302,18 @@ func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observati
 	if time.Since(h.learned) > 24*time.Hour {
 		h.protocols, h.learned = map[uint16]client.Question{}, time.Now()
 	}
-	for i := range seen {
-		o := &seen[i]
-		q := h.question(o.Port)
-		isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
-		if !isOpen || !q.HTTP && !q.TLS {
+	answers := make([]*client.Answer, len(seen))
+	var running sync.WaitGroup
+	for i, o := range seen {
+		running.Go(func() { answers[i] = h.visitPort(ctx, o) })
+	}
+	running.Wait()
+	for i, answer := range answers {
+		if answer == nil {
 			continue
 		}
-		from := h.Node
-		if o.Forwarded && !o.Listens {
-			from = h.Asker
-		}
-		answers, err := h.visitFrom(ctx, from, visit{Resource: h.Resource, Questions: []client.Question{q}, Own: o.Forwarded && o.Listens})
-		if err != nil || answers[0].Refusal != "" {
-			continue
-		}
-		a := answers[0]
-		if _, known := h.protocols[o.Number]; !known && o.Number != 80 && o.Number != 443 {
+		o, a, q := &seen[i], *answer, h.question(seen[i].Port)
+		if _, known := h.protocols[o.Number]; !known && !isWebPort(o.Port) {
 			q.HTTP, q.TLS = a.Status != 0, a.Certificate != nil
 			h.protocols[o.Number] = q
 		}
@@ -289,6 +327,24 @@ func (h *heldAddress) visitPorts(ctx context.Context, seen []readiness.Observati
 		}
 	}
 	return certificates
+}
+
+// visitPort returns nil if there is nothing to fetch, or no connection.
+func (h *heldAddress) visitPort(ctx context.Context, o readiness.Observation) *client.Answer {
+	q := h.question(o.Port)
+	isOpen := o.Remote.Outcome == readiness.Accepted || o.Local.Outcome == readiness.Accepted || o.Clients
+	if !isOpen || !q.HTTP && !q.TLS {
+		return nil
+	}
+	from := h.Node
+	if o.Forwarded && !o.Listens {
+		from = h.Asker
+	}
+	answers, err := h.visitFrom(ctx, from, visit{Resource: h.Resource, Questions: []client.Question{q}, Own: o.Forwarded && o.Listens})
+	if err != nil || answers[0].Refusal != "" {
+		return nil
+	}
+	return &answers[0]
 }
 
 // question leaves the pages to a monitor that asks for another one than the front page. MySQL and PostgreSQL begin without TLS, and would log an error.

@@ -124,20 +124,25 @@ func (c *Checker) report(context.Context, struct{}) (Report, error) {
 	return r, nil
 }
 
-// AddressFindings has a node inspect its virtual IPs now. That opens no problem sooner than the rounds would.
-func (c *Checker) AddressFindings(ctx context.Context, node string) ([]readiness.Finding, error) {
+// AddressFindings has a node inspect one of its virtual IPs now. That opens no problem sooner than the rounds would.
+func (c *Checker) AddressFindings(ctx context.Context, node, resource string) ([]readiness.Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	return ask(ctx, c, node, addressesPath, c.addressFindings, struct{}{})
+	return ask(ctx, c, node, addressesPath, c.addressFindings, []string{resource})
 }
 
-func (c *Checker) addressFindings(ctx context.Context, _ struct{}) (all []readiness.Finding, _ error) {
+// addressFindings makes only some addresses due, because the server behind another one may hang.
+func (c *Checker) addressFindings(ctx context.Context, resources []string) (all []readiness.Finding, _ error) {
 	c.cfg.CatchUp(ctx)
+	isAsked := func(e *entry) bool {
+		return e.finding.Check.OfAddress() && slices.Contains(resources, e.finding.Resource)
+	}
+	c.ledger.each(func(e *entry) { e.inconclusive = e.inconclusive || isAsked(e) })
 	select {
-	case <-requestRound(c.requests[addressChecks], routine):
+	case <-requestRound(c.requests[addressChecks], changed):
 	case <-ctx.Done():
 	}
-	for _, e := range c.ledger.matching(func(e *entry) bool { return e.finding.Check.OfAddress() }) {
+	for _, e := range c.ledger.matching(isAsked) {
 		all = append(all, e.finding)
 	}
 	return all, ctx.Err()

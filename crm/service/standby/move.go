@@ -96,7 +96,7 @@ func (c *Checker) portObstacles(ctx context.Context, m readiness.Move) (all []re
 	if len(m.Stops[c.cfg.Node]) == 0 {
 		return nil
 	}
-	findings, _ := c.addressFindings(ctx, struct{}{}) // then these are the last ones
+	findings, _ := c.addressFindings(ctx, m.Stops[c.cfg.Node]) // then these are the last ones
 	for _, f := range findings {
 		if p, faulty := f.Problem(); faulty && f.Check == readiness.Ports && slices.Contains(m.Starts[f.Peer], f.Resource) {
 			all = append(all, readiness.Obstacle{Weight: readiness.Harmful, Text: p.Brief()})

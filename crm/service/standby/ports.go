@@ -155,7 +155,7 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 		if p.Number == 443 && a.AwaitsTLS && !p.Listens {
 			continue
 		}
-		if p.Number == 80 || p.Number == 443 {
+		if isWebPort(p) {
 			p.Server = servers.Web
 		}
 		ports = append(ports, p)
@@ -163,6 +163,8 @@ func choosePorts(a readiness.Address, sockets []socket, forwarded []readiness.Po
 	slices.SortStableFunc(ports, func(a, b readiness.Port) int { return cmp.Compare(a.Number, b.Number) })
 	return ports
 }
+
+func isWebPort(p readiness.Port) bool { return p.Number == 80 || p.Number == 443 }
 
 func samePort(p readiness.Port) func(readiness.Port) bool {
 	return func(q readiness.Port) bool { return p.Number == q.Number && p.UDP == q.UDP }
@@ -196,7 +198,7 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 		}
 	}
 	for _, s := range open {
-		isWeb, isDNS := s.Number == 80 || s.Number == 443, s.Number == 53 && served != behindAddress
+		isWeb, isDNS := isWebPort(s.Port), s.Number == 53 && served != behindAddress
 		isUsed := s.owner == behindAddress || s.owner != somethingElse && (isDNS || !s.UDP && (isWeb || s.owner == served))
 		if s.owner > unmanaged || isWeb || isDNS || s.Server != "" && s.Server != servers.Other {
 			s.Certainty = readiness.Likely
@@ -209,13 +211,16 @@ func guessPorts(open []socket) (ports []readiness.Port) {
 }
 
 // remembering adds to the present ports what they have done before. It keeps a guessed port that has answered and has closed,
-// unless another is as likely: a server that has died has no ports.
+// unless another is as likely: a server that has died has no ports. Only a new port replaces those of HTTP and HTTPS.
 func remembering(before, now []readiness.Port) []readiness.Port {
 	all := slices.Clone(now)
 	for _, old := range before {
-		isReplaced := slices.ContainsFunc(now, func(p readiness.Port) bool { return p.Certainty >= old.Certainty })
+		isReplaced := slices.ContainsFunc(now, func(p readiness.Port) bool {
+			return p.Certainty >= old.Certainty && !(isWebPort(old) && slices.ContainsFunc(before, samePort(p)))
+		})
 		if i := slices.IndexFunc(now, samePort(old)); i >= 0 {
 			all[i].Answered, all[i].Visited, all[i].Page = old.Answered, old.Visited, old.Page
+			all[i].Listened = old.Listened || old.Listens
 		} else if old.Answered && old.Certainty != readiness.Declared && !isReplaced {
 			all = append(all, old)
 		}

@@ -1,8 +1,13 @@
 package standby
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -126,4 +131,77 @@ func TestProbesStayBelowTheLimit(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestHTTPSIsNotForgotten(t *testing.T) {
+	http := readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true}
+	for number, want := range map[uint16]int{443: 2, 10021: 1} {
+		closed := readiness.Port{Number: number, Certainty: readiness.Likely, Answered: true}
+		if got := remembering([]readiness.Port{http, closed}, []readiness.Port{http}); len(got) != want {
+			t.Errorf("after port %d has closed: got %v, want %d ports", number, got, want)
+		}
+	}
+}
+
+func TestALateProxyIsARival(t *testing.T) {
+	router, intruder := []string{"02:00:00:00:00:01"}, []string{"02:00:00:00:00:02"}
+	for name, row := range map[string]struct {
+		first, later []string
+		want         readiness.Verdict
+	}{
+		"nobody":          {nil, nil, readiness.Passed},
+		"a router":        {router, router, readiness.Noted},
+		"a third machine": {nil, intruder, readiness.Faulty},
+		"both":            {router, slices.Concat(router, intruder), readiness.Faulty},
+	} {
+		var h heldAddress
+		h.judgeRivals(readiness.Finding{}, nil, row.first, nil)
+		if got := h.judgeRivals(readiness.Finding{}, nil, row.later, nil); got.Verdict != row.want {
+			t.Errorf("%s: got %s, want %s", name, got.Verdict, row.want)
+		}
+	}
+}
+
+// thirdNode accepts every probe, but only as the node c.
+type thirdNode struct{}
+
+func (thirdNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	reply := readiness.Reply{Outcome: readiness.Dropped}
+	if r.URL.Host == "c" {
+		reply.Outcome = readiness.Accepted
+	}
+	w := httptest.NewRecorder()
+	err := json.NewEncoder(w).Encode(probeAnswer{Replies: []readiness.Reply{reply}})
+	return w.Result(), err
+}
+
+func TestThirdNodeCountsAsAClient(t *testing.T) {
+	h := heldAddress{Checker: New(Config{Node: "a", Peers: &http.Client{Transport: thirdNode{}}})}
+	h.Asker, h.Standbys = "b", []readiness.Standby{{Node: "b"}, {Node: "c"}}
+	o := readiness.Observation{Port: readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true, Forwarded: true}}
+	o.Remote.Outcome = readiness.Dropped
+	h.examine(t.Context(), &o)
+	if got := h.Judge([]readiness.Observation{o}, ""); got.Verdict != readiness.Noted {
+		t.Errorf("got %s (%s), want a note", got.Verdict, got.Detail)
+	}
+}
+
+func TestOnlyTheAskedAddressIsInspected(t *testing.T) {
+	c := New(Config{CatchUp: func(context.Context) {}})
+	id := func(resource string) checkID {
+		return checkID{Key: readiness.Key{Check: readiness.Reached, Resource: resource}}
+	}
+	c.ledger.assign("a", addressChecks.has, map[checkID]string{id("asked"): "asked", id("frozen"): "frozen"}, nil)
+	c.ledger.record(readiness.Finding{Key: id("asked").Key, Verdict: readiness.Passed}, routine)
+	c.ledger.record(readiness.Finding{Key: id("frozen").Key, Verdict: readiness.Unreached}, routine)
+	go func() {
+		r := <-c.requests[addressChecks]
+		defer close(r.done)
+		if !c.ledger.get(id("asked")).isDue(r.occasion) || c.ledger.get(id("frozen")).isDue(r.occasion) {
+			t.Error("the round does not inspect just the address that was asked for")
+		}
+	}()
+	if got, err := c.addressFindings(t.Context(), []string{"asked"}); len(got) != 1 || err != nil {
+		t.Errorf("got %v, %v", got, err)
+	}
 }

@@ -50,8 +50,9 @@ type Config struct {
 	Reload func(ctx context.Context, resource string) error
 	// Promotion returns the obstacles to switching the primaries of databases.
 	Promotion func(context.Context, readiness.Move) []readiness.Obstacle
-	// Rivals returns the MAC addresses of other machines that answer for a virtual IP, given its parameters.
-	Rivals func(ctx context.Context, params map[string]string) []string
+	// Rivals returns the MAC addresses of other machines that answer for a virtual IP, given its parameters. The proxies are
+	// those that a pair ignores in a takeover, as it does every third machine.
+	Rivals func(ctx context.Context, params map[string]string) (macs, proxies []string)
 	// Fence is not behind the Gate either.
 	Fence Fencer
 	// Answers says whether another node is running at this moment.

@@ -33,6 +33,8 @@ type Port struct {
 	Server servers.Kind
 	// Listens says that the node of the address has a socket for it, and Forwarded that a director passes it on.
 	Listens, Forwarded bool
+	// Listened says that it had such a socket in an earlier round.
+	Listened bool
 	// Answered says that it has answered another node, and Page that its front page has worked, here or before a move.
 	Answered, Page bool
 	// Visited says that real clients were seen since it last answered another node.
@@ -45,6 +47,14 @@ func (p Port) String() string {
 		return fmt.Sprint("UDP port ", p.Number)
 	}
 	return fmt.Sprint("port ", p.Number)
+}
+
+// Rule is the port as firewalls write it: "80/tcp".
+func (p Port) Rule() string {
+	if p.UDP {
+		return fmt.Sprint(p.Number, "/udp")
+	}
+	return fmt.Sprint(p.Number, "/tcp")
 }
 
 // Outcome is the result of one handshake or query.
@@ -78,6 +88,8 @@ type Observation struct {
 	Clients bool
 	// PageFault says how its front page fails, if that has worked before.
 	PageFault string
+	// OpenCommand would open it in the firewall of its node; "" unless it fails and a known firewall is active.
+	OpenCommand string
 }
 
 // Serves says whether the port was seen to answer.
@@ -90,8 +102,8 @@ func (a Address) fails(o Observation) bool {
 	return !a.Serves(o) && (o.Local.Failed() || o.Remote.Failed() && !o.Visited)
 }
 
-// Judge returns the finding of the kind [Reached].
-func (a Address) Judge(seen []Observation) Finding {
+// Judge returns the finding of the kind [Reached]. openStandby is one that would take the clients, or "".
+func (a Address) Judge(seen []Observation, openStandby string) Finding {
 	f := Finding{Key: Key{Reached, a.Resource}, Node: a.Node, Peer: a.Asker}
 	served := filter(seen, a.Serves)
 	servesClients := slices.ContainsFunc(served, func(o Observation) bool { return o.Certainty >= Likely })
@@ -99,7 +111,7 @@ func (a Address) Judge(seen []Observation) Finding {
 		return a.fails(o) && (o.Certainty == Declared || o.Answered || o.Visited || o.Certainty == Likely && !servesClients)
 	})
 	isOutage := func(o Observation) bool {
-		isSure := o.Answered || o.Visited || o.Certainty == Declared && o.Local.Outcome == Refused
+		isSure := o.Answered || o.Visited || (o.Certainty == Declared || o.Listened) && o.Local.Outcome == Refused
 		return isSure && (o.Certainty == Declared || served == nil || o.Certainty == Likely && !servesClients)
 	}
 	misaddressed := filter(seen, func(o Observation) bool { return o.Remote.Sender.IsValid() })
@@ -110,9 +122,9 @@ func (a Address) Judge(seen []Observation) Finding {
 		o := misaddressed[0]
 		return f.With(Misaddressed, fmt.Sprintf("A query to %s is answered from %s", netip.AddrPortFrom(a.Address, o.Number), o.Remote.Sender))
 	case slices.ContainsFunc(faults, isOutage):
-		return a.withRemedy(f, faults).With(Faulty, a.describe(faults))
+		return a.withRemedy(f, faults, openStandby).With(Faulty, a.describe(faults))
 	case faults != nil || pages != nil:
-		return a.withRemedy(f, faults).With(Unreached, a.describe(append(faults, pages...)))
+		return a.withRemedy(f, faults, "").With(Unreached, a.describe(append(faults, pages...)))
 	case slices.ContainsFunc(seen, func(o Observation) bool { return o.Remote.Outcome == Deferred }):
 		return f.With(Unanswered, "the firewall on "+a.Node+" limits connections, so not all ports have been asked yet")
 	case seen == nil:
@@ -148,27 +160,37 @@ func (a Address) describe(ports []Observation) string {
 	})
 }
 
-func (a Address) withRemedy(f Finding, faults []Observation) Finding {
-	ignore := "crm resource meta " + a.Resource + " set " + ClientPorts + " none" // it repairs nothing, so it is not the command
+// withRemedy recommends a move only with an openStandby. Silencing the check repairs nothing, so that is never the command.
+func (a Address) withRemedy(f Finding, faults []Observation, openStandby string) Finding {
+	if faults == nil {
+		f.Remedy = "Repair the web server on " + a.Node + `. If the change is intended, run "systemctl reload systoled" there.`
+		return f
+	}
+	o, ignore := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
+	f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there.", openPort(o.Port, a.Node), a.Address)
 	switch {
-	case faults == nil:
-		f.Command = "systemctl reload systoled"
-		f.Remedy = fmt.Sprintf("Repair the web server on %s. If the change is intended, run %q there.", a.Node, f.Command)
-	case faults[0].Local.Outcome == Refused:
+	case o.Local.Outcome == Refused:
 		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, ignore)
-	default:
-		f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there. If only %s is shut out, run %q.",
-			openPort(faults[0].Port, a.Node), a.Address, a.Asker, ignore)
+		return f
+	case o.Forwarded && o.Remote.Outcome == Refused: // as a director does that has no live server
+		f.Command = "crm lvs status"
+		f.Remedy = fmt.Sprintf("Run %q, and repair the real servers that are down. If they are up, open %s in the firewall on %s.", f.Command, o.Port, a.Node)
+	case o.OpenCommand != "":
+		f.Command = o.OpenCommand
+		f.Remedy = fmt.Sprintf("If the firewall on %s should admit anybody to %s, run %q. If it does, check that the network sends %s there.",
+			a.Node, o.Port, f.Command, a.Address)
+	case openStandby != "" && !a.Checks[o.Number].Primary:
+		f.Command = "crm resource move " + a.Resource + " " + openStandby
+		f.Remedy += fmt.Sprintf(" The port is open on %s, so %q may serve the clients meanwhile.", openStandby, f.Command)
+	}
+	if a.Asker != "" {
+		f.Remedy += fmt.Sprintf(" If only %s is shut out, %q ends this check.", a.Asker, ignore)
 	}
 	return f
 }
 
 func openPort(p Port, node string) string {
-	rule := fmt.Sprint(p.Number, "/tcp")
-	if p.UDP {
-		rule = fmt.Sprint(p.Number, "/udp")
-	}
-	return fmt.Sprintf(`Open %s in the firewall on %s ("ufw allow %s", or "firewall-cmd --add-port=%[3]s" with and without --permanent)`, p, node, rule)
+	return fmt.Sprintf(`Open %s in the firewall on %s ("ufw allow %s", or "firewall-cmd --add-port=%[3]s" with and without --permanent)`, p, node, p.Rule())
 }
 
 // StandbyObservation is what has been seen of a client port on a standby.
@@ -254,7 +276,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Nodes, p.ActOn, p.Cause = []string{f.Peer}, f.Peer, "It seems that "+p.Cause
 	case f.Check == Duplicate:
 		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
-		p.Remedy = "Remove the address from that machine, and from its network configuration."
+		p.Remedy = strings.TrimSpace("Remove the address from that machine, and from its network configuration. " + f.Remedy)
 	case f.Check == Certificate:
 		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+"."
 		if f.Verdict == Faulty {

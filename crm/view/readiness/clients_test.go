@@ -19,26 +19,52 @@ func TestJudgeAddress(t *testing.T) {
 		seen  []Observation
 		want  Verdict
 	}{
-		"answers":                     {"b", []Observation{web}, Passed},
-		"never reached":               {"b", []Observation{{Port: declared, Remote: dropped, Local: accepted}}, Unreached},
-		"has stopped":                 {"b", []Observation{{Port: known(declared), Remote: dropped, Local: accepted}}, Faulty},
-		"refused on its own node":     {"b", []Observation{{Port: declared, Remote: refused, Local: refused}}, Faulty},
-		"only real clients":           {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true}}, Noted},
-		"a night without them":        {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted}}, NotChecked},
-		"their server has died":       {"b", []Observation{{Port: visited, Remote: dropped, Local: refused}}, Faulty},
-		"alone":                       {"", []Observation{{Port: declared, Local: accepted}}, Passed},
-		"alone and refused":           {"", []Observation{{Port: declared, Local: refused}}, Faulty},
-		"beside an earlier release":   {"b", []Observation{{Port: declared, Local: accepted}}, NotChecked},
-		"a guess is closed":           {"b", []Observation{web, {Port: likely, Remote: dropped}}, Noted},
-		"a guess has closed":          {"b", []Observation{web, {Port: known(likely), Remote: dropped}}, Unreached},
-		"only an exporter answers":    {"b", []Observation{{Port: likely, Remote: dropped}, {Port: possible, Remote: accepted}}, Unreached},
-		"only an exporter is left":    {"b", []Observation{{Port: known(likely), Remote: refused}, {Port: possible, Remote: accepted}}, Faulty},
-		"a gateway's closed exporter": {"b", []Observation{{Port: possible, Remote: dropped}}, NotChecked},
-		"its page fails":              {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
-		"no port":                     {"b", nil, NotChecked},
+		"answers":                      {"b", []Observation{web}, Passed},
+		"never reached":                {"b", []Observation{{Port: declared, Remote: dropped, Local: accepted}}, Unreached},
+		"has stopped":                  {"b", []Observation{{Port: known(declared), Remote: dropped, Local: accepted}}, Faulty},
+		"refused on its own node":      {"b", []Observation{{Port: declared, Remote: refused, Local: refused}}, Faulty},
+		"only real clients":            {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted, Clients: true}}, Noted},
+		"a night without them":         {"b", []Observation{{Port: visited, Remote: dropped, Local: accepted}}, NotChecked},
+		"their server has died":        {"b", []Observation{{Port: visited, Remote: dropped, Local: refused}}, Faulty},
+		"alone":                        {"", []Observation{{Port: declared, Local: accepted}}, Passed},
+		"alone and refused":            {"", []Observation{{Port: declared, Local: refused}}, Faulty},
+		"a guess has left the address": {"", []Observation{{Port: Port{Certainty: Likely, Listened: true}, Local: refused}}, Faulty},
+		"a guess was never there":      {"", []Observation{{Port: likely, Local: refused}}, Unreached},
+		"beside an earlier release":    {"b", []Observation{{Port: declared, Local: accepted}}, NotChecked},
+		"a guess is closed":            {"b", []Observation{web, {Port: likely, Remote: dropped}}, Noted},
+		"a guess has closed":           {"b", []Observation{web, {Port: known(likely), Remote: dropped}}, Unreached},
+		"only an exporter answers":     {"b", []Observation{{Port: likely, Remote: dropped}, {Port: possible, Remote: accepted}}, Unreached},
+		"only an exporter is left":     {"b", []Observation{{Port: known(likely), Remote: refused}, {Port: possible, Remote: accepted}}, Faulty},
+		"a gateway's closed exporter":  {"b", []Observation{{Port: possible, Remote: dropped}}, NotChecked},
+		"its page fails":               {"b", []Observation{{Port: declared, Remote: accepted, PageFault: "502"}}, Unreached},
+		"no port":                      {"b", nil, NotChecked},
 	} {
-		if got := (Address{Asker: row.asker}).Judge(row.seen); got.Verdict != row.want {
+		if got := (Address{Asker: row.asker}).Judge(row.seen, ""); got.Verdict != row.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
+		}
+	}
+}
+
+func TestCommandForASilentAddress(t *testing.T) {
+	answered, fresh := Port{Number: 80, Certainty: Declared, Answered: true}, Port{Number: 80, Certainty: Declared}
+	forwarded, ofPrimary := answered, answered
+	forwarded.Forwarded, ofPrimary.Number = true, 5432
+	a := Address{Front: Front{Resource: "vip", Node: "a"}, Asker: "b", Checks: map[uint16]OwnCheck{5432: {Primary: true}}}
+	const ufw, again = "ufw allow 80/tcp", "crm health --check"
+	for name, row := range map[string]struct {
+		seen          Observation
+		standby, want string
+	}{
+		"a known firewall":      {Observation{Port: answered, Remote: dropped, OpenCommand: ufw}, "b", ufw},
+		"an open standby":       {Observation{Port: answered, Remote: dropped}, "b", "crm resource move vip b"},
+		"neither":               {Observation{Port: answered, Remote: dropped}, "", again},
+		"no certain outage":     {Observation{Port: fresh, Remote: dropped}, "b", again},
+		"it follows a primary":  {Observation{Port: ofPrimary, Remote: dropped}, "b", again},
+		"the director refuses":  {Observation{Port: forwarded, Remote: refused, OpenCommand: ufw}, "b", "crm lvs status"},
+		"nothing listens there": {Observation{Port: answered, Remote: refused, Local: refused, OpenCommand: ufw}, "b", again},
+	} {
+		if p, _ := a.Judge([]Observation{row.seen}, row.standby).Problem(); p.Command != row.want {
+			t.Errorf("%s: got %q, want %q", name, p.Command, row.want)
 		}
 	}
 }

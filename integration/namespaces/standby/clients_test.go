@@ -20,7 +20,7 @@ func TestClientsAreAsked(t *testing.T) {
 	p.within(time.Minute, "b", "health --check -o json", `"state": "OK"`, "b reaches 10.77.0.100 port 80", "b has passed its checks")
 
 	p.wall("a", "tcp dport 80 drop")
-	p.says("b", "health --check", "CRITICAL: site (10.77.0.100) does not answer clients on a", "ufw allow 80/tcp")
+	p.says("b", "health --check", "CRITICAL: site (10.77.0.100) does not answer clients on a", "ufw allow 80/tcp", "    crm resource move vip b\n")
 	p.says("a", "-w resource meta vip set client-ports none")
 	p.within(time.Minute, "a", "health --check", healthy, "client-ports=none")
 	p.says("a", "-w resource meta vip set client-ports 80")

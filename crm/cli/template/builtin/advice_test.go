@@ -22,6 +22,7 @@ func TestFirewallAdvice(t *testing.T) {
 			"firewall-cmd --permanent --add-port=53/tcp --add-port=53/udp && firewall-cmd --reload\n",
 		},
 		"vip address=192.0.2.10 service=none check=none":           {"on the server's ports.\n"},
+		"lvs-pair address=192.0.2.10 servers=192.0.2.21":           {"on 80/tcp.\nFor HTTPS, open 443/tcp"},
 		"lvs-pair address=192.0.2.10 servers=192.0.2.21 port=8443": {"ufw allow 8443/tcp\n"},
 	} {
 		site, _, err := planned(c, command)
