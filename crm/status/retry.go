@@ -164,9 +164,20 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	pause := max(WholeSeconds(rsc.FailureRetry), time.Second) << min(max(doublings, 0), mostDoublings)
 	x.at = time.Unix(max(last.Unix(), b.failed.changed), 0).In(h.Now.Location()).Add(pause)
 	if x.at.Sub(h.Now) > pause+ClockTolerance { // a wrong clock has dated the failure, so its age is unknown
-		x.at = h.Now
+		x.at = undatedRetry(h.Now)
 	}
 	h.retries = append(h.retries, x)
+}
+
+// undatedRetry is when to retry a failure of unknown age: in the first seconds of each minute. "Now" would retry without a pause
+// for as long as the clock is wrong.
+func undatedRetry(now time.Time) time.Time {
+	const window = 2 * time.Second
+	minute := now.Truncate(time.Minute)
+	if now.Sub(minute) < window {
+		return minute
+	}
+	return minute.Add(time.Minute)
 }
 
 // TimesFailed is the fail count of one action.
