@@ -67,6 +67,7 @@ func TestOptionsThatOnlyRootCanReadApply(t *testing.T) {
 	both(t, func(t *testing.T) {
 		m := newUnprivileged(t)
 		m.writeFile("more.cnf", "[mysqld]\nmax_connections=77\n")
+		m.shell("chown root .; chmod 1777 .")
 		for _, closed := range []string{"more.cnf", "my.cnf"} {
 			m.shell("chmod 644 *.cnf; chmod 600 " + closed)
 			m.do(resources.ActionStart, resources.OK)
@@ -80,6 +81,7 @@ func TestOptionsThatOnlyRootCanReadApply(t *testing.T) {
 
 func TestWhichOptionsNeedRoot(t *testing.T) {
 	m := newUnprivileged(t)
+	m.shell("chown root .")
 	for options, wantRoot := range map[string]bool{
 		"user=nobody user=daemon": false, "user=daemon": true, "memlock": true, "memlock=0": false, "chroot=/srv": true,
 		"open_files_limit=1000": false, "open_files_limit=4000000000": true,
@@ -89,6 +91,28 @@ func TestWhichOptionsNeedRoot(t *testing.T) {
 		as, _, unread := s.StartAs(t.Context())
 		if err := errors.Join(err, unread); err != nil || (as == nil) != wantRoot {
 			t.Errorf("%s: started as %v, %v", options, as, err)
+		}
+	}
+}
+
+func TestServersUserCannotAskForRoot(t *testing.T) {
+	m := newUnprivileged(t)
+	m.shell("chown root .; mkdir own; chown nobody own; echo '[mysqld]' >closed.cnf; echo port=1 >>closed.cnf; chmod 600 closed.cnf")
+	m.writeFile("more.cnf", "!include "+m.dir+"/own/tls.cnf\n[mysqld]\nuser=nobody\n")
+	for _, c := range []struct {
+		change   string
+		wantRoot bool
+	}{
+		{`printf '[mysqld]\nuser=root\n' >own/tls.cnf; chmod 644 own/tls.cnf`, false},
+		{"chmod 0 own/tls.cnf", false},
+		{`echo "!include $PWD/closed.cnf" >own/tls.cnf; chmod 644 own/tls.cnf`, false},
+		{"ln -sf ../closed.cnf own/tls.cnf", false},
+		{"rm own/tls.cnf; touch own/tls.cnf; chmod 600 my.cnf", true}, // only root can do that
+	} {
+		m.shell(c.change)
+		s, err := readServer(resources.Op{Params: m.params})
+		if as, _, _ := s.StartAs(t.Context()); err != nil || (as == nil) != c.wantRoot {
+			t.Errorf("after %s: started as %v, %v", c.change, as, err)
 		}
 	}
 }

@@ -6,12 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"systole/agents/nofollow"
 )
 
-// This file provides the directories for the server's socket, pid file and error log.
+// This file provides the directories for the server's socket, pid file and error log, and tells what its user may do with a path.
 
 // Provide makes a directory for the server, or takes over one that a relay has made for root.
 func (owner Owner) Provide(dir string) error {
@@ -21,13 +22,63 @@ func (owner Owner) Provide(dir string) error {
 		}
 		return nil
 	}
-	if !owner.MayWrite(dir) && owner.isUnclaimed(dir) {
+	isShared := filepath.Base(filepath.Dir(dir)) == "var" // such as /var/log
+	if !isShared && !owner.MayWrite(dir) && owner.isUnclaimed(dir) {
 		_ = nofollow.Chown(dir, owner.UID, owner.GID) // an ACL may admit the server; otherwise it names the directory
 	}
 	return nil
 }
 
-// MayWrite goes by a directory's mode.
+// ProvideLog creates a missing log in a directory that the server cannot write to.
+func (owner Owner) ProvideLog(path string) {
+	if owner.MayWrite(filepath.Dir(path)) {
+		return
+	}
+	if file, err := nofollow.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640); err == nil {
+		_ = file.Chown(owner.UID, owner.GID) // the server also runs without its log
+		file.Close()
+	}
+}
+
+// MayChange tells whether the user can write to a file, or to a directory on the way to it. It goes by their modes.
+func (owner Owner) MayChange(path string) bool {
+	return slices.ContainsFunc(withParents(path), func(p string) bool {
+		info, err := os.Stat(p)
+		protectsEntries := err == nil && p != path && info.Mode()&fs.ModeSticky != 0 && OwnerOf(info).UID != owner.UID
+		return !protectsEntries && owner.MayWrite(p)
+	})
+}
+
+// IsClosed tells whether a mode keeps the user from reading a file that is not its own.
+func (owner Owner) IsClosed(path string) bool {
+	return slices.ContainsFunc(withParents(path), func(p string) bool {
+		info, err := os.Stat(p)
+		if err != nil {
+			return false
+		}
+		need := fs.FileMode(0o004)
+		if info.IsDir() && p != path {
+			need = 0o001
+		}
+		if OwnerOf(info).GID == owner.GID {
+			need <<= 3
+		}
+		return info.Mode()&need == 0
+	})
+}
+
+// withParents returns a path and its directories, both as written and with links resolved.
+func withParents(path string) (all []string) {
+	resolved, _ := filepath.EvalSymlinks(path) // empty for a missing file
+	for _, p := range []string{path, resolved} {
+		for ; p != filepath.Dir(p) && p != ""; p = filepath.Dir(p) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// MayWrite goes by the mode of a file or directory.
 func (owner Owner) MayWrite(dir string) bool {
 	info, err := os.Stat(dir)
 	if err != nil {

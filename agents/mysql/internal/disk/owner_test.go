@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"net"
 	"os"
 	"testing"
@@ -38,6 +39,20 @@ func TestDirectoryOfARelayIsTakenOver(t *testing.T) {
 		if info, _ := os.Stat(dir); err != nil || (OwnerOf(info) == mysql) != c.taken {
 			t.Errorf("%s: %v, and it belongs to %v", name, err, OwnerOf(info))
 		}
+	}
+}
+
+func TestLogInASharedDirectory(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs root, to give a file away")
+	}
+	dir, mysql := t.TempDir()+"/var/log", Owner{65534, 65534}
+	if err := errors.Join(os.MkdirAll(dir+"/apt", 0o755), mysql.Provide(dir)); err != nil {
+		t.Fatal(err)
+	}
+	mysql.ProvideLog(dir + "/db.log")
+	if mysql.MayWrite(dir) || !mysql.MayWrite(dir+"/db.log") {
+		t.Errorf("the server may write to the directory: %v, to its log: %v", mysql.MayWrite(dir), mysql.MayWrite(dir+"/db.log"))
 	}
 }
 

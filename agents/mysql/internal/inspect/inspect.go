@@ -94,9 +94,6 @@ type inputs struct {
 
 func (in inputs) all() []string { return slices.Concat(in.read, in.named) }
 
-// fileOptions name a file without which the server does not start, or does not offer TLS.
-var fileOptions = []string{"ssl-cert", "ssl-key", "ssl-ca", "init-file"}
-
 func (n inspector) inputs() inputs {
 	in := inputs{read: []string{n.server.Program, filepath.Join(n.server.DataDir, "mysqld-auto.cnf")}}
 	in.add(n.server.Config)
@@ -110,27 +107,12 @@ func (in *inputs) add(path string) {
 	}
 	in.read = append(in.read, path)
 	text, _ := os.ReadFile(path) // the server reports what it cannot read
-	included, named := parseOptionFile(string(text))
+	included, named := option.ParseFile(string(text))
 	in.named = append(in.named, named...)
 	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))
 	for _, file := range slices.Concat(included, below) {
 		in.add(file)
 	}
-}
-
-// parseOptionFile finds the paths of !include and !includedir, and those of fileOptions in any group.
-func parseOptionFile(text string) (included, named []string) {
-	for line := range strings.Lines(text) {
-		words := strings.Fields(strings.Replace(line, "=", " ", 1))
-		switch {
-		case len(words) < 2:
-		case words[0] == "!include", words[0] == "!includedir":
-			included = append(included, filepath.Clean(strings.Join(words[1:], " ")))
-		case slices.Contains(fileOptions, strings.ReplaceAll(words[0], "_", "-")):
-			named = append(named, strings.Trim(words[1], `"'`))
-		}
-	}
-	return included, named
 }
 
 // changedSince tells whether the inputs may be others than at a moment.
@@ -163,7 +145,7 @@ func (n inspector) startable(ctx context.Context, op resources.Op) error {
 	if err != nil {
 		return cmp.Or(n.testOptions(ctx), err)
 	}
-	for _, name := range fileOptions {
+	for _, name := range option.FileOptions {
 		if file := set[name]; filepath.IsAbs(file) && !disk.Exists(file) {
 			return fmt.Errorf("%s, which the option %s names, does not exist", file, name)
 		}

@@ -9,7 +9,7 @@ import (
 func FuzzUpkeep(f *testing.F) {
 	f.Add("!includedir /a\nssl_ca = 'b'\n[ERROR] unknown variable 'a=b' wp.[")
 	f.Fuzz(func(t *testing.T, text string) {
-		parseOptionFile(text)
+		option.ParseFile(text)
 		refusedOption(1, text, func(string) bool { return false })
 		a, _ := option.ParseAccepted(text)
 		a.Has(text)

@@ -114,6 +114,7 @@ func (s Server) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+	owner.ProvideLog(s.ErrorLog)
 	if _, err := os.Stat(filepath.Join(s.DataDir, "mysql")); err == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,6 +64,7 @@ func (s Server) Credential() (*syscall.Credential, error) {
 //
 // That is the server's own user, as in a distribution's unit, since a security profile may forbid the server to change its user.
 // It is nil, which means the agent's, for a configuration that works only if root starts the server.
+// If the server's user can change an option file, no option may ask for root, or that user could make itself root.
 func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []string, err error) {
 	read := func(as *syscall.Credential) ([]string, error) {
 		text, err := run(ctx, process.Command{Path: s.Program, Args: append(s.Configuration(), "--print-defaults"), User: as})
@@ -70,15 +72,48 @@ func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []
 	}
 	ofRoot, rootErr := read(nil)
 	own, _ := s.Credential() // a start reports a missing user
-	if own == nil || s.needsRoot(ofRoot) {
+	if own == nil {
+		return nil, ofRoot, rootErr
+	}
+	files := optionFiles{user: disk.Owner{UID: int(own.Uid), GID: int(own.Gid)}}
+	files.add(s.Config)
+	if !files.changeable && s.needsRoot(ofRoot) {
 		return nil, ofRoot, rootErr
 	}
 	// The server skips an included file that it cannot read, without a word. A confined one may read more as its own user.
 	ofOwn, err := read(own)
-	if err != nil || !isSubsequence(ofRoot, ofOwn) {
+	missesOptions := err != nil || !isSubsequence(ofRoot, ofOwn)
+	if missesOptions && (files.closed || !files.changeable) {
 		return nil, ofRoot, cmp.Or(rootErr, ctx.Err())
 	}
-	return own, ofOwn, nil
+	return own, ofOwn, err
+}
+
+// optionFiles is what the server's user may do with its option files.
+type optionFiles struct {
+	user       disk.Owner
+	seen       []string
+	changeable bool // the user can change or replace one
+	closed     bool // it cannot read one that only root has chosen
+}
+
+// add adds a file or a directory, with all that it includes. It does not read what the user can change.
+func (f *optionFiles) add(path string) {
+	if slices.Contains(f.seen, path) {
+		return
+	}
+	f.seen = append(f.seen, path)
+	if f.user.MayChange(path) {
+		f.changeable = true
+		return
+	}
+	f.closed = f.closed || f.user.IsClosed(path)
+	text, _ := os.ReadFile(path) // the server reports what it cannot read
+	included, _ := option.ParseFile(string(text))
+	below, _ := filepath.Glob(filepath.Join(path, "*.cnf"))
+	for _, file := range slices.Concat(included, below) {
+		f.add(file)
+	}
 }
 
 // needsRoot tells whether an option asks for something that the server does before it gives up root.
