@@ -39,7 +39,7 @@ import (
 func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	tmp := cfg.tmp()
 	cluster := record{cfg}
-	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}
+	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log, Hide: cfg.Hide}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
 	addresses.LinkPatience = cfg.LinkPatience

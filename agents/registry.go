@@ -69,6 +69,8 @@ type Config struct {
 	Databases *mysql.Daemon
 	// Log; nil discards.
 	Log *slog.Logger
+	// Hide takes an operation's secrets out of a text for the log. It may be nil.
+	Hide func(op resources.Op, text string) string
 
 	alone bool // this process ends with the operation (see Main)
 }

@@ -139,7 +139,7 @@ func (c *Checker) look(ctx context.Context, op resources.Op, q inquiry) resource
 	now := before.after(q.standingOf(answer), answer, q.spec.Timing)
 	c.remember(op, now)
 	if now.standing != before.standing && c.cfg.Log != nil {
-		c.cfg.Log.Info("check result changed", "rsc", instance(op), "value", now.standing, "reason", now.why)
+		c.cfg.Log.Info("check result changed", "rsc", instance(op), "value", now.standing, "reason", c.cfg.loggable(op, now.why))
 	}
 	res := told(c.cfg.publish(ctx, op, q.attribute, string(now.standing)))
 	if q.primary {

@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -107,5 +108,20 @@ func TestTally(t *testing.T) {
 		if got.standing != want {
 			t.Errorf("after %s: %s, want %s", answers, got.standing, want)
 		}
+	}
+}
+
+func TestLogHasNoSecrets(t *testing.T) {
+	var log strings.Builder
+	cfg := newNode(t).cfg
+	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	cfg.Hide = func(op resources.Op, text string) string { return strings.ReplaceAll(text, op.Resource, "(hidden)") }
+	op := resources.Op{Resource: "Zq7x", Instance: "a", Action: resources.ActionStart, Params: map[string]string{
+		"attribute": "x", "check": "script path=/bin/ls arg=/Zq7x",
+	}}
+	NewChecker(cfg).Execute(t.Context(), op)
+	_ = cfg.hook(t.Context(), op, "/bin/ls /Zq7x") // it fails
+	if got := log.String(); strings.Contains(got, "Zq7x") || strings.Count(got, "(hidden)") != 2 {
+		t.Errorf("the log has:\n%s", got)
 	}
 }

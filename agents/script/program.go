@@ -101,7 +101,7 @@ func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
 
 func (c Config) logged(op resources.Op, err error) error {
 	if err != nil && c.Log != nil {
-		c.Log.Warn("program failed or is still running", "rsc", instance(op), "err", err)
+		c.Log.Warn("program failed or is still running", "rsc", instance(op), "err", c.loggable(op, err))
 	}
 	return err
 }

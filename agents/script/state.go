@@ -26,6 +26,19 @@ type Config struct {
 	// Attribute sets a transient attribute of this node, or removes it when value is "".
 	Attribute func(ctx context.Context, op resources.Op, name, value string) error
 	Log       *slog.Logger // nil discards
+	// Hide takes an operation's secrets out of a text for the log. It may be nil.
+	Hide func(op resources.Op, text string) string
+}
+
+// loggable is the text of an error, which may quote a program or a server, without the operation's secrets.
+func (c Config) loggable(op resources.Op, err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case c.Hide == nil:
+		return err.Error()
+	}
+	return c.Hide(op, err.Error())
 }
 
 func instance(op resources.Op) string { return cmp.Or(op.Instance, op.Resource) }

@@ -355,6 +355,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 func (d *daemon) openAgents(late *lateNode, addresses resources.AddressGuard, members func() []cluster.Member,
 	lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
+		Hide:  withoutSecretsOf,
 		OCF:   ocf.Config{SbinDir: ocf.ToolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addresses, Lockspaces: lockspaces, Log: d.log.With("part", "agents"),

@@ -19,6 +19,7 @@ import (
 	"systole/crm/redact"
 	"systole/crm/service/events"
 	"systole/crm/view/display"
+	"systole/resources"
 )
 
 // newLog makes the log; its keys are the project's (see DESIGN.md). The journal gets the priority of each line in front
@@ -201,6 +202,11 @@ func withoutPasswords(a slog.Attr) slog.Attr {
 		return slog.String(a.Key, masked)
 	}
 	return a
+}
+
+// withoutSecretsOf takes the secret values among an operation's parameters out of a text.
+func withoutSecretsOf(op resources.Op, text string) string {
+	return redact.Blotter(redact.Among(op.Params, nil)...).Replace(text)
 }
 
 // usualLevels names the levels between slog's own by the one that programs know.
