@@ -1,6 +1,7 @@
 package template
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"systole/agents/check"
 	"systole/crm/cli/template/released"
+	"systole/crm/redact"
 	"systole/crm/service/inspect"
 )
 
@@ -110,11 +112,11 @@ type findings struct {
 }
 
 func (f *findings) refuse(format string, args ...any) {
-	f.refusals = append(f.refusals, fmt.Errorf(format, args...))
+	f.refusals = append(f.refusals, errors.New(redact.Text(fmt.Sprintf(format, args...))))
 }
 
 func (f *findings) warn(format string, args ...any) {
-	f.warnings = append(f.warnings, fmt.Sprintf(format, args...))
+	f.warnings = append(f.warnings, redact.Text(fmt.Sprintf(format, args...)))
 }
 
 func (s Site) judgeTrials(c Cluster) (f findings) {

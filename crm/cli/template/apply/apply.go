@@ -19,6 +19,7 @@ import (
 	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/lamp"
 	"systole/crm/exit"
+	"systole/crm/redact"
 	"systole/crm/service/cluster"
 	"systole/crm/service/secret"
 	"systole/crm/status"
@@ -42,7 +43,7 @@ func (s *setup) tellValues() {
 		if slices.Contains(s.asked, c.Name) { // the first answers come before the other values are chosen
 			c.Origin = form.FromPerson
 		}
-		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, c.Value, gap, c.Origin)
+		fmt.Fprintf(table, "  %s=%s%s%s\n", c.Name, redact.Text(c.Value), gap, c.Origin)
 	}
 	table.Flush()
 }

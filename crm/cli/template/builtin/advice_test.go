@@ -55,3 +55,11 @@ func TestClusterWithoutAlertIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectorsBalanceDNSOverBothProtocols(t *testing.T) {
+	site, _, err := planned(debianPair(), "lvs-pair address=192.0.2.10 servers=192.0.2.21 port=53 check=dns:example.org")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantInOrder(t, site.Script(), `"virtual tcp 192.0.2.10:53 `, "real 192.0.2.21:53;", " virtual udp 192.0.2.10:53 ", "check dns", `real 192.0.2.21:53"`)
+}

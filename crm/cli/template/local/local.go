@@ -28,12 +28,13 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 		return datastep.Do(ctx, step.Action, livecluster.Host(cluster))
 	}
 	if step.Record.Path != "" {
-		if err := write(step.Record); err != nil {
+		if err := writePrivate(step.Record); err != nil {
 			return err
 		}
+		return writePrivate(step.File)
 	}
 	if step.File.Path != "" {
-		return write(step.File)
+		return write(step.File, 0o644)
 	}
 	sh := exec.CommandContext(ctx, "/bin/sh", "-ec", step.Script)
 	sh.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
@@ -44,12 +45,20 @@ func CarryOut(ctx context.Context, cluster *source.Source, step template.Step) e
 	return nil
 }
 
-func write(f template.File) error {
+// writePrivate is for the answers and their record, in which a check may have a password.
+func writePrivate(f template.File) error {
+	if err := write(f, 0o600); err != nil {
+		return err
+	}
+	return os.Chmod(f.Path, 0o600) // an existing file has kept its mode
+}
+
+func write(f template.File, mode fs.FileMode) error {
 	defer syscall.Umask(syscall.Umask(0o022)) // a server reads its settings as its own user
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
-	return renameio.WriteFile(f.Path, []byte(f.Text), 0o644, renameio.IgnoreUmask())
+	return renameio.WriteFile(f.Path, []byte(f.Text), mode, renameio.IgnoreUmask())
 }
 
 // Read returns the text of a file, or "" if there is no such file.

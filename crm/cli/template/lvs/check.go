@@ -45,6 +45,14 @@ func (v *Values) Checked() template.Check {
 	return template.Check(text)
 }
 
+// Protocols are those that the directors balance.
+func (v *Values) Protocols() []string {
+	if kind := v.Checked().Spec().Kind; kind == check.DNS || kind == check.UDP || v.Port == template.DNSPort {
+		return []string{"tcp", "udp"}
+	}
+	return []string{"tcp"}
+}
+
 // Warnings implements [template.Values].
 func (v *Values) Warnings(template.Cluster) []string {
 	spec := v.Checked().Spec()

@@ -3,6 +3,7 @@ package lvs
 
 import (
 	"embed"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -113,7 +114,9 @@ func (v *Values) Stake() template.Stake { return template.NoStake }
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
 	d.Serving = "The site answers at " + v.Address.String()
-	d.ClientPorts = template.ClientPorts(v.Port, template.TCPCheck)
+	for _, protocol := range v.Protocols() {
+		d.ClientPorts = append(d.ClientPorts, template.ClientPort(fmt.Sprint(v.Port, "/", protocol)))
+	}
 	d.Modules = []string{"ip_vs"}
 	for _, server := range v.Servers {
 		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(server, v.Port)})

@@ -1,0 +1,19 @@
+package apply
+
+import (
+	"strings"
+	"testing"
+
+	"systole/crm/cli"
+	"systole/crm/cli/shell"
+	"systole/crm/cli/template/form"
+)
+
+func TestPlanMasksPasswords(t *testing.T) {
+	var out strings.Builder
+	s := setup{Call: &shell.Call{Shell: &shell.Shell{IO: &cli.IO{Err: &out}}}, choices: []form.Choice{{Name: "check", Value: "/up?token=Zq7x"}}}
+	s.tellValues()
+	if !strings.Contains(out.String(), "check=/up?token=******") {
+		t.Errorf("the plan has:\n%s", &out)
+	}
+}
