@@ -157,7 +157,7 @@ func (s Site) Restore(ctx context.Context, backup string) error {
 		return exit.With(exit.NoInput, err)
 	}
 	return s.replace(ctx, content{fill: func(ctx context.Context, incoming string) error {
-		if err := unpack(ctx, backup, incoming); err != nil {
+		if err := s.unpack(ctx, backup, incoming); err != nil {
 			return err
 		}
 		if err := secureUnpacked(incoming); err != nil {
@@ -194,7 +194,7 @@ func dropAllButSite(incoming string) error {
 	return err
 }
 
-func unpack(ctx context.Context, backup, incoming string) error {
+func (s Site) unpack(ctx context.Context, backup, incoming string) error {
 	if isBackup(backup) {
 		return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
 	}
@@ -203,6 +203,11 @@ func unpack(ctx context.Context, backup, incoming string) error {
 	tar.Env = append(os.Environ(), "LC_ALL=C") // so that ? is one byte
 	if err := run(tar); err != nil {
 		return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
+	}
+	list := exec.CommandContext(ctx, "tar", "--record-size=1M", "--wildcards", "-tf", backup, overlong)
+	list.Env = tar.Env
+	if paths, _ := list.Output(); len(paths) > 0 { // tar fails if there are none
+		s.Say(fmt.Sprintf("Paths of more than %d bytes are not restored; the first begins with %.200s", maxPath, paths))
 	}
 	return nil
 }

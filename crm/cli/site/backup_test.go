@@ -134,12 +134,37 @@ func TestOddFilesDoNotSpoilARestore(t *testing.T) {
 	w.must(www.WriteFile("sparse", nil, 0o644), os.Truncate(w.path(ownDir, "sparse"), 64<<20))
 
 	w.refuses(w.Backup(t.Context(), archive), "is written, but a restore leaves out paths")
+	said := ""
+	w.Say = func(text string) { said += text }
 	w.must(w.Restore(t.Context(), archive))
 	w.serves("blog")
+	if !strings.Contains(said, "are not restored; the first begins with www/") {
+		t.Errorf("the restore said %q", said)
+	}
 	var sparse unix.Stat_t
 	w.must(unix.Stat(w.path(ownDir, "sparse"), &sparse))
 	if sparse.Size != 64<<20 || sparse.Blocks > 100 {
 		t.Errorf("the sparse file has %d bytes in %d blocks", sparse.Size, sparse.Blocks)
+	}
+}
+
+func TestOddTablesDoNotSpoilARestore(t *testing.T) {
+	w := newWorld(t)
+	archive := w.TempDir() + "/backup"
+	w.must(w.bring("blog", config, tables))
+	columns := ""
+	for i := range 50 {
+		columns += fmt.Sprintf("c%d VARCHAR(250) CHARACTER SET latin1, ", i)
+	}
+	odd := "CREATE SEQUENCE ids; CREATE TABLE odd (" + columns + "id INT DEFAULT NEXTVAL(ids), n INT CHECK (n > 0)); INSERT INTO odd (n) VALUES (-7);"
+	if said := w.answer(w.Root, "SET innodb_strict_mode = 0, check_constraint_checks = 0; USE `my-blog`;"+odd+"CREATE DATABASE shop; USE shop;"+odd); said != "" {
+		t.Fatal(said)
+	}
+	w.must(w.Backup(t.Context(), archive))
+	w.sql("DELETE FROM `my-blog`.odd; DROP DATABASE shop")
+	w.must(w.Restore(t.Context(), archive))
+	if got := w.query("SELECT a.n + b.n FROM `my-blog`.odd a, shop.odd b"); got != "-14" {
+		t.Errorf("the rows add up to %q", got)
 	}
 }
 

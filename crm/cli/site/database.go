@@ -212,7 +212,8 @@ func (s Site) dumpWith(ctx context.Context, path string, databases []string, opt
 	if err != nil {
 		return err
 	}
-	args := slices.Concat(options, skipped, []string{"--"}, databases)
+	const unlocked = "--skip-add-locks" // a locked table cannot use its sequence
+	args := slices.Concat(options, skipped, []string{unlocked, "--"}, databases)
 	return writeLarge(path, func(w io.Writer) error {
 		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, append([]string{"--single-transaction", "--routines", "--events", "--hex-blob"}, args...)...)
 		cmd.Stdout = w
@@ -279,6 +280,9 @@ func (s Site) execute(ctx context.Context, db server, as Account, statements io.
 		return err
 	}
 	defer func() { err = errors.Join(err, db.exec(context.WithoutCancel(ctx), setLimit+before[0])) }()
+	if !s.MySQL { // the tables and rows may have been made without these checks
+		args = append(args, "--init-command=SET innodb_strict_mode = 0, check_constraint_checks = 0")
+	}
 	cmd := s.client(ctx, "mysql", "mariadb", as, append([]string{"--binary-mode", "--local-infile=0"}, args...)...)
 	cmd.Stdin = statements
 	return run(cmd)
