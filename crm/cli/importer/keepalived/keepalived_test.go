@@ -82,14 +82,14 @@ func TestMeaning(t *testing.T) {
 		"IPv6 mark":                  {"virtual_server fwmark 3 {\n lvs_method TUN\n protocol TCP\n real_server 2001:db8::1 {\n}\n}\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"whole net":                  {"virtual_server_group G {\n 198.51.100.8/30 80\n}\nvirtual_server group G {\n protocol TCP\n real_server 10.0.0.1 80 {\n}\n}\n", []string{"tcp 198.51.100.8:80", "tcp 198.51.100.11:80", "!tcp 198.51.100.12:80"}},
 		"DNS_CHECK":                  {service("", "DNS_CHECK {\n name example.org\n}"), []string{"check dns name=example.org empty=yes"}},
-		"script with security":       {"global_defs {\n enable_script_security\n}\n" + director("notify_master /bin/up"), []string{`master="/usr/sbin/runuser -u keepalived_script -- /bin/up"`, "changed +enable_script_security"}},
-		"script before its user":     {"vrrp_script up {\n script /bin/up\n}\nglobal_defs {\n script_user mon adm\n enable_script_security\n}\n" + director("track_script {\n up\n}"), []string{"runuser -u mon -g adm -- /bin/up"}},
+		"script with security":       {"global_defs {\n enable_script_security\n}\n" + director("notify_master /bin/up"), []string{`master="/usr/sbin/chroot --userspec=keepalived_script / /bin/up"`, "changed +enable_script_security"}},
+		"script before its user":     {"vrrp_script up {\n script /bin/up\n}\nglobal_defs {\n script_user mon adm\n enable_script_security\n}\n" + director("track_script {\n up\n}"), []string{"chroot --userspec=mon:adm / /bin/up"}},
 		"script of nobody":           {director("notify_master /bin/up"), []string{"master=/bin/up", "the command is run as root"}},
 		"script with a password":     {director(`notify_master "/bin/up https://a:hunter22@b"`), []string{`notify_master "/bin/up https://a:\*+@b"`}},
 		"one process":                {"vrrp_track_process px {\n process x\n quorum 1\n}\n" + director("track_process {\n px\n}"), []string{"0 not supported"}},
 		"two processes":              {"vrrp_track_process px {\n process x\n quorum 2\n}\n" + director("track_process {\n px\n}"), []string{"1 not supported"}},
 		"hook as root":               {service("quorum_up \"/bin/up a\" root", ""), []string{`quorum-up=\\"/bin/up a\\"`, "0 not supported"}},
-		"hook as somebody":           {service("", "notify_down /bin/down nagios nagios"), []string{`notify-down=\\"/usr/sbin/runuser -u nagios -g nagios -- /bin/down\\"`, "must exist on every director"}},
+		"hook as somebody":           {service("", "notify_down /bin/down nagios nagios"), []string{`notify-down=\\"/usr/sbin/chroot --userspec=nagios:nagios / /bin/down\\"`, "must exist on every director"}},
 		"quotation marks in a regex": {service("", `HTTP_GET {
  url {
  regex "state: \"ok\" \\d"

@@ -170,11 +170,9 @@ func (t *translator) program(s *statement, command string, user []string) (words
 		return words, true
 	}
 	t.report.Changed(s.at, "the command is run as user %s, which must exist on every director", user[0])
-	as := []string{"/usr/sbin/runuser", "-u", user[0]}
-	if len(user) > 1 {
-		as = append(as, "-g", user[1])
-	}
-	return append(append(as, "--"), words...), true
+	// With the directory /, chroot changes only the user and its groups. runuser would log a PAM session for each run.
+	account := strings.Join(user[:min(2, len(user))], ":")
+	return append([]string{"/usr/sbin/chroot", "--userspec=" + account, "/"}, words...), true
 }
 
 // commandLine is the reverse of [process.Words], which knows no way to write both kinds of quotation marks in a word.
