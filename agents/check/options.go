@@ -210,7 +210,7 @@ var options = []option{
 	{name: "password-env", kinds: logins, doc: "name of the environment variable that holds the password; it must be set in the daemon's environment", field: func(s *Spec) value { return (*textValue)(&s.PasswordEnv) }},
 	{name: "tls", kinds: mayTLS, doc: "use TLS from the start of the connection (smtps, imaps, …)", field: func(s *Spec) value { return (*boolValue)(&s.TLS) }},
 	{name: "sni", kinds: withTLS, doc: "server name for the TLS handshake. If the `host` option is set, the default is that host name, without the port", field: func(s *Spec) value { return (*textValue)(&s.SNI) }},
-	{name: "verify", kinds: withTLS, doc: "verify the certificate against the name in `sni`; off by default, because a certificate says little about the server's health. Without it, TLS 1.0 and RSA key exchange are accepted too", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
+	{name: "verify", kinds: withTLS, doc: "verify the certificate against the name in `sni`; off by default, because a certificate says little about the server's health. Without it, TLS 1.0 and RSA key exchange are accepted too. A server must offer more than the AES-256 CBC ciphers with SHA-256 or SHA-384, which are never supported", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
 	{name: "ca-file", kinds: withTLS, doc: "PEM file with the CA certificates to trust instead of the system's", field: func(s *Spec) value { return (*pathValue)(&s.CAFile) }},
 
 	{name: "interval", common: true, doc: "time between health checks", field: func(s *Spec) value { return &durationValue{&s.Interval, minInterval, maxInterval} }},

@@ -2,12 +2,15 @@ package probe
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"strings"
+
+	"systole/agents/internal/silence"
 )
 
 // dialogue is a connection of a protocol that talks in lines. No more than
@@ -23,38 +26,34 @@ func (d dialogue) say(line string) error {
 }
 
 // line reads one that begins with one of the words, if there are any. A line
-// without its end does not count.
+// without its end does not count, unless it is already wrong.
 func (d dialogue) line(words ...string) (string, error) {
 	text, err := d.in.ReadString('\n')
-	if err != nil {
-		return "", err
-	}
 	text = strings.TrimRight(text, "\r\n")
-	begins := func(word string) bool { return strings.HasPrefix(text, word) }
-	if len(words) > 0 && !slices.ContainsFunc(words, begins) {
-		return "", fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(words, " or "))
+	begins := func(word string) bool {
+		return strings.HasPrefix(text, word) || err != nil && strings.HasPrefix(word, text)
 	}
-	return text, nil
+	if len(words) > 0 && !slices.ContainsFunc(words, begins) {
+		err = silence.Wrong(fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(words, " or ")))
+	}
+	return text, err
 }
 
 // reply reads one of SMTP or FTP (RFC 5321 §4.2.1, RFC 959 §4.2): lines that
 // begin with the same three digits, the last with a blank or nothing after them. Its
 // code must be among the wanted.
 func (d dialogue) reply(wanted ...string) (code, text string, err error) {
-	first, err := d.line()
-	if err != nil {
-		return "", "", err
-	}
-	code, text = first[:min(3, len(first))], first
-	for more := strings.HasPrefix(first, code+"-"); more; {
-		line, err := d.line()
-		if err != nil {
-			return "", "", err
+	text, err = d.line(wanted...)
+	code = text[:min(3, len(text))]
+	for more := strings.HasPrefix(text, code+"-"); more; { // also after a wrong code, since the dialogue may go on
+		line, unread := d.line()
+		if unread != nil {
+			return "", "", cmp.Or(err, unread)
 		}
 		more = line != code && !strings.HasPrefix(line, code+" ")
 	}
-	if !slices.Contains(wanted, code) {
-		return "", "", fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(wanted, " or "))
+	if err != nil {
+		return "", "", err
 	}
 	return code, text, nil
 }

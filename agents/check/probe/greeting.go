@@ -156,8 +156,11 @@ func (q *question) pgsqlConnect(ctx context.Context) (net.Conn, error) {
 		}
 		conn.Close()
 		return q.dial(ctx, "tcp")
+	case 'E', 'R', 'v':
+		return unread(conn, reply), nil
 	}
-	return unread(conn, reply), nil // an error message, or another protocol
+	conn.Close()
+	return nil, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", reply[0])
 }
 
 // pgsqlAnswer judges the first message of the server: Authentication…, or

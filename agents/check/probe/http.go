@@ -30,7 +30,7 @@ func (q *question) http(ctx context.Context) (answer, error) {
 		MaxResponseHeaderBytes: maxAnswer,
 	}
 	if q.tls == nil {
-		transport.DialTLSContext = q.dialRedirected
+		transport.DialContext, transport.DialTLSContext = q.dialPlain, q.dialRedirected
 	}
 	client := http.Client{Transport: transport, CheckRedirect: func(_ *http.Request, via []*http.Request) error {
 		if len(via) > q.Follow {
@@ -45,14 +45,29 @@ func (q *question) http(ctx context.Context) (answer, error) {
 	defer resp.Body.Close()
 	// The body is read even if nothing depends on it, or the server would log a broken pipe.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(q.BodyLimit)))
-	needsBody := q.Regex != nil || q.NoRegex != nil || q.Digest.Algorithm != ""
-	if err != nil && needsBody && q.Status.Has(resp.StatusCode) {
+	if err != nil && q.Status.Has(resp.StatusCode) && q.needsRest(body, timedOut(ctx, err)) {
 		return answer{}, err
 	}
 	if err := q.judge(resp.StatusCode, body); err != nil {
 		return answer{}, silence.Wrong(err)
 	}
 	return says("HTTP status %d", resp.StatusCode)
+}
+
+// needsRest tells whether the result depends on the missing part of a body, whose connection may still be open.
+func (q *question) needsRest(body []byte, open bool) bool {
+	if q.NoRegex != nil {
+		return !q.NoRegex.Match(body)
+	}
+	return q.Digest.Algorithm != "" || q.Regex != nil && !(open && q.Regex.Match(body))
+}
+
+func (q *question) dialPlain(ctx context.Context, _, _ string) (net.Conn, error) {
+	conn, err := q.dial(ctx, "tcp")
+	if err != nil {
+		return nil, err
+	}
+	return &prefixed{conn, "HTTP", "HTTP/"}, nil
 }
 
 // dialRedirected follows a redirect from HTTP to HTTPS, at the same server.

@@ -13,7 +13,8 @@ func (q *question) ldap(ctx context.Context) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	l := ldap.NewConn(conn, q.tls != nil)
+	const sequence = "\x30" // the BER tag of every message
+	l := ldap.NewConn(&prefixed{conn, "LDAP", sequence}, q.tls != nil)
 	l.Start()
 	defer l.Close()
 	defer l.Unbind()

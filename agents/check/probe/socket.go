@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 
 	"systole/agents/check"
 	"systole/agents/internal/silence"
@@ -80,6 +81,23 @@ func (q *question) datagrams(conn net.Conn) (answer, error) {
 		}
 		other = clip(string(buf[:n]))
 	}
+}
+
+// prefixed is a connection whose server must begin with certain bytes. A library would wait for the rest of a wrong answer.
+type prefixed struct {
+	net.Conn
+	protocol string
+	awaited  string // the part of those bytes that has not come yet
+}
+
+func (c *prefixed) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	rest, fits := strings.CutPrefix(c.awaited, string(p[:min(n, len(c.awaited))]))
+	if !fits {
+		return 0, silence.Wrong(fmt.Errorf("malformed %s response %q", c.protocol, clip(string(p[:n]))))
+	}
+	c.awaited = rest
+	return n, err
 }
 
 // mismatch is the error of an answer other than the expected.

@@ -66,7 +66,7 @@ func TestStreams(t *testing.T) {
 		{"ftp, no password", "ftp" + login, lines("220 x\r\n", map[string]string{"USER joe": "230 in\r\n"}), true, "230 in"},
 		{"ftp, wrong password", "ftp" + login, lines("220 x\r\n", map[string]string{"USER": "331 go on\r\n", "PASS": "530 out\r\n"}), false, `"530 out"; expected 230`},
 		{"ftp, unknown user", "ftp" + login, lines("220 x\r\n", map[string]string{"USER": "530 who\r\n"}), false, `"530 who"; expected 230 or 331`},
-		{"ftp, drip", "ftp timeout=100ms", drip("22"), false, silent},
+		{"ftp, drip", "ftp timeout=100ms", drip("220"), false, silent},
 
 		{"imap", "imap", say("* OK ready\r\n"), true, "* OK ready"},
 		{"imap, log-in", "imap" + login, lines("* OK\r\n", map[string]string{`a LOGIN "joe" "s e\"c"`: "* CAPABILITY x\r\na OK in\r\n"}), true, "a OK in"},
@@ -107,6 +107,13 @@ func TestStreams(t *testing.T) {
 		{"https, drip", "https timeout=100ms", drip("\x16\x03\x03\x3f\xff"), false, silent},
 		{"https, plain", "https", say("HTTP/1.1 400 Bad\r\n\r\n"), false, "HTTP"},
 
+		{"http, forbidden and open", "http regex-not=ill timeout=1s", asked(say("HTTP/1.0 200 OK\r\n\r\nill")), false, "matches the regex-not"},
+		{"http, right and open", "http regex=well timeout=1s", asked(say("HTTP/1.0 200 OK\r\n\r\nwell")), true, "200"},
+		{"http, wrong without an end", "http", asked(say("?")), false, "malformed HTTP"},
+		{"pgsql, wrong without an end", "pgsql", say("?"), false, "not a PostgreSQL server"},
+		{"pop3, wrong without an end", "pop3 timeout=1s", say("-ERR"), false, `replied "-ERR"`},
+		{"smtp, wrong without a last line", "smtp timeout=1s", say("421-busy\r\n"), false, `replied "421-busy"`},
+		{"ldap, other protocol", "ldap", func(c net.Conn) { c.Read(make([]byte, 1)); say("RFB 003.008\n")(c) }, false, "malformed LDAP"},
 		{"ldap, hush", "ldap timeout=100ms", hush, false, silent},
 		{"ldap, drip", "ldap timeout=100ms", drip("\x30\x84\x00\x00\xff\xff"), false, silent},
 		{"mysql as a user, hush", "mysql user=u timeout=100ms", hush, false, silent},
