@@ -11,7 +11,7 @@ import (
 // The parts of the patterns in [forms].
 const (
 	// secretName must end with the word, so that password-file and PasswordAuthentication do not count.
-	secretName  = `(?:passw(?:or)?d\d?|passphrase|(?:\b|_|ssh)(?:pass|pwd)|secret|token|(?:api|access|private|secret)[-_]?key|community)`
+	secretName  = `(?:passw(?:or)?d\d?|passphrase|(?:\b|_|ssh)(?:pass|pwd)|secret|token|(?:api|access|auth|private|secret)[-_]?key|community)`
 	secretWords = "pass pwd secret token key community"
 	// quotes may be escaped, in a text that is itself a value.
 	quotes      = `[\\"']*`
@@ -23,14 +23,20 @@ const (
 // forms are the ways to write a password into a text. Each group of a pattern is a password. A pattern is compiled only
 // for a text that has one of its words, because few texts have any, and every tool links this package.
 var forms = []struct{ words, pattern string }{
+	{secretWords, `--no-[\w-]*\s|\b(?:regex|regex-not|expect)=[\w-]*:`},                         // no password, although later forms would match
 	{secretWords, secretName + `\s*=\s*` + secretValue},                                         // mount options, queries, connection strings
 	{"authorization cookie", `(?:authorization|cookie):\s*(?:\w+ +)?` + secretValue},            // headers
 	{secretWords, `(?:^|["'=\n]|\\n|-H\s*)[\w-]*` + secretName + quotes + `:\s*` + secretValue}, // other headers, JSON
 	{secretWords, `--[\w-]*` + secretName + nextArgument + secretValue},                         // long options
 	{"@", `://[^\s/:@]*:([^\s/]+)@`},                                                            // URLs
-	{"@", `:([^\s/:]+)@(?:tcp|unix)\(`},                                                         // MySQL's data source names
-	{"%", `\buser(?:name)?=[^\s,%]+%` + secretValue},                                            // CIFS
-	{"curl", `\bcurl\b[^;|]*?[ =](?:-u|--user)(?:` + nextArgument + `)?[^\s:]+:([^\s;"'\\]+)`},
+	{"@", `://[^\s/:@[]*:(\d*[^\s\d/][^\s@]*)@`},                                                // URLs with an unescaped slash in the password
+	{"@", `https?://([^\s/:@]{8,})@`},                                                           // a token in place of the user
+	{"key= pw=", `[?&](?:key|pw)=` + secretValue},
+	{"hooks", `(?:hooks\.slack\.com/\w+|/api/webhooks)/([\w/-]+)`},
+	{"sshpass", `\bsshpass` + nextArgument + `-p(?:` + nextArgument + `)?` + secretValue},
+	{"@", `:([^\s/:]+)@(?:tcp|unix)\(`},              // MySQL's data source names
+	{"%", `\buser(?:name)?=[^\s,%]+%` + secretValue}, // CIFS
+	{"curl", `\bcurl\b[^;|]*?[ =](?:-[a-z]*u|--user)(?:` + nextArgument + `)?[^\s:]+:([^\s;"'\\]+)`},
 	{"mysql mariadb", `(?-i:\b(?:mysql|mariadb)[\w-]*\s(?:[^;|]*?[ =])?-p)` + secretValue},
 	{"redis-cli", `\bredis-cli\b[^;|]*?[ =]-a` + nextArgument + secretValue},
 	{"auth pass", `(?:\bsend=` + quotes + `|\\n)(?:auth|pass) +(?:[^\s"'\\]+ +)?([^\s"'\\]+)`}, // what a TCP check sends

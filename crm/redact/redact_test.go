@@ -101,6 +101,8 @@ func TestPasswordsInsideValues(t *testing.T) {
 		"redis://:Zq7x@cache:6379", "https://joe:Zq7x@[2001:db8::1]/", "joe:Zq7x@tcp(db)/shop",
 		"host=db password = 'Zq7x' port=1", "Server=db;Pwd=Zq7x;", "/usr/bin/env PGPASSWORD=Zq7x psql",
 		"/bin/probe --password Zq7x", "script path=/bin/probe arg=--api-key arg=Zq7x", "/usr/bin/curl -fs -u joe:Zq7x localhost",
+		"http header='X-Auth-Key: Zq7x'", "curl -sfu joe:Zq7x localhost", "sshpass -p Zq7x ssh -p 22 db", "/up?key=Zq7x", "/up?a=1&pw=Zq7x",
+		"curl -d up https://hooks.slack.com/services/Zq7x",
 		"/usr/bin/mysqladmin -P 3307 -pZq7x ping", "redis-cli -a Zq7x ping", `tcp send="AUTH Zq7x\r\n"`, `tcp send="USER a\r\nPASS Zq7x\r\n"`,
 	} {
 		root := cib.New("configuration").WithChildren(cib.New("nvpair", "name", "x", "value", value))
@@ -115,6 +117,9 @@ func TestPasswordsInsideValues(t *testing.T) {
 			t.Errorf("with %s, a message is %q", value, got)
 		}
 	}
+	if got := Text("http://joe:a/b@web https://0123abcd@git"); got != "http://joe:******@web https://******@git" {
+		t.Errorf("a slash in a password, and a token as the user: %s", got)
+	}
 	if got := Blotter("http://joe:a%40b@web/server-status").Replace("a@b, server-status"); got != "(hidden), server-status" {
 		t.Errorf("a decoded password and the path: %s", got)
 	}
@@ -124,6 +129,7 @@ func TestValuesWithoutPasswords(t *testing.T) {
 	for _, value := range []string{
 		"mysql user=a password-file=/etc/a password-env=PW", "-o PasswordAuthentication=no", "credentials=/etc/cifs,secretfile=/etc/ceph",
 		"http://[::1]:80/a@b", "ssh://joe@host:22", "bypass=1", "password=lrm://", "password=", "/usr/bin/mysql -P3307 --protocol=tcp",
+		"psql --no-password -h db", "http regex=pass:true", "http://web:8080/a@b",
 		"Access denied (using password: YES)", "real 192.0.2.1:80; check mysql user=a; check script path=/bin/x arg=-p1",
 	} {
 		if got := Value("x", value); got != value {
