@@ -180,7 +180,7 @@ func TestScriptsKeepTheDefaultAccount(t *testing.T) {
 	f := importer.File{Name: "conf", Text: director("notify_master /bin/up\n notify_stop /bin/stop root") +
 		service("quorum_up /bin/quorum", "notify_down /bin/down\n MISC_CHECK {\n misc_path /bin/probe\n}")}
 	r := keepalived.Import(keepalived.Source{File: f, Node: "a", HasScriptAccount: true})
-	importertest.Say(t, r, "_script -- /bin/up", "stop=/bin/stop", "_script -- /bin/quorum", "_script -- /bin/down", "_script arg=-- arg=/bin/probe")
+	importertest.Say(t, r, "_script / /bin/up", "stop=/bin/stop", "_script / /bin/quorum", "_script / /bin/down", "_script arg=/ arg=/bin/probe")
 }
 
 // Every file counts in full: what directors say differently is kept for each, or told.
