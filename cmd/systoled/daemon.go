@@ -317,8 +317,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
 		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare, Strays: d.mounts.Strays,
 		Fence: fencer{d.agents, d.secrets, slog.New(slog.DiscardHandler)}.Fence, Answers: d.node.Answers, Propose: d.node.Propose,
-		Rivals: wire{d.log, &d.networks, d.wire}.rivals,
-		Data:   data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
+		Rivals: wire{d.log, &d.networks, d.wire}.rivals, FullRunDir: d.fullRunDir,
+		Data: data, Reload: d.reloadResource, Promotion: databases.Obstacles, Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	files.Services = d.standby
 	d.drills = &conductor.Conductor{Node: d.id.Node, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp, Backend: d.node.Backend(),
 		Remember: d.node.Remember, Check: d.standby.Everywhere, Clients: d.standby, SameData: d.standby.SameData,

@@ -72,8 +72,10 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 // problems are the broken links, a join that waits, and what the standby checks have found.
 func (d *daemon) problems() []problem.Problem {
 	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems(), d.mounts.Problems(),
-		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), fullRunDir(d.id.Node, "/run", d.conf.RunDir))
+		d.claims.Problems(), d.sbdProblems(), d.firewall.problems(d.id.Node), d.fullRunDir())
 }
+
+func (d *daemon) fullRunDir() []problem.Problem { return fullRunDir(d.id.Node, "/run", d.conf.RunDir) }
 
 // assess is a method, because the node is made before the checker.
 func (d *daemon) assess(ctx context.Context, plain forecast.Forecast, open []problem.Problem) forecast.Forecast {

@@ -123,8 +123,9 @@ func (h *heldAddress) stillAnswers(ctx context.Context) bool {
 }
 
 func (h *heldAddress) inspect(ctx context.Context, o occasion) {
+	mayBeStarting := o != asked && time.Since(h.arrived) < warmUp
 	record := func(f readiness.Finding) {
-		if _, faulty := f.Problem(); faulty && o != asked && f.Check == readiness.Reached && time.Since(h.arrived) < warmUp {
+		if _, faulty := f.Problem(); faulty && mayBeStarting && f.Check == readiness.Reached {
 			f = f.With(readiness.Unanswered, "its server may still be starting: "+f.Detail)
 		}
 		if ctx.Err() == nil {
@@ -144,6 +145,7 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 	h.ports, h.watched = nil, nil
 	for _, one := range seen {
 		h.ports = append(h.ports, one.Port)
+		mayBeStarting = mayBeStarting && one.PageFault == ""
 		if !one.UDP && !one.Remote.Failed() && h.Serves(one) {
 			h.watched = append(h.watched, one.Port)
 		}
@@ -357,7 +359,8 @@ func (h *heldAddress) question(p readiness.Port) client.Question {
 		return client.Question{}
 	}
 	spec := specAt(h.Address, p.Number)
-	isMonitored := h.Site != "" || p.Forwarded || asksForPage(spec) && spec.Path != "/"
+	onlyDirectorAsks := p.Forwarded && (p.Listens || !p.ChecksFrontPage)
+	isMonitored := h.Site != "" || onlyDirectorAsks || asksForPage(spec) && spec.Path != "/"
 	return client.Question{Port: p.Number, HTTP: p.Server == servers.Web && !isMonitored, TLS: p.Number != 80, ServerName: h.Site}
 }
 

@@ -42,7 +42,9 @@ type entry struct {
 	// waited is for how long there has been no result, while there could have been one.
 	waited  time.Duration
 	running int
-	took    time.Duration // the last attempt with a result
+	// took is the length of the last attempt with a result, without its agent's validation.
+	took     time.Duration
+	watchdog *watchdog // of the last attempt
 }
 
 // ledger has an entry for each check that is this node's duty. The zero value is empty, and it is safe for concurrent use.
@@ -112,6 +114,15 @@ func (l *ledger) get(id checkID) (e entry) {
 }
 
 func (e entry) hangs() bool { return e.finding.Verdict == readiness.Overdue }
+
+// stalls says whether a check is running for much longer than last time. A validation has its own timeout instead.
+func (e entry) stalls() bool {
+	if e.took == 0 {
+		return false
+	}
+	since := e.watchdog.since.Load()
+	return since != nil && time.Since(*since) > max(stallsAfter, 2*e.took)
+}
 
 // isDue says whether a round runs the check. One that hangs is not repeated often, because it may hang on a peer too.
 func (e entry) isDue(o occasion) bool {

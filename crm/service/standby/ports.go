@@ -101,11 +101,19 @@ func virtualServices(a readiness.Address) (ports []readiness.Port) {
 		parsed, _ := config.Parse(cmp.Or(string(plaintext.Read(file)), params["services"]), config.Defaults{})
 		for _, v := range parsed.Virtuals {
 			if v.Addr.Addr() == a.Address && v.Addr.Port() != 0 && v.Protocol != table.SCTP {
-				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared, Forwarded: true})
+				ports = append(ports, readiness.Port{Number: v.Addr.Port(), UDP: v.Protocol == table.UDP, Certainty: readiness.Declared,
+					Forwarded: true, ChecksFrontPage: slices.ContainsFunc(v.Reals, checksFrontPage)})
 			}
 		}
 	}
 	return ports
+}
+
+// checksFrontPage says whether a director requests the front page of a real server, and needs no login for it.
+func checksFrontPage(r config.Real) bool {
+	return slices.ContainsFunc(r.Checks, func(s check.Spec) bool {
+		return asksForPage(s) && s.Path == "/" && s.Port == 0 && s.User == "" && s.Headers == nil
+	})
 }
 
 // specAt is the check for a port; zero if there is none.

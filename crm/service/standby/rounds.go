@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/cib"
@@ -28,6 +29,8 @@ const (
 	restFactor = 3
 	// readsWithin is the least time that a check gets for reading files. It ends before "crm health --check" does.
 	readsWithin = 5 * time.Second
+	// stallsAfter is the least time after which a check that is still running no longer counts with its last result.
+	stallsAfter = time.Second
 )
 
 // occasion is why a round runs. It decides which checks are due.
@@ -172,7 +175,8 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Duty, 
 	c.ledger.with(id, func(current *entry) {
 		e = current
 		e.running++
-		in.watchdog = newWatchdog(d, e.took)
+		e.watchdog = newWatchdog(d, e.took)
+		in.watchdog = e.watchdog
 	})
 	watchdog := in.watchdog
 	defer watchdog.Stop()
@@ -185,8 +189,8 @@ func (c *Checker) attempt(ctx context.Context, in *inspector, d readiness.Duty, 
 		if e.running--; ctx.Err() == nil {
 			e.record(f, o)
 		}
-		if f.Verdict.Concludes() {
-			e.took = max(time.Since(began), time.Millisecond)
+		if since := watchdog.since.Swap(nil); since != nil && f.Verdict.Concludes() {
+			e.took = max(time.Since(*since), time.Millisecond)
 		}
 	})
 	select {
@@ -209,6 +213,8 @@ type watchdog struct {
 	*time.Timer
 	// forFiles is how long the check may take from when it only reads files.
 	forFiles time.Duration
+	// since is when the check began, or went on after its agent's validation. It is nil before that, and after the end.
+	since atomic.Pointer[time.Time]
 }
 
 // newWatchdog allows for all timeouts of a check, and for files by how long it took last time.
@@ -217,15 +223,20 @@ func newWatchdog(d readiness.Duty, took time.Duration) *watchdog {
 	if d.Check == readiness.LeftBehind {
 		limit = checkEvery
 	}
-	if took == 0 {
-		return &watchdog{time.NewTimer(limit), usageWithin}
+	w := &watchdog{Timer: time.NewTimer(limit), forFiles: usageWithin}
+	if took > 0 {
+		w.forFiles = max(readsWithin, restFactor*took)
 	}
-	return &watchdog{time.NewTimer(limit), max(readsWithin, restFactor*took)}
+	if d.Check != readiness.Validation || d.Targets != nil {
+		w.since.Store(new(time.Now()))
+	}
+	return w
 }
 
 // readsFiles says that the rest of the check waits for no agent. It does nothing outside of the rounds.
 func (w *watchdog) readsFiles() {
 	if w != nil {
 		w.Reset(w.forFiles)
+		w.since.CompareAndSwap(nil, new(time.Now()))
 	}
 }

@@ -129,8 +129,8 @@ func (c *Checker) AdminHandler() http.Handler {
 	return obeyingDeadline(api.Endpoint(api.MaxBody, everywhere))
 }
 
-// now runs all checks. One that has not ended when ctx does counts with its last result, except for the answer of an
-// address: that is slow only if packets are lost.
+// now runs all checks. One that has not ended when ctx does counts with its last result, unless it stalls or is about an
+// address, which is slow only if packets are lost or a server hangs.
 func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	if !c.cfg.InTouch() {
 		return Report{}, errors.New("it has no contact with a DC")
@@ -146,10 +146,13 @@ func (c *Checker) now(ctx context.Context, _ struct{}) (Report, error) {
 	c.ledger.each(func(e *entry) { e.confirmed = e.confirmed || e.fault != nil && e.finding.Verdict.Concludes() })
 	r, err := c.report(ctx, struct{}{})
 	for i, f := range r.Findings {
-		if f.Check == readiness.Reached && f.Verdict == readiness.Passed && f.At.Before(began) {
+		if f.Check.OfAddress() && f.Verdict == readiness.Passed && f.At.Before(began) {
 			r.Findings[i] = f.With(readiness.Unanswered, "its address has not answered in time")
+		} else if f.Verdict.Concludes() && c.ledger.get(idOf(f)).stalls() {
+			r.Findings[i] = f.With(readiness.Unanswered, "a check takes much longer than before; a mount may hang")
 		}
 	}
+	r.Problems = append(r.Problems, c.cfg.FullRunDir()...)
 	return r, err
 }
 
@@ -184,7 +187,8 @@ func Update(known []problem.Problem, reports []Report) []problem.Problem {
 	for _, r := range reports {
 		all = slices.DeleteFunc(all, func(p problem.Problem) bool {
 			_, ours := readiness.KeyOf(p)
-			return ours && p.SeenBy == r.Node && r.Error == ""
+			isRepeated := slices.ContainsFunc(r.Problems, func(q problem.Problem) bool { return q.ID() == p.ID() })
+			return isRepeated || ours && p.SeenBy == r.Node && r.Error == ""
 		})
 		all = append(all, r.Problems...)
 	}

@@ -38,6 +38,8 @@ type Config struct {
 	InTouch func() bool
 	// Announced returns the open problems of the history, including those of an earlier run of the daemon.
 	Announced func() []problem.Problem
+	// FullRunDir measures /run, and returns its problem if it is full.
+	FullRunDir func() []problem.Problem
 	// Lookup finds agents that get their secrets, and that are not behind the Gate.
 	Lookup  Lookup
 	Native  func(resources.AgentID) bool

@@ -90,7 +90,7 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, InTouch: func() bool { return true }, Gate: &Gate{},
-			Peers:     &http.Client{Transport: m},
+			Peers: &http.Client{Transport: m}, FullRunDir: func() []problem.Problem { return nil },
 			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },
 			Lookup: func(resources.AgentID) (resources.Agent, error) { return m, nil }, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -208,6 +208,32 @@ func TestSlowValidationCountsWithItsLastResult(t *testing.T) {
 		defer cancel()
 		if reports := m.Everywhere(ctx); len(With(reports, readiness.Passed)) != 1 || len(Gaps(reports)) != 0 {
 			t.Errorf("got %+v, want the last result", reports)
+		}
+	})
+}
+
+func TestStalledCheckLeavesAGap(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.check()
+		m.hangs.Store(true)
+		ctx, cancel := context.WithTimeout(m.t.Context(), 4*time.Second)
+		defer cancel()
+		m.ledger.each(func(e *entry) { e.took = time.Millisecond })
+		time.AfterFunc(time.Second, func() { m.ledger.each(func(e *entry) { e.watchdog.readsFiles() }) })
+		if reports := m.Everywhere(ctx); len(Gaps(reports)) != 1 {
+			t.Errorf("got %+v, want a gap", reports)
+		}
+	})
+}
+
+func TestCheckMeasuresRunDir(t *testing.T) {
+	full := []problem.Problem{{Kind: problem.Machine, Subject: "run", SeenBy: "b"}}
+	onStandby(t, nil, func(m *machine) {
+		m.cfg.FullRunDir = func() []problem.Problem { return full }
+		for _, announced := range [][]problem.Problem{nil, full} {
+			if got := Update(announced, m.check()); len(got) != 1 {
+				t.Errorf("with %v announced: got %v, want one problem", announced, got)
+			}
 		}
 	})
 }

@@ -33,6 +33,8 @@ type Port struct {
 	Server servers.Kind
 	// Listens says that the node of the address has a socket for it, and Forwarded that a director passes it on.
 	Listens, Forwarded bool
+	// ChecksFrontPage says that this director requests the front page of its real servers, so another node may too.
+	ChecksFrontPage bool `json:",omitempty"`
 	// Listened says that it had such a socket in an earlier round.
 	Listened bool
 	// Answered says that it has answered another node, and Page that its front page has worked, here or before a move.
@@ -163,7 +165,7 @@ func (a Address) describe(ports []Observation) string {
 // withRemedy recommends a move only with an openStandby. Silencing the check repairs nothing, so that is never the command.
 func (a Address) withRemedy(f Finding, faults []Observation, openStandby string) Finding {
 	if faults == nil {
-		f.Remedy = "Repair the web server on " + a.Node + `. If the change is intended, run "systemctl reload systoled" there.`
+		f.Remedy = fmt.Sprintf(`Repair the web server behind %s. If the change is intended, run "systemctl reload systoled" on %s.`, a.Address, a.Node)
 		return f
 	}
 	o, ignore := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"

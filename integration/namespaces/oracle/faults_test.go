@@ -113,7 +113,7 @@ var faults = map[string][]fault{
 		{"of the data is read-only", dataSites, []victims{active}, monitored, "mount -o remount,ro /srv/systole/web", ""},
 	},
 	"disk": {
-		{"of /run is full", allSites, anywhere, monitored, fill("/run"), "rm /run/filler"},
+		{"of /run is full", allSites, anywhere, quick, fill("/run"), "rm /run/filler"},
 		{"of /var is full", allSites, anywhere, monitored, fill("/var"), "rm /var/filler"},
 		{"of the data is full", dataSites, []victims{active}, monitored, fill("/srv/uploads"), "rm /srv/uploads/filler"},
 		{"of the data is missing", dataSites, []victims{standby}, slow, "rm /dev/loop[0-9]*", "grep mknod /etc/rc.local | sh"},

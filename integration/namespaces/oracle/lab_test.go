@@ -25,6 +25,8 @@ const dirEnv = "SYSTOLE_ORACLE_DIR"
 
 func inLab() bool { return os.Getenv(dirEnv) != "" }
 
+func isLong() bool { return os.Getenv("SYSTOLE_LONG") != "" }
+
 func TestMain(m *testing.M) {
 	if inLab() {
 		os.Exit(netlab.Suite(m.Run))
@@ -37,6 +39,9 @@ func TestMain(m *testing.M) {
 func programs(t *testing.T, install func(dir string) error) string {
 	if inLab() {
 		return os.Getenv(dirEnv)
+	}
+	if testing.Short() {
+		t.Skip("boots machines")
 	}
 	if err := exec.Command("unshare", "--mount", "--net", "true").Run(); err != nil {
 		t.Skip("needs root, and to make namespaces")
@@ -106,7 +111,7 @@ var kernels atomic.Int32
 func inOwnKernel(t *testing.T, argv []string) []string {
 	here, err := os.Getwd()
 	must(t, err)
-	settings := []string{"env", seedEnv + "=" + os.Getenv(seedEnv), countEnv + "=" + os.Getenv(countEnv)}
+	settings := []string{"env", seedEnv + "=" + os.Getenv(seedEnv), countEnv + "=" + cmp.Or(os.Getenv(countEnv), defaultCount())}
 	dir := t.TempDir()
 	script := fmt.Sprintf(kernelInit, here, strings.Join(append(settings, argv...), "' '"))
 	must(t, os.WriteFile(dir+"/init", []byte(script), 0o755))

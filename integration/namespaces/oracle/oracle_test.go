@@ -46,13 +46,14 @@ const (
 //   - crm health --check must know of a fault at once, and again after reactionTime. Then the other machine must know too.
 //   - In some draws, plain crm health comes first instead. Within quickDelay it must know of an outage that a handshake or a monitor shows.
 //     It learns of the rest, and of the standby, only in a round that comes every few minutes.
-//   - A full or read-only disk is always drawn so, because the standby checks do not measure it.
+//   - A full or read-only disk other than /run is always drawn so, because the standby checks do not measure it.
 //   - A client counts as not served if its visits fail both before and after the command. The cluster may be repairing something.
 //   - An OK is held to the failover only if the address has not moved since.
 //   - A false alarm is counted, but fails nothing: a typo on the active machine deserves a warning, although this failover works.
 func TestOracle(t *testing.T) {
+	t.Parallel()
 	dir, draws := built(t), map[template][]draw{}
-	first, count := setting(t, seedEnv, "1"), setting(t, countEnv, "3")
+	first, count := setting(t, seedEnv, "1"), setting(t, countEnv, defaultCount())
 	for seed := first; seed < first+count; seed++ {
 		d := newDraw(seed)
 		draws[d.site] = append(draws[d.site], d)
@@ -79,6 +80,14 @@ func TestOracle(t *testing.T) {
 	}
 	t.Logf("%d draws: %d harmful (%d caught, %d missed), %d harmless (%d false alarms), %d OK after repair", count,
 		counts[caught]+counts[missed], counts[caught], counts[missed], counts[harmless]+counts[falseAlarm], counts[falseAlarm], counts[repaired])
+}
+
+// defaultCount leaves the third seed, whose lvs-pair needs a slow kernel of its own, to a long test.
+func defaultCount() string {
+	if isLong() {
+		return "5"
+	}
+	return "2"
 }
 
 // draw is everything that a seed decides.

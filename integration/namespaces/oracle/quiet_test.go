@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +19,10 @@ func TestQuiet(t *testing.T) {
 	for name, story := range map[string]func(*testing.T){
 		"chores": chores, "moves": movesAndRestarts, "limit": rateLimit, "clients-only": clientsOnly,
 	} {
+		if name != "chores" && !isLong() {
+			t.Run(name, func(t *testing.T) { t.Skip("a long test: make verify-all runs it") })
+			continue
+		}
 		sites.Go(func() { isolate(t, name, dir, vip, story) })
 	}
 	sites.Wait()
@@ -107,11 +110,11 @@ func (s *site) requireOK(after string, commands ...string) {
 	}
 }
 
-// staysOK watches the site for as long as an alarm may take, and in a long test for more than a round of the standby checks.
+// staysOK watches the site while its address is asked twice, and in a long test for more than a round of the standby checks.
 func (s *site) staysOK(during string, meanwhile func()) {
 	s.t.Helper()
-	length := quickDelay
-	if os.Getenv("SYSTOLE_LONG") != "" {
+	length := 20 * time.Second
+	if isLong() {
 		length = 5 * time.Minute
 	}
 	for began := time.Now(); time.Since(began) < length; time.Sleep(3 * time.Second) {
