@@ -45,10 +45,13 @@ func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	})
 }
 
-// Unquoted returns the warnings of a daemon that no problem quotes in full, so that a screen shows each text once.
+// Unquoted returns the warnings of a daemon that no problem quotes in full, and that do not repeat the command for
+// an outage, so that a screen shows each text once.
 func Unquoted(all []Problem, warnings []string) []string {
 	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool {
-		return slices.ContainsFunc(all, func(p Problem) bool { return strings.Contains(p.Cause, w) })
+		return slices.ContainsFunc(all, func(p Problem) bool {
+			return strings.Contains(p.Cause, w) || p.IsOutage() && p.Command != "" && strings.Contains(w, `"`+p.Command+`"`)
+		})
 	})
 }
 

@@ -19,6 +19,9 @@ const retryCycle = time.Minute
 // settling is how long an outage must stay away. One of its causes may end a moment before the next is found.
 const settling = 3 * time.Second
 
+// relapse is how long a failure must stay away after a retry. The next monitor may find it again.
+const relapse = 10 * time.Second
+
 // openAfter is how long a problem must last before it is announced.
 func (p Problem) openAfter() time.Duration {
 	if p.Intermittent && p.Handling == Recovering {
@@ -48,6 +51,7 @@ type page struct {
 	// changed is since when it has had its present gravity, gone since when it has not been found.
 	changed, gone time.Time
 	announced     *Problem // the gravest announcement; nil before the first
+	merged        bool     // it has lived on as a part of another problem, and ends with that
 }
 
 // Adopt takes over problems that were announced by an earlier DC or an earlier run of the daemon.
@@ -117,7 +121,7 @@ func (b *Book) note(p Problem, now time.Time) {
 	default:
 		p.Since = pg.found.Since
 	}
-	pg.found, pg.gone = p, time.Time{}
+	pg.found, pg.gone, pg.merged = p, time.Time{}, false
 	b.put(pg)
 }
 
@@ -141,6 +145,9 @@ func (pg *page) eased() bool {
 
 // settled says whether an announced problem has stayed away for long enough.
 func (pg *page) settled(now time.Time) bool {
+	if mayRelapse := pg.found.Kind == Failed && pg.found.Handling == Retrying && !pg.merged; mayRelapse && now.Sub(pg.gone) < relapse {
+		return false
+	}
 	return now.Sub(pg.gone) >= max(pg.found.closeAfter(), pg.announced.closeAfter())
 }
 
@@ -197,7 +204,7 @@ func (b *Book) Prolong(found []Problem, now time.Time) {
 		case pg.gone.IsZero():
 			pg.changed = now
 		default:
-			pg.gone = now
+			pg.gone, pg.merged = now, true
 		}
 	}
 }

@@ -73,7 +73,12 @@ func TestAnnouncements(t *testing.T) {
 		"what has become worse is not resolved": {[]phase{during(5*s, failed), during(5*s, down)},
 			[]string{"1s needs-person: www has failed", "6s needs-person: www runs nowhere",
 				"10.5s needs-person: Resolved after 10 s: www has failed", "13s needs-person: Resolved after 5 s: www runs nowhere"}},
-		"nor is what a maintenance hides": {[]phase{during(5*s, down), during(5*s, Problem{Kind: Maintenance, Severity: Warning, Handling: Deliberate}), during(5*s, down)},
+		"a retry that helps for a moment is no end": {[]phase{during(2*s, with(failed, Retrying)), during(4 * s), during(5*s, with(failed, Retrying))},
+			[]string{"1s retrying: www has failed", "21s retrying: Resolved after 11 s: www has failed"}},
+		"a retried failure does not outlast its outage": {[]phase{during(5*s, with(failed, Retrying)), during(5*s, down)},
+			[]string{"1s retrying: www has failed", "6s needs-person: www runs nowhere",
+				"10.5s retrying: Resolved after 10 s: www has failed", "13s needs-person: Resolved after 5 s: www runs nowhere"}},
+		"what a maintenance hides is not resolved": {[]phase{during(5*s, down), during(5*s, Problem{Kind: Maintenance, Severity: Warning, Handling: Deliberate}), during(5*s, down)},
 			[]string{"1s needs-person: www runs nowhere", "18s needs-person: Resolved after 15 s: www runs nowhere"}},
 		"a move is forgotten after an hour": {[]phase{during(59*time.Minute, moved), during(s), during(61*time.Minute, moved)},
 			[]string{"1h59m1s deliberate: www was moved", "2h0m2s deliberate: Resolved after 1 h 1 min: www was moved"}},
@@ -110,5 +115,16 @@ func TestMerge(t *testing.T) {
 	givenUp.Fix = Fix{Action: Confirm, Target: "a"}
 	if diff := cmp.Diff([]Problem{givenUp, since(starting), link("b")}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestAdviceIsGivenOnce(t *testing.T) {
+	waits := Problem{Severity: Critical, Handling: Recovering, Resources: []string{"www"}, Command: "stonith_admin --confirm a", Remedy: "Confirm."}
+	other := `Run "stonith_admin --confirm ab".`
+	if got := Unquoted([]Problem{waits}, []string{`Run "stonith_admin --confirm a".`, other}); !slices.Equal(got, []string{other}) {
+		t.Errorf("the warnings are %q", got)
+	}
+	if got := waits.Explanation(); got != waits.Remedy {
+		t.Errorf("the explanation is %q", got)
 	}
 }

@@ -134,10 +134,10 @@ func (p Problem) Brief() string { return strings.TrimRight(p.Summary+". "+p.Caus
 // Explanation is the details on one line.
 func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
 
-// Details are the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait.
+// Details are the sentences below the headline: the cause and the remedy. The handling is among them only if it is a reason to wait, and there is no remedy.
 func (p Problem) Details() []string {
 	handling := ""
-	if p.Handling == Recovering {
+	if p.Handling == Recovering && p.Remedy == "" {
 		handling = p.Handling.Sentence()
 	}
 	return slices.DeleteFunc([]string{p.Cause, handling, p.Remedy}, func(s string) bool { return s == "" })

@@ -8,9 +8,10 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"systole/crm/control/catalog"
 	"systole/crm/control/forecast"
+	"systole/crm/problem"
 	"systole/crm/quorum"
+	"systole/crm/view/incident"
 )
 
 // This file shows the failover forecast.
@@ -19,8 +20,8 @@ import (
 const failoverRows = 40
 
 // failoverTable has a row for each service, the worst first.
-func failoverTable(parts []forecast.Service, captions map[string]string, index catalog.Index) string {
-	services := forecast.Wholes(parts)
+func failoverTable(layout incident.Layout, a healthAnswer) string {
+	services := forecast.Wholes(a.Failover)
 	if len(services) == 0 {
 		return ""
 	}
@@ -29,15 +30,25 @@ func failoverTable(parts []forecast.Service, captions map[string]string, index c
 	fmt.Fprintln(w, "\nSERVICE\tNODE\tFAILOVER")
 	for _, s := range slices.SortedStableFunc(slices.Values(services), forecast.Compare)[:min(len(services), failoverRows)] {
 		if s.Verdict != forecast.AtRisk { // which blames the whole service
-			s.Cause.Subject = index.UnitOrID(s.Cause.Subject)
+			s.Cause.Subject = a.index.UnitOrID(s.Cause.Subject)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(captions[s.Whole()], s.Whole()), s.Node, s.Outlook())
+		outlook := s.Outlook()
+		if s.Verdict == forecast.AtRisk && isDown(a.Problems, s.Whole()) {
+			outlook = "none (the service is down)"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", cmp.Or(a.captions[s.Whole()], s.Whole()), s.Node, outlook)
 	}
 	w.Flush()
 	if len(services) > failoverRows {
 		fmt.Fprintf(&b, "and %d more; use -o json to see them\n", len(services)-failoverRows)
 	}
-	return b.String()
+	return layout.Fit(b.String())
+}
+
+func isDown(all []problem.Problem, service string) bool {
+	return slices.ContainsFunc(all, func(p problem.Problem) bool {
+		return p.Kind == problem.Down && p.Severity == problem.Critical && slices.Contains(p.Services, service)
+	})
 }
 
 // votes returns the voters and the auxiliaries of a running cluster with more than two nodes; nil otherwise.

@@ -54,9 +54,11 @@ type healthAnswer struct {
 var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 
 // healthWithin bounds the whole command, and checksWithin its checks. Nagios ends a plugin after 10 s by default.
+// forecastWithin bounds the forecast if problems have decided the verdict already.
 const (
-	healthWithin = 9 * time.Second
-	checksWithin = 7 * time.Second
+	healthWithin   = 9 * time.Second
+	checksWithin   = 7 * time.Second
+	forecastWithin = 4 * time.Second
 )
 
 func healthFlags(fs *pflag.FlagSet) {
@@ -70,13 +72,26 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 	all, err := c.Source.Problems(ctx)
 	all = standby.Update(all, reports)
 	var outlook forecast.Forecast
-	if err == nil {
-		outlook, err = c.awaitForecast(ctx, all, reports == nil)
+	var noForecast error
+	switch {
+	case err != nil:
+	case len(all) == 0:
+		outlook, err = c.awaitForecast(ctx, reports == nil)
+	default:
+		brief, cancel := context.WithTimeout(ctx, forecastWithin)
+		defer cancel()
+		outlook, noForecast = c.Source.Failover(brief, all)
 	}
 	a := judgeHealth(all, outlook, reports)
 	c.describeFailover(ctx, &a)
+	if noForecast != nil {
+		const gap = "the failovers: systoled has given no forecast"
+		a.NotChecked, a.unchecked = append(a.NotChecked, gap), append(a.unchecked, gap)
+	}
 	switch {
-	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
+	case err != nil && ctx.Err() != nil:
+		a.State, a.Summary = "CRITICAL", `systoled does not answer in time; see "journalctl -u systoled"`
+	case exit.Of(err) == exit.Disconnect:
 		a.State, a.Summary = "CRITICAL", err.Error()
 	case err != nil:
 		a.State, a.Summary = "UNKNOWN", err.Error()
@@ -87,14 +102,14 @@ func clusterHealth(ctx context.Context, c *Call) (healthAnswer, error) {
 }
 
 // awaitForecast may wait a moment for the first results, which the nodes get just after a change.
-func (c *Call) awaitForecast(ctx context.Context, open []problem.Problem, mayWait bool) (forecast.Forecast, error) {
+func (c *Call) awaitForecast(ctx context.Context, mayWait bool) (forecast.Forecast, error) {
 	const firstResultsWithin, pause = 3 * time.Second, 250 * time.Millisecond
 	isUnknown := func(v forecast.Conditions) bool {
 		return v.Serving.Status == forecast.ConditionUnknown || v.Ready.Status == forecast.ConditionUnknown
 	}
 	for began := time.Now(); ; {
-		f, err := c.Source.Failover(ctx, open)
-		waits := mayWait && len(open) == 0 && slices.ContainsFunc(f.Conditions, isUnknown) && time.Since(began) < firstResultsWithin
+		f, err := c.Source.Failover(ctx, nil)
+		waits := mayWait && slices.ContainsFunc(f.Conditions, isUnknown) && time.Since(began) < firstResultsWithin
 		if !waits || !wake.Sleep(ctx, pause) {
 			return f, err
 		}
@@ -187,7 +202,7 @@ func (c *Call) describeFailover(ctx context.Context, a *healthAnswer) {
 	if len(a.Failover) == 0 {
 		return
 	}
-	doc, err := c.Source.Read(ctx)
+	doc, err := c.Source.ReadLocal(ctx)
 	if err != nil {
 		return
 	}
@@ -263,15 +278,15 @@ func incidentsText(layout incident.Layout, a healthAnswer) string {
 
 func healthText(layout incident.Layout, a healthAnswer) string {
 	text := incidentsText(layout, a)
-	text += failoverTable(a.Failover, a.captions, a.index)
+	text += failoverTable(layout, a)
 	if a.Basis != "" {
 		text += "\n" + layout.Wrap("", a.Basis)
 	}
 	if len(a.unchecked) > 0 {
-		text += "\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n"
+		text += layout.Fit("\nNot checked:\n  " + strings.Join(a.unchecked, "\n  ") + "\n")
 	}
 	if len(a.notes) > 0 {
-		text += "\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n"
+		text += layout.Fit("\nNotes:\n  " + strings.Join(a.notes, "\n  ") + "\n")
 	}
 	return text
 }

@@ -2,11 +2,13 @@ package shell
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"systole/crm/control/forecast"
 	"systole/crm/problem"
 	"systole/crm/service/standby"
+	"systole/crm/view/incident"
 	"systole/crm/view/readiness"
 )
 
@@ -75,5 +77,18 @@ func TestOneReasonIsOneLine(t *testing.T) {
 	got := judgeHealth(nil, forecast.Forecast{}, []standby.Report{{Node: "b", Findings: findings}})
 	if len(got.NotChecked) != 5 || len(got.unchecked) != 1 || got.unchecked[0] != "r1, r2, r3 and 2 more on b: a does not answer" {
 		t.Errorf("for programs: %q\nfor people: %q", got.NotChecked, got.unchecked)
+	}
+}
+
+func TestTableOnNarrowTerminal(t *testing.T) {
+	a := healthAnswer{
+		Problems: []problem.Problem{{Kind: problem.Down, Severity: problem.Critical, Services: []string{"www"}}},
+		Failover: []forecast.Service{{Name: "www", Node: "a", Verdict: forecast.AtRisk}, {Name: "db", Node: "a", To: "b", Verdict: forecast.Manual}},
+	}
+	got := failoverTable(incident.Layout{Width: 50}, a)
+	for _, want := range []string{"www      a     none (the service is down)\n", "db       a\n  manual, to b after \"stonith_admin --confirm a\""} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:%s", want, got)
+		}
 	}
 }

@@ -37,7 +37,11 @@ func showStatus(ctx context.Context, c *Call) error {
 		Status:   sync.OnceValues(func() (api.Status, error) { return c.DaemonStatus(ctx) }), // takes seconds while there is no DC
 		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.Source.Problems(ctx) }),
 	}
-	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || slices.ContainsFunc(c.Args, forPrograms) {
+	forPeople := !slices.ContainsFunc(c.Args, forPrograms)
+	if forPeople {
+		daemon.Layout, _ = c.screen()
+	}
+	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.Source.Live() || !forPeople {
 		return err
 	}
 	st, _ := daemon.Status() // the status itself has been shown

@@ -30,7 +30,7 @@ func letter(c Call, from, to *mail.Address) []byte {
 	if n := len(incidents) + len(others) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %d more)", n)
 	}
-	subject := []rune(OneLine("[" + c.Cluster + "] " + worst(incidents, others)))
+	subject := []rune(OneLine("[" + c.Cluster + "] " + worst(incidents, unresolved, others)))
 	if len(subject) > maxSubject {
 		subject = append(subject[:maxSubject], '…')
 	}
@@ -76,12 +76,16 @@ func sorted(events []Event) (incidents, unresolved []incident.Incident, others [
 }
 
 // worst is the subject: an open incident, else something that failed, else an incident that is over, else the first event.
-func worst(incidents []incident.Incident, others []Event) string {
+// An end names what is still open, which may have had no mail of its own.
+func worst(incidents, unresolved []incident.Incident, others []Event) string {
 	failed := slices.IndexFunc(others, Event.Failed)
-	if len(incidents) > 0 && (failed < 0 || !incidents[0].Over()) {
-		return incidents[0].Headline()
+	switch {
+	case len(incidents) == 0, failed >= 0 && incidents[0].Over():
+		return others[max(failed, 0)].Text()
+	case incidents[0].Over() && len(unresolved) > 0:
+		return incidents[0].Headline() + ". Still open: " + unresolved[0].Summary
 	}
-	return others[max(failed, 0)].Text()
+	return incidents[0].Headline()
 }
 
 // writeIncidents gives the unresolved ones in full after an end, because what an outage leaves behind gets no mail of its own.

@@ -38,7 +38,7 @@ func TestSubjectIsTheWorst(t *testing.T) {
 	}{
 		{[]Event{started, of(offline), of(down), failed}, "www runs nowhere (and 3 more)", "\n  Its start failed.\r\n  Fix it.\r\n"},
 		{[]Event{started, of(over(down)), failed}, "start of db on a: error (and 2 more)", "Resolved after 1 min 0 s: www runs nowhere"},
-		{[]Event{of(down), of(over(down), offline)}, "Resolved after 1 min 0 s: www runs nowhere", "Also unresolved: Node b is offline"},
+		{[]Event{of(down), of(over(down), offline)}, "Resolved after 1 min 0 s: www runs nowhere. Still open: " + offline.Summary, "Also unresolved: Node b is offline"},
 		{[]Event{started}, "start of cache on a: ok", "start of cache on a: ok"},
 	} {
 		somebody := &mail.Address{Address: "a@example.org"}

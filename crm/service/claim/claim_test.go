@@ -175,7 +175,7 @@ func TestFailuresBackOffAndAreAProblem(t *testing.T) {
 		}
 		w.at(0, func() { w.refuses = true })
 		w.do("start")
-		expect("exited with status 22: error: 429. The cluster is working on it.")
+		expect("exited with status 22: error: 429. Check the provider's status")
 		w.at(70, func() { w.refuses = false })
 		if got := w.claimer.Problems(); len(got) != 1 || got[0].Handling != problem.Retrying {
 			t.Errorf("the problems are %v, want one that is being retried", got)

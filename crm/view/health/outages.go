@@ -70,17 +70,22 @@ func (c *cluster) nameDependents() {
 			if others := c.index.NamesOf(p.Resources)[1:]; len(others) > 0 {
 				p.Summary += "; " + subject(others, "is", "are") + " down too"
 			}
-			p.Cause = sentences(p.Cause, c.extent(p.Resources))
+			p.Cause = sentences(p.Cause, c.extent(*p))
 		}
 	}
 }
 
 // extent says what an outage takes down: by addresses and units or, if there are none, by the IDs after the first.
-func (c *cluster) extent(primitives []string) string {
-	if captions := c.captions(primitives); !slices.Equal(captions, c.index.NamesOf(primitives)) {
+// It is empty if the summary begins with the only service.
+func (c *cluster) extent(p problem.Problem) string {
+	switch names, captions := c.index.NamesOf(p.Resources), c.captions(p.Resources); {
+	case slices.Equal(captions, names):
+		return subject(p.Resources[1:], "is", "are") + " down too"
+	case len(names) == 1 && strings.HasPrefix(p.Summary, names[0]+" "):
+		return ""
+	default:
 		return "This affects " + some(captions)
 	}
-	return subject(primitives[1:], "is", "are") + " down too"
 }
 
 // join lists a service among the resources of a problem that was found already.

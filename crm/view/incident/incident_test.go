@@ -120,6 +120,30 @@ responding
 	}
 }
 
+func TestLesserCausesHaveNoFiller(t *testing.T) {
+	rejoining := edited(offline, func(p *problem.Problem) { p.Nodes, p.Handling = []string{"b"}, problem.Recovering })
+	text := Layout{}.Text(Group([]problem.Problem{broken, starting, rejoining})[0])
+	if strings.Contains(text, starting.Summary) || !strings.HasSuffix(text, "  Also: Node a is offline.\n") {
+		t.Errorf("got:\n%s", text)
+	}
+}
+
+func TestFit(t *testing.T) {
+	for text, want := range map[string]string{
+		"  * ip\tStarted\n\n":                            "  * ip\tStarted\n\n",
+		"  * ip\t(IPaddr2):\t Started a\n":               "  * ip (IPaddr2): Started a\n",
+		"  * the start of ip has failed on a\n":          "  * the start of ip has\n    failed on a\n",
+		"db    a  manual, after \"crm do it now\" too\n": "db    a\n  manual, after\n  \"crm do it now\" too\n",
+	} {
+		if got := (Layout{Width: 30}).Fit(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := (Layout{}).Fit(text); got != text {
+			t.Errorf("a pipe gets %q, want %q", got, text)
+		}
+	}
+}
+
 func FuzzWrap(f *testing.F) {
 	f.Add(`run "crm cluster status" or "a b`, uint8(12))
 	f.Fuzz(func(t *testing.T, text string, width uint8) {
@@ -211,6 +235,12 @@ func TestMails(t *testing.T) {
 			[]string{"0 a is not ready", "1 db is down", "3 Resolved: db is down"}},
 		"two warnings of one fault": {[]phase{during(10, failed), during(10, failed, unready), during(10, unready)},
 			[]string{"0 db has failed on a", "3 Resolved: a is not ready"}},
+		"one warning follows another": {[]phase{during(10, failed), during(10, unready)},
+			[]string{"0 db has failed on a", "2 Resolved: a is not ready"}},
+		"another node's warning comes and goes": {[]phase{during(10, failed), during(10, failed, edited(unready, func(p *problem.Problem) { p.SeenBy = "a" })), during(10, failed)},
+			[]string{"0 db has failed on a", "3 Resolved: db has failed on a"}},
+		"an end does not repeat where the services ran": {[]phase{during(10, edited(offline, func(p *problem.Problem) { p.Summary += "; all services run on b" }))},
+			[]string{"0 Node a is offline; all services run on b", "1 Resolved: Node a is offline"}},
 		"two services": {[]phase{during(10, broken), during(10, broken, wwwDown), during(10, wwwDown)},
 			[]string{"0 db is down", "1 www is down", "2 Resolved: db is down", "3 Resolved: www is down"}},
 	} {

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/problem"
@@ -40,10 +41,12 @@ func (u Update) Notices() (notices, rest []Incident) {
 		}
 	}
 	evicted := filter(u.Changed, func(p problem.Problem) bool { return p.Over() && !has(u.Before, p) })
-	for _, in := range Group(slices.Concat(u.Before, evicted)) {
+	successors := filter(u.Changed, func(p problem.Problem) bool { return !p.Over() && !has(u.Before, p) && p.Severity != problem.Critical })
+	for _, in := range Group(slices.Concat(u.Before, evicted, successors)) {
 		if first := in.opener(u); !u.end(first).IsZero() {
 			in.Problem = first
-			in.Summary, in.Until = headline(first), u.end(first)
+			in.Until = u.end(first)
+			in.Summary, _, _ = strings.Cut(headline(first), "; all services run on ") // they may have moved or stopped since
 			notices = append(notices, in)
 		}
 	}
@@ -79,7 +82,8 @@ func needsAction(p problem.Problem) bool {
 }
 
 // opener returns the cause whose end is that of the incident. For an outage that is the oldest one, which the book keeps open
-// until the service serves, so that of several announcing nodes one sends the mail. Warnings end with the last one of this node.
+// until the service serves, so that of several announcing nodes one sends the mail. Warnings end with the last one of this node,
+// unless an older one of another node has spared it the opening mail.
 func (in Incident) opener(u Update) problem.Problem {
 	causes := filter(in.Causes, func(p problem.Problem) bool { return p.Severity == in.Severity })
 	slices.SortStableFunc(causes, func(a, b problem.Problem) int { return a.Since.Compare(b.Since) })
@@ -90,7 +94,10 @@ func (in Incident) opener(u Update) problem.Problem {
 	if ended == nil {
 		return causes[0]
 	}
-	lasting := filter(causes, func(p problem.Problem) bool { return p.SeenBy == ended[0].SeenBy && !has(ended, p) })
+	lasting := filter(causes, func(p problem.Problem) bool {
+		stoodFor := p.Since.Before(ended[0].Since) && covers(p, ended[0])
+		return (p.SeenBy == ended[0].SeenBy || stoodFor) && !has(ended, p)
+	})
 	return append(lasting, ended...)[0]
 }
 

@@ -65,9 +65,10 @@ func (l Layout) Body(in Incident) string {
 		case p.ID() == in.ID():
 			text += l.advice("  ", p)
 		case i == 0:
-			text += l.Wrap("  ", "Cause: "+p.Summary+".") + l.advice("    ", p)
+			text += l.Wrap("  ", "Cause: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
+		case in.implies(p):
 		case !l.Brief || in.needs(i):
-			text += l.Wrap("  ", "Also: "+p.Summary+".") + l.advice("    ", p)
+			text += l.Wrap("  ", "Also: "+p.Summary+".") + l.advice("    ", withoutHandling(p))
 		default:
 			if listed++; listed <= mostListed {
 				text += l.Wrap("  ", "Also: "+p.Summary+".")
@@ -78,6 +79,17 @@ func (l Layout) Body(in Incident) string {
 		text += fmt.Sprintf("  Also: %d more.\n", listed-mostListed)
 	}
 	return text
+}
+
+// implies says whether a problem adds nothing to the headline: another part of the service has yet to start.
+func (in Incident) implies(p problem.Problem) bool {
+	return p.ComingUp() && p.Cause == "" && p.Remedy == "" && len(p.Services) <= 1 && in.IsOutage() && in.SharesService(p)
+}
+
+// withoutHandling is for the lesser causes, because only the worst one says whether it is enough to wait.
+func withoutHandling(p problem.Problem) problem.Problem {
+	p.Handling = ""
+	return p
 }
 
 // needs says whether a cause takes an action of its own to end the incident.
@@ -114,6 +126,38 @@ func (l Layout) Wrap(indent, text string) string {
 		}
 	}
 	return indent + strings.Join(lines, "\n"+indent) + "\n"
+}
+
+// Fit wraps the lines of a list or table that are too wide, and indents their continuations. A row of a table is broken
+// before its last column.
+func (l Layout) Fit(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		content := strings.TrimLeft(line, " ")
+		indent := line[:len(line)-len(content)]
+		switch lastColumn := strings.LastIndex(line, "  "); {
+		case l.Width == 0 || columns(line) <= l.Width:
+			b.WriteString(line)
+		case indent == "" && lastColumn > 0:
+			b.WriteString(strings.TrimRight(line[:lastColumn], " ") + "\n" + l.Wrap("  ", line[lastColumn:]))
+		default:
+			b.WriteString(strings.TrimPrefix(l.Wrap(indent+"  ", content), "  "))
+		}
+	}
+	return b.String()
+}
+
+// columns is the width of a line on a terminal.
+func columns(line string) (n int) {
+	const tabStop = 8
+	for _, r := range strings.TrimSuffix(line, "\n") {
+		if r == '\t' {
+			n += tabStop - n%tabStop
+		} else {
+			n++
+		}
+	}
+	return n
 }
 
 // words splits a text at its spaces, except inside quotations of at most some length.

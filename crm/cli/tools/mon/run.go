@@ -233,7 +233,11 @@ func (m *monitor) show(v *display.View) error {
 		return exit.With(exit.IOErr, renameio.WriteFile(m.output, b.Bytes(), 0o644))
 	}
 	m.clear()
-	m.stdio.Printf("%s", b.Bytes())
+	text := b.String()
+	if m.daemon != nil {
+		text = m.daemon.Layout.Fit(text)
+	}
+	m.stdio.Printf("%s", text)
 	return nil
 }
 

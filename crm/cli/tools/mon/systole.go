@@ -18,6 +18,8 @@ import (
 type Daemon struct {
 	Status   func() (api.Status, error)
 	Problems func() ([]problem.Problem, error)
+	// Layout has the width to which the status is fitted.
+	Layout incident.Layout
 	// Verdict is the first line of the status, once that has been shown.
 	Verdict string
 }
