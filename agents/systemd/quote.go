@@ -59,9 +59,13 @@ func (st State) withLastWords(ctx context.Context, message string) string {
 const longestQuote = 480
 
 // quote joins the distinct lines of a log. If they are too long, it drops the least specific ones, the oldest first.
+// Those that name a mistake come first.
 func quote(log string) string {
 	var lines []string
 	for line := range strings.Lines(strings.ToValidUTF8(log, "?")) {
+		if isWrapperError(line) && strings.Count(strings.TrimSpace(log), "\n") > 0 {
+			continue
+		}
 		line = fmt.Sprintf("%.*s", longestQuote*2/3, strings.TrimSpace(line))
 		if line != "" && !slices.Contains(lines, line) {
 			lines = append(lines, line)
@@ -71,8 +75,17 @@ func quote(log string) string {
 		vaguest := slices.MinFunc(lines, func(a, b string) int { return specificity(a) - specificity(b) })
 		lines = slices.DeleteFunc(lines, func(line string) bool { return line == vaguest })
 	}
-	return strings.Join(lines, "; ")
+	others := slices.DeleteFunc(slices.Clone(lines), namesMistake)
+	mistakes := slices.DeleteFunc(lines, func(line string) bool { return !namesMistake(line) })
+	return strings.Join(append(mistakes, others...), "; ")
 }
+
+// isWrapperError recognizes the line in which pg_ctlcluster repeats a command line, with an errno that is unrelated to the failure.
+func isWrapperError(line string) bool {
+	return strings.Contains(line, "/pg_ctl ") && strings.Contains(line, "exited with status")
+}
+
+func namesMistake(line string) bool { return specificity(line) == 2 }
 
 // specificity is 2 for a line that seems to name a mistake, 1 for one that only reports a failure, and otherwise 0.
 func specificity(line string) int {
@@ -81,7 +94,7 @@ func specificity(line string) int {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
 	}
 	switch {
-	case has("unknown", "unrecognized", "invalid", "syntax", "denied", "no such", "not found", "in use", "no space", "out of memory"):
+	case has("unknown", "unrecognized", "invalid", "syntax", "denied", "no such", "not found", "in use", "no space", "out of memory", "detail:"):
 		return 2
 	case has("error", "fatal", "emerg", "panic", "fail", "cannot", "can't", "could not", "unable"):
 		return 1

@@ -29,6 +29,18 @@ func TestQuoteKeepsTheMistake(t *testing.T) {
 	}
 }
 
+func TestQuoteBeginsWithTheMistake(t *testing.T) {
+	const wrapper = "Error: /usr/bin/pg_ctl start -D /srv/db exited with status 1: No such file or directory"
+	for log, want := range map[string]string{
+		wrapper + "\nLOG: starting\nFATAL: invalid permissions\nDETAIL: use 0700\nstopped\n": "FATAL: invalid permissions; DETAIL: use 0700; LOG: starting; stopped",
+		wrapper + "\n": wrapper,
+	} {
+		if got := quote(log); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func FuzzQuote(f *testing.F) {
 	f.Add("a\n\nerror \xff\n" + strings.Repeat("é", 900))
 	f.Fuzz(func(t *testing.T, log string) {

@@ -146,7 +146,7 @@ var notTested = map[problem.Kind]string{
 	problem.Link:         "no command repairs a cable",
 	problem.Unclaimed:    noCommand,
 	problem.Primaries:    noCommand,
-	problem.Advisory:     noCommand,
+	problem.Advisory:     "only the owner knows what may be deleted from a full disk",
 	problem.Unanswered:   "the fault is in a server or a firewall, which the simulation lacks",
 	problem.Unreachable:  "the fault is in a server or a firewall, which the simulation lacks",
 	problem.StandbyPorts: "the fault is in a server or a firewall; the drill only settles a false alarm",

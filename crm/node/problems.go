@@ -157,7 +157,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 func (l *lookout) own() []problem.Problem {
 	v := l.view
 	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(), l.renumbered(), l.wrongClock(),
-		l.fault("disk", "The disk on node "+l.name+" is full or hung", l.store.DiskWarnings()...),
+		l.badDisk(),
 		l.fault("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
 	if r := l.regime(); r.Paired {
 		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
@@ -172,6 +172,22 @@ func (l *lookout) own() []problem.Problem {
 		}
 	}
 	return all
+}
+
+// badDisk is the problem of the disk that holds the store.
+func (l *lookout) badDisk() []problem.Problem {
+	warnings := strings.ReplaceAll(strings.Join(l.store.DiskWarnings(), " "), "this node", l.name)
+	if warnings == "" {
+		return nil
+	}
+	state, mountPoint := l.store.DiskState()
+	found := l.fault("disk", "The disk on node "+l.name+" is "+state, warnings)
+	if p := &found[0]; mountPoint != "" {
+		p.Cause += " Users notice it only if a service writes to " + mountPoint + " too."
+		p.Command = "df -h " + mountPoint
+		p.Remedy = `"` + p.Command + `" shows the free space.`
+	}
+	return found
 }
 
 // renumbered is reported only without contact, because a node behind NAT never has its address.

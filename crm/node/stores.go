@@ -110,6 +110,7 @@ type diskReport interface {
 	replica
 	Stats() store.Stats
 	DiskWarnings() []string
+	DiskState() (state, mountPoint string)
 	LongStalls() <-chan time.Duration
 	StalledAlone() time.Duration
 	RefusesLog() bool

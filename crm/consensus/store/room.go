@@ -107,6 +107,35 @@ func (s *Store) DiskWarnings() (w []string) {
 	return w
 }
 
+// DiskState says in a word what [Store.DiskWarnings] are about, and where the store's file system is mounted, unless it hangs.
+func (s *Store) DiskState() (state, mountPoint string) {
+	if s.stalled() {
+		return "hung", ""
+	}
+	r, _ := roomIn(s.cfg.Dir)
+	return r.state(), mountPointOf(s.cfg.Dir)
+}
+
+// state describes a room that is short.
+func (r room) state() string {
+	if r.noInodes || r.free < 1<<20 {
+		return "full"
+	}
+	return "nearly full"
+}
+
+// mountPointOf returns the highest directory above dir that is on the same file system.
+func mountPointOf(dir string) string {
+	for {
+		var own, above unix.Stat_t
+		parent := filepath.Dir(dir)
+		if parent == dir || unix.Stat(dir, &own) != nil || unix.Stat(parent, &above) != nil || own.Dev != above.Dev {
+			return dir
+		}
+		dir = parent
+	}
+}
+
 func roomWarning(dir string) string {
 	r, known := roomIn(dir)
 	if r.noInodes {
@@ -115,6 +144,6 @@ func roomWarning(dir string) string {
 	if !known || !r.short() {
 		return ""
 	}
-	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free). Free some space, or the daemon will soon stop.",
-		dir, r.free>>20)
+	return fmt.Sprintf("The file system containing %s on this node is %s (%d MiB free). Free some space, or the daemon will soon stop.",
+		dir, r.state(), r.free>>20)
 }

@@ -70,6 +70,9 @@ func TestFullFileSystem(t *testing.T) {
 		if w := strings.Join(s.DiskWarnings(), " "); !strings.Contains(w, "(0 MiB free") {
 			t.Errorf("the warning is %q", w)
 		}
+		if state, mountPoint := s.DiskState(); state != "full" || mountPoint != dir {
+			t.Errorf("%s is %s", mountPoint, state)
+		}
 		stop()
 	}
 	for i := range 20 { // the last ones fail

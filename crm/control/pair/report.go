@@ -172,7 +172,8 @@ const confirmAdvice = `make sure that %[2]s is off and run "stonith_admin --conf
 // orIfAlive returns advice that ends in a confirmation, unless the peer answers.
 func (r Report) orIfAlive(advice string) string {
 	if r.PeerAnswers {
-		return "%[2]s is still running, so repair the connection: check the addresses of both nodes and the firewall (TCP and UDP)."
+		return "%[2]s is still running, so repair the connection: " +
+			"open the cluster's port (7737 by default) for TCP and UDP in the firewalls on %[1]s and %[2]s, and check the addresses of both."
 	}
 	return advice
 }

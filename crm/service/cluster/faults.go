@@ -147,7 +147,8 @@ func (s *Server) brokenLinks() (w, nodes []string) {
 	self, now := s.o.Dir.Identity().Node, s.linkStates()
 	for _, k := range sortedLinks(*broken) {
 		if text := faultTexts[now[k]]; text != "" {
-			w = append(w, fmt.Sprintf("The link from %s to %s at %s %s: check the cable, switch, firewall (TCP and UDP) and MTU. \"crm cluster link list\" shows all links.", self, k.node, k.addr, text))
+			w = append(w, fmt.Sprintf("The link from %s to %s at %s %s: check that the firewalls on %[1]s and %[2]s admit that port for TCP and UDP, "+
+				"then the cable, switch and MTU. \"crm cluster link list\" shows all links.", self, k.node, k.addr, text))
 			nodes = append(nodes, k.node)
 		}
 	}

@@ -77,6 +77,21 @@ func (o Outages) Awaits(id status.ResID) (nodes []string) {
 	return nodes
 }
 
+// InStandby returns the online nodes in standby against which nothing else speaks, except earlier failures of a primitive.
+func (o Outages) InStandby(id status.ResID) (nodes []string) {
+	isOther := func(r placement.Reason) bool {
+		hasFailed := r.Kind == placement.FailedOnce || r.Kind == placement.FailedTooOften
+		return r.Kind != placement.NodeUnavailable && r.Kind != placement.NoRoomForInstance && !hasFailed
+	}
+	s := o.t.result.Status
+	for _, n := range s.NodesByName {
+		if node := &s.Nodes[n]; node.Online && node.Standby && !slices.ContainsFunc(o.t.refusals(id, n), isOther) {
+			nodes = append(nodes, node.Name)
+		}
+	}
+	return nodes
+}
+
 // Unpromoted says of each instance of a clone why it is not promoted.
 func (o Outages) Unpromoted(clone status.ResID) []string { return o.t.unpromoted(clone) }
 

@@ -30,6 +30,17 @@ func (c *cluster) adviseRebuild(p *problem.Problem, bans []status.Failure) bool 
 	return false
 }
 
+// adviseOnStandby names the nodes that could end an outage if they were not in standby.
+func (o outage) adviseOnStandby(p *problem.Problem, r *status.Resource) {
+	nodes := o.InStandby(r.Index)
+	if nodes == nil {
+		return
+	}
+	p.Summary += "; " + subject(nodes, "is", "are") + " in standby"
+	p.Remedy = sentences(`If `+nodes[0]+` is ready for work, run "crm node online `+nodes[0]+`"`, p.Remedy)
+	p.ActOn = cmp.Or(p.ActOn, only(slices.DeleteFunc(slices.Clone(p.Nodes), func(n string) bool { return slices.Contains(nodes, n) })))
+}
+
 // locateFault says on which node to repair what has failed. The files of a service with storage are on one node at most:
 // elsewhere the same paths show something else.
 func (c *cluster) locateFault(p *problem.Problem) {
@@ -60,6 +71,10 @@ func isOwnMount(r *status.Resource) bool {
 
 // passwordAdvice says how to correct the password of the fence device that a text names. It is "" if that has none.
 func (c *cluster) passwordAdvice(text string) string {
+	advice := "If the login fails, correct the password"
+	if strings.Contains(text, "Unable to obtain correct plug status") || strings.Contains(text, "Unable to connect/login") {
+		advice = "The error of the fence agent means that the password is wrong, or that the device does not answer. Correct the password"
+	}
 	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(` :;,()"`, r) })
 	for _, r := range c.ev.View.Resources() {
 		if r.Kind != model.Primitive || r.Agent().Class != resources.ClassStonith || !slices.Contains(words, r.ID) {
@@ -67,7 +82,7 @@ func (c *cluster) passwordAdvice(text string) string {
 		}
 		for _, name := range []string{"password", "passwd"} {
 			if _, has := c.ev.View.Params(r, nil)[name]; has {
-				return `If the login fails, correct the password with "crm resource secret set ` + r.ID + " " + name + `".`
+				return advice + ` with "crm resource secret set ` + r.ID + " " + name + `".`
 			}
 		}
 	}

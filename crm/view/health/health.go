@@ -140,6 +140,9 @@ func (c *cluster) add(p problem.Problem) {
 		p.Remedy = p.Fix.Target + " is still running: repair the fault, or power " + p.Fix.Target + " off."
 		p.Fix = problem.Fix{}
 	}
+	if p.Fix.Action == problem.Confirm {
+		p.Cause = sentences(c.tiedTo(p.Fix.Target, p.Resources), p.Cause)
+	}
 	if p.Fix.Action == problem.Cleanup {
 		c.locateFault(&p)
 	}

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 
 	"systole/crm/command"
@@ -56,9 +55,14 @@ func (c *cluster) advisories() {
 			continue
 		}
 		reported = append(reported, cause)
-		summary := cmp.Or(c.fullDisk(v), c.titleOf(v)+" has a warning on "+some(nodes))
-		c.add(problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
-			Summary: summary, Nodes: nodes, Cause: cause, ActOn: only(nodes)})
+		p := problem.Problem{Kind: problem.Advisory, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: []string{v.name},
+			Summary: c.titleOf(v) + " has a warning on " + some(nodes), Nodes: nodes, Cause: cause, ActOn: only(nodes)}
+		if full := c.fullDisk(v); full != "" {
+			p.Summary = full
+			p.Cause = sentences(cause, "Users get errors whenever "+c.index.NameOf(v.name)+" has to write there")
+			p.Command, p.Remedy = "df -h", `%s shows the free space, and "df -i" the free inodes.`
+		}
+		c.add(p)
 	}
 }
 

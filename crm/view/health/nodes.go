@@ -127,7 +127,8 @@ const rebootWithin = 10 * time.Minute
 // shutDown completes the problem of a node that has left in good order, and returns the cause.
 func (c *cluster) shutDown(p *problem.Problem, n *status.Node) string {
 	p.ActOn, p.Command = n.Name, "systemctl start systoled"
-	p.Remedy = `Start the machine. If it is up, run %s; if that fails, "journalctl -u systoled" shows why.`
+	p.Remedy = `Start the machine. If it is up, run %s; if that fails, "journalctl -u systoled" shows why. ` +
+		`If the daemon is running already, "crm health" on ` + n.Name + " shows why it has not joined."
 	at := c.shutdownOf(n.Name)
 	announced := n.Standby || n.Maintenance || c.s.Options.Maintenance
 	if announced || c.recent(at, rebootWithin) {

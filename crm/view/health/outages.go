@@ -143,6 +143,9 @@ func (o outage) down(v *service) {
 	if starts {
 		o.adviseOnLongStart(&p, v)
 	}
+	if p.Handling == problem.NeedsPerson || p.Handling == problem.Retrying {
+		o.adviseOnStandby(&p, r)
+	}
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
 	}

@@ -49,13 +49,21 @@ func (c *cluster) allRun() string {
 			active = append(active, nodes...)
 		}
 	}
-	if active == nil && cloned == nil {
+	if active == nil && cloned == nil || slices.ContainsFunc(active, c.lacksInstance) {
 		return ""
 	}
 	if isFarm && farm.Active != "" { // "on b" would deny the work of the other machines
 		return "; " + what + " run, with the database on " + farm.Active
 	}
 	return "; " + what + " run" + whereabouts(distinct(active), distinct(cloned))
+}
+
+// lacksInstance says whether an instance of a clone has failed on a node, and does not run there again.
+func (c *cluster) lacksInstance(node string) bool {
+	return slices.ContainsFunc(c.s.Failures, func(f status.Failure) bool {
+		r := &c.s.Resources[f.Res]
+		return c.s.NameOf(f.Node) == node && c.s.Resources[c.s.Top(f.Res)].Clone != nil && !r.FailureIgnored && !c.runsAgain(f)
+	})
 }
 
 // whereabouts never says "on a and b" of services that run once, because that reads like a split brain.

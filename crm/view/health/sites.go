@@ -78,6 +78,18 @@ func (c *cluster) lacksPreparedNode(p *problem.Problem, r *status.Resource) bool
 	return true
 }
 
+// tiedTo says which services of some primitives were set up only on a lost node; "" if none was.
+func (c *cluster) tiedTo(lost string, primitives []string) string {
+	names := slices.DeleteFunc(c.index.NamesOf(primitives), func(name string) bool {
+		v, _ := c.index.Find(name)
+		return !v.LacksStandby() || v.Prepared()[0] != lost
+	})
+	if len(names) == 0 {
+		return ""
+	}
+	return subject(names, "was", "were") + " set up only on " + lost + ", and will not start elsewhere even after a confirmation, so bring " + lost + " back if you can"
+}
+
 func unpreparedStandby(v catalog.Service, node string) problem.Problem {
 	return problem.Problem{
 		Kind: problem.NotReady, Subject: v.Site.Key(), Severity: problem.Warning, Handling: problem.NeedsPerson,

@@ -169,7 +169,15 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 		return f
 	}
 	o, ignore := faults[0], "crm resource meta "+a.Resource+" set "+ClientPorts+" none"
-	f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there.", openPort(o.Port, a.Node), a.Address)
+	var closed []Port
+	var commands []string
+	for _, fault := range filter(faults, func(o Observation) bool { return o.Local.Outcome != Refused }) {
+		closed = append(closed, fault.Port)
+		if fault.OpenCommand != "" {
+			commands = append(commands, fault.OpenCommand)
+		}
+	}
+	f.Remedy = fmt.Sprintf("%s, and check that the network sends %s there.", openPorts(closed, a.Node), a.Address)
 	switch {
 	case o.Local.Outcome == Refused:
 		f.Remedy = fmt.Sprintf("Make the server on %s listen on all addresses. If clients use other ports, list them in place of \"none\" in %q.", a.Node, ignore)
@@ -178,9 +186,9 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 		f.Command = "crm lvs status"
 		f.Remedy = fmt.Sprintf("Run %q, and repair the real servers that are down. If they are up, open %s in the firewall on %s.", f.Command, o.Port, a.Node)
 	case o.OpenCommand != "":
-		f.Command = o.OpenCommand
+		f.Command = strings.Join(commands, " && ")
 		f.Remedy = fmt.Sprintf("If the firewall on %s should admit anybody to %s, run %q. If it does, check that the network sends %s there.",
-			a.Node, o.Port, f.Command, a.Address)
+			a.Node, join(closed, " and ", Port.String), f.Command, a.Address)
 	case openStandby != "" && !a.Checks[o.Number].Primary:
 		f.Command = "crm resource move " + a.Resource + " " + openStandby
 		f.Remedy += fmt.Sprintf(" The port is open on %s, so %q may serve the clients meanwhile.", openStandby, f.Command)
@@ -191,8 +199,9 @@ func (a Address) withRemedy(f Finding, faults []Observation, openStandby string)
 	return f
 }
 
-func openPort(p Port, node string) string {
-	return fmt.Sprintf(`Open %s in the firewall on %s ("ufw allow %s", or "firewall-cmd --add-port=%[3]s" with and without --permanent)`, p, node, p.Rule())
+func openPorts(ports []Port, node string) string {
+	return fmt.Sprintf(`Open %s in the firewall on %s ("ufw allow %s", or "firewall-cmd --add-port=%s" with and without --permanent)`,
+		join(ports, " and ", Port.String), node, join(ports, " && ufw allow ", Port.Rule), join(ports, " --add-port=", Port.Rule))
 }
 
 // StandbyObservation is what has been seen of a client port on a standby.
@@ -212,6 +221,8 @@ type StandbyObservation struct {
 func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	f := Finding{Key: Key{Ports, a.Resource}, Node: a.Node, Peer: s.Node, Command: "crm cluster drill " + a.Resource}
 	var suspicions []string
+	var closed []Port
+	isBroken := false
 	suspect := func(remedy, format string, args ...any) {
 		suspicions = append(suspicions, fmt.Sprintf(format, args...))
 		f.Remedy = cmp.Or(f.Remedy, remedy)
@@ -222,19 +233,31 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 		case o.Reply.Outcome == Deferred:
 			return f.With(Unanswered, "the firewall on "+s.Node+" limits connections, so not all ports have been asked yet")
 		case o.Reply.Outcome == Dropped, o.Reply.Outcome == Refused && o.CoversOwn:
-			suspect(openPort(o.Port, s.Node), "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
+			closed = append(closed, o.Port)
+			suspect("", "the firewall on %s closes %s to %s", s.Node, o.Port, a.Node)
 		case !s.Warm || !o.Listens || o.Forwarded:
 		case o.Bound == nil:
+			isBroken = true
 			suspect("Start the server on "+s.Node, "nothing listens at %s on %s", o.Port, s.Node)
 		case !o.CoversAddress:
 			suspect(listenEverywhere, "%s on %s is open only at %s", o.Port, s.Node, join(o.Bound, " and ", netip.Addr.String))
 		case o.Fault != "":
+			isBroken = true
 			suspect("Repair the server on "+s.Node, "%s on %s %s", o.Port, s.Node, o.Fault)
 		}
 	}
 	f = f.With(Faulty, strings.Join(suspicions, "; "))
 	if suspicions == nil || strings.Contains(a.Cleared, f.Detail) {
 		return f.With(Passed, "")
+	}
+	if closed != nil {
+		f.Remedy = strings.TrimSuffix(openPorts(closed, s.Node)+". "+f.Remedy, ". ")
+	}
+	if isBroken { // a drill would send the clients to that server
+		f.Command = "crm health --check"
+		f.Remedy += fmt.Sprintf(`, then run %q. If clients do not use that port, list theirs in place of "none" in "crm resource meta %s set %s none".`,
+			f.Command, a.Resource, ClientPorts)
+		return f
 	}
 	f.Remedy += fmt.Sprintf(`. If clients would be served all the same, prove it with %q, or run "crm resource meta %s set %s none".`,
 		f.Command, a.Resource, ClientPorts)
@@ -280,7 +303,7 @@ func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 		p.Summary = fmt.Sprintf("Another machine than %s answers for the address of %s", f.Node, f.Resource)
 		p.Remedy = strings.TrimSpace("Remove the address from that machine, and from its network configuration. " + f.Remedy)
 	case f.Check == Certificate:
-		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+"."
+		p.Summary, p.Remedy = "The certificate of "+f.Resource+" expires soon", "Renew it, and reload the server on "+f.Node+" and on each standby."
 		if f.Verdict == Faulty {
 			p.Severity, p.Summary = problem.Critical, "Clients reject the certificate of "+f.Resource
 		}

@@ -2,6 +2,7 @@ package readiness
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 )
@@ -91,6 +92,30 @@ func TestJudgeStandby(t *testing.T) {
 		a.Cleared = got.Detail
 		if a.JudgeStandby(s, seen).Verdict != Passed || a.JudgeStandby(Standby{"c", row.warm}, seen).Verdict != row.want {
 			t.Errorf("%s: a drill must clear the suspicion for b, and only for b", name)
+		}
+	}
+}
+
+func TestRemedyNamesAllClosedPorts(t *testing.T) {
+	a, http, https := Address{Asker: "b"}, Port{Number: 80, Certainty: Declared}, Port{Number: 443, Certainty: Declared}
+	for name, f := range map[string]Finding{
+		"active": a.Judge([]Observation{{Port: http, Remote: dropped}, {Port: https, Remote: dropped}}, ""),
+		"with ufw": a.Judge([]Observation{{Port: http, Remote: dropped, OpenCommand: "ufw allow 80/tcp"},
+			{Port: https, Remote: dropped, OpenCommand: "ufw allow 443/tcp"}}, ""),
+		"standby": a.JudgeStandby(Standby{Node: "b"}, []StandbyObservation{{Port: http, Reply: dropped}, {Port: https, Reply: dropped}}),
+	} {
+		if !strings.Contains(f.Remedy, "port 80 and port 443") || !strings.Contains(f.Remedy, `"ufw allow 80/tcp && ufw allow 443/tcp"`) {
+			t.Errorf("%s: %s", name, f.Remedy)
+		}
+	}
+}
+
+func TestNoDrillToABrokenServer(t *testing.T) {
+	port := Port{Number: 443, Listens: true}
+	for _, seen := range []StandbyObservation{{Port: port}, {Port: port, Bound: loopback, CoversAddress: true, Fault: "has an expired certificate"}} {
+		p, faulty := Address{}.JudgeStandby(Standby{"b", true}, []StandbyObservation{seen}).Problem()
+		if !faulty || strings.Contains(p.Command+p.Remedy, "drill") {
+			t.Errorf("%+v", p)
 		}
 	}
 }
