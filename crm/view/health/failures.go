@@ -158,6 +158,10 @@ func (c *cluster) failures() {
 			p.Kind = problem.Down
 			p.Handling = problem.Deliberate
 			p.Cause = sentences(p.Cause, c.index.UnitOrID(v.name)+" is stopped or unmanaged, so the cluster does not recover it")
+			if r := v.instances[0]; disabled(r) {
+				p.Summary = c.titleOf(v) + " is down: it was disabled after it had failed on " + some(p.Nodes)
+				p.Remedy = sentences(p.Remedy, `To start it again, run "crm resource start `+c.switchedOff(r)+`"`)
+			}
 		}
 		c.add(p)
 	}
