@@ -135,7 +135,7 @@ func TestPairAlertsAfterTheRideOut(t *testing.T) {
 		time.Sleep(8 * time.Second)
 		var told string
 		c.world.change(func() { told = strings.Join(c.world.alerts, "\n") })
-		if !strings.Contains(told, "has no proof") || !strings.Contains(told, "node "+a.name+" lost") {
+		if !strings.Contains(told, "is known to be off") || !strings.Contains(told, "node "+a.name+" lost") {
 			t.Errorf("alerts:\n%s", told)
 		}
 	})

@@ -182,7 +182,7 @@ func TestFailedFencingIsShownEverywhere(t *testing.T) {
 	})
 }
 
-// A reboot wakes nobody.
+// A reboot wakes nobody, unless the machine is not back after ten minutes.
 func TestCleanShutdownIsDeliberate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
@@ -192,10 +192,14 @@ func TestCleanShutdownIsDeliberate(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.nodes["a"].powerOff()
-		time.Sleep(10 * time.Minute)
+		time.Sleep(9 * time.Minute)
 		all, _ := c.nodes["b"].Backend().Problems(t.Context())
 		if told := c.world.told(); told != nil || len(all) != 1 || all[0].Handling != problem.Deliberate {
 			t.Errorf("told %q, and lists %v", told, all)
+		}
+		time.Sleep(2 * time.Minute)
+		if told := c.world.told(); len(told) != 1 {
+			t.Errorf("after eleven minutes the alerts are %q, want one", told)
 		}
 	})
 }

@@ -107,7 +107,7 @@ func (e Evidence) serving(v Outline) forecast.Condition {
 			return e.fromProblem(forecast.ConditionUnknown, p)
 		}
 	}
-	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "there is no running virtual IP to ask"}}
+	all := []forecast.Condition{{Status: forecast.ConditionNotChecked, Evidence: "it has no virtual IP that is running and managed"}}
 	if len(v.Fronts) > 0 {
 		all = nil
 	}
