@@ -67,6 +67,7 @@ func TestAuxiliarySavesNoDiscardedConfiguration(t *testing.T) {
 		c, x := withAuxiliary(t, 2)
 		c.dc().must(set("x", "1"))
 		c.sameCIB()
+		synctest.Wait() // Run has read the directory
 		x.cfg.Dir = t.TempDir()
 		term := x.raft.CurrentTerm() + 1
 		fork := &raft.AppendEntriesRequest{Term: term, Entries: []*raft.Log{{Index: x.raft.AppliedIndex(), Term: term}}}
