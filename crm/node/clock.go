@@ -68,7 +68,8 @@ func (l *lookout) wrongClock() []problem.Problem {
 	if skew.ahead < 0 {
 		early, late = late, early
 	}
-	return l.fault("clock", fmt.Sprintf("The clock of node %s is %s ahead of that of %s", early, problem.Length(skew.ahead.Abs()), late),
+	by := skew.ahead.Abs().Round(time.Minute) // the DC gives its time in whole seconds
+	return l.fault("clock", fmt.Sprintf("The clock of node %s is %s ahead of that of %s", early, problem.Length(by), late),
 		"Retries, time limits and the history depend on it.",
 		`Compare "date" on both, and run "timedatectl set-ntp true" on the one that is wrong.`)
 }
