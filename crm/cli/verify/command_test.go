@@ -11,11 +11,6 @@ func TestShellSyntaxInCommands(t *testing.T) {
 		"/opt/one&&/opt/two":                          true,
 		"/opt/one hunter2; /opt/two":                  true,
 		"/opt/one | /opt/two":                         true,
-		"/opt/one >/dev/null":                         true,
-		"/opt/one 2>&1":                               true,
-		"/opt/one &":                                  true,
-		"/opt/one --host=$HOSTNAME":                   true,
-		"/opt/one `hostname`":                         true,
 		`/usr/bin/curl -H "Bearer ${SYSTOLE_SECRET}"`: true,
 		`/opt/refresh '$SYSTOLE_NODE'`:                true,
 		"":                                            false,
@@ -26,8 +21,23 @@ func TestShellSyntaxInCommands(t *testing.T) {
 		`/bin/sh -c "/opt/one $SYSTOLE_NODE && true"`: false,
 	} {
 		err := Command(command)
+		if !refused && hasShellSyntax(command) {
+			t.Errorf("%s gets a warning", command)
+		}
 		if (err != nil) != refused || err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want refused: %v", command, err, refused)
+		}
+	}
+}
+
+// Releases accepted these, and a program may work with them.
+func TestHarmlessShellSyntaxIsOnlyAWarning(t *testing.T) {
+	for _, command := range []string{
+		"/opt/one >/dev/null", "/opt/one 2>&1", "/opt/one &", "/opt/one --host=$HOSTNAME", "/opt/one `hostname`",
+		"/usr/bin/find /run -exec /bin/true {} ;",
+	} {
+		if err := Command(command); err != nil || !hasShellSyntax(command) {
+			t.Errorf("%s: got %v, want only a warning", command, err)
 		}
 	}
 }
