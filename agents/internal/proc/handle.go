@@ -93,7 +93,7 @@ func (h *Handle) Wait(ctx context.Context) bool {
 	}
 }
 
-// poll looks often at first, when a signal may just have been sent, and then rarely.
+// poll checks often at first, when a signal may just have been sent, and then rarely.
 func (h *Handle) poll(ctx context.Context) bool {
 	const longest = 200 * time.Millisecond
 	for pause := time.Millisecond; !h.Ended(); pause = min(2*pause, longest) {
