@@ -132,7 +132,7 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 			h.ledger.record(f, o)
 		}
 	}
-	record(h.lookForDuplicates(ctx))
+	record(h.checkDuplicates(ctx))
 	if h.Unasked() != "" {
 		return
 	}
@@ -170,8 +170,8 @@ func (h *heldAddress) openStandby() string {
 	return ""
 }
 
-// lookForDuplicates sends no probe while another node may be taking the address, because that would take it for a rival's.
-func (h *heldAddress) lookForDuplicates(ctx context.Context) readiness.Finding {
+// checkDuplicates sends no probe while another node may be taking the address, because that node would take the probe for a conflict.
+func (h *heldAddress) checkDuplicates(ctx context.Context) readiness.Finding {
 	f := readiness.Finding{Key: h.id(readiness.Duplicate, "").Key, Node: h.Node}
 	var holders []string
 	for _, s := range h.Standbys {
@@ -187,11 +187,11 @@ func (h *heldAddress) lookForDuplicates(ctx context.Context) readiness.Finding {
 		return f.With(readiness.Passed, "")
 	}
 	macs, proxies := h.cfg.Rivals(ctx, h.Params)
-	return h.judgeRivals(f, macs, proxies, holders)
+	return h.judgeDuplicates(f, macs, proxies, holders)
 }
 
-// judgeRivals believes in a proxy only if it has answered from the start, as a router would.
-func (h *heldAddress) judgeRivals(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
+// judgeDuplicates accepts a proxy only if it has answered from the start, as a router would.
+func (h *heldAddress) judgeDuplicates(f readiness.Finding, macs, proxies, holders []string) readiness.Finding {
 	if h.firstAnswers == nil {
 		h.firstAnswers = append([]string{}, slices.Concat(macs, proxies)...)
 	}

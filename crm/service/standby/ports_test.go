@@ -155,8 +155,8 @@ func TestALateProxyIsARival(t *testing.T) {
 		"both":            {router, slices.Concat(router, intruder), readiness.Faulty},
 	} {
 		var h heldAddress
-		h.judgeRivals(readiness.Finding{}, nil, row.first, nil)
-		if got := h.judgeRivals(readiness.Finding{}, nil, row.later, nil); got.Verdict != row.want {
+		h.judgeDuplicates(readiness.Finding{}, nil, row.first, nil)
+		if got := h.judgeDuplicates(readiness.Finding{}, nil, row.later, nil); got.Verdict != row.want {
 			t.Errorf("%s: got %s, want %s", name, got.Verdict, row.want)
 		}
 	}

@@ -69,7 +69,7 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 	var err error
 	switch isRealServer := to == a.Address && a.Node != c.cfg.Node && client.IsLocal(to); {
 	case isRealServer:
-		return knock(ctx, to, p)
+		return probeThroughDirector(ctx, to, p)
 	case !p.UDP:
 		err = client.Touch(ctx, at)
 	case spec.Kind == check.UDP && !spec.Expect.Empty():
@@ -90,8 +90,8 @@ func (c *Checker) probe(ctx context.Context, a readiness.Address, to netip.Addr,
 	return readiness.Reply{Outcome: readiness.Accepted}
 }
 
-// knock is the probe of a real server of LVS, which has the address itself.
-func knock(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
+// probeThroughDirector is the probe of a real server of LVS, which has the address itself.
+func probeThroughDirector(ctx context.Context, address netip.Addr, p readiness.Port) readiness.Reply {
 	if p.UDP {
 		return readiness.Reply{Error: "the other node has that address too"}
 	}
