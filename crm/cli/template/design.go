@@ -50,6 +50,8 @@ type Design struct {
 	Afterwards string
 	// ClientPorts is empty if they are not known.
 	ClientPorts []ClientPort
+	// Directors is zero for a site without LVS.
+	Directors Directors
 	// Trials are the checks in the configuration.
 	Trials []Trial
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/agents/check"
+	"systole/crm/service/inspect"
 )
 
 // This file tells the owner which ports to open. No template changes a firewall.
@@ -26,6 +27,14 @@ func ClientPorts(port uint16, c Check) []ClientPort {
 	return []ClientPort{tcp}
 }
 
+// Directors are those of a site.
+type Directors struct {
+	Nodes    []string
+	Services []inspect.VirtualService
+	// Sync says that a standby keeps a copy of the connection table.
+	Sync bool
+}
+
 // FirewallAdvice lists the site's ports, with the commands for each machine that has an active firewall.
 func (s Site) FirewallAdvice(c Cluster) string {
 	var ports []string
@@ -39,7 +48,13 @@ func (s Site) FirewallAdvice(c Cluster) string {
 	if s.Storage.IsMirrored() {
 		advice += fmt.Sprintf(", and the other machine on %d/tcp for DRBD", s.Storage.MirrorPort())
 	}
+	if s.Directors.Sync {
+		advice += ", and the other director on " + inspect.SyncPort
+	}
 	advice += ".\n"
+	if s.Directors.Nodes != nil {
+		advice += "A director's firewall needs further rules; see \"Firewalls\" in lvs.md. \"crm lvs doctor\" tests them.\n"
+	}
 	if slices.Contains(ports, "80/tcp") && !slices.Contains(ports, "443/tcp") {
 		advice += "For HTTPS, open 443/tcp in the same way.\n"
 	}
@@ -49,9 +64,16 @@ func (s Site) FirewallAdvice(c Cluster) string {
 			peer = of(s.Pair, s.Storage.Mirror, s.PeerOf(node))
 		}
 		firewall := c.Machine(node).Firewall
-		if commands := firewall.OpenCommands(ports, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
+		open, forward := ports, []string(nil)
+		if slices.Contains(s.Directors.Nodes, node) {
+			forward = firewall.DirectorCommands(s.Directors.Services...)
+			if s.Directors.Sync {
+				open = append(slices.Clone(ports), inspect.SyncPort)
+			}
+		}
+		if commands := firewall.OpenCommands(open, netip.AddrPortFrom(peer, s.Storage.MirrorPort())); commands != nil {
 			advice += fmt.Sprintf("On %s, %s is active. To open them, run there:\n    %s\n",
-				node, firewall, strings.Join(commands, " && "))
+				node, firewall, strings.Join(slices.Insert(forward, 0, strings.Join(commands, " && ")), "\n    "))
 		}
 	}
 	return advice

@@ -43,16 +43,86 @@ func (f Firewall) OpenCommands(ports []string, mirror netip.AddrPort) (commands 
 			options += " --add-port=" + port
 		}
 		if mirror.IsValid() {
-			family := "ipv4"
-			if mirror.Addr().Is6() {
-				family = "ipv6"
-			}
 			options += fmt.Sprintf(" --add-rich-rule='rule family=%s source address=%s port port=%d protocol=tcp accept'",
-				family, mirror.Addr(), mirror.Port())
+				family(mirror), mirror.Addr(), mirror.Port())
 		}
 		if options != "" {
 			commands = []string{"firewall-cmd --permanent" + options, "firewall-cmd --reload"}
 		}
 	}
 	return commands
+}
+
+// SyncPort is where a standby director receives its copy of the connection table.
+const SyncPort = "8848/udp"
+
+// VirtualService is one of a director.
+type VirtualService struct {
+	Protocol string
+	Address  netip.AddrPort
+	// Masqueraded are the real servers whose replies pass through the director.
+	Masqueraded []netip.AddrPort
+}
+
+// DirectorCommands admit what an open port does not. Connection tracking keeps no entry for a connection that IPVS
+// forwards, so it takes the client's FIN and a masqueraded server's replies for invalid.
+func (f Firewall) DirectorCommands(services ...VirtualService) (commands []string) {
+	for _, s := range services {
+		switch f {
+		case UFW:
+			commands = append(commands, s.ufwCommands()...)
+		case Firewalld:
+			commands = append(commands, s.firewalldCommands()...)
+		}
+	}
+	switch {
+	case commands == nil:
+		return nil
+	case f == UFW:
+		return append(commands, "ufw reload")
+	}
+	return append(commands, "firewall-cmd --reload")
+}
+
+func (s VirtualService) ufwCommands() (commands []string) {
+	const insert = "sed -i '/^# End required lines/a -A ufw%s-before-input -d %s -p tcp --dport %d" +
+		" -m conntrack --ctstate INVALID -j ACCEPT' /etc/ufw/before%[1]s.rules"
+	if s.Protocol == "tcp" {
+		suffix := map[string]string{"ipv6": "6"}[family(s.Address)]
+		commands = []string{fmt.Sprintf(insert, suffix, s.Address.Addr(), s.Address.Port())}
+	}
+	for _, r := range s.Masqueraded {
+		commands = append(commands, fmt.Sprintf("ufw route allow proto %s from %s port %d", s.Protocol, r.Addr(), r.Port()))
+	}
+	return commands
+}
+
+// firewalldCommands turn tracking off, because firewalld drops invalid packets before any rule of its user.
+func (s VirtualService) firewalldCommands() (commands []string) {
+	const permanent = "firewall-cmd --permanent "
+	untrack := func(match string, args ...any) {
+		commands = append(commands, fmt.Sprintf(permanent+"--direct --add-rule %s raw PREROUTING 0 -p %s %s -j CT --notrack",
+			family(s.Address), s.Protocol, fmt.Sprintf(match, args...)))
+	}
+	if s.Protocol == "tcp" {
+		untrack("-d %s --dport %d", s.Address.Addr(), s.Address.Port())
+	}
+	if s.Masqueraded != nil {
+		commands = append(commands, permanent+"--new-policy lvs",
+			permanent+"--policy lvs --add-ingress-zone ANY --add-egress-zone ANY")
+	}
+	for _, r := range s.Masqueraded {
+		untrack("-s %s --sport %d -m addrtype ! --dst-type LOCAL", r.Addr(), r.Port())
+		commands = append(commands, fmt.Sprintf(
+			permanent+"--policy lvs --add-rich-rule='rule family=%s source address=%s source-port port=%d protocol=%s accept'",
+			family(r), r.Addr(), r.Port(), s.Protocol))
+	}
+	return commands
+}
+
+func family(a netip.AddrPort) string {
+	if a.Addr().Is6() {
+		return "ipv6"
+	}
+	return "ipv4"
 }

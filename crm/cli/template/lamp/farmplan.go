@@ -39,6 +39,14 @@ func (v *Values) has(node string, r role) bool {
 
 // addFarm adds the further machines and the share's address.
 func (v *Values) addFarm(d *template.Design) {
+	d.Directors = template.Directors{Nodes: v.PairNodes()}
+	if v.Directors != nil {
+		d.Directors = template.Directors{Nodes: v.Directors, Sync: true}
+	}
+	for _, port := range []uint16{80, 443} {
+		service := inspect.VirtualService{Protocol: "tcp", Address: netip.AddrPortFrom(v.Address, port)}
+		d.Directors.Services = append(d.Directors.Services, service)
+	}
 	d.Addresses = []netip.Addr{v.Share()}
 	d.Grows = true
 	d.Routed = d.Addresses

@@ -114,12 +114,19 @@ func (v *Values) Stake() template.Stake { return template.NoStake }
 func (v *Values) Design() (template.Design, error) {
 	d := template.Design{Configuration: texts.Render("lvs-pair.crm", v), Afterwards: texts.Render("lvs-pair.txt", v)}
 	d.Serving = "The site answers at " + v.Address.String()
-	for _, protocol := range v.Protocols() {
-		d.ClientPorts = append(d.ClientPorts, template.ClientPort(fmt.Sprint(v.Port, "/", protocol)))
-	}
 	d.Modules = []string{"ip_vs"}
+	d.Directors = template.Directors{Nodes: v.Nodes.List(), Sync: v.NIC != ""}
+	service := inspect.VirtualService{Address: netip.AddrPortFrom(v.Address, v.Port)}
 	for _, server := range v.Servers {
-		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: netip.AddrPortFrom(server, v.Port)})
+		at := netip.AddrPortFrom(server, v.Port)
+		d.Trials = append(d.Trials, template.Trial{Check: v.Checked(), At: at})
+		if v.Forward == NAT {
+			service.Masqueraded = append(service.Masqueraded, at)
+		}
+	}
+	for _, service.Protocol = range v.Protocols() {
+		d.ClientPorts = append(d.ClientPorts, template.ClientPort(fmt.Sprint(v.Port, "/", service.Protocol)))
+		d.Directors.Services = append(d.Directors.Services, service)
 	}
 	if v.Forward == NAT {
 		d.Addresses = []netip.Addr{v.Gateway}
