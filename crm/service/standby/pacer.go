@@ -14,7 +14,8 @@ import (
 // This file keeps the probes below the rate at which "ufw limit" shuts out a host: six connections in 30 s, to all ports together.
 
 const (
-	limitWindow     = 30 * time.Second
+	// limitWindow is longer than the firewall's, because the firewall counts a probe when it arrives, and that may be late.
+	limitWindow     = 30*time.Second + probeWithin
 	probesPerWindow = 4
 )
 

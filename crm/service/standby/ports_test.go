@@ -133,6 +133,30 @@ func TestProbesStayBelowTheLimit(t *testing.T) {
 	})
 }
 
+// The firewall counts a probe when it arrives. The rounds fit its 30 s exactly, so a probe that is late must not fall into the next window.
+func TestLateProbesStayBelowTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const firewallWindow, firstRejected = 30 * time.Second, 6
+		var p pacer
+		var arrived []time.Time
+		for round := range 60 {
+			delay := time.Duration(round%2) * 2 * time.Second
+			for _, port := range []string{"80", "443"} {
+				p.pace(port, func() readiness.Reply {
+					arrived = append(arrived, time.Now().Add(delay))
+					return readiness.Reply{}
+				})
+			}
+			time.Sleep(recheckEvery + time.Millisecond)
+		}
+		for i, last := range arrived[firstRejected-1:] {
+			if span := last.Sub(arrived[i]); span <= firewallWindow {
+				t.Fatalf("%d probes arrived in %v", firstRejected, span)
+			}
+		}
+	})
+}
+
 func TestHTTPSIsNotForgotten(t *testing.T) {
 	http := readiness.Port{Number: 80, Certainty: readiness.Declared, Answered: true}
 	for number, want := range map[uint16]int{443: 2, 10021: 1} {
