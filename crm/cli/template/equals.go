@@ -7,9 +7,8 @@ import (
 	"systole/crm/service/inspect"
 )
 
-// This file plans the update of a site whose machines are equals, as those of a template that is [Template.AnyNumber].
-// Such a site has no files. The first machine on which the command runs changes the configuration; the others only save
-// the answers.
+// This file plans the update of a site whose machines are equals, because it has no storage and no files.
+// The first machine on which the command runs changes the configuration; the others only save the answers.
 
 // amongEquals completes an update whose sites are known.
 func (u Update) amongEquals(c Cluster) (Update, error) {
@@ -18,14 +17,18 @@ func (u Update) amongEquals(c Cluster) (Update, error) {
 		s, err := t.SiteOn(m)
 		return err == nil && m.Answers == u.To.Answers.Text && s.Rendered.equal(u.To.Rendered)
 	}
+	latest, err := t.SiteOn(c.LastPrepared())
+	if err != nil {
+		return Update{}, err
+	}
+	u.overrides = t.Carry != nil && len(u.Given) > 0
+	if u.overrides || t.Carry != nil && u.From.Answers != u.To.Answers {
+		u.To.Rendered.Configuration = t.Carry(latest.Rendered.Configuration, u.To.Configuration)
+	}
 	u.result = u.To.Rendered
-	u.Follows = isCurrent(c.LastPrepared())
+	u.Follows = isCurrent(c.LastPrepared()) && !u.overrides
 	u.Active = !u.Follows
 	if u.Active { // this machine may have missed an update, which would then look like the owner's edit
-		latest, err := t.SiteOn(c.LastPrepared())
-		if err != nil {
-			return Update{}, err
-		}
 		latest.today = u.From.today
 		u.From = latest
 	}

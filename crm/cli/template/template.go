@@ -57,6 +57,10 @@ type Template struct {
 	Imply func(form.Answers)
 	// Amend adds to saved answers what an earlier release did not save. It may be nil.
 	Amend func(form.Answers)
+	// Carry returns a running site's configuration with only those lines of a new one that have changeable variables.
+	// With it, an update that changes variables leaves the rest of today's texts to one that changes none. It may be
+	// nil, and must be for a site with storage.
+	Carry func(running, changed string) string
 
 	site    string // the name of one of several such sites
 	subject Values // with its leading variables, if it has a name

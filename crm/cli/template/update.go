@@ -1,11 +1,11 @@
 package template
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
+	"systole/crm/cib"
 	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/merge"
 	"systole/crm/clitext"
@@ -43,18 +43,20 @@ type Update struct {
 	Next string
 	// NextIsOlder says that it needs a newer release for that.
 	NextIsOlder bool
-	// Once are the answers that hold for this run only.
-	Once form.Answers
+	// Given are the answers that the owner has given to change the site, and Once those that hold for this run only.
+	Given, Once form.Answers
 
 	// result is what this machine remembers afterwards.
 	result Rendering
 	// takesVotes says that further machines have yet to lose their votes, which either machine of the pair can see to.
 	takesVotes bool
+	// overrides says that the given values replace the cluster's, which may differ although the answers are the same.
+	overrides bool
 }
 
 // Update plans for this machine. changes are what the owner has given; the second machine learns them from the first.
 func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Update, err error) {
-	if changes, u.Once, err = t.sortChanges(changes); err != nil {
+	if u.Given, u.Once, err = t.sortChanges(changes); err != nil {
 		return Update{}, err
 	}
 	here, names := c.Machine(c.Here), t.Names()
@@ -74,7 +76,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 	if u.From, err = t.SiteOn(here); err != nil {
 		return Update{}, err
 	}
-	answers, err := t.leadingValues().Changed(t, c, changes)
+	answers, err := t.leadingValues().Changed(t, c, u.Given)
 	if err != nil {
 		return Update{}, err
 	}
@@ -82,7 +84,7 @@ func (t *Template) Update(c Cluster, changes form.Answers, today string) (u Upda
 		return Update{}, err
 	}
 	u.From.today, u.To.today = today, today
-	if t.AnyNumber {
+	if !u.To.Values.Stake().Stores() {
 		return u.amongEquals(c)
 	}
 	u.Active = u.To.Values.IsActive(here)
@@ -106,7 +108,7 @@ func (t *Template) sortChanges(given form.Answers) (changes, once form.Answers, 
 	}
 	if fixed := Without(slices.Sorted(maps.Keys(changes)), t.Changeable()); len(fixed) > 0 {
 		err = exit.Errorf(exit.Usage, "--update cannot change %s, only %s; use crm configure edit for the rest",
-			fixed[0], cmp.Or(strings.Join(t.Changeable(), ", "), "what a newer release does differently"))
+			fixed[0], strings.Join(t.Changeable(), ", "))
 	}
 	return changes, once, err
 }
@@ -155,7 +157,7 @@ func (u Update) obstacle(peer inspect.Machine) error {
 
 // Done says that this machine is up to date.
 func (u Update) Done() bool {
-	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) && !u.takesVotes
+	return u.From.Answers == u.To.Answers && u.From.Rendered.equal(u.result) && !u.takesVotes && !u.overrides
 }
 
 // Changes says whether the template has another text for a file than before.
@@ -200,12 +202,27 @@ type UpdatePlan struct {
 	Base, Wanted string
 	// Warnings are what a person should know before agreeing.
 	Warnings []string
+	// Revise makes a further change to the merged configuration, or refuses the update. It may be nil.
+	Revise func(configuration *cib.Element) (*cib.Element, error)
+	// Effect says what the new configuration does to the site. If it is empty, resources restart.
+	Effect string
+	// Afterwards is printed when this machine has been updated.
+	Afterwards string
+}
+
+// Merge returns the cluster's next configuration. base and wanted are the plan's texts, parsed.
+func (p UpdatePlan) Merge(base, current, wanted *cib.Element) (merged *cib.Element, skipped []string, err error) {
+	merged, skipped = merge.Configuration(base, current, wanted)
+	if p.Revise != nil {
+		merged, err = p.Revise(merged)
+	}
+	return merged, skipped, err
 }
 
 // Plan returns the work, or why the update is not possible. c has the answers to the questions of u.To.
 func (u Update) Plan(c Cluster) (UpdatePlan, error) {
 	p := u.To.planner(c)
-	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Configuration}
+	plan := UpdatePlan{Base: u.From.Rendered.Configuration, Wanted: u.To.Rendered.Configuration}
 	u.To.Values.PlanUpdate(p, u, &plan)
 	plan.After = append(plan.After, u.To.voteSteps(c)...) // last, because the cluster may elect another DC
 	p.checkTrials()

@@ -58,6 +58,7 @@ func TestDirectors(t *testing.T) {
 		}
 	}
 	bothAnswer()
+	m.removeAndAddServer(client, servers)
 	m.checkStandby()
 	home, _ := m.roles()
 	began := time.Now()

@@ -89,10 +89,7 @@ func taskFlags(fs *pflag.FlagSet, t *template.Template) {
 	templateFlags(fs)
 	clustercmd.PasswordFileFlag(fs)
 	fs.Bool("apply", false, "prepare this machine, and load the configuration as soon as that is possible")
-	update := "bring a running " + t.Noun + " up to date"
-	if changeable := t.Changeable(); len(changeable) > 0 {
-		update += ", or change its " + strings.Join(changeable, ", ")
-	}
+	update := "bring a running " + t.Noun + " up to date, or change its " + strings.Join(t.Changeable(), ", ")
 	fs.Bool("update", false, update+"; shows the differences and keeps your edits")
 	if t.Removes() {
 		fs.Bool("remove", false,

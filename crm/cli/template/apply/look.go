@@ -45,7 +45,7 @@ func newSetup(ctx context.Context, c *shell.Call, t *template.Template, task tem
 	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
 		return nil, source.Coded(err)
 	case err != nil && task != printSite:
-		return nil, fmt.Errorf("%w\nthis command needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
+		return nil, fmt.Errorf("%w\nthis command needs a running cluster: run crm cluster init --start on one machine, and crm cluster join --start on each other one", source.Coded(err))
 	case err != nil:
 		c.Info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
 		return &setup{Call: c, template: t, task: task}, nil

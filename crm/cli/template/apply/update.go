@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,6 @@ import (
 	"systole/crm/cli/template"
 	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/local"
-	"systole/crm/cli/template/merge"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )
@@ -155,6 +155,7 @@ func (s *setup) carryOutUpdate(ctx context.Context, u plannedUpdate) error {
 	if err := errors.Join(local.CarryOut(ctx, s.Source, u.Finish()), s.Idle(ctx)); err != nil {
 		return err
 	}
+	s.IO.Printf("%s", u.Afterwards)
 	return s.running(ctx, u.To)
 }
 
@@ -187,7 +188,10 @@ func (s *setup) draftConfiguration(ctx context.Context, u plannedUpdate) (d *she
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, nil, err
 	}
-	merged, skipped := merge.Configuration(original.Configuration(), d.Objects.Configuration(), wanted.Configuration())
+	merged, skipped, err := u.Merge(original.Configuration(), d.Objects.Configuration(), wanted.Configuration())
+	if err != nil {
+		return nil, nil, err
+	}
 	d.Objects.Replace(merged)
 	for _, node := range u.Nodes() {
 		err = errors.Join(err, d.Objects.Define(node, clitext.Create))
@@ -211,9 +215,8 @@ func (s *setup) previewConfiguration(ctx context.Context, u plannedUpdate) error
 	}
 	differences, err := d.Differences(ctx)
 	if err == nil && differences != "" {
-		s.IO.Printf("The cluster configuration changes as follows. Resources with new parameters restart, "+
-			"which interrupts the %s for a few seconds.\n", s.template.Noun)
-		s.IO.Printf("%s", differences)
+		effect := "Resources with new parameters restart, which interrupts the " + s.template.Noun + " for a few seconds."
+		s.IO.Printf("The cluster configuration changes as follows. %s\n%s", cmp.Or(u.Effect, effect), differences)
 		err = d.Verify(ctx)
 	}
 	s.tellSkipped("the cluster configuration", skipped)

@@ -11,7 +11,6 @@ import (
 	"systole/crm/cli/template/examples"
 	"systole/crm/cli/template/form"
 	"systole/crm/cli/template/lamp"
-	"systole/crm/cli/template/merge"
 	"systole/crm/clitext"
 	"systole/crm/control/catalog"
 	"systole/crm/exit"
@@ -260,15 +259,19 @@ func (s *story) updateHere(u Update, c Cluster) error {
 	}
 	s.work(c.Here, plan.Work, func() {
 		if u.Active {
-			s.merge(u, plan)
+			err = s.merge(u, plan)
 		}
 	})
+	if err != nil {
+		return err
+	}
+	s.out.text("afterwards", plan.Afterwards)
 	s.out.steps("last", []Step{u.Finish()})
 	s.carryOut(here, s.last, u.Finish())
 	return nil
 }
 
-func (s *story) merge(u Update, plan template.UpdatePlan) {
+func (s *story) merge(u Update, plan template.UpdatePlan) error {
 	parsed := func(script string) *cib.Element {
 		draft := clitext.NewDraft(cib.Empty().Configuration())
 		if err := draft.Load(draftable(u.To.Dated(script)), clitext.LoadUpdate); err != nil {
@@ -277,13 +280,17 @@ func (s *story) merge(u Update, plan template.UpdatePlan) {
 		return draft.Configuration()
 	}
 	before := s.shown()
-	merged, skipped := merge.Configuration(parsed(plan.Base), s.draft.Configuration(), parsed(plan.Wanted))
+	merged, skipped, err := plan.Merge(parsed(plan.Base), s.draft.Configuration(), parsed(plan.Wanted))
+	if err != nil {
+		return err
+	}
 	s.draft.Replace(merged)
 	for _, node := range u.Nodes() {
 		s.configure("node " + strings.Join(node.Args(), " "))
 	}
 	s.out.say("commit; skipped: %q", skipped)
 	s.out.quote(differences(before, s.shown()))
+	return nil
 }
 
 func (s *story) remove(t *Template, c Cluster, by template.Return) error {

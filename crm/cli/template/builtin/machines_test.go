@@ -74,7 +74,7 @@ func (w *world) join(node string) {
 		},
 		Users:   map[string]string{"www-data": "33", "mysql": "104", "postgres": "105"},
 		Groups:  map[string]string{"postgres": "110"},
-		Modules: map[string]bool{"drbd": true, "ip_vs": true, "softdog": true, "nfsd": true},
+		Modules: map[string]bool{"drbd": true, "ip_vs": true, "softdog": true, "nfsd": true, "ip_vs_rr": true},
 		Ports:   map[uint16][]string{80: {"apache2"}},
 		Sites:   map[string]inspect.Saved{},
 		Volumes: map[string]inspect.Volume{},

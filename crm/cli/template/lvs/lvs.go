@@ -26,6 +26,7 @@ var Template = &template.Template{
 	Noun:  "site",
 	Main:  []catalog.Resource{"directors"},
 	New:   func() template.Values { return &Values{} },
+	Carry: carryServices,
 }
 
 // Values are those of one site.
@@ -49,14 +50,17 @@ const (
 	Tunnel Forward = "tun"
 )
 
-const serversVariable = "servers"
+const (
+	serversVariable   = "servers"
+	schedulerVariable = "scheduler"
+)
 
 // Variables implements [template.Values].
 func (v *Values) Variables(c template.Cluster) []form.Variable {
 	return slices.Concat(v.AddressVariables(c, form.Fixed), []form.Variable{{
 		Name: serversVariable, Value: form.Bind(&v.Servers, form.List("addresses", form.Exclusive(form.Address))),
 		Meaning: "the real servers",
-		Default: "10.77.0.13,10.77.0.14", Asked: form.Required,
+		Default: "10.77.0.13,10.77.0.14", Asked: form.Required, Update: form.Changeable,
 	}, {
 		Name: template.PortVariable, Value: form.Bind(&v.Port, form.Port),
 		Meaning: "the port to which clients connect, and on which the real servers listen",
@@ -76,11 +80,11 @@ func (v *Values) Variables(c template.Cluster) []form.Variable {
 		Name: template.CheckVariable, Value: form.Bind(&v.Check, checkKind),
 		Meaning: `a page such as /health or https:/readyz, which must return status 200, or any other health check; ` +
 			`"tcp" tests only the connection`,
-		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable,
+		Default: "tcp", Asked: form.Never, Find: v.findPage, Follows: template.PortVariable, Update: form.Changeable,
 	}, {
-		Name: "scheduler", Value: form.Bind(&v.Scheduler, form.Scheduler),
+		Name: schedulerVariable, Value: form.Bind(&v.Scheduler, form.Scheduler),
 		Meaning: "the scheduling algorithm that selects a real server",
-		Default: "wlc", Asked: form.Never,
+		Default: "wlc", Asked: form.Never, Update: form.Changeable,
 	}}, v.FencingVariables(c, v.Stake))
 }
 
@@ -105,7 +109,11 @@ func (v *Values) findPage() string {
 }
 
 // Questions implements [template.Values]. A machine reports its networks without being asked.
-func (v *Values) Questions(template.Cluster) inspect.Questions { return inspect.Questions{} }
+func (v *Values) Questions(template.Cluster) inspect.Questions {
+	return inspect.Questions{Modules: []string{v.schedulerModule()}}
+}
+
+func (v *Values) schedulerModule() string { return "ip_vs_" + string(v.Scheduler) }
 
 // Stake implements [template.Values].
 func (v *Values) Stake() template.Stake { return template.NoStake }
@@ -139,14 +147,3 @@ func (v *Values) Plan(p *template.Planner) {
 	p.CheckCluster()
 	p.PrepareMachines(nil)
 }
-
-// IsActive implements [template.Updater]. Either director may change the configuration.
-func (v *Values) IsActive(inspect.Machine) bool { return true }
-
-// Changed implements [template.Updater]. An update only brings in today's texts.
-func (v *Values) Changed(t *template.Template, c template.Cluster, _ form.Answers) (form.Answers, error) {
-	return t.Latest(c), nil
-}
-
-// PlanUpdate implements [template.Updater].
-func (v *Values) PlanUpdate(*template.Planner, template.Update, *template.UpdatePlan) {}

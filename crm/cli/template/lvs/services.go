@@ -1,0 +1,184 @@
+package lvs
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/cli/template"
+	"systole/crm/cli/template/form"
+	"systole/crm/exit"
+)
+
+// This file writes new values into the parameter services as the cluster has it, and keeps the owner's other edits.
+
+const (
+	// director is the ID of the resource that has the parameter.
+	director = "lvs"
+	// drainTimeout lets downloads and kept connections of a removed server end. nginx keeps one for an hour at most.
+	drainTimeout = "1h"
+)
+
+// revise returns a configuration in which the site's virtual services have the given variables.
+func (v *Values) revise(e *cib.Element, given form.Answers) (*cib.Element, error) {
+	path := []func(*cib.Element) bool{
+		func(e *cib.Element) bool { return e.Name() == "resources" },
+		func(e *cib.Element) bool { return e.Find(director) != nil },
+		func(e *cib.Element) bool { return e.ID() == director },
+		func(e *cib.Element) bool { return e.IndexFunc(isServices) >= 0 },
+		isServices,
+	}
+	return v.reviseAt(e, path, given)
+}
+
+func isServices(e *cib.Element) bool { return e.Name() == "nvpair" && e.Get("name") == "services" }
+
+func (v *Values) reviseAt(e *cib.Element, path []func(*cib.Element) bool, given form.Answers) (*cib.Element, error) {
+	if len(path) == 0 {
+		text, err := v.reviseServices(e.Get("value"), given)
+		return e.With("value", text), err
+	}
+	i := e.IndexFunc(path[0])
+	if i < 0 {
+		return nil, v.noService()
+	}
+	child, err := v.reviseAt(e.Children()[i], path[1:], given)
+	if err != nil {
+		return nil, err
+	}
+	return e.ReplaceChild(i, child), nil
+}
+
+func (v *Values) noService() error {
+	return exit.Errorf(exit.Unsatisfied, "the resource %s no longer has the virtual service %s in its parameter "+
+		"services; use crm configure edit", director, netip.AddrPortFrom(v.Address, v.Port))
+}
+
+func (v *Values) reviseServices(text string, given form.Answers) (_ string, err error) {
+	found := false
+	services := splitBefore(statements(text), func(s string) bool { return word(s, 0) == "virtual" })
+	for i, service := range services {
+		if at, _ := netip.ParseAddrPort(word(service[0], 2)); at != netip.AddrPortFrom(v.Address, v.Port) {
+			continue
+		}
+		found = true
+		if services[i], err = v.reviseService(service, given); err != nil {
+			return "", err
+		}
+	}
+	if !found {
+		return "", v.noService()
+	}
+	separator := ";"
+	if strings.Contains(text, "\n") || strings.Contains(text, " #") { // a comment would swallow a semicolon
+		separator = "\n"
+	}
+	return strings.Join(slices.Concat(services...), separator), nil
+}
+
+// reviseService changes the statements of one virtual service.
+func (v *Values) reviseService(service []string, given form.Answers) ([]string, error) {
+	// A check after a real server belongs to that server.
+	parts := splitBefore(service, func(s string) bool { return word(s, 0) != "check" && word(s, 0) != "" })
+	head := parts[0]
+	if _, is := given[schedulerVariable]; is {
+		head[0] = withOption(head[0], "scheduler", string(v.Scheduler))
+	}
+	if _, is := given[template.CheckVariable]; is {
+		head = slices.DeleteFunc(head, func(s string) bool { return word(s, 0) == "check" })
+		head = slices.Insert(head, 1, indentOf(service[len(service)-1])+"check "+string(v.Checked()))
+	}
+	parts[0] = head
+	if _, is := given[serversVariable]; !is {
+		return slices.Concat(parts...), nil
+	}
+	var kept [][]string
+	added, end := slices.Clone(v.Servers), 0
+	for _, part := range parts {
+		switch server, isReal := realServer(part[0]); {
+		case !isReal:
+			kept = append(kept, part)
+		case slices.Contains(v.Servers, server):
+			kept = append(kept, part)
+			added, end = slices.DeleteFunc(added, func(a netip.Addr) bool { return a == server }), len(kept)
+		case !strings.Contains(head[0], "drain-timeout="):
+			head[0] = withOption(head[0], "drain-timeout", drainTimeout)
+		}
+	}
+	if end == 0 {
+		return nil, exit.Errorf(exit.Unsatisfied, "servers: none of the present real servers would stay, so nobody "+
+			"would be served until a new one passes its check; add the new ones first, and then remove the old ones")
+	}
+	var lines []string
+	for _, server := range added {
+		lines = append(lines, fmt.Sprint(indentOf(kept[end-1][0]), "real ", netip.AddrPortFrom(server, v.Port)))
+	}
+	return slices.Concat(slices.Insert(kept, end, lines)...), nil
+}
+
+// statements splits a text as the director does. Each statement keeps its indentation and its comment.
+func statements(text string) (all []string) {
+	var quote byte // '#' within a comment
+	start := 0
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\n', c == ';' && quote == 0:
+			all, start, quote = append(all, text[start:i]), i+1, 0
+		case c == '\\' && quote == '"':
+			i++
+		case c == quote && c != '#':
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == 0 && c == '#' && (i == start || text[i-1] == ' ' || text[i-1] == '\t'):
+			quote = c
+		}
+	}
+	return append(all, text[start:])
+}
+
+// splitBefore begins a new part with each statement that fits.
+func splitBefore(all []string, fits func(string) bool) (parts [][]string) {
+	for _, s := range all {
+		if parts == nil || fits(s) {
+			parts = append(parts, nil)
+		}
+		parts[len(parts)-1] = append(parts[len(parts)-1], s)
+	}
+	return parts
+}
+
+// word returns a statement's word by its index, or "". A comment has none.
+func word(statement string, i int) string {
+	statement, _, _ = strings.Cut(statement, "#")
+	if words := strings.Fields(statement); i < len(words) {
+		return words[i]
+	}
+	return ""
+}
+
+func indentOf(statement string) string {
+	return strings.TrimSuffix(statement, strings.TrimLeft(statement, " \t"))
+}
+
+// realServer returns the address in a statement real, which may have a port.
+func realServer(statement string) (server netip.Addr, isReal bool) {
+	if at, err := netip.ParseAddrPort(word(statement, 1)); err == nil {
+		server = at.Addr()
+	} else {
+		server, _ = netip.ParseAddr(strings.Trim(word(statement, 1), "[]"))
+	}
+	return server, word(statement, 0) == "real"
+}
+
+// withOption sets an option of a statement virtual.
+func withOption(virtual, name, value string) string {
+	for i := 3; word(virtual, i) != ""; i++ {
+		if old := word(virtual, i); strings.HasPrefix(old, name+"=") {
+			return strings.Replace(virtual, old, name+"="+value, 1)
+		}
+	}
+	return strings.Replace(virtual, word(virtual, 2), word(virtual, 2)+" "+name+"="+value, 1)
+}
