@@ -36,9 +36,6 @@ type evidence struct {
 	turnover bool // a connection has ended, perhaps only because its client gave up
 	program  string
 	backend  string
-
-	stopped bool          // all threads were stopped by a signal in every sample, and have not run in between
-	cpu     time.Duration // of all threads in the last sample
 }
 
 // run is a thread's use of the processor.
@@ -56,19 +53,12 @@ const (
 
 func (e *evidence) add(now sample, kind Kind) {
 	clients := map[uint64]socket{}
-	stopped, cpu := len(now.processes) > 0, time.Duration(0)
 	for _, p := range now.processes {
 		for _, c := range p.clients {
 			clients[c.cookie] = c
 		}
-		for _, t := range p.threads {
-			stopped = stopped && t.stopped
-			cpu += t.cpu
-		}
 		e.addRuns(p.threads)
 	}
-	e.stopped = stopped && (e.samples == 0 || e.stopped && cpu == e.cpu)
-	e.cpu = cpu
 	advanced := e.advanced(clients, kind)
 	finished := e.finished(now, clients)
 	e.door.add(clients, advanced, now.closed)

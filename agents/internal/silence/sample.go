@@ -37,7 +37,6 @@ type process struct {
 type thread struct {
 	id       int
 	activity activity
-	stopped  bool // by a signal, and not by a debugger or the freezer
 	cpu      time.Duration
 }
 
@@ -245,7 +244,6 @@ func parseThread(stat, wchan string) (t thread, alive bool) {
 	system, _ := strconv.Atoi(fields[systemTime])
 	t.cpu = time.Duration(user+system) * clockTick
 	t.activity = activityOf(fields[state], wchan)
-	t.stopped = fields[state] == "T"
 	return t, true
 }
 

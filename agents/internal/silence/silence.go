@@ -159,7 +159,7 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		cancel()
 		<-answer
 	}()
-	for waited := time.Duration(0); !r.isOver(ctx, waited); {
+	for waited := time.Duration(0); !r.isOver(waited); {
 		began := time.Now()
 		select {
 		case err := <-answer:
@@ -176,7 +176,7 @@ func (r *round) await(ctx context.Context, ask Question) error {
 		working = processorTime() - working
 		// More than this is a pause of the machine, in which the server could not answer.
 		waited += min(time.Since(began), 2*sampleEvery+working)
-		if waited >= r.length/2 || r.seen.stopped {
+		if waited >= r.length/2 {
 			r.announce(ctx, true)
 		}
 	}
@@ -190,14 +190,12 @@ func (r *round) await(ctx context.Context, ask Question) error {
 	return errSilent
 }
 
-func (r *round) isOver(ctx context.Context, waited time.Duration) bool {
+func (r *round) isOver(waited time.Duration) bool {
 	switch {
 	case waited >= r.length:
 		return true
 	case r.Kind == Watched:
 		return waited > 0 && r.recoveryWaits()
-	case r.seen.stopped && r.seen.samples > 1 && !r.Firm && r.length <= Brief:
-		return r.hasSpare(ctx) // the rest of the round could show no excuse
 	}
 	return r.about == ping && waited >= Brief && r.seen.clearlyBusy()
 }
