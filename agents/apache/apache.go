@@ -17,12 +17,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/agents/internal/silence"
 	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
@@ -80,7 +82,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			s.graceful = 0
 		}
 		d.EndIfHung(ctx, diagnosis)
-		err = d.Stop(ctx, gracefulStop, s.graceful)
+		err = s.stop(ctx)
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, diagnosis)
 	case resources.ActionReload:
@@ -94,6 +96,29 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	return care.Review(ctx, ocferr.Result(ctx, err))
 }
+
+// stop lets the workers finish their requests. The master then checks only once a second whether they have exited,
+// so it is terminated as soon as they have.
+func (s server) stop(ctx context.Context) error {
+	d := s.daemon()
+	pid := d.PID(ctx)
+	if master, err := proc.Open(pid); err == nil { // otherwise Stop finds out why
+		polling, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go func() {
+			defer master.Close()
+			for retry.Sleep(polling, workerPoll) {
+				if left := proc.Living(proc.Family(pid)); len(left) == 1 && left[0].PID == pid {
+					_ = master.Signal(unix.SIGTERM) // repeated, because it ignores one that comes before its wait
+				}
+			}
+		}()
+	}
+	return d.Stop(ctx, gracefulStop, s.graceful)
+}
+
+// workerPoll is how often a stop checks whether the workers have exited.
+const workerPoll = 20 * time.Millisecond
 
 // daemon is the server's processes. Workers look like their master.
 func (s server) daemon() daemon.Daemon {

@@ -174,7 +174,14 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestStopLetsARequestFinish(t *testing.T) {
+	for _, mpm := range []string{"prefork", "worker", "event"} {
+		t.Run(mpm, func(t *testing.T) { stopDuringARequest(t, mpm) })
+	}
+}
+
+func stopDuringARequest(t *testing.T, mpm string) {
 	s := newSite(t)
+	s.write("apache.conf", strings.Replace(config, "prefork", mpm, 1))
 	s.params["graceful"] = "20s"
 	const size = 64 << 20 // more than sockets buffer
 	if err := os.Truncate(s.dir+"/page", size); err != nil {
@@ -192,11 +199,37 @@ func TestStopLetsARequestFinish(t *testing.T) {
 	}()
 	for end := time.Now().Add(patience); s.pid() != 0 && time.Now().Before(end); { // the master removes it when it begins to stop
 	}
+	select {
+	case <-stopped:
+		t.Error("the stop did not wait for the request")
+	case <-time.After(25 * workerPoll):
+	}
 	if n, err := io.Copy(io.Discard, resp.Body); n != size {
 		t.Errorf("got %d bytes of %d: %v", n, size, err)
 	}
 	resp.Body.Close()
 	<-stopped
+}
+
+// Left alone, the master sleeps for a second in every graceful stop.
+func TestStopOfAnIdleServerIsQuick(t *testing.T) {
+	for _, mpm := range []string{"prefork", "worker", "event"} {
+		t.Run(mpm, func(t *testing.T) {
+			s := newSite(t)
+			s.write("apache.conf", strings.Replace(config, "prefork", mpm, 1))
+			for range 10 { // a busy machine may spoil an attempt
+				s.run(resources.ActionStart, resources.OK, "")
+				began := time.Now()
+				s.run(resources.ActionStop, resources.OK, "")
+				took := time.Since(began)
+				t.Log(took)
+				if took < time.Second {
+					return
+				}
+			}
+			t.Error("every stop took a second or more")
+		})
+	}
 }
 
 func TestKilledMaster(t *testing.T) {
