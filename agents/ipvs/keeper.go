@@ -47,10 +47,12 @@ type keeper struct {
 	connections func() ([]table.Connection, error)
 	quietUntil  time.Time // no new connections before
 	heldUntil   time.Time // nor before this, unless an entrance admits them
-	runner      *runner.Runner
-	sources     sources
-	log         *slog.Logger
-	began       time.Time
+	// refusingSince is when the present or last refusal of new connections began.
+	refusingSince time.Time
+	runner        *runner.Runner
+	sources       sources
+	log           *slog.Logger
+	began         time.Time
 
 	group sync.WaitGroup // of what run starts
 

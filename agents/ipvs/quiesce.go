@@ -24,7 +24,7 @@ func (k *keeper) hold(address netip.Addr) error {
 	if !k.directs(address) {
 		return nil
 	}
-	k.heldUntil = time.Now().Add(longestHold)
+	k.heldUntil = k.beginRefusing().Add(longestHold)
 	k.events.add("new connections are held back for a planned move")
 	return k.quiesce(address)
 }
@@ -40,17 +40,29 @@ func (k *keeper) admit(address netip.Addr) error {
 
 func (k *keeper) holding(now time.Time) bool { return now.Before(k.heldUntil) }
 
+func (k *keeper) refusing(now time.Time) bool { return now.Before(k.quietUntil) || k.holding(now) }
+
+// beginRefusing returns the time. It notes it unless new connections are refused already, so that the handshakes are
+// waited for only once in a move.
+func (k *keeper) beginRefusing() time.Time {
+	now := time.Now()
+	if !k.refusing(now) {
+		k.refusingSince = now
+	}
+	return now
+}
+
 // quiesce refuses new connections and waits for the handshakes with an address. Packets of connections
 // that stand go on.
 func (k *keeper) quiesce(address netip.Addr) error {
 	if k.record.Role != control.Active || !k.directs(address) {
 		return nil
 	}
-	k.quietUntil = time.Now().Add(quiet)
+	k.quietUntil = k.beginRefusing().Add(quiet)
 	if err := k.keepSettings(); err != nil {
 		return err
 	}
-	for end := time.Now().Add(handshakes); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
+	for end := k.refusingSince.Add(handshakes); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
 		all, err := k.connections()
 		if err != nil || !handshaking(all, address) {
 			return err
@@ -82,8 +94,7 @@ func handshaking(all []table.Connection, address netip.Addr) bool {
 // quietSettings have the kernel drop every packet that would make a connection, and
 // no other (Documentation/networking/ipvs-sysctl.rst, drop_packet 3 at am_droprate 1).
 func (k *keeper) quietSettings(now time.Time) []setting {
-	refuses := now.Before(k.quietUntil) || k.holding(now)
-	if k.record.Role != control.Active || !refuses || !k.sysctls.has("net/ipv4/vs/drop_packet") {
+	if k.record.Role != control.Active || !k.refusing(now) || !k.sysctls.has("net/ipv4/vs/drop_packet") {
 		return nil // a user namespace has no such setting
 	}
 	return []setting{{"net/ipv4/vs/am_droprate", "1"}, {"net/ipv4/vs/drop_packet", "3"}}

@@ -59,6 +59,26 @@ func TestQuiesce(t *testing.T) {
 	}
 }
 
+func TestHandshakesAreAwaitedOncePerMove(t *testing.T) {
+	address := netip.MustParseAddr("192.0.2.10")
+	keep(t, func(d *desk) {
+		d.become(control.Active, shopSync)
+		d.connections = func() ([]table.Connection, error) {
+			return []table.Connection{{Virtual: netip.AddrPortFrom(address, 80), State: "SYN_RECV"}}, nil
+		}
+		for range 2 {
+			began := time.Now()
+			d.must(control.Request{Do: control.Hold, Address: address})
+			d.must(control.Request{Do: control.Quiesce, Address: address})
+			if took := time.Since(began); took != handshakes {
+				t.Errorf("a hold and a quiesce took %v, want %v", took, handshakes)
+			}
+			d.must(control.Request{Do: control.Admit, Address: address})
+			time.Sleep(quiet)
+		}
+	})
+}
+
 // The role ends the quiet: a standby's kernel is as it was.
 func TestQuiesceEndsWithTheRole(t *testing.T) {
 	keep(t, func(d *desk) {
