@@ -277,8 +277,7 @@ type Lease interface {
 //   - Call Protect before adding the address.
 //   - Call Leaving before removing the address. From then on the guard does not change the address.
 //   - Call Release after removing it. Packets that are still queued with this address are then not sent any more.
-//   - Call Free instead of Release if this node goes on using the address in another way, as a real server of an IPVS
-//     director does.
+//   - Free is the same as Release. After either, this node may use the address as a real server of an IPVS director.
 type AddressGuard interface {
 	Protect(ctx context.Context, device, addr string) error
 	Leaving(ctx context.Context, device, addr string) error

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
@@ -84,6 +85,9 @@ func (n *nft) elements(t *nftables.Table, names ...string) (map[Address]nftables
 	return all, nil
 }
 
+// claimTimeout is how long a doubtful address stays guarded unless an agent protects it.
+const claimTimeout = 10 * time.Second
+
 // protected adopts the addresses in our tables.
 func (n *nft) protected() (as []Address, err error) {
 	tables, err := n.tables()
@@ -98,15 +102,15 @@ func (n *nft) protected() (as []Address, err error) {
 		boot := n.stampOf(t).boot
 		saved := boot != "" && boot != n.stamp.boot
 		for a, e := range guarded {
-			if e.Timeout != 0 {
-				n.lingering[a] = boottime() + min(e.Expires, linger)
+			if e.Timeout != 0 { // a daemon up to 1.3.0 has released it, and the first inspection removes it
+				_ = flushUnresolved(a) // a failure must not keep the other addresses from their lease
 				continue
 			}
 			n.addrs[a] = true
 			n.frames.add(a)
 			as = append(as, a)
 			if saved {
-				n.doubtful[a] = boottime() + linger
+				n.doubtful[a] = boottime() + claimTimeout
 			}
 		}
 	}
@@ -116,7 +120,7 @@ func (n *nft) protected() (as []Address, err error) {
 	}
 	for _, a := range as {
 		if !present[a.Addr] {
-			n.doubtful[a] = boottime() + linger
+			n.doubtful[a] = boottime() + claimTimeout
 		}
 	}
 	return as, nil

@@ -47,10 +47,8 @@ type Address struct {
 type backend interface {
 	// protect makes the address answer only while it is live.
 	protect(a Address) error
-	// release keeps the address silent as long as anything in its name may still
-	// be queued, free lets it alone at once.
+	// release ends protect, for an address that has been removed.
 	release(a Address) error
-	free(a Address) error
 	// leaving: the address is about to be removed, and is not to be touched any more.
 	leaving(Address) error
 	// renew makes every protected address live for the time from now, or not at
@@ -259,8 +257,8 @@ func (g *Guard) Leaving(ctx context.Context, device, addr string) error {
 	return g.ask(ctx, func() error { return g.backend.leaving(a) })
 }
 
-// Release ends Protect; it is called after the address was removed. For a few
-// seconds more nothing leaves in its name.
+// Release ends Protect; it is called after the address was removed. Packets in its name
+// that wait for a neighbour's MAC address are discarded.
 func (g *Guard) Release(ctx context.Context, device, addr string) error {
 	a, err := parse(device, addr)
 	if err != nil {
@@ -269,13 +267,9 @@ func (g *Guard) Release(ctx context.Context, device, addr string) error {
 	return g.ask(ctx, func() error { return g.backend.release(a) })
 }
 
-// Free ends Protect at once.
+// Free is the same as [Guard.Release].
 func (g *Guard) Free(ctx context.Context, device, addr string) error {
-	a, err := parse(device, addr)
-	if err != nil {
-		return err
-	}
-	return g.ask(ctx, func() error { return g.backend.free(a) })
+	return g.Release(ctx, device, addr)
 }
 
 func parse(device, addr string) (Address, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -15,8 +14,9 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/frame"
 	"systole/agents/internal/nstest"
 )
 
@@ -54,7 +54,7 @@ func TestSilentWhenTheDaemonIsStopped(t *testing.T) {
 		}
 	}
 	t.Logf("one renewal takes %v", time.Since(began)/100)
-	if err := n.free(Address{w.Near, netipMust("192.0.2.200")}); err != nil {
+	if err := n.release(Address{w.Near, netipMust("192.0.2.200")}); err != nil {
 		t.Fatal(err)
 	}
 	d := startDaemon(t, string(KindNftables), w, vip4, vip6)
@@ -141,84 +141,71 @@ func TestSilentWhenTheDaemonIsStopped(t *testing.T) {
 	}
 }
 
-// TestQueuedPacketsStay: what was sent in an address's name and waits for an
-// ARP answer must not leave after the address has gone to another node.
+// What was sent in an address's name and waits for a neighbour's MAC address must not leave after the release.
+// What a real server sends from lo afterwards must leave at once.
 func TestQueuedPacketsStay(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return
 	}
-	w := nstest.NewWire(t)
-	n, err := openNftables()
-	if err != nil {
-		t.Skip("needs the netdev family of nf_tables: ", err)
-	}
-	a := Address{w.Near, netipMust(vip4)}
+	w, n := nstest.NewWire(t), mustOpen(t)
 	s := w.FarSocket(t)
-	for i, c := range []struct {
-		how  string
-		end  func(Address) error
-		want bool
-	}{{"free", n.free, true}, {"release", n.release, false}, {"release after another start", n.release, false}} {
-		if err := errors.Join(n.protect(a), n.renew(lease)); err != nil {
-			t.Fatal(err)
+	near, err := netlink.LinkByName(w.Near)
+	must(t, err)
+	lo, err := netlink.LinkByName("lo")
+	must(t, err, netlink.LinkSetUp(lo))
+	releases := map[string]func(Address) error{
+		"daemon": n.release,
+		"deputy": func(a Address) error { return Leftover{}.Release(t.Context(), a.Device, a.Addr.String()) },
+	}
+	for _, addr := range []string{vip4, vip6} {
+		a := Address{w.Near, netipMust(addr)}
+		onLoopback := &netlink.Addr{IPNet: netlink.NewIPNet(a.Addr.AsSlice()), Flags: unix.IFA_F_NODAD}
+		peer := a.Addr
+		send := func(text string) {
+			from, to := &net.UDPAddr{IP: a.Addr.AsSlice()}, &net.UDPAddr{IP: peer.AsSlice(), Port: 9}
+			conn, err := net.DialUDP("udp", from, to)
+			must(t, err)
+			defer conn.Close()
+			_, err = conn.Write([]byte(text))
+			must(t, err)
 		}
-		addVIP(t, w, vip4)
-		peer := netip.AddrFrom4([4]byte{192, 0, 2, byte(70 + i)})
-		conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: a.Addr.AsSlice()}, &net.UDPAddr{IP: peer.AsSlice(), Port: 9})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := conn.Write([]byte("late")); err != nil { // nobody has the peer's address yet
-			t.Fatal(err)
-		}
-		conn.Close()
-		if err := errors.Join(removeAddress(a), c.end(a)); err != nil {
-			t.Fatal(err)
-		}
-		answer := frame.Gratuitous(frame.Reply, w.FarHW, peer)
-		answer.Dest, answer.TargetHW, answer.Target = w.NearHW, w.NearHW, netipMust("192.0.2.1")
-		if err := s.Send(answer.Marshal()); err != nil {
-			t.Fatal(err)
-		}
-		within := 100 * time.Millisecond
-		if c.want { // it comes when the kernel gets to it
-			within = patience
-		}
-		if got := sentFrom(t, s, a.Addr, within); got != c.want {
-			t.Errorf("%s: a queued packet left in the name of %v: %t, want %t", c.how, a.Addr, got, c.want)
-		}
-		if known, err := n.protected(); err != nil || len(known) != 0 {
-			t.Errorf("%s: a released address counts as protected: %v, %v", c.how, known, err)
+		for who, release := range releases {
+			for _, alreadyOnLoopback := range []bool{true, false} {
+				peer = peer.Next()
+				must(t, n.protect(a), n.renew(time.Hour))
+				addVIP(t, w, addr)
+				if alreadyOnLoopback {
+					must(t, netlink.AddrAdd(lo, onLoopback))
+				}
+				send("queued") // nobody has the peer's address yet
+				must(t, removeAddress(a), release(a), netlink.AddrReplace(lo, onLoopback))
+				must(t, netlink.NeighSet(&netlink.Neigh{
+					LinkIndex: near.Attrs().Index, IP: peer.AsSlice(), HardwareAddr: w.FarHW, State: netlink.NUD_REACHABLE,
+				}))
+				send("served")
+				if got := firstOf(t, s, "queued", "served"); got != "served" {
+					t.Fatalf("%s released by the %s, already on lo %t: the first packet is %q, want the real server's",
+						addr, who, alreadyOnLoopback, got)
+				}
+				must(t, netlink.AddrDel(lo, onLoopback))
+			}
 		}
 	}
-	if err := errors.Join(n.protect(a), n.renew(lease)); err != nil {
-		t.Fatal(err)
-	}
-	addVIP(t, w, vip4)
-	repeatedly(t, func() error {
-		if err := n.renew(lease); err != nil {
-			t.Fatal(err)
-		}
-		if _, _, answers := newAsker(t, w, vip4).listen(t, 50*time.Millisecond); answers == 0 {
-			return errors.New("silent after it was protected again")
-		}
-		return nil
-	})
 }
 
-// sentFrom tells whether an IPv4 packet from the address comes in time.
-func sentFrom(t *testing.T, s *nstest.Socket, from netip.Addr, within time.Duration) bool {
+// firstOf returns the text with which a frame ends first, or "" if none comes.
+func firstOf(t *testing.T, s *nstest.Socket, texts ...string) string {
 	t.Helper()
-	for end := time.Now().Add(within); time.Now().Before(end); {
+	for end := time.Now().Add(patience); time.Now().Before(end); {
 		b, err := s.Receive(10)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(b) >= 34 && b[12] == 8 && b[13] == 0 && netip.AddrFrom4([4]byte(b[26:30])) == from {
-			return true
+		must(t, err)
+		for _, text := range texts {
+			if strings.HasSuffix(string(b), text) {
+				return text
+			}
 		}
 	}
-	return false
+	return ""
 }
 
 // Without nftables a process does it: as fast when only the daemon hangs, and

@@ -2,20 +2,12 @@ package guard
 
 import (
 	"errors"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/google/nftables"
 )
 
 // This file compares the tables with what they should be, and repairs what a reload of the firewall has done to them.
-
-// contents are the guarded addresses of one device with their timeouts: 0 unless an address lingers.
-type contents map[Address]time.Duration
-
-// expirySlack is how far the kernel and this process may disagree on when a released address is forgotten.
-const expirySlack = time.Second
 
 // mend rewrites the tables that are wrong, and says whether there were any. It deletes those that guard nothing.
 func (n *nft) mend() (mended bool, err error) {
@@ -53,38 +45,28 @@ func (n *nft) forgetExpired() (err error) {
 	now := boottime()
 	for a, end := range n.doubtful {
 		if now > end {
-			err = errors.Join(err, n.free(a))
+			err = errors.Join(err, n.release(a))
 		}
 	}
-	maps.DeleteFunc(n.lingering, func(_ Address, end time.Duration) bool { return now > end+expirySlack })
 	return err
 }
 
-// wanted returns the contents for each device.
-func (n *nft) wanted() map[string]contents {
-	all := map[string]contents{}
-	add := func(a Address, timeout time.Duration) {
-		if all[a.Device] == nil {
-			all[a.Device] = contents{}
-		}
-		all[a.Device][a] = timeout
-	}
-	for a, end := range n.lingering {
-		add(a, max(end-boottime(), minLive))
-	}
+// wanted returns the guarded addresses of each device.
+func (n *nft) wanted() map[string][]Address {
+	all := map[string][]Address{}
 	for a := range n.addrs {
-		add(a, 0)
+		all[a.Device] = append(all[a.Device], a)
 	}
 	return all
 }
 
 // hasRules says whether a table is active and has its rules once. A file that is loaded without a flush doubles them.
-func (n *nft) hasRules(t *nftables.Table, want contents) bool {
+func (n *nft) hasRules(t *nftables.Table, want []Address) bool {
 	if !exists(deviceOf(t)) {
 		return true
 	}
 	advertised := n.comments(t, chainTargets)
-	for a := range want {
+	for _, a := range want {
 		if a.Addr.Is6() && !slices.Contains(advertised, a.Addr.String()) {
 			return false
 		}
@@ -103,48 +85,24 @@ func (n *nft) hasDynamicSets(t *nftables.Table) bool {
 	})
 }
 
-// hasElements says whether exactly the wanted addresses are guarded, and no released one is live.
-func (n *nft) hasElements(t *nftables.Table, want contents) bool {
+// hasElements says whether exactly the wanted addresses are guarded, all without a timeout.
+func (n *nft) hasElements(t *nftables.Table, want []Address) bool {
 	guarded, err := n.elements(t, setGuarded4, setGuarded6)
-	if err != nil {
-		return false
-	}
-	for a, e := range guarded {
-		timeout, wanted := want[a]
-		if !wanted || (timeout == 0) != (e.Timeout == 0) {
-			return false
-		}
-	}
-	for a, timeout := range want {
-		_, there := guarded[a]
-		mayHaveExpired := timeout > 0 && timeout < expirySlack
-		if !there && !mayHaveExpired {
-			return false
-		}
-	}
-	return len(n.revived(t)) == 0
-}
-
-// revived returns the released addresses that are live.
-func (n *nft) revived(t *nftables.Table) (as []Address) {
-	live, _ := n.elements(t, setLive4, setLive6) // the next inspection tries again
-	for a := range live {
-		if _, ok := n.lingering[a]; ok {
-			as = append(as, a)
-		}
-	}
-	return as
+	return err == nil && len(guarded) == len(want) && !slices.ContainsFunc(want, func(a Address) bool {
+		e, found := guarded[a]
+		return !found || e.Timeout != 0
+	})
 }
 
 // rulesAtOnce keeps the kernel's answers to one transaction within the socket's buffer.
 const rulesAtOnce = 16
 
 // rewrite repairs a table in place, so that live addresses lose no packet. A table that the kernel refuses to change is replaced.
-func (n *nft) rewrite(device string, want contents) error {
+func (n *nft) rewrite(device string, want []Address) error {
 	t := table(device)
 	var v6 []Address
 	if exists(device) {
-		v6 = slices.DeleteFunc(slices.Collect(maps.Keys(want)), func(a Address) bool { return a.Addr.Is4() })
+		v6 = slices.DeleteFunc(slices.Clone(want), func(a Address) bool { return a.Addr.Is4() })
 	}
 	first := v6[:min(len(v6), rulesAtOnce)]
 	write := func() error {
@@ -171,10 +129,6 @@ func (n *nft) rewrite(device string, want contents) error {
 			return nil
 		}))
 	}
-	for _, a := range n.revived(t) {
-		_, live := sets(t, a.Addr.Is4())
-		err = errors.Join(err, n.transaction(func() error { return n.unset(live, a.Addr) }))
-	}
 	return err
 }
 
@@ -185,11 +139,11 @@ func (n *nft) addTargets(t *nftables.Table, as []Address) {
 }
 
 // fill queues the replacement of the guarded addresses of one family.
-func (n *nft) fill(t *nftables.Table, want contents, v4 bool) (err error) {
+func (n *nft) fill(t *nftables.Table, want []Address, v4 bool) (err error) {
 	var elements []nftables.SetElement
-	for a, timeout := range want {
+	for _, a := range want {
 		if a.Addr.Is4() == v4 {
-			elements = append(elements, nftables.SetElement{Key: a.Addr.AsSlice(), Timeout: timeout})
+			elements = append(elements, nftables.SetElement{Key: a.Addr.AsSlice()})
 		}
 	}
 	guarded, _ := sets(t, v4)

@@ -3,7 +3,6 @@ package guard
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/google/nftables"
 )
@@ -21,25 +20,25 @@ func (Leftover) Leaving(context.Context, string, string) error { return nil }
 
 // Release is like [Guard.Release]. It never fails a stop, because an address that stays guarded is silent.
 func (Leftover) Release(_ context.Context, device, addr string) error {
-	_ = unguard(device, addr, linger)
+	_ = unguard(device, addr)
 	return nil
 }
 
-// Free is like [Guard.Free].
-func (Leftover) Free(_ context.Context, device, addr string) error { return unguard(device, addr, 0) }
+// Free is like Release, but reports a failure.
+func (Leftover) Free(_ context.Context, device, addr string) error { return unguard(device, addr) }
 
-// unguard keeps a guarded address silent for some time, after which the kernel forgets it.
-func unguard(device, addr string, silent time.Duration) error {
+// unguard releases an address if it is guarded.
+func unguard(device, addr string) error {
 	a, err := parse(device, addr)
 	if err != nil {
 		return err
 	}
 	n, t := &nft{conn: &nftables.Conn{}}, table(device)
 	guarded, _ := n.elements(t, setGuarded4, setGuarded6) // a kernel without nftables has none
-	if e, found := guarded[a]; !found || silent > 0 && e.Timeout > 0 {
+	if _, found := guarded[a]; !found {
 		return nil
 	}
-	if err = n.queueLeave(t, a, silent); err == nil {
+	if err = n.queueRelease(t, a); err == nil {
 		err = n.conn.Flush()
 	}
 	if err != nil {

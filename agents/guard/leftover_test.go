@@ -18,25 +18,13 @@ func TestLeftover(t *testing.T) {
 	must(t, daemon.protect(one), daemon.protect(other))
 	addVIP(t, w, vip4)
 	asker := newAsker(t, w, vip4)
-	check := func(after string, expires bool) {
-		t.Helper()
-		guarded, err := daemon.elements(table(w.Near), setGuarded4, setGuarded6)
-		must(t, err)
-		if e, found := guarded[one]; !found || expires != (e.Timeout > 0) {
-			t.Errorf("after %s: guarded %t with a timeout of %v; want a timeout: %t", after, found, e.Timeout, expires)
-		}
-		if _, _, answers := asker.listen(t, 5*inspectOften); answers > 0 {
-			t.Errorf("the address answers after %s", after)
-		}
-	}
 	must(t, left.Protect(ctx, w.Near, vip4), left.Leaving(ctx, w.Near, vip4))
-	check("Protect and Leaving", false)
+	if _, _, answers := asker.listen(t, 5*inspectOften); answers > 0 {
+		t.Error("the address answers after Protect and Leaving")
+	}
 	must(t, left.Release(ctx, w.Near, vip4))
-	check("Release", true)
-
-	must(t, left.Free(ctx, w.Near, vip4))
 	if !asker.answered(t) {
-		t.Error("the address is silent after Free")
+		t.Error("the address is silent after Release")
 	}
 	if !new(View).Silenced(other) {
 		t.Error("another address has lost its guard")

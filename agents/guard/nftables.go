@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
 
 	"systole/agents/guard/ruleset"
+	"systole/agents/internal/addrs"
+	"systole/agents/internal/links"
 )
 
 // tablePrefix marks our tables; nothing else is ever touched.
@@ -35,9 +38,9 @@ type nft struct {
 	addrs  map[Address]bool
 	grain  time.Duration
 	stamp  stamp
-	// lingering are the released addresses, and doubtful the adopted ones that may come from a saved firewall.
-	// Each has the time on CLOCK_BOOTTIME at which it is forgotten.
-	lingering, doubtful map[Address]time.Duration
+	// doubtful are the adopted addresses that may come from a saved firewall.
+	// Each has the time on CLOCK_BOOTTIME at which it is released.
+	doubtful map[Address]time.Duration
 }
 
 // openNftables tries everything the guard needs on a table of its own, and
@@ -53,7 +56,7 @@ func openNftables() (*nft, error) {
 		return nil, err
 	}
 	n := &nft{conn: conn, quick: quick, frames: newFrames(),
-		addrs: map[Address]bool{}, lingering: map[Address]time.Duration{}, doubtful: map[Address]time.Duration{}}
+		addrs: map[Address]bool{}, doubtful: map[Address]time.Duration{}}
 	if err := n.measure(); err != nil {
 		n.close()
 		return nil, err
@@ -95,33 +98,21 @@ func (n *nft) protect(a Address) error {
 			n.addTarget(t, a.Addr)
 		}
 		guarded, _ := sets(t, a.Addr.Is4())
-		return n.set(guarded, a.Addr, 0)
+		return n.set(guarded, a.Addr)
 	}); err != nil {
 		return fmt.Errorf("cannot guard %v on %s: %w", a.Addr, a.Device, err)
 	}
 	n.addrs[a] = true
 	n.frames.add(a)
-	delete(n.lingering, a)
 	delete(n.doubtful, a)
 	return nil
 }
 
-// linger is how long a released address stays guarded and cannot be live. What
-// was sent in its name while it was here may still wait for the answer to an
-// ARP question (three of them, a second apart) or in a queue of the device, and
-// would leave when another node has the address already.
-const linger = 10 * time.Second
-
 // leaving: this guard touches no address, only packets.
 func (n *nft) leaving(Address) error { return nil }
 
-// release silences the address at once; the kernel forgets it after linger.
-func (n *nft) release(a Address) error { return n.leave(a, linger) }
-
-// free forgets the address at once.
-func (n *nft) free(a Address) error { return n.leave(a, 0) }
-
-func (n *nft) leave(a Address, silent time.Duration) error {
+// release discards what is queued in the address's name, and then stops guarding the address.
+func (n *nft) release(a Address) error {
 	if !n.addrs[a] {
 		return nil
 	}
@@ -131,27 +122,48 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		if err != nil {
 			return err
 		}
-		return n.queueLeave(t, a, silent)
+		return n.queueRelease(t, a)
 	}); err != nil {
 		n.frames.add(a)
 		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
 	delete(n.doubtful, a)
-	n.lingering[a] = boottime() + silent
 	return nil
 }
 
-// queueLeave queues the changes that silence an address, and forget it after some time.
-func (n *nft) queueLeave(t *nftables.Table, a Address, silent time.Duration) error {
+// queueRelease queues the changes that end the guard of an address, once no packet in its name is waiting.
+func (n *nft) queueRelease(t *nftables.Table, a Address) error {
+	if err := flushUnresolved(a); err != nil {
+		return fmt.Errorf("cannot flush the unresolved neighbours: %w", err)
+	}
 	guarded, live := sets(t, a.Addr.Is4())
-	if err := n.unset(live, a.Addr); err != nil {
+	return errors.Join(n.unset(live, a.Addr), n.unset(guarded, a.Addr))
+}
+
+// flushUnresolved deletes the device's unresolved neighbours, and with them the packets that wait for their MAC
+// addresses. Those would otherwise leave up to 3 s later, when another node has the address.
+func flushUnresolved(a Address) error {
+	link, err := links.Find(a.Device)
+	if errors.Is(err, links.ErrUnusable) {
+		return nil // its neighbours have gone with it
+	}
+	if err != nil {
 		return err
 	}
-	if silent == 0 {
-		return n.unset(guarded, a.Addr)
+	all, err := addrs.Dump(func() ([]netlink.Neigh, error) {
+		return netlink.NeighList(link.Attrs().Index, addrs.Family(a.Addr))
+	})
+	for _, neighbour := range all {
+		if neighbour.State != netlink.NUD_INCOMPLETE {
+			continue
+		}
+		err := netlink.NeighDel(&neighbour)
+		if err != nil && !errors.Is(err, syscall.ENOENT) && !errors.Is(err, syscall.ENODEV) {
+			return err
+		}
 	}
-	return n.set(guarded, a.Addr, silent)
+	return err
 }
 
 // addTable queues everything but elements.
@@ -173,14 +185,14 @@ func (n *nft) add(t *nftables.Table, device string) (*nftables.Table, error) {
 	return t, nil
 }
 
-// set queues an element with this timeout, 0 for none. An element that is there
+// set queues an element without a timeout. An element that is there
 // would keep its own, and deleting one that is not is an error: so it is added,
 // deleted and added, which is one change within a transaction.
-func (n *nft) set(s *nftables.Set, addr netip.Addr, timeout time.Duration) error {
+func (n *nft) set(s *nftables.Set, addr netip.Addr) error {
 	if err := n.unset(s, addr); err != nil {
 		return err
 	}
-	return n.conn.SetAddElements(s, []nftables.SetElement{{Key: addr.AsSlice(), Timeout: timeout}})
+	return n.conn.SetAddElements(s, []nftables.SetElement{{Key: addr.AsSlice()}})
 }
 
 // unset queues the removal of an element that may not be there.

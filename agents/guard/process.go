@@ -81,9 +81,6 @@ func (r *remote) leaving(a Address) error {
 // release is leaving, for an address that had gone before.
 func (r *remote) release(a Address) error { return r.leaving(a) }
 
-// free is release: this guard removes addresses and holds back no packets.
-func (r *remote) free(a Address) error { return r.release(a) }
-
 // renew sends an instant, not a length: a pause on the way changes nothing.
 func (r *remote) renew(remaining time.Duration) error {
 	r.until = boottime() + remaining

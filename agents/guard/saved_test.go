@@ -53,14 +53,12 @@ func TestSavedFirewall(t *testing.T) {
 	w := nstest.NewWire(t)
 	n := mustOpen(t)
 	must(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "lan+1"}, PeerName: "lan2"}))
-	freed := Address{w.Near, netipMust(vip4)}
-	released := Address{"lan+1", netipMust(vip6)}
-	must(t, n.protect(freed), n.protect(released), n.renew(365*24*time.Hour))
+	released := Address{w.Near, netipMust(vip4)}
+	kept := Address{"lan+1", netipMust(vip6)}
+	must(t, n.protect(released), n.protect(kept), n.renew(365*24*time.Hour))
 	saved := runNft(t, "list ruleset")
-	must(t, n.free(freed), n.release(released))
-	clear(n.lingering)
-	n.lingering[released] = boottime() + time.Hour
-	silent := map[Address]bool{freed: false, released: true}
+	must(t, n.release(released))
+	silent := map[Address]bool{released: false, kept: true}
 	for i := range rulesAtOnce + 2 {
 		later := Address{w.Near, netipMust(fmt.Sprint("2001:db8::1:", i))}
 		must(t, n.protect(later))
@@ -74,6 +72,7 @@ func TestSavedFirewall(t *testing.T) {
 				t.Errorf("%.20q: mended %t, want %t: %v", script, mended, want, err)
 			}
 		}
+		must(t, n.renew(0)) // as Run does, because the saved lease has come back too
 		for a, want := range silent {
 			if v.Silenced(a) != want {
 				t.Errorf("%.20q: silence of %v should be %t", script, a, want)
@@ -143,6 +142,25 @@ func TestWhatANewDaemonKeeps(t *testing.T) {
 		if _, err := n.mend(); err != nil || v.Silenced(a) != c.kept {
 			t.Errorf("%s: guarded should be %t: %v", c.name, c.kept, err)
 		}
+	}
+}
+
+// Releases up to 1.3.0 keep a released address guarded for 10 s.
+func TestAddressReleasedByAnOlderDaemon(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	kept, released := Address{w.Near, netipMust(vip6)}, Address{w.Near, netipMust(vip4)}
+	must(t, mustOpen(t).protect(kept))
+	runNft(t, fmt.Sprintf("add element netdev %s guarded4 { %s timeout 1h }", table(w.Near).Name, vip4))
+	n := mustOpen(t)
+	if known, err := n.protected(); err != nil || len(known) != 1 || known[0] != kept {
+		t.Errorf("adopted %v, want only %v: %v", known, kept, err)
+	}
+	var v View
+	if _, err := n.mend(); err != nil || v.Silenced(released) || !v.Silenced(kept) {
+		t.Errorf("silenced: the released one %t, the other %t: %v", v.Silenced(released), v.Silenced(kept), err)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestViewSeesTheEndOfTheLease(t *testing.T) {
 			{"without a lease", func() error { return n.protect(a) }, true},
 			{"with a lease", func() error { return n.renew(time.Minute) }, false},
 			{"after its end", func() error { err := n.renew(2 * minLive); <-time.After(2*minLive + 2*n.grain); return err }, true},
-			{"when it is free", func() error { return n.free(a) }, false},
+			{"when it is free", func() error { return n.release(a) }, false},
 		} {
 			if err := step.do(); err != nil || v.Silenced(a) != step.silenced {
 				t.Errorf("%v %s: %v; silenced should be %v", a.Addr, step.what, err, step.silenced)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/agents/internal/drain"
+	"systole/agents/netquery"
 	"systole/resources"
 )
 
@@ -42,6 +43,39 @@ func (a *Agent) drain(ctx context.Context, c config, turn drain.Turn) (release f
 		return d.Finish(ctx, turn)
 	}
 	return func() {}
+}
+
+// handoverTimeout bounds the wait for the next director's announcement, which usually comes within 0.1 s.
+const handoverTimeout = 3 * time.Second
+
+// awaitSuccessor is for an address that has left the device, but that this machine keeps as a real server. Clients go
+// on sending to this machine until the next director announces the address. What it accepted meanwhile would be unknown
+// to that director, and it would reset the connections of the other real servers. So it does neither until then.
+// It does not block, and a start of the address ends it.
+func (a *Agent) awaitSuccessor(c config, p place) error {
+	if kept, err := netquery.Assigned(c.ip); !kept || a.cfg.Alone || !p.ethernet() || c.count <= 0 {
+		return err
+	}
+	s, err := openSocket(p, c.protocol())
+	if err != nil {
+		return err
+	}
+	release, err := drain.Handover(c.ip)
+	if err != nil {
+		go s.close()
+		return err
+	}
+	a.announcing.start(c.scoped(), func(ctx context.Context) {
+		defer s.close()
+		defer release()
+		buf := make([]byte, 2048)
+		for end := time.Now().Add(handoverTimeout); ctx.Err() == nil && time.Now().Before(end); {
+			if b, err := s.receive(time.Now().Add(askWait/4), buf); err != nil || c.claimant(b, p, holders) != "" {
+				return
+			}
+		}
+	})
+	return nil
 }
 
 // staysOnLoopback says that this machine is a real server, whose connections go on through the next director.

@@ -10,12 +10,17 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/frame"
 	"systole/agents/internal/nstest"
 	"systole/resources"
 )
@@ -115,6 +120,84 @@ func (s *site) wantOpen(conn net.Conn) {
 	if _, err := io.ReadAll(conn); !errors.Is(err, os.ErrDeadlineExceeded) {
 		s.t.Fatalf("the connection with %s has ended: %v", s.address, err)
 	}
+}
+
+// A director that is its own real server gets the packets of all clients until its successor announces the address.
+func TestFormerDirectorAwaitsItsSuccessor(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	far := r.w.FarSocket(t)
+	for i, addr := range []string{"192.0.2.10", "2001:db8::10"} {
+		ip, s := netip.MustParseAddr(addr), newSite(r, addr, fmt.Sprint(80+i))
+		nstest.IP(t, "link set lo up\naddress add "+addr+" dev lo")
+		own := s.ask("/slow")
+		r.w.Do(t, func() { // the clients keep this machine's MAC address
+			link, err := netlink.LinkByName(r.w.Far)
+			if err == nil {
+				err = netlink.NeighSet(&netlink.Neigh{
+					LinkIndex: link.Attrs().Index, IP: ip.AsSlice(), HardwareAddr: r.w.NearHW, State: netlink.NUD_PERMANENT,
+				})
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		foreign := s.foreignConnection()
+		s.stop(time.Minute)()
+		stopped := time.Now()
+
+		close(s.answer)
+		s.wantPage(own)
+		fmt.Fprint(foreign, "more")
+		s.wantOpen(foreign)
+		if _, err := s.dial(50 * time.Millisecond); err == nil {
+			t.Errorf("%s: a connection was accepted that the next director will not know", addr)
+		}
+
+		var announcement []byte
+		if ip.Is4() {
+			announcement = frame.Gratuitous(frame.Request, r.w.FarHW, ip).Marshal()
+		} else {
+			announcement = frame.Unsolicited(r.w.FarHW, ip).Marshal()
+		}
+		if err := far.Send(announcement); err != nil {
+			t.Fatal(err)
+		}
+		s.wantPage(s.ask("/"))
+		if took := time.Since(stopped); took > handoverTimeout-100*time.Millisecond {
+			t.Errorf("%s: served only %v after the stop", addr, took)
+		}
+	}
+}
+
+// foreignConnection returns a connection that is open at the client and unknown to this machine.
+func (s *site) foreignConnection() (client net.Conn) {
+	l, err := net.Listen("tcp", ":0")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer l.Close()
+	host, _, _ := net.SplitHostPort(s.address)
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	s.w.Do(s.t, func() { client, err = net.Dial("tcp", net.JoinHostPort(host, port)) })
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	server, err := l.Accept()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer server.Close()
+	raw, err := server.(*net.TCPConn).SyscallConn()
+	if err == nil { // in repair mode, a socket closes without telling its peer
+		raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_REPAIR, 1) })
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return client
 }
 
 func TestPlannedStopFinishesRequests(t *testing.T) {

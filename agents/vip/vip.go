@@ -288,6 +288,9 @@ func (a *Agent) takeDown(ctx context.Context, c config, p place) error {
 	if err := addrs.Remove(p.link, c.ip); err != nil {
 		return err
 	}
+	if err := a.awaitSuccessor(c, p); err != nil {
+		a.cfg.Log.Warn("connections may be reset until another node has the address", "vip", c.ip, "err", err)
+	}
 	if c.flush {
 		if err := c.flushRoutes(); err != nil {
 			a.cfg.Log.Warn("cannot flush the routing cache", "vip", c.ip, "err", err)
@@ -299,14 +302,10 @@ func (a *Agent) takeDown(ctx context.Context, c config, p place) error {
 // guards tells whether addresses of the device are guarded.
 func (a *Agent) guards(p place) bool { return a.cfg.Guard != nil && p.device() != loopback }
 
-// release tells the guard that the address has left the device. With
-// lvs_support it is on lo now, and this node answers what a director sends it.
+// release tells the guard that the address has left the device.
 func (a *Agent) release(ctx context.Context, c config, p place) error {
-	switch {
-	case !a.guards(p):
+	if !a.guards(p) {
 		return nil
-	case c.lvs && c.keepsQuiet():
-		return a.cfg.Guard.Free(ctx, p.device(), c.ip.String())
 	}
 	return a.cfg.Guard.Release(ctx, p.device(), c.ip.String())
 }

@@ -373,7 +373,7 @@ func TestLVSKeepsTheAddressOnLoopback(t *testing.T) {
 	if !present("lo", "192.0.2.100") || present(r.w.Near, "192.0.2.100") {
 		t.Errorf("after stop: lo %v, %s %v", addresses("lo"), r.w.Near, addresses(r.w.Near))
 	}
-	if last := r.guard.calls[len(r.guard.calls)-1]; last != "free "+r.w.Near+" 192.0.2.100 there=false" {
+	if last := r.guard.calls[len(r.guard.calls)-1]; last != "release "+r.w.Near+" 192.0.2.100 there=false" {
 		t.Errorf("guard was asked last: %s", last)
 	}
 	r.run(resources.ActionMonitor, resources.NotRunning, lvs...)

@@ -26,27 +26,60 @@ const (
 	replyWithin = time.Second
 )
 
+// TCP's flags.
+const syn, rst, ack = 0x02, 0x04, 0x10
+
+// filter drops the TCP segments that come to an address or leave from it, except on lo, if flags&mask is value.
+type filter struct {
+	hook        uint32
+	mask, value byte
+}
+
+var (
+	// newConnections is "ip daddr ADDR iif != lo tcp flags & (syn|ack) == syn drop".
+	newConnections = filter{unix.NF_INET_LOCAL_IN, syn | ack, syn}
+	// strayResets is "ip saddr ADDR oif != lo tcp flags & (rst|ack) == rst drop". Such a reset answers a segment of
+	// a connection that this machine does not have.
+	strayResets = filter{unix.NF_INET_LOCAL_OUT, rst | ack, rst}
+)
+
 func (linux) hold(addr netip.Addr) (release func(), err error) {
+	return install("drain", addr, newConnections)
+}
+
+// Handover is for a real server that has been the director, and still gets the packets of all clients. Until release
+// is called, it serves its open connections, but accepts no new ones and does not reset those of other real servers.
+func Handover(addr netip.Addr) (release func(), err error) {
+	return install("handover", addr, newConnections, strayResets)
+}
+
+// install puts filters into a table that lasts until release is called, or the process exits.
+func install(purpose string, addr netip.Addr, filters ...filter) (release func(), err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("hold back new connections (needs nftables and Linux 5.12): %w", err)
 		}
 	}()
-	rule, err := dropSYNs(addr)
-	if err != nil {
-		return nil, err
+	table := fmt.Appendf(nil, "systole-%s-%x\x00", purpose, addr.AsSlice())
+	changes := []netlink.Message{
+		change(unix.NFT_MSG_NEWTABLE, attribute(unix.NFTA_TABLE_NAME, table), number(unix.NFTA_TABLE_FLAGS, tableOwner)),
+	}
+	for _, f := range filters {
+		rule, err := f.rule(addr)
+		if err != nil {
+			return nil, err
+		}
+		chain := fmt.Appendf(nil, "hold%d\x00", f.hook)
+		hook := nested(unix.NFTA_CHAIN_HOOK, number(unix.NFTA_HOOK_HOOKNUM, f.hook), number(unix.NFTA_HOOK_PRIORITY, afterIPVS))
+		changes = append(changes,
+			change(unix.NFT_MSG_NEWCHAIN, attribute(unix.NFTA_CHAIN_TABLE, table), attribute(unix.NFTA_CHAIN_NAME, chain), hook),
+			change(unix.NFT_MSG_NEWRULE, attribute(unix.NFTA_RULE_TABLE, table), attribute(unix.NFTA_RULE_CHAIN, chain), rule))
 	}
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
 		return nil, err
 	}
-	table, chain := fmt.Appendf(nil, "systole-drain-%x\x00", addr.AsSlice()), []byte("hold\x00")
-	hook := nested(unix.NFTA_CHAIN_HOOK, number(unix.NFTA_HOOK_HOOKNUM, unix.NF_INET_LOCAL_IN), number(unix.NFTA_HOOK_PRIORITY, afterIPVS))
-	err = commit(conn,
-		change(unix.NFT_MSG_NEWTABLE, attribute(unix.NFTA_TABLE_NAME, table), number(unix.NFTA_TABLE_FLAGS, tableOwner)),
-		change(unix.NFT_MSG_NEWCHAIN, attribute(unix.NFTA_CHAIN_TABLE, table), attribute(unix.NFTA_CHAIN_NAME, chain), hook),
-		change(unix.NFT_MSG_NEWRULE, attribute(unix.NFTA_RULE_TABLE, table), attribute(unix.NFTA_RULE_CHAIN, chain), rule))
-	if err != nil {
+	if err := commit(conn, changes...); err != nil {
 		conn.Close()
 		return nil, err
 	}
@@ -59,23 +92,28 @@ func (linux) hold(addr netip.Addr) (release func(), err error) {
 	}, nil
 }
 
-// dropSYNs is the rule "ip daddr ADDR iif != lo tcp flags & (syn|ack) == syn drop".
-func dropSYNs(addr netip.Addr) ([]byte, error) {
-	const loopbackIndex, flagsOffset, syn, ack = 1, 13, 0x02, 0x10
-	destination := &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}
+// rule returns the filter's expressions.
+func (f filter) rule(addr netip.Addr) ([]byte, error) {
+	const loopbackIndex, flagsOffset = 1, 13
+	local := &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}
 	if addr.Is6() {
-		destination.Offset, destination.Len = 24, 16
+		local.Offset, local.Len = 24, 16
+	}
+	device := expr.MetaKeyIIF
+	if f.hook == unix.NF_INET_LOCAL_OUT {
+		local.Offset -= local.Len // the source precedes the destination
+		device = expr.MetaKeyOIF
 	}
 	is := func(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
 	var list []byte
 	for _, e := range []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, is(byte(netquery.FamilyOf(addr))),
-		destination, is(addr.AsSlice()...),
-		&expr.Meta{Key: expr.MetaKeyIIF, Register: 1},
+		local, is(addr.AsSlice()...),
+		&expr.Meta{Key: device, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: binary.NativeEndian.AppendUint32(nil, loopbackIndex)},
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, is(unix.IPPROTO_TCP),
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1},
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{syn | ack}, Xor: []byte{0}}, is(syn),
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{f.mask}, Xor: []byte{0}}, is(f.value),
 		&expr.Verdict{Kind: expr.VerdictDrop},
 	} {
 		data, err := expr.Marshal(unix.NFPROTO_INET, e)
