@@ -21,6 +21,9 @@ import (
 
 // Knock says whether a new connection gets through to a server. The error says why this machine cannot find that out.
 func Knock(ctx context.Context, address netip.Addr, port uint16) (Answer, error) {
+	if !address.Is4() {
+		return Answer{}, errors.New("it is an IPv6 address")
+	}
 	own, err := neighbourOf(address)
 	if err != nil {
 		return Answer{}, err
@@ -54,9 +57,6 @@ func IsOnNIC(address netip.Addr) bool {
 
 // neighbourOf returns this machine's own address in the network of a virtual IP.
 func neighbourOf(address netip.Addr) (netquery.Address, error) {
-	if !address.Is4() {
-		return netquery.Address{}, errors.New("it is an IPv6 address")
-	}
 	around, err := netquery.Around(address)
 	if err != nil {
 		return netquery.Address{}, err
@@ -97,11 +97,7 @@ func listenOn(device int) (*os.File, error) {
 
 // connect begins the handshake. Binding to the NIC keeps the packet from being delivered locally.
 func connect(socket int, own netquery.Address, server netip.AddrPort) (client netip.AddrPort, err error) {
-	device, err := netlink.LinkByIndex(own.Device)
-	if err != nil {
-		return client, err
-	}
-	err = errors.Join(unix.BindToDevice(socket, device.Attrs().Name), unix.Bind(socket, &unix.SockaddrInet4{Addr: own.IP.As4()}))
+	err = errors.Join(bindToDevice(socket, own.Device), unix.Bind(socket, &unix.SockaddrInet4{Addr: own.IP.As4()}))
 	if err != nil {
 		return client, err
 	}
@@ -114,6 +110,14 @@ func connect(socket int, own netquery.Address, server netip.AddrPort) (client ne
 		return client, err
 	}
 	return netip.AddrPortFrom(own.IP, uint16(local.(*unix.SockaddrInet4).Port)), nil
+}
+
+func bindToDevice(socket, index int) error {
+	device, err := netlink.LinkByIndex(index)
+	if err != nil {
+		return err
+	}
+	return unix.BindToDevice(socket, device.Attrs().Name)
 }
 
 // knock has the two ends of the connection.
@@ -153,7 +157,7 @@ func listens(server netip.AddrPort) bool {
 	return err == nil
 }
 
-const flagReset = 0x04
+const flagFIN, flagSYN, flagReset, flagACK = 0x01, 0x02, 0x04, 0x10
 
 // segment is the zero value for a packet that is not TCP.
 type segment struct {

@@ -2,6 +2,8 @@ package kernel
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,6 +55,18 @@ func CountSynced() (int, error) {
 		return nil
 	})
 	return n, err
+}
+
+// States returns those of the connections of some clients. It keeps nothing else of the table, which may be huge.
+func States(ctx context.Context, clients []netip.AddrPort) (map[netip.AddrPort]string, error) {
+	states := map[netip.AddrPort]string{}
+	return states, eachLine(connPath, func(f []string) error {
+		c, err := parseConnection(f)
+		if slices.Contains(clients, c.Client) {
+			states[c.Client] = c.State
+		}
+		return cmp.Or(err, ctx.Err())
+	})
 }
 
 func eachLine(path string, do func(fields []string) error) error {

@@ -18,7 +18,7 @@ func Commands() []*shell.Command {
 		{Name: "undrain", Args: "NODE…", Short: "Let directors send new connections to drained nodes again", Min: 1, Max: -1, Changes: true, Run: lvsUndrain, Complete: shell.Nodes},
 		{Name: "weight", Args: "NODE NUMBER|-", Short: "Override a node's weight; a weight of \"-\" restores the configured weight", Min: 2, Max: 2, Raw: true, Changes: true, Run: lvsWeight, Complete: shell.Nodes, Example: "crm lvs weight web-1 50\ncrm lvs weight web-1 -"},
 		{Name: "doctor", Args: "[--local [--questions FILE]] [-o json]", Short: "Diagnose load balancing problems on all nodes", Flags: lvsDoctorFlags, Shows: doctorShows(),
-			Long: "The command checks the addresses, settings, routes and kernel modules of every node. It also checks which hosts on each node's networks answer for the virtual IPs, and connects to the virtual services from nodes that can act as clients. " +
+			Long: "The command checks the addresses, settings, routes and kernel modules of every node. It also checks which hosts on each node's networks answer for the virtual IPs, and connects to the virtual services from nodes that can act as clients. It tests whether a firewall keeps FINs, replies or the connection table from a director. " +
 				"The expected setup is read from the IPVS tables of the active directors. Nothing is changed. The exit status is 0 if no problem is found, and 113 otherwise.",
 			Example: "crm lvs doctor\ncrm lvs doctor -o json"},
 		{Name: "feed", Internal: true, Short: "Print the node weights, and print them again after every change (used by directors)", Harmless: true, Run: lvsFeed,

@@ -58,6 +58,10 @@ func (c *Checker) addressRound(ctx context.Context, o occasion) {
 			h = &heldAddress{Checker: c, arrived: time.Now(), ports: c.handedOver(a)}
 		}
 		if !reflect.DeepEqual(h.Address, a) {
+			for _, s := range a.Standbys {
+				hasNewDirector := s.Directs && !slices.Contains(h.Standbys, s)
+				c.ledger.with(h.id(readiness.Ports, s.Node), func(e *entry) { e.inconclusive = e.inconclusive || hasNewDirector })
+			}
 			h.Address, h.watched = a, nil
 		}
 		held[a.Resource], all = h, append(all, h)
@@ -154,7 +158,7 @@ func (h *heldAddress) inspect(ctx context.Context, o occasion) {
 	record(h.JudgeCertificates(certificates, time.Now()))
 	var running sync.WaitGroup
 	for _, s := range h.Standbys {
-		running.Go(func() { record(h.inspectStandby(ctx, s)) })
+		running.Go(func() { record(h.checkSync(ctx, s, h.inspectStandby(ctx, s))) })
 	}
 	running.Wait()
 	record(h.Judge(seen, h.openStandby()))

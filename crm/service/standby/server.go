@@ -32,6 +32,7 @@ const (
 
 	probePath     = QuestionsPrefix + "probe"
 	standbyPath   = QuestionsPrefix + "standby"
+	syncPath      = QuestionsPrefix + "sync"
 	addressesPath = QuestionsPrefix + "addresses"
 	reportPath    = QuestionsPrefix + "report"
 	memoryPath    = QuestionsPrefix + "traces"
@@ -107,6 +108,7 @@ func (c *Checker) QuestionsHandler() http.Handler {
 	mux.Handle("POST "+visitPath, api.Endpoint(api.MaxBody, c.visit))
 	mux.Handle("POST "+probePath, api.Endpoint(api.MaxBody, c.probePorts))
 	mux.Handle("POST "+standbyPath, api.Endpoint(api.MaxBody, c.describeStandby))
+	mux.Handle("POST "+syncPath, api.Endpoint(api.MaxBody, receivesSync))
 	mux.Handle("POST "+addressesPath, api.Endpoint(api.MaxBody, c.addressFindings))
 	mux.Handle("POST "+reportPath, api.Endpoint(api.MaxBody, c.report))
 	mux.Handle("POST "+memoryPath, api.Endpoint(api.MaxBody, c.recall))

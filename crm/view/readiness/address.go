@@ -50,6 +50,8 @@ type Standby struct {
 	Node string
 	// Warm says that a failover would start nothing but the address there.
 	Warm bool
+	// Directs says that an LVS director runs there.
+	Directs bool
 }
 
 // Addresses returns one for each of the [Cluster.Fronts].
@@ -124,7 +126,8 @@ func (c *Cluster) othersFor(f Front) (asker string, standbys []Standby) {
 		asker = cmp.Or(asker, n.Name)
 		wouldStart := func(r *status.Resource) bool { return !isNetwork(agentOf(r)) && slices.Contains(f.Behind, r.BaseID) }
 		if c.eligible.Allows(c.s.Resources[address].Index, i) {
-			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absent(i), wouldStart)})
+			directs := slices.ContainsFunc(n.Active, func(r status.ResID) bool { return agentOf(&c.s.Resources[r]).Type == "ipvs" })
+			standbys = append(standbys, Standby{n.Name, !slices.ContainsFunc(c.absent(i), wouldStart), directs})
 		}
 	}
 	if standbys != nil {

@@ -264,6 +264,15 @@ func (a Address) JudgeStandby(s Standby, seen []StandbyObservation) Finding {
 	return f
 }
 
+// WithoutSync returns a finding of the kind [Ports] for a standby that receives nothing at the group of the sync daemons.
+func (f Finding) WithoutSync(group netip.AddrPort) Finding {
+	f.Command = "crm lvs doctor"
+	f.Remedy = fmt.Sprintf("%s, and check that the network delivers multicast for %s.",
+		openPorts([]Port{{Number: group.Port(), UDP: true}}, f.Peer), group.Addr())
+	return f.With(Unsynced, fmt.Sprintf("%s gets no copy of the connection table: test messages from %s to %s do not arrive",
+		f.Peer, f.Node, group))
+}
+
 // Validity is the period for which clients accept the certificate at a port.
 type Validity struct {
 	Port       uint16
@@ -296,6 +305,9 @@ func (a Address) JudgeCertificates(all []Validity, now time.Time) Finding {
 func (f Finding) clientProblem(p problem.Problem) problem.Problem {
 	p.Resources, p.Remedy, p.Command = []string{f.Resource}, f.Remedy, cmp.Or(f.Command, p.Command)
 	switch {
+	case f.Verdict == Unsynced:
+		p.Summary = fmt.Sprintf("A failover of %s to %s would break its open connections", f.Resource, f.Peer)
+		p.Nodes, p.ActOn = []string{f.Peer}, f.Peer
 	case f.Check == Ports:
 		p.Summary = fmt.Sprintf("%s may serve no clients after a failover to %s", f.Resource, f.Peer)
 		p.Nodes, p.ActOn, p.Cause = []string{f.Peer}, f.Peer, "It seems that "+p.Cause

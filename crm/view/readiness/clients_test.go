@@ -84,13 +84,13 @@ func TestJudgeStandby(t *testing.T) {
 		"on its own address":      {true, StandbyObservation{Port: port, Reply: accepted, Bound: loopback, CoversOwn: true}, Faulty},
 		"on the virtual IP":       {true, StandbyObservation{Port: port, Reply: refused, Bound: loopback, CoversAddress: true}, Passed},
 	} {
-		a, s, seen := Address{}, Standby{"b", row.warm}, []StandbyObservation{row.seen}
+		a, s, seen := Address{}, Standby{Node: "b", Warm: row.warm}, []StandbyObservation{row.seen}
 		got := a.JudgeStandby(s, seen)
 		if got.Verdict != row.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Detail, row.want)
 		}
 		a.Cleared = got.Detail
-		if a.JudgeStandby(s, seen).Verdict != Passed || a.JudgeStandby(Standby{"c", row.warm}, seen).Verdict != row.want {
+		if a.JudgeStandby(s, seen).Verdict != Passed || a.JudgeStandby(Standby{Node: "c", Warm: row.warm}, seen).Verdict != row.want {
 			t.Errorf("%s: a drill must clear the suspicion for b, and only for b", name)
 		}
 	}
@@ -113,7 +113,7 @@ func TestRemedyNamesAllClosedPorts(t *testing.T) {
 func TestNoDrillToABrokenServer(t *testing.T) {
 	port := Port{Number: 443, Listens: true}
 	for _, seen := range []StandbyObservation{{Port: port}, {Port: port, Bound: loopback, CoversAddress: true, Fault: "has an expired certificate"}} {
-		p, faulty := Address{}.JudgeStandby(Standby{"b", true}, []StandbyObservation{seen}).Problem()
+		p, faulty := Address{}.JudgeStandby(Standby{Node: "b", Warm: true}, []StandbyObservation{seen}).Problem()
 		if !faulty || strings.Contains(p.Command+p.Remedy, "drill") {
 			t.Errorf("%+v", p)
 		}

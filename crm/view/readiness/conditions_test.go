@@ -18,6 +18,7 @@ func TestAssess(t *testing.T) {
 	answers, valid := seen(Reached, "ip", "a", Passed), seen(Validation, "web", "b", Passed)
 	old := valid
 	old.At = now.Add(-ExpiresAfter - time.Second)
+	unsynced := Finding{Key: Key{Ports, "ip"}, Node: "a", Peer: "b"}.WithoutSync(netip.MustParseAddrPort("224.0.0.81:8848"))
 	outage := problem.Problem{Kind: problem.Down, Severity: problem.Critical, Resources: []string{"web"}}
 	lost := problem.Problem{Kind: problem.PairWaits, Severity: problem.Critical, Resources: []string{"web"}}
 	page := problem.Problem{Kind: problem.Degraded, Subject: "web", Resources: []string{"web"}}
@@ -43,6 +44,7 @@ func TestAssess(t *testing.T) {
 		"another service":       {[]Finding{answers, valid, seen(Validation, "mail", "b", Hung)}, nil, "true true ready"},
 		"invalid":               {[]Finding{answers, seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
 		"fault beside a hang":   {[]Finding{answers, seen(Files, "site", "b", Overdue), seen(Validation, "web", "b", Faulty)}, nil, "true false at-risk"},
+		"no copy of the table":  {[]Finding{answers, valid, unsynced}, nil, "true false at-risk"},
 		"standby's disk":        {[]Finding{answers, valid}, []problem.Problem{full}, "true false at-risk"},
 		"a guess":               {[]Finding{answers, valid, seen(LeftBehind, "site", "a", Noted)}, nil, "true true ready"},
 		"earlier standby":       {[]Finding{answers, seen("", "", "b", NotChecked)}, nil, "true not-checked ready"},

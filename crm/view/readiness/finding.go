@@ -71,6 +71,7 @@ const (
 	Unreadable   Verdict = "unreadable"   // the list of files is wrong, or a file cannot be read
 	Misaddressed Verdict = "misaddressed" // a UDP server answers from another address than the one that was asked
 	Unreached    Verdict = "unreached"    // a client port does not answer, but an outage is not certain
+	Unsynced     Verdict = "unsynced"     // a standby director gets no copy of the connection table
 	Expiring     Verdict = "expiring"     // a certificate is not valid for much longer
 	Twinned      Verdict = "twinned"      // a service has a directory for each host name
 	Hung         Verdict = "hung"         // the agent did not answer in time, which is a fault only if it lasts
@@ -149,7 +150,8 @@ func (f Finding) Problem() (problem.Problem, bool) {
 		p.Cause = fmt.Sprintf("The check of %s %s", cmp.Or(checkTopics[f.Check], "it"), p.Cause)
 		p.Remedy = fmt.Sprintf("Look for a mount that hangs on %s, then run %q. "+
 			`If that mount is gone, run "systemctl reload systoled".`, strings.TrimSuffix(f.Node+" or "+f.Peer, " or "), p.Command)
-	case f.Verdict == Misaddressed, f.Verdict == Unreached, f.Verdict == Expiring, f.Verdict == Faulty && f.Check.OfAddress():
+	case f.Verdict == Misaddressed, f.Verdict == Unreached, f.Verdict == Expiring, f.Verdict == Unsynced,
+		f.Verdict == Faulty && f.Check.OfAddress():
 		return f.clientProblem(p), true
 	case f.Verdict == Twinned:
 		p.Summary = f.Resource + " keeps its data under the host name"

@@ -30,6 +30,9 @@ const (
 	ServerDown    Fault = "server-down"    // a real server fails its checks
 	NoServer      Fault = "no-server"      // the table has no server that takes connections
 	PathDead      Fault = "path-dead"      // healthy by its checks, and no client gets through
+	NATReplies    Fault = "nat-replies"    // connections reach the director, and their replies do not leave it
+	FINDropped    Fault = "fin-dropped"    // the director does not see connections end
+	SyncBlocked   Fault = "sync-blocked"   // the connection table does not reach a director
 	NodeUnknown   Fault = "node-unknown"   // it could not be looked at
 )
 
@@ -69,6 +72,7 @@ func Diagnose(s Site) []Finding {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
+		d.sync(n)
 		for _, v := range n.Services {
 			if n.speaksFor(v) {
 				d.service(n, v)
@@ -138,6 +142,7 @@ func (d *diagnosis) service(director *Facts, s Service) {
 	if len(d.findings) == before {
 		d.path(director, s)
 	}
+	d.fins(director, s)
 }
 
 // claims looks for stations that answer for the address and are not the director.
@@ -309,16 +314,24 @@ func (d *diagnosis) path(director *Facts, s Service) {
 			continue
 		}
 		for _, t := range n.Tried {
-			if t.To == s.Addr && t.Failed > 0 {
+			switch arrived := director.stateOf(t) != ""; {
+			case t.To != s.Addr:
+			case t.Failed > 0 && t.Failed == t.Times && arrived && s.masqueraded() != nil && s.FullNAT == nil:
+				d.find(NATReplies, director.Node, fmt.Sprintf("connections from %s to %s reach this director, but all fail (%s)", n.Node, s.Service, t.Error),
+					"check that the real servers' gateway is the director, and let each director's firewall forward their replies"+director.commandsFor(s))
+			case t.Times == 0 && t.Client.IsValid() && director.Followed != nil && !arrived:
+				d.find(PathDead, director.Node, fmt.Sprintf("a connection from %s to %s has not reached this director's table", n.Node, s.Service),
+					"open the port in this node's firewall")
+			case t.Failed > 0:
 				d.find(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
-					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
+					"check the director for a firewall that closes the port, and the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
 			}
 		}
 	}
 }
 
 // besides tells whether the trials of a node say nothing about clients: because a
-// masqueraded server would answer it past the director, as they share a network,
+// masqueraded server would answer it past the director, as it asks from the server's network,
 // or because it is one of them and would be sent to itself.
 func (d *diagnosis) besides(n *Facts, s Service) bool {
 	return slices.ContainsFunc(s.Servers, func(r RealServer) bool {
@@ -333,7 +346,8 @@ func (d *diagnosis) besides(n *Facts, s Service) bool {
 			return false
 		}
 		way, ok := n.route(r.Addr.Addr())
-		return ok && way.Device != "" && !way.Gateway.IsValid()
+		front, known := n.route(s.Addr.Addr())
+		return ok && way.Device != "" && !way.Gateway.IsValid() && (!known || front.Device == way.Device)
 	})
 }
 

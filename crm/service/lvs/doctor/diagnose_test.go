@@ -183,7 +183,7 @@ func TestEnsue(t *testing.T) {
 	if want := []Trial{{To: end("192.0.2.10:80"), Times: 4}}; !slices.Equal(q.Connect, want) {
 		t.Errorf("trials: %v", q.Connect)
 	}
-	if !slices.Contains(q.Toward, addr("10.0.0.11")) || !slices.Contains(q.Toward, Outside[0]) || len(q.Toward) != 4 {
+	if !slices.Contains(q.Toward, addr("10.0.0.11")) || !slices.Contains(q.Toward, Outside[0]) || len(q.Toward) != 5 {
 		t.Errorf("ways: %v", q.Toward)
 	}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -14,7 +15,7 @@ import (
 type Ask func(ctx context.Context, q Questions) ([]Facts, error)
 
 // Examine asks the nodes what they are, then what only makes sense once the
-// tables are known, and diagnoses.
+// tables are known, then what has reached the directors, and diagnoses.
 func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error) {
 	first, err := ask(ctx, Questions{})
 	if err != nil {
@@ -24,6 +25,20 @@ func Examine(ctx context.Context, ask Ask, directors []string) ([]Finding, error
 	second, err := ask(ctx, q)
 	if err != nil {
 		return nil, err
+	}
+	third, err := ask(ctx, Questions{Follow: toFollow(second)})
+	if err != nil {
+		return nil, err
+	}
+	for i := range second {
+		n := &second[i]
+		if k := slices.IndexFunc(third, func(f Facts) bool { return f.Node == n.Node }); k >= 0 && n.Services != nil {
+			n.Followed = third[k].Followed
+			if strings.Contains(third[k].Error, `unknown field "follow"`) {
+				third[k].Error = "it runs an earlier release, so its firewall and the copy of the connection table were not checked"
+			}
+			n.Error = cmp.Or(n.Error, third[k].Error)
+		}
 	}
 	return Diagnose(Site{Nodes: second, Directors: directors}), nil
 }
@@ -37,7 +52,7 @@ func Ensue(nodes []Facts) Questions {
 	for i := range nodes {
 		for _, s := range nodes[i].Services {
 			if s.Addr.IsValid() && nodes[i].speaksFor(s) {
-				q.VIPs = append(q.VIPs, s.Addr.Addr())
+				q.VIPs, q.Toward = append(q.VIPs, s.Addr.Addr()), append(q.Toward, s.Addr.Addr())
 				if s.TCP && s.Addr.Port() != 0 {
 					q.Connect = append(q.Connect, Trial{To: s.Addr, Times: 2 * len(s.Servers)})
 				}

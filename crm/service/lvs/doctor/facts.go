@@ -8,15 +8,15 @@ package doctor
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
 
+	"systole/agents/client"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/agents/ipvs/kernel"
+	"systole/agents/ipvs/syncprobe"
 	"systole/agents/ipvs/table"
 	"systole/agents/realserver/survey"
 	"systole/crm/service/lvs/directors"
@@ -27,6 +27,8 @@ type Questions struct {
 	survey.Questions
 	// Connect are services to be tried, as a client of theirs.
 	Connect []Trial `json:"connect,omitempty"`
+	// Follow is refused by releases up to 1.3.0.
+	Follow *Follow `json:"follow,omitempty"`
 }
 
 // Trial is a TCP service to be tried a number of times.
@@ -40,8 +42,10 @@ type Facts struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why it is not, or not wholly, known
 	survey.Facts
-	Services []Service `json:"services,omitempty"` // of its IPVS table
-	Tried    []Tried   `json:"tried,omitempty"`
+	Services []Service     `json:"services,omitempty"` // of its IPVS table
+	Tried    []Tried       `json:"tried,omitempty"`
+	Sync     *table.Daemon `json:"sync,omitempty"`
+	Followed *Followed     `json:"followed,omitempty"`
 }
 
 // Service is a virtual service of a table.
@@ -69,6 +73,8 @@ type Tried struct {
 	Times  int            `json:"times"`
 	Failed int            `json:"failed"`
 	Error  string         `json:"error,omitempty"` // the last one
+	// Client is the end of a further connection, which was opened and closed for [Follow].
+	Client netip.AddrPort `json:"client,omitzero"`
 }
 
 // Look finds out the facts of this node.
@@ -84,6 +90,16 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 		} else {
 			f.Services = services
 		}
+		if daemons, err := syncprobe.Daemons(); err != nil {
+			f.Error = err.Error()
+		} else if len(daemons) > 0 {
+			f.Sync = &daemons[0]
+		}
+		if q.Follow != nil {
+			if err := f.follow(ctx, *q.Follow); err != nil {
+				f.Error = err.Error()
+			}
+		}
 		running := directors.Look(ctx, control.DefaultDir).Directors
 		f.addDown(running)
 		if err := f.lookAtFullNAT(running); err != nil {
@@ -91,10 +107,10 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 		}
 	}
 	for _, t := range q.Connect {
-		// To an address of its own a node connects past the link, or not at all.
-		if len(f.devices(t.To.Addr())) == 0 {
-			f.Tried = append(f.Tried, try(ctx, t))
+		if len(f.devices(t.To.Addr())) > 0 {
+			t.Times = 0 // to an address of its own a node connects past the link, or not at all
 		}
+		f.Tried = append(f.Tried, try(ctx, t))
 	}
 	return f
 }
@@ -134,23 +150,19 @@ func services() ([]Service, error) {
 	return all, nil
 }
 
-// Bounds of trying a service.
-const (
-	tryWait = 2 * time.Second
-	tryMost = 16
-)
+// tryMost bounds the connections to one service.
+const tryMost = 16
 
-// try connects as often as asked, at once.
+// try connects as often as asked, at once. The servers notice nothing.
 func try(ctx context.Context, t Trial) Tried {
 	r := Tried{To: t.To, Times: min(t.Times, tryMost)}
+	r.Client, _ = client.OpenAndClose(t.To) // the active director cannot, nor a real server in another network
 	var mu sync.Mutex
 	var wait sync.WaitGroup
-	dialer := net.Dialer{Timeout: tryWait}
 	for range r.Times {
 		wait.Go(func() {
-			conn, err := dialer.DialContext(ctx, "tcp", t.To.String())
+			err := client.Touch(ctx, t.To)
 			if err == nil {
-				conn.Close()
 				return
 			}
 			mu.Lock()

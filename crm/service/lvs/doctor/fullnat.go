@@ -51,7 +51,7 @@ func (f *Facts) lookAtFullNAT(running []control.Status) error {
 		}
 	}
 	for _, key := range []string{conntrack, conntrackCount, conntrackMax} {
-		if value, err := os.ReadFile("/proc/sys/" + strings.ReplaceAll(key, ".", "/")); err == nil && len(read) > 0 && f.Settings != nil {
+		if value, err := os.ReadFile("/proc/sys/" + strings.ReplaceAll(key, ".", "/")); err == nil && f.Settings != nil {
 			f.Settings[key] = strings.TrimSpace(string(value))
 		}
 	}

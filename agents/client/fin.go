@@ -1,0 +1,63 @@
+package client
+
+import (
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// OpenAndClose sends the SYN and the FIN of a connection, and returns its client's end. A director's table then shows
+// which of them has arrived. The server accepts nothing, because the handshake is not completed. It works from a real
+// server too, and needs CAP_NET_RAW.
+func OpenAndClose(server netip.AddrPort) (netip.AddrPort, error) {
+	var dialer net.Dialer
+	if IsLocal(server.Addr()) {
+		own, err := neighbourOf(server.Addr())
+		if err != nil {
+			return netip.AddrPort{}, err
+		}
+		dialer.LocalAddr = &net.IPAddr{IP: own.IP.AsSlice()}
+		dialer.Control = func(_, _ string, c syscall.RawConn) (err error) {
+			failure := c.Control(func(fd uintptr) { err = bindToDevice(int(fd), own.Device) })
+			return errors.Join(failure, err)
+		}
+	}
+	conn, err := dialer.Dial("ip:6", server.Addr().String())
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	defer conn.Close()
+	const aboveEphemeral, ports = 61000, 4000
+	own, _ := netip.AddrFromSlice(conn.LocalAddr().(*net.IPAddr).IP)
+	client, first := netip.AddrPortFrom(own.Unmap(), aboveEphemeral+rand.N[uint16](ports)), rand.Uint32()
+	for i, flags := range []byte{flagSYN, flagFIN | flagACK} {
+		if _, err := conn.Write(segment{client, server, flags}.header(first + uint32(i))); err != nil {
+			return netip.AddrPort{}, err
+		}
+	}
+	return client, nil
+}
+
+// header is that of RFC 9293, without options. The pseudo-headers of IPv4 and IPv6 add the same terms to its checksum.
+func (s segment) header(sequence uint32) []byte {
+	const size, window = 20, 1024
+	h := make([]byte, size)
+	binary.BigEndian.PutUint16(h, s.from.Port())
+	binary.BigEndian.PutUint16(h[2:], s.to.Port())
+	binary.BigEndian.PutUint32(h[4:], sequence)
+	h[12], h[13] = size/4<<4, s.flags
+	binary.BigEndian.PutUint16(h[14:], window)
+	sum := uint32(unix.IPPROTO_TCP + size)
+	for word := range slices.Chunk(slices.Concat(s.from.Addr().AsSlice(), s.to.Addr().AsSlice(), h), 2) {
+		sum += uint32(binary.BigEndian.Uint16(word))
+		sum = sum&0xffff + sum>>16
+	}
+	binary.BigEndian.PutUint16(h[16:], ^uint16(sum))
+	return h
+}

@@ -1,0 +1,72 @@
+package doctor
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"systole/agents/ipvs/table"
+	"systole/agents/realserver/survey"
+	"systole/crm/service/inspect"
+)
+
+func TestFirewallIsFoundByItsEffect(t *testing.T) {
+	dr, masq, client := table.DirectRouting, table.Masquerade, end("192.0.2.2:61000")
+	stuck := func(s Site) { s.of("dir-1").Followed.States[client] = "SYN_RECV" }
+	unanswered := func(s Site) { s.of("dir-2").Tried[0].Failed = 4 }
+	lost := func(s Site) { clear(s.of("dir-1").Followed.States) }
+	type changes []func(Site)
+	for name, row := range map[string]struct {
+		forward      table.Forward
+		changes      changes
+		want, remedy string
+	}{
+		"all is well":     {forward: dr},
+		"FIN dropped":     {dr, changes{stuck}, "dir-1: fin-dropped", "-d 192.0.2.10 -p tcp --dport 80 -m conntrack --ctstate INVALID"},
+		"tracked NAT":     {forward: masq, changes: changes{stuck, func(s Site) { s.of("dir-1").Settings[conntrack] = "1" }}},
+		"replies dropped": {masq, changes{unanswered}, "dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
+		"port closed":     {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
+		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Tried[0].Times = 0 }},
+			"dir-1: path-dead", "open the port"},
+		"sync port closed": {dr, changes{func(s Site) { s.of("dir-2").Followed.Unsynced = true }},
+			"dir-2: sync-blocked", "firewall-cmd --permanent --add-port=8848/udp"},
+	} {
+		s := healthy(row.forward)
+		active, standby := s.of("dir-1"), s.of("dir-2")
+		active.Followed = &Followed{States: map[netip.AddrPort]string{client: "TIME_WAIT"}, Firewall: inspect.UFW}
+		standby.Followed, standby.Tried[0].Client = &Followed{Firewall: inspect.Firewalld}, client
+		standby.Sync = &table.Daemon{State: table.Backup, Port: 8848}
+		standby.Routes = append(standby.Routes, survey.Route{To: addr("192.0.2.10"), Device: "front"})
+		for _, change := range row.changes {
+			change(s)
+		}
+		found := Diagnose(s)
+		got := Text(found)
+		if len(found) != min(1, len(row.want)) || !strings.HasPrefix(got, row.want) || !strings.Contains(got, row.remedy) {
+			t.Errorf("%s: want %q with %q, got\n%s", name, row.want, row.remedy, got)
+		}
+	}
+}
+
+func TestOnlyDaemonsWithOneIDArePartners(t *testing.T) {
+	got := toFollow([]Facts{{Node: "a", Sync: &table.Daemon{ID: 1}}, {Node: "b", Sync: &table.Daemon{ID: 1}},
+		{Node: "alone", Sync: &table.Daemon{ID: 2}}, {Node: "off"}}).Partners
+	if len(got) != 2 || !slices.Equal(got["a"], []string{"b"}) || !slices.Equal(got["b"], []string{"a"}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestDirectorOfAnEarlierReleaseIsNotChecked(t *testing.T) {
+	found, err := Examine(t.Context(), func(_ context.Context, q Questions) ([]Facts, error) {
+		nodes := healthy(table.DirectRouting).Nodes
+		for i := 0; q.Follow != nil && i < len(nodes); i++ {
+			nodes[i] = Facts{Node: nodes[i].Node, Error: `cannot read the request body: json: unknown field "follow"`}
+		}
+		return nodes, nil
+	}, nil)
+	if err != nil || len(found) != 1 || found[0].Node != "dir-1" || !strings.Contains(found[0].What, "earlier release") {
+		t.Errorf("got %v, %v", found, err)
+	}
+}

@@ -1,0 +1,56 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"systole/agents/ipvs/syncprobe"
+	"systole/agents/ipvs/table"
+	"systole/crm/view/readiness"
+)
+
+// This file finds out whether a standby director gets a copy of the connection table. It reads no table, and needs no client.
+
+// checkSync adds to the finding about a standby's ports, unless that is a fault already or has found out nothing.
+func (h *heldAddress) checkSync(ctx context.Context, s readiness.Standby, ports readiness.Finding) readiness.Finding {
+	isForwarded := slices.ContainsFunc(h.ports, func(p readiness.Port) bool { return p.Forwarded })
+	syncs := slices.ContainsFunc(h.Directors, func(params map[string]string) bool { return params["sync_interface"] != "" })
+	if !isForwarded || !syncs || !s.Directs || ports.Verdict != readiness.Passed && ports.Verdict != readiness.NotChecked {
+		return ports
+	}
+	socket, err := openSync(table.Master)
+	if err != nil {
+		return ports.With(readiness.Unanswered, err.Error())
+	}
+	defer socket.Close()
+	go socket.Send(h.Node)
+	ctx, cancel := context.WithTimeout(ctx, probeWithin)
+	defer cancel()
+	switch received, err := ask(ctx, h.Checker, s.Node, syncPath, receivesSync, h.Node); {
+	case isOlderRelease(err):
+		return ports.With(readiness.NotChecked, "the ports and the connection table of "+s.Node+", which runs an earlier release")
+	case err != nil:
+		return ports.With(readiness.Unanswered, err.Error())
+	case !received:
+		return ports.WithoutSync(socket.Group)
+	}
+	return ports
+}
+
+func receivesSync(_ context.Context, sender string) (bool, error) {
+	socket, err := openSync(table.Backup)
+	if err != nil {
+		return false, err
+	}
+	defer socket.Close()
+	return socket.Receives(sender), nil
+}
+
+func openSync(state table.DaemonState) (*syncprobe.Socket, error) {
+	daemons, err := syncprobe.Daemons()
+	if i := slices.IndexFunc(daemons, func(d table.Daemon) bool { return d.State == state }); i >= 0 {
+		return syncprobe.Open(daemons[i])
+	}
+	return nil, errors.Join(err, errors.New("the "+state.String()+" sync daemon of IPVS is not running"))
+}
