@@ -109,7 +109,7 @@ func (s VirtualService) firewalldCommands() (commands []string) {
 	}
 	if s.Masqueraded != nil {
 		commands = append(commands, permanent+"--new-policy lvs",
-			permanent+"--policy lvs --add-ingress-zone ANY --add-egress-zone ANY")
+			permanent+"--policy lvs --add-ingress-zone ANY", permanent+"--policy lvs --add-egress-zone ANY")
 	}
 	for _, r := range s.Masqueraded {
 		untrack("-s %s --sport %d -m addrtype ! --dst-type LOCAL", r.Addr(), r.Port())
