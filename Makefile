@@ -269,8 +269,9 @@ lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nod
 	$(if $(WITH_SYSTEMD),root=$(call root,$(DEBIAN),packages); services=$(call root,bookworm,service.packages);) \
 	$(if $(filter systemd,$(RUN)),go test -c -o bin/ ./agents/process; clients=$$(integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh);) \
 	$(if $(filter systemd-bookworm,$(RUN)-$(DEBIAN)),upgrade=$$(integration/debian-upgrade bookworm trixie $$(cat integration/lab/systemd/upgrade.packages));) \
+	$(if $(filter lvs pair,$(or $(RUN),lvs)),kernel=$$(integration/lab/build-kernel);) \
 	$(if $(filter pair,$(RUN)),SYSTOLE_WORDPRESS=$$(integration/wordpress-archive)) \
-	SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) \
+	SYSTOLE_LAB_KERNEL=$$kernel SYSTOLE_UPGRADE_ROOT=$$upgrade SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_SERVICE_ROOT=$$services SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(DEB) \
 	SYSTOLE_OFFICE_ROOT=$$office SYSTOLE_ROUTING_ROOT=$$routing SYSTOLE_PATRONI_ROOT=$$patroni SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		$(call test,./integration/lab/$(or $(RUN),...),-count=1 -timeout $(LABTIME) -p 1 -v)
 

@@ -9,12 +9,12 @@
 # The lab passes settings on the kernel's command line, which become environment
 # variables: LAB_NODE is the node's name, LAB_SHARE the directory of this computer
 # that the node sees as /lab, LAB_NETS the addresses of eth0, eth1 ..., LAB_DISK
-# the block device, LAB_MODULES the kernel modules to load, LAB_ROOT the directory
-# of a system to run in place of this computer's.
+# the block device, LAB_KERNEL the directory of the kernel's modules, LAB_MODULES
+# those to load, LAB_ROOT the directory of a system to run in place of this computer's.
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 mount -n -t proc proc /proc
 release=$(uname -r)
-modules=/usr/lib/uml/modules/$release
+modules=$LAB_KERNEL/$release
 root=/mnt
 mount -n -t tmpfs -o size=90%,mode=755 tmpfs $root
 insmod $modules/kernel/fs/overlayfs/overlay.ko

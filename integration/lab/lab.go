@@ -1,5 +1,5 @@
-// Package lab runs small clusters of real Linux kernels for tests. Each node is a User-Mode Linux kernel
-// of Debian, which is an ordinary process. A test can cut a node's power, freeze it, let its watchdog
+// Package lab runs small clusters of real Linux kernels for tests. Each node is a User-Mode Linux kernel,
+// which is an ordinary process. A test can cut a node's power, freeze it, let its watchdog
 // reset it, or cut its network in one direction or both. After a power cut the node still has its disk.
 // A test can run commands in a node even without network. Each node has the fence agent fence_lab,
 // whose power switch is simulated by the test and can fail or lie.
@@ -39,10 +39,11 @@ import (
 
 // Environment variables that the Makefile sets for the tests.
 const (
-	enableEnv = "SYSTOLE_LAB"     // 1: run the tests; anything else: skip them
-	ciEnv     = "SYSTOLE_CI"      // if set, a missing program is a failure, not a reason to skip
-	binEnv    = "SYSTOLE_LAB_BIN" // directory of the built programs
-	keepEnv   = "SYSTOLE_LAB_DIR" // directory for the logs of failed tests
+	enableEnv = "SYSTOLE_LAB"        // 1: run the tests; anything else: skip them
+	ciEnv     = "SYSTOLE_CI"         // if set, a missing program is a failure, not a reason to skip
+	binEnv    = "SYSTOLE_LAB_BIN"    // directory of the built programs
+	keepEnv   = "SYSTOLE_LAB_DIR"    // directory for the logs of failed tests
+	kernelEnv = "SYSTOLE_LAB_KERNEL" // directory that build-kernel has printed
 )
 
 // scratch is a directory in memory for this test only: netlab mounts an empty /run for it.
@@ -60,8 +61,11 @@ func Missing() string {
 	if os.Getenv(enableEnv) != "1" {
 		return "the lab runs by \"make lab\": it takes minutes"
 	}
+	if _, err := exec.LookPath(suiteKernel.program); err != nil {
+		return fmt.Sprintf("the kernel %s is missing: %s", suiteKernel.program, suiteKernel.remedy)
+	}
 	for _, need := range []struct{ program, pkg string }{
-		{kernel, "user-mode-linux"}, {"mkfs.ext4", "e2fsprogs"}, {"modprobe", "kmod"}, {"ip", "iproute2"},
+		{"mkfs.ext4", "e2fsprogs"}, {"modprobe", "kmod"}, {"ip", "iproute2"},
 	} {
 		if _, err := exec.LookPath(need.program); err != nil {
 			return fmt.Sprintf("%s is missing: install the package %s", need.program, need.pkg)

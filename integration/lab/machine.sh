@@ -30,6 +30,8 @@ if [ -n "$LAB_ROOT" ]; then
 	ln -sf /dev/null /etc/systemd/system/getty.target
 	exec /lib/systemd/systemd
 fi
+# Without a service manager, this file has what a test wants started at each boot.
+[ ! -e /etc/lab-boot ] || sh /etc/lab-boot
 /lab/guest /dev/tty1 &
 # The first process must wait for orphaned processes, or they remain as zombies.
 while :; do wait; sleep 1; done

@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	kernel    = "linux.uml"
 	firstHost = 10 // node 1 is .11 everywhere
 	// bootWithin is how long a boot may take. On an idle computer it takes 2 s.
 	bootWithin = 60 * time.Second
@@ -216,7 +215,7 @@ func (n *Node) start() (*machine, error) {
 		}
 		files = append(files, cable)
 	}
-	m.cmd = exec.Command(kernel, n.words()...)
+	m.cmd = exec.Command(suiteKernel.program, n.words()...)
 	m.cmd.Stdout, m.cmd.Stderr = log, log
 	m.cmd.ExtraFiles = files
 	m.cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + n.lab.scratch, "TMPDIR=" + n.lab.scratch}
@@ -264,7 +263,7 @@ func (n *Node) words() []string {
 	}
 	words = append(words, n.Kernel...)
 	return append(words,
-		"LAB_NODE="+n.Name, "LAB_SHARE="+n.lab.share, "LAB_ROOT="+n.Root,
+		"LAB_NODE="+n.Name, "LAB_SHARE="+n.lab.share, "LAB_ROOT="+n.Root, "LAB_KERNEL="+suiteKernel.modules,
 		"LAB_NETS="+strings.Join(nets, ","), "LAB_MODULES="+strings.Join(n.Modules, ","))
 }
 

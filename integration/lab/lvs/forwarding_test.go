@@ -140,9 +140,9 @@ func kinds(s site) {
 		_, err := n.Spawn(s.Context(), "udp.log", "/bin/sh", "-c", program("udp 5300 "+n.Name))
 		s.must(err)
 	}
-	for _, n := range s.directors { // administrators choose how to mark packets; tc works as well as a firewall
-		s.sh(n, `tc qdisc add dev eth0 ingress && for port in 82 83; do
-			tc filter add dev eth0 ingress protocol ip flower ip_proto tcp dst_ip 10.77.0.100 dst_port $port action skbedit mark 7; done`)
+	for _, n := range s.directors {
+		s.sh(n, `nft 'table ip marks { chain incoming { type filter hook prerouting priority mangle
+			ip daddr 10.77.0.100 tcp dport { 82, 83 } meta mark set 7; }; }'`)
 	}
 	s.services(fmt.Sprintf(siteServices, "") + `;
 		virtual tcp 10.77.0.100:81 scheduler=rr forward=dr persistent=60; check tcp interval=1s; real 10.77.0.13:81; real 10.77.0.14:81;
@@ -175,7 +175,7 @@ func kinds(s site) {
 	s.services(fmt.Sprintf(siteServices, ""))
 	s.eventually("the services have gone", func() bool { return strings.Count(s.sh(s.active(), "ipvsadm -Sn"), "-A ") == 1 })
 	for _, n := range s.directors {
-		s.sh(n, "tc qdisc del dev eth0 ingress")
+		s.sh(n, "nft delete table ip marks")
 	}
 	s.table.add("lvs-dr: persistence, UDP, firewall mark", "10 of 10 by one server, 10:10, two ports in turns")
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestFullNAT runs conf/examples/lvs-fullnat. The web servers are behind a router, which is their only gateway and
-// knows nothing of LVS. These kernels have no NAT in nftables, so the directors use iptables.
+// knows nothing of LVS.
 func TestFullNAT(t *testing.T) {
 	began := time.Now()
 	s := newSite(t, time.Second)
@@ -23,8 +23,9 @@ func TestFullNAT(t *testing.T) {
 	for _, n := range append([]*lab.Node{router}, s.webs...) {
 		n.On(far, netip.MustParsePrefix("10.79.0.0/24"))
 	}
+	s.protect("")
 	s.form()
-	s.sh(router, "command -v iptables-legacy-save || { echo 'install the package iptables'; exit 1; }; ip link set eth0 down && sysctl -w net.ipv4.ip_forward=1")
+	s.sh(router, "ip link set eth0 down && sysctl -w net.ipv4.ip_forward=1")
 	for _, n := range s.webs {
 		s.sh(n, "ip addr flush dev eth1 && ip route add default via 10.79.0.15")
 	}
@@ -62,9 +63,10 @@ func TestFullNAT(t *testing.T) {
 const (
 	routeToServers = "ip route replace 10.79.0.0/24 via 10.78.0.15"
 	// foreignRule is an administrator's, which must stay.
-	foreignRule = "iptables-legacy -t nat -A POSTROUTING -d 192.0.2.0/24 -j MASQUERADE"
+	foreignRule = "iptables -t nat -A POSTROUTING -d 192.0.2.0/24 -j MASQUERADE"
 	// firewallState prints all that the translation changes on a director.
-	firewallState = `iptables-legacy -t nat -S; sysctl net.ipv4.ip_forward net.ipv4.vs.conntrack net.netfilter.nf_conntrack_tcp_be_liberal
+	firewallState = `iptables -t nat -S; nft list tables | grep fullnat
+		sysctl net.ipv4.ip_forward net.ipv4.vs.conntrack net.netfilter.nf_conntrack_tcp_be_liberal
 		ip -o -4 addr | grep 10.78.0.20; ls /run/resource-agents 2>/dev/null | grep ipvs; true`
 )
 
@@ -94,7 +96,7 @@ func translated(s site) {
 	s.sources("10.78.0.201", "10.78.0.202")
 	slow := startDownload(url(vip, "80", "/slow"), slowFile, s.Lab.Long(time.Minute))
 	s.healthy()
-	if status := s.sh(s.active(), "crm lvs status"); !strings.Contains(status, "fullnat by iptables, from 10.78.0.201 10.78.0.202") || !strings.Contains(status, "(web-1) fullnat: up") {
+	if status := s.sh(s.active(), "crm lvs status"); !strings.Contains(status, "fullnat by nftables, from 10.78.0.201 10.78.0.202") || !strings.Contains(status, "(web-1) fullnat: up") {
 		s.Errorf("crm lvs status:\n%s", status)
 	}
 	<-slow.done
@@ -104,7 +106,7 @@ func translated(s site) {
 // firewallFlushed: a firewall that is loaded again takes the rules away. They must come back.
 func firewallFlushed(s site) {
 	on := s.active()
-	s.sh(on, "iptables-legacy -t nat -F && "+foreignRule)
+	s.sh(on, "nft flush ruleset && "+startUFW+" && "+foreignRule)
 	s.eventually("the director has repaired its rules", func() bool {
 		st, err := s.status(on)
 		return err == nil && slices.ContainsFunc(st.Events, func(e control.Event) bool { return strings.Contains(e.Text, "fullnat firewall rules") })

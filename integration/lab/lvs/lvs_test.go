@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	lab.Main(m)
+	lab.MainWithNftables(m)
 }
 
 // Environment variables with settings of this suite.
@@ -35,6 +35,7 @@ func full() bool { return os.Getenv(fullEnv) == "1" }
 func TestLVS(t *testing.T) {
 	began := time.Now()
 	s := newSite(t, time.Second)
+	s.protect("10.77.0.13:80 10.77.0.14:80 10.78.0.13:80 10.78.0.14:80")
 	s.form()
 	t.Logf("four nodes are a cluster after %v", time.Since(began).Round(time.Second))
 	for _, story := range []struct {
@@ -81,6 +82,7 @@ func TestImported(t *testing.T) {
 	if !s.Lab.TimeFor(t, "imported configurations", 2*actTime) {
 		return
 	}
+	s.protect("10.78.0.13:81 10.78.0.14:81")
 	s.form()
 	type story struct {
 		name string

@@ -32,6 +32,7 @@ func TestFarmGrowsFromAnOldPair(t *testing.T) {
 	m := farmMachines(t, "apache2")
 	m.add("c", "apache2")
 	m.boot("rm /usr/sbin/nginx; [ $(hostname) = c ] || cp /outside" + old + "/* /usr/sbin/" + offline + sparing)
+	m.protectFarm(nil)
 	pair := []*lab.Node{m.a, m.b}
 	template := m.form()
 	m.addFenceDevice()

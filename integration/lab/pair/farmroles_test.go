@@ -17,6 +17,7 @@ func TestFarmWithSeparateRoles(t *testing.T) {
 	further := m.Nodes[2:]
 	m.DetectWithin = m.Lab.DetectWithin(3 * time.Second) // three machines share a processor
 	m.boot("rm /usr/sbin/apache2" + offline)
+	m.protectFarm([]*lab.Node{php}, d1, d2)
 	s := m.openShop("nodes=a,b webs=w php=p directors=d1,d2", further...)
 	s.php = []*lab.Node{php}
 	s.whole()

@@ -37,6 +37,7 @@ func TestFarmBesideItsPair(t *testing.T) {
 	m := shopMachines(t, "apache2")
 	c := m.add("c", "apache2")
 	m.boot("rm /usr/sbin/nginx" + offline)
+	m.protectFarm(nil)
 	s := m.openShop("")
 	s.whole()
 	pair, farm := map[string]seen{}, map[string]seen{}
@@ -137,18 +138,15 @@ func (s *shopSite) cutActive() seen {
 	return s.suffer(s.cutPower(active))
 }
 
-// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. A farm must
-// begin with that while the machine has the address. A pair cannot here, because these kernels have no nftables for IP.
+// heldBack checks that visitors came to the old machine during a planned move, and that it let them wait. It must
+// begin with that while it has the address.
 func (s *shopSite) heldBack(v seen, old *lab.Node) {
 	held, deliberate := v.handshakes.HeldBack(old)
 	refused := len(v.requests.Refused())
 	s.Logf("%s has held back %d connections, %d of them while it had the address", old, held, deliberate)
-	if s.php != nil {
-		held = deliberate
-	}
-	if held == 0 || refused > 0 {
+	if deliberate == 0 || refused > 0 {
 		s.Lab.Missed(v.began, "%s: visitors must wait for a move, but %d were held back and %d refused",
-			s.Name(), held, refused)
+			s.Name(), deliberate, refused)
 	}
 }
 

@@ -27,6 +27,7 @@ func TestFarmIsUpgraded(t *testing.T) {
 	c := m.add("c", "apache2")
 	m.boot("rm /usr/sbin/nginx; cp /outside" + old + "/* /usr/sbin/" +
 		"; cp /usr/sbin/crm /usr/sbin/systole-tools" + offline)
+	m.protectFarm(nil)
 	s := m.openShop("nodes=a,b webs=a,b,c", c)
 	s.php = s.Nodes
 	s.whole()

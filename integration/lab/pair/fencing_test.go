@@ -40,7 +40,7 @@ commit
 END`)
 	m.until(m.a, "grep Primary /proc/drbd")
 
-	const setup = "crm cluster fencing setup witness --yes watchdog=/dev/watchdog1"
+	const setup = "crm cluster fencing setup witness --yes watchdog=/dev/watchdog"
 	const state = "cat /etc/systole/systole.conf /etc/drbd.d/*.res | cksum; ls /etc/modules-load.d; drbdsetup show site"
 	before := m.run(m.a, state)
 	m.refused(m.a, setup+" b.watchdog=/dev/null", "systoled on b has refused to reload", "all steps were undone")

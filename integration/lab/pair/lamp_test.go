@@ -69,7 +69,7 @@ func TestLampOnNFS(t *testing.T) {
 	template := m.form()
 	m.run(server, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
 	m.must(m.AwaitMembers(t.Context(), m.a, 3))
-	m.apply(template, fmt.Sprintf("address=%s storage=%s:/srv/export database=/outside%s/bin/mysqld watchdog=/dev/watchdog1", address, server.Addr, mysql))
+	m.apply(template, fmt.Sprintf("address=%s storage=%s:/srv/export database=/outside%s/bin/mysqld watchdog=/dev/watchdog", address, server.Addr, mysql))
 	s := m.begin("lamp-pair on NFS, with a watchdog")
 
 	active := s.active()

@@ -18,6 +18,8 @@ func TestDirectors(t *testing.T) {
 	m := newMachines(t)
 	servers := []*lab.Node{m.Lab.Node("web1"), m.Lab.Node("web2")}
 	m.boot("")
+	lines := m.directorLines(80)
+	m.protect(func(*lab.Node) string { return lines })
 	m.form()
 	template := fmt.Sprintf("crm template lvs-pair --apply --yes address=%s servers=%s,%s", address, servers[0].Addr, servers[1].Addr)
 	m.run(m.a, template)

@@ -24,9 +24,8 @@ func TestSbdLamp(t *testing.T) {
 	for _, n := range m.Nodes {
 		m.blankDisk(n, 416)
 		n.Disks = append(n.Disks, image)
-		n.Kernel = append(n.Kernel, "softdog.nowayout=0") // as in the distributions' kernels
 	}
-	m.boot("rm /usr/sbin/nginx; echo SBD_WATCHDOG_DEV=/dev/watchdog1 >> /etc/default/sbd" + offline)
+	m.boot("rm /usr/sbin/nginx" + offline)
 	template := m.form()
 	const setup = "crm cluster fencing setup sbd --yes disks="
 	m.refused(m.a, setup+"/dev/ubda", "/dev/ubda is in use", "nothing was changed")

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 		_, _ = releases.Released(secondRelease)
 		_, _ = releases.Released(releases.Release120)
 	}
-	lab.Main(m)
+	lab.MainWithNftables(m)
 }
 
 var address = netip.MustParseAddr("10.77.0.100")
