@@ -101,6 +101,12 @@ func (f firewall) direct(s site) {
 	if len(s.unclosed()) == 0 {
 		s.Error("connections end although the firewall lacks the manual's lines")
 	}
+	s.diagnosed("fin-dropped")
+	s.diagnosed("sync-blocked")
+	s.eventually("health misses the standby's copy", func() bool {
+		out, _ := s.run(s.webs[0], "crm", "health", "--check")
+		return strings.Contains(out, "connection table")
+	})
 	s.onAll(s.directors, s.directorLines(f.program, vip+":80", ""))
 	s.unharmed()
 	s.clear()
@@ -113,6 +119,7 @@ func (f firewall) masqueraded(s site) {
 	if r := ask(s.Context(), url(vip, "80", "/"), s.Lab.Long(2*time.Second)); r.err == nil {
 		s.Errorf("%s answers although the firewall lacks the manual's lines", r.from)
 	}
+	s.diagnosed("nat-replies")
 	s.onAll(s.directors, s.directorLines(f.program, vip+":80", "10.78.0.13:80 10.78.0.14:80"))
 	s.unharmed()
 }
@@ -127,6 +134,10 @@ func (s site) unharmed() {
 		return !slices.ContainsFunc(s.unclosed(), func(c string) bool { return !slices.Contains(earlier, c) })
 	})
 	s.healthy()
+	s.eventually("health finds no problem", func() bool {
+		_, err := s.run(s.webs[0], "crm", "health", "--check")
+		return err == nil
+	})
 
 	kept := s.keepConnection()
 	defer kept.CloseIdleConnections()

@@ -138,23 +138,16 @@ func otherSources(s site) {
 		s.Helper()
 		s.services("virtual tcp 10.77.0.100:80 scheduler=wrr " + options + "; check http interval=1s timeout=1s; real 10.79.0.13:81 node=web-1; real 10.79.0.14:81 node=web-2")
 	}
-	diagnosed := func(fault string) {
-		s.Helper()
-		s.eventually("crm lvs doctor finds "+fault, func() bool {
-			out, _ := s.run(s.webs[0], "crm", "lvs", "doctor")
-			return strings.Contains(out, fault)
-		})
-	}
 	on := s.active()
 	own := "10.78.0." + strings.TrimPrefix(on.Addr.String(), "10.77.0.")
 	serve("forward=fullnat local=10.78.0.11-10.78.0.12")
 	s.sources(own)
 	serve("forward=fullnat local=10.78.0.99")
-	diagnosed(on.Name + ": fullnat-local")
+	s.diagnosed(on.Name + ": fullnat-local")
 	serve("forward=fullnat")
 	s.sources(own)
 	serve("forward=masq")
-	diagnosed("web-1: nat-gateway")
+	s.diagnosed("web-1: nat-gateway")
 	if r := ask(s.Context(), url(vip, "80", "/"), s.Lab.Long(time.Second)); r.err == nil {
 		s.Errorf("%s is reached by NAT alone", r.from)
 	}

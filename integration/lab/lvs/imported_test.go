@@ -116,6 +116,15 @@ func (s site) serving(names ...string) {
 	})
 }
 
+// diagnosed waits until crm lvs doctor finds a fault.
+func (s site) diagnosed(fault string) {
+	s.Helper()
+	s.eventually("crm lvs doctor finds "+fault, func() bool {
+		out, _ := s.run(s.webs[0], "crm", "lvs", "doctor")
+		return strings.Contains(out, fault)
+	})
+}
+
 // healthy waits until crm lvs doctor finds no fault. After a move it may report one for a moment.
 func (s site) healthy() {
 	s.Helper()
