@@ -142,7 +142,9 @@ func (d *diagnosis) service(director *Facts, s Service) {
 	if len(d.findings) == before {
 		d.path(director, s)
 	}
-	d.fins(director, s)
+	if !slices.ContainsFunc(d.findings[before:], func(f Finding) bool { return f.Fault == NATReplies }) { // it has the same remedy
+		d.fins(director, s)
+	}
 }
 
 // claims looks for stations that answer for the address and are not the director.

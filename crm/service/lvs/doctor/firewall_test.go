@@ -26,7 +26,7 @@ func TestFirewallIsFoundByItsEffect(t *testing.T) {
 		"all is well":     {forward: dr},
 		"FIN dropped":     {dr, changes{stuck}, "dir-1: fin-dropped", "-d 192.0.2.10 -p tcp --dport 80 -m conntrack --ctstate INVALID"},
 		"tracked NAT":     {forward: masq, changes: changes{stuck, func(s Site) { s.of("dir-1").Settings[conntrack] = "1" }}},
-		"replies dropped": {masq, changes{unanswered}, "dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
+		"replies dropped": {masq, changes{unanswered, stuck}, "dir-1: nat-replies", "ufw route allow proto tcp from 10.0.0.12 port 80"},
 		"port closed":     {masq, changes{unanswered, lost}, "dir-1: path-dead", "closes the port"},
 		"port closed, and only a real server asks": {dr, changes{lost, func(s Site) { s.of("dir-2").Tried[0].Times = 0 }},
 			"dir-1: path-dead", "open the port"},
