@@ -99,7 +99,11 @@ func withNAT(s site) {
 	s.moved(vip)
 }
 
+// withTunnels tests tunnels, whose packets no open port admits.
 func withTunnels(s site) {
+	for _, n := range s.directors {
+		s.onAll(s.webs, "ufw allow from "+n.Addr.String())
+	}
 	s.balanced(exampleOf(s), vip)
 	s.moved(vip)
 }
