@@ -35,13 +35,18 @@ type holders struct{ last atomic.Pointer[[]int] }
 var tcpHolders, udpHolders holders
 
 func (h *holders) listeners(sockets map[string]netip.AddrPort) (all []Listener) {
+	hasOrigin := map[netip.AddrPort]bool{}
 	for _, pid := range h.of(sockets) {
 		for _, name := range proc.EarlySockets(pid) {
 			if addr, ok := sockets[name]; ok {
-				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: OriginOf(pid)})
+				origin := OriginOf(pid)
+				all = append(all, Listener{Addr: addr, Program: proc.Name(pid), origin: origin})
+				hasOrigin[addr] = hasOrigin[addr] || origin != Origin{}
 			}
 		}
 	}
+	// A worker that is just exiting shows no origin. It must not pass for another program on its server's port.
+	all = slices.DeleteFunc(all, func(l Listener) bool { return l.origin == Origin{} && hasOrigin[l.Addr] })
 	slices.SortFunc(all, func(a, b Listener) int { return cmp.Or(a.Addr.Compare(b.Addr), strings.Compare(a.Program, b.Program)) })
 	return slices.Compact(all)
 }
