@@ -1,18 +1,17 @@
-// Package acl decides what a person may see and change of a CIB: it reads the roles,
-// users and groups of the section acls. It is pure.
+// Package acl enforces access control lists: it decides which parts of a CIB a user may read and write, from the roles,
+// users and groups in the section acls. It is pure.
 //
-// [Look] gives the [Sight] a user has of one CIB. Whoever answers people shows
-// them [Sight.Shown], makes their changes on that and brings them back with
-// [Sight.Change]: so no error can name what they do not see. crm/api does it for
-// every way in; nothing else should.
+// [Look] returns a [Sight], which is one user's filtered view of a CIB. A server shows the user [Sight.Shown], applies the
+// user's changes to that, and merges them back with [Sight.Change], so that no error can name a hidden element. Package
+// crm/api does this for every kind of client; no other package should.
 //
-// The rules are those of the manuals of pcs and crmsh. A permission holds for the
-// elements it selects with all that is in them; the closest one counts, and of
-// several for one element first deny, then write, then read. A change that gives
-// the cluster an order needs the right to that order too, wherever it is written.
+// The rules are those in the manuals of pcs and crmsh. A permission covers the elements that it selects and their
+// descendants. The closest one wins; for the same element, deny beats write, and write beats read. A change that makes the
+// cluster act, for example fence a node, needs further rights wherever it is written (effect.go).
 package acl
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,13 +23,13 @@ import (
 	"systole/crm/redact"
 )
 
-// User is who asks, as the operating system knows them.
+// User is the caller's account on the operating system.
 type User struct {
 	Name   string
 	Groups []string
 }
 
-// right is what a permission allows. Of two for one element the greater counts.
+// right is an access level. If two apply to one element, the greater wins.
 type right int
 
 const (
@@ -49,7 +48,7 @@ type rules struct {
 	private     redact.Marks
 }
 
-// Enforced says whether the lists are in force.
+// Enforced reports whether ACLs are enabled (enable-acl).
 func Enforced(c *cib.CIB, now time.Time) bool {
 	return options.Read(c.Configuration(), now).Truth("enable-acl")
 }
@@ -84,12 +83,7 @@ func rulesOf(c *cib.CIB, u User, ask redact.Marks) (rules, error) {
 	return out, nil
 }
 
-func name(e *cib.Element) string {
-	if n := e.Get("name"); n != "" {
-		return n
-	}
-	return e.ID()
-}
+func name(e *cib.Element) string { return cmp.Or(e.Get("name"), e.ID()) }
 
 func addRoles(to map[string]bool, e *cib.Element) {
 	for r := range e.Each("role") {
@@ -97,8 +91,7 @@ func addRoles(to map[string]bool, e *cib.Element) {
 	}
 }
 
-// marks are the rights that permissions give at the elements they select. One that
-// cannot be evaluated is an error: it may be the one that hides something.
+// marks returns the right at each element that a permission selects. An invalid permission is an error, since it may be a deny.
 func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 	out := map[*cib.Element]right{}
 	for _, p := range r.permissions {
@@ -118,7 +111,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 	return out, nil
 }
 
-// Rights are the elements at which the roles of a user give a right, "read", "write" or "deny", whether or not the lists are in force.
+// Rights returns the elements at which the roles of a user give a right, "read", "write" or "deny", whether or not the lists are in force.
 func Rights(c *cib.CIB, u User) (map[*cib.Element]string, error) {
 	r, err := rulesOf(c, u, nil)
 	if err != nil {
@@ -138,8 +131,8 @@ func Rights(c *cib.CIB, u User) (map[*cib.Element]string, error) {
 
 func withXPath(p *cib.Element) bool { _, ok := p.Lookup("xpath"); return ok }
 
-// grants tells the elements that give people roles. Their ids are names of users, groups and
-// roles: who may write to what has the id x does not thereby become what x may be.
+// assignsRoles reports whether e assigns roles. Its id is the name of a user, group or role, so the right to write to the
+// id "x" must not let somebody change the roles of a user called x.
 func grants(e *cib.Element) bool {
 	return slices.Contains([]string{"acl_target", "acl_group", "role"}, e.Name())
 }

@@ -9,9 +9,8 @@ import (
 	"systole/crm/redact"
 )
 
-// Change is the whole CIB after the user has made next of [Sight.Shown]. What is
-// hidden stays where it was. The error carries [exit.InsufficientPriv] and names
-// nothing that the user does not see.
+// Change merges next, the user's edited copy of [Sight.Shown], into the whole CIB. Hidden elements stay where they were.
+// The error carries [exit.InsufficientPriv], and names nothing that is hidden from the user.
 func (s *Sight) Change(next *cib.Element) (*cib.Element, error) {
 	after := s.merge(s.shown, stampedAs(s.shown, next))
 	if err := s.May(after); err != nil {
@@ -32,8 +31,7 @@ func blots(in *cib.Element) (n int) {
 	return n
 }
 
-// stamps are the attributes of the document that every change moves. People raise
-// admin_epoch alone.
+// stamps are the attributes of <cib> that every change updates. admin_epoch is not one: only people raise it.
 var stamps = []string{"epoch", "num_updates", "cib-last-written", "update-origin", "update-client", "update-user"}
 
 // stampedAs is next with the stamps of another document.
@@ -48,7 +46,7 @@ func stampedAs(other, next *cib.Element) *cib.Element {
 	return next
 }
 
-// merge does to the real element behind shown what was done to shown to make next.
+// merge applies the difference between shown and next to the real element behind shown.
 func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 	real := s.real(shown)
 	if next == shown {
@@ -96,8 +94,7 @@ func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 	return out.WithChildren(children...)
 }
 
-// pairs gives for positions in after the element of before that is the same one: by
-// tag and id, and among equals by their order.
+// matchChildren maps each index in after to the same element in before: by tag and id, and among equal ones by order.
 func pairs(before, after []*cib.Element) map[int]*cib.Element {
 	type key struct{ tag, id string }
 	left := map[key][]*cib.Element{}
@@ -115,7 +112,7 @@ func pairs(before, after []*cib.Element) map[int]*cib.Element {
 	return out
 }
 
-// May says whether the user may make another document of the whole one. Every change that a user asks for must pass here.
+// May returns an error unless the user may change the whole CIB into after. Every change by a user must pass this check.
 func (s *Sight) May(after *cib.Element) error {
 	next, err := s.written(after)
 	if err != nil {
@@ -124,7 +121,7 @@ func (s *Sight) May(after *cib.Element) error {
 	return s.mayCause(next)
 }
 
-// MayWrite says only whether the user may write where the documents differ. It is for a document that is made up to ask that.
+// MayWrite is like May, but checks only the write rights, not the effects. It is meant for hypothetical documents.
 func (s *Sight) MayWrite(after *cib.Element) error {
 	_, err := s.written(after)
 	return err
@@ -148,7 +145,7 @@ func (s *Sight) written(after *cib.Element) (*Sight, error) {
 	return next, nil
 }
 
-// says tells whether a value stands anywhere in a document.
+// hasValue reports whether any attribute in a document has the value.
 func says(root *cib.Element, value string) bool {
 	for e := range cib.All(root) {
 		if slices.ContainsFunc(e.AttrList(), func(a cib.Attr) bool { return a.Value == value }) {
@@ -158,8 +155,8 @@ func says(root *cib.Element, value string) bool {
 	return false
 }
 
-// forbidden is an element that differs and may not be changed, nil without one. To change
-// something one needs the right to it as it is and as it will be.
+// forbidden returns a changed element that the user may not change, or nil. A change needs write access both before (was)
+// and after (is) it.
 func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right) *cib.Element {
 	if before == after {
 		return nil
@@ -199,11 +196,11 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 	return nil
 }
 
-// containers hold what people set, and say nothing by themselves.
+// containers are the attribute sets, which have no meaning without their content.
 var containers = []string{"instance_attributes", "meta_attributes", "utilization", "transient_attributes"}
 
-// free says whether an element may come or go with all that is in it. A container comes
-// with what may be put into it, and goes when it is empty.
+// mayAddOrRemove reports whether e may be created or deleted with all its content. A bare container needs only the rights
+// to its content.
 func (s *Sight) free(e *cib.Element, here right) bool {
 	bare := slices.Contains(containers, e.Name()) && len(e.AttrList()) == 1 && e.ID() != "" && e.Text() == ""
 	if here != write && !bare || here == deny {

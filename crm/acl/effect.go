@@ -13,9 +13,9 @@ import (
 	"systole/crm/transition"
 )
 
-// This file checks what a change makes the cluster do. Some parts of a CIB are orders: they have a node fenced, or a program run. The
-// right to write at their place is not enough for them. Only the documents before and after the change are compared, with their id-refs
-// resolved, so it does not matter which tool or spelling made it.
+// This file checks the effects of a change. Some parts of a CIB act as commands: they get a node fenced, or a program run.
+// Write access to their location is not enough for them. The check compares only the documents before and after the
+// change, with id-refs resolved, so it does not matter which tool or spelling made the change.
 
 // mayCause refuses a change whose effect needs a right that the user does not have. next has the user's rights in the changed document.
 func (s *Sight) mayCause(next *Sight) error {
@@ -57,13 +57,13 @@ var commands = []string{"terminate", command.AttrTerminateBy, command.AttrTermin
 // modes are the node attributes whose transient form needs the right to the permanent one, because both do the same.
 var modes = []string{"standby", "maintenance"}
 
-// orders are what one document has the cluster do.
+// effects are the parts of one document that make the cluster act.
 type orders struct {
 	*sets.Sets
 	marks map[*cib.Element]right
-	// attributes has everything that decides the value of each of commands and modes. To take one back is an order too.
+	// attributes has all that decides the value of each attribute in commands and modes. Removing one is a command too.
 	attributes map[nodeAttribute]string
-	// powers may be removed by anybody who may write at their place.
+	// privileged are the settings that need full rights to add or change. Removing them needs only write access.
 	powers []power
 }
 
@@ -73,7 +73,7 @@ func (a nodeAttribute) compare(b nodeAttribute) int {
 	return slices.Compare([]string{a.node, a.name}, []string{b.node, b.name})
 }
 
-// power is something that only a user with all rights may set up or change.
+// privilegedSetting is something that only a user with all rights may set up or change.
 type power struct {
 	what       string // completes "may not"
 	definition string
@@ -154,13 +154,13 @@ func (o *orders) readTicket(constraint, state *cib.Element) {
 	}
 }
 
-// spelling is what elements say, without their ids and with the targets of id-refs in their place.
+// canonicalForm is the content of some elements as comparable text: without ids, and with id-refs resolved.
 type spelling struct {
 	text   string
 	secret bool // a value in it is hidden from the user, or kept outside the CIB
 }
 
-// spell returns the spelling of the owners' children with this tag.
+// canonical returns the canonical form of the owners' children with this tag.
 func (o *orders) spell(tag string, owners ...*cib.Element) (out spelling) {
 	seen := map[*cib.Element]bool{} // id-refs may form a loop
 	var add func(e *cib.Element)
@@ -193,7 +193,7 @@ func differing(a, b map[nodeAttribute]string) map[nodeAttribute]string {
 	return all
 }
 
-// writesPermanent says whether the user may write the permanent attribute of a node. It tries that on a copy.
+// writesPermanent reports whether the user may write the permanent attribute of a node. It tries that on a copy.
 func (s *Sight) writesPermanent(a nodeAttribute) bool {
 	for at, n := range cib.Walk(s.whole.Child("configuration")) {
 		if n.Name() != "node" || n.Get("uname") != a.node {
@@ -209,7 +209,7 @@ func (s *Sight) writesPermanent(a nodeAttribute) bool {
 	return false
 }
 
-// rightIn is the right that counts for an element of a tree; none if it is not in the tree.
+// rightIn returns the right that counts for an element of a tree; none if it is not in the tree.
 func rightIn(marks map[*cib.Element]right, tree, e *cib.Element, outer right) right {
 	if own, marked := marks[tree]; marked {
 		outer = own
@@ -225,7 +225,7 @@ func rightIn(marks map[*cib.Element]right, tree, e *cib.Element, outer right) ri
 	return none
 }
 
-// onlyForgotten says whether the records of the nodes are the same, except for transient attributes and for deleted history.
+// onlyHistoryDeleted reports whether the node states are unchanged, except for transient attributes and deleted history.
 func onlyForgotten(before, after *cib.Element) bool {
 	return slices.EqualFunc(slices.Collect(command.RecordsIn(before)), slices.Collect(command.RecordsIn(after)),
 		func(was, is command.NodeRecord) bool { return partOf(was.Element(), is.Element()) })

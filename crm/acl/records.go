@@ -41,7 +41,7 @@ func denyRecords(root *cib.Element, marks map[*cib.Element]right) {
 	}
 }
 
-// resourceOf is the primitive that an element of the status is about; "" if there is none.
+// resourceOf returns the primitive that an element of the status is about; "" if there is none.
 func resourceOf(e *cib.Element) (id string) {
 	switch e.Name() {
 	case "lrm_resource":

@@ -10,18 +10,18 @@ import (
 	"systole/crm/redact"
 )
 
-// Sight is one user's view of one CIB. It is not changed once made.
+// Sight is one user's filtered view of one CIB. It is immutable.
 type Sight struct {
 	rules  rules
 	whole  *cib.Element
-	marks  map[*cib.Element]right
+	marks  map[*cib.Element]right // the right at each element of whole that a permission selects
 	shown  *cib.Element
-	origin map[*cib.Element]*cib.Element // of shown elements that are not as in whole
-	hidden *strings.Replacer             // of values that are nowhere in shown
+	origin map[*cib.Element]*cib.Element // the original of each shown element that differs from it
+	hidden *strings.Replacer             // redacts the values that appear nowhere in shown
 }
 
-// Look is what a user sees of a CIB: nil, for everything, unless access lists are in
-// force. ask may be nil; see [redact.Recorded]. The error carries [exit.InsufficientPriv] and may be shown.
+// Look returns a user's view of a CIB, or nil (full access) if ACLs are disabled. ask may be nil; see [redact.Recorded].
+// The error carries [exit.InsufficientPriv], and is safe to show to the user.
 func Look(c *cib.CIB, u User, now time.Time, ask redact.Marks) (*Sight, error) {
 	if !Enforced(c, now) {
 		return nil, nil
@@ -65,17 +65,17 @@ func (r rules) look(root *cib.Element) (*Sight, error) {
 	return s, nil
 }
 
-// spoken tells the attributes that repeat what agents said.
+// isAgentOutput reports whether an attribute holds an agent's output, which may repeat hidden values.
 func spoken(attr string) bool { return attr == "exit-reason" }
 
-// settings of the document itself are no secret: without them no tool could read it or change anything.
+// settings are the attributes of <cib> that every user sees, because no tool works without them.
 var settings = []string{"crm_feature_set", "validate-with", "admin_epoch", "epoch", "num_updates", "have-quorum"}
 
 // skeleton are the sections that every CIB has.
 var skeleton = []string{"configuration", "status", "crm_config", "nodes", "resources", "constraints"}
 
-// show is what can be seen of an element, nil for nothing. One that may not be read
-// and has something in it that may is there with its id alone. What is left out goes to secret.
+// show returns the visible part of e, or nil. An unreadable element with readable descendants keeps only its id. All
+// values that are left out are added to secret.
 func (s *Sight) show(e *cib.Element, inherited right, depth int, secret map[string]bool) *cib.Element {
 	here := s.here(e, inherited)
 	readable := here == read || here == write
@@ -111,7 +111,7 @@ func (s *Sight) show(e *cib.Element, inherited right, depth int, secret map[stri
 	return s.replaced(e, bare)
 }
 
-// here is the right at an element: its own mark, or that of what it is in.
+// rightAt returns the right at an element: its own, or else the inherited one.
 func (s *Sight) here(e *cib.Element, inherited right) right {
 	if own, marked := s.marks[e]; marked {
 		return own
@@ -119,7 +119,7 @@ func (s *Sight) here(e *cib.Element, inherited right) right {
 	return inherited
 }
 
-// replaced notes that next stands for what e stands for.
+// replaced records that next is a filtered copy of the same original as e.
 func (s *Sight) replaced(e, next *cib.Element) *cib.Element {
 	if next != e {
 		s.origin[next] = s.real(e)
@@ -127,7 +127,7 @@ func (s *Sight) replaced(e, next *cib.Element) *cib.Element {
 	return next
 }
 
-// real is the element of the whole document that a shown one stands for.
+// real returns the element of the whole document that a shown one stands for.
 func (s *Sight) real(shown *cib.Element) *cib.Element {
 	if e, ok := s.origin[shown]; ok {
 		return e
@@ -135,7 +135,7 @@ func (s *Sight) real(shown *cib.Element) *cib.Element {
 	return shown
 }
 
-// quieted takes hidden values out of what agents said, which the status repeats.
+// redactOutput removes hidden values from the agents' output in e and its descendants.
 func (s *Sight) quieted(e *cib.Element) *cib.Element {
 	next := e
 	for _, a := range e.Attrs() {
@@ -158,17 +158,16 @@ func eachChild(e *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 	return e.WithChildren(children...)
 }
 
-// Shown is the CIB as the user sees it.
+// Shown returns the CIB as the user sees it.
 func (s *Sight) Shown() *cib.Element { return s.shown }
 
-// Whole is the CIB with what the user does not see. It must not be shown.
+// Whole returns the CIB with what the user does not see. It must not be shown.
 func (s *Sight) Whole() *cib.Element { return s.whole }
 
-// Blot takes out of a text what the user may not see.
+// Blot redacts, in any text, the values that are hidden from the user.
 func (s *Sight) Blot(text string) string { return s.hidden.Replace(text) }
 
-// Of is what the user sees of another document: a CIB of the past, or one that may
-// come. What is hidden today is hidden there too, wherever it stood.
+// Of returns the user's view of another document, such as an earlier CIB. Values that are hidden now are redacted there too.
 func (s *Sight) Of(root *cib.Element) (*cib.Element, error) {
 	other, err := s.rules.look(root)
 	if err != nil {
@@ -190,10 +189,10 @@ func (s *Sight) blotted(e *cib.Element) *cib.Element {
 	return eachChild(next, s.blotted)
 }
 
-// Reads says whether the user sees all of a section ("" for the whole CIB).
+// Reads reports whether the user sees all of a section ("" for the whole CIB).
 func (s *Sight) Reads(section ...string) bool { return s.all(section, read, write) }
 
-// Writes says whether the user may change all of a section.
+// Writes reports whether the user may change all of a section.
 func (s *Sight) Writes(section ...string) bool { return s.all(section, write) }
 
 func (s *Sight) all(section []string, enough ...right) bool {

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// The vocabulary of Heartbeat 2 and Pacemaker 0.6 (validate-with pacemaker-0.6,
-// transitional-0.6, or none at all). Facts: the crm.dtd of Heartbeat 2.
+// This file converts the elements of Heartbeat 2 and Pacemaker 0.6 (validate-with pacemaker-0.6, transitional-0.6 or
+// none), as defined by Heartbeat 2's crm.dtd. It is part of [upgrader.translate], so its results must never change.
 
-// ancient translates one element, its children already translated.
+// ancient converts one element, whose children have been converted already.
 func (u *upgrader) ancient(e *Element) []*Element {
 	switch e.name {
 	case "attributes": // the wrapper around nvpairs
@@ -47,8 +47,7 @@ func boolText(b bool) string {
 	return "false"
 }
 
-// hyphened puts hyphens in place of underscores in attribute names, and begins
-// roles with a capital letter.
+// hyphened replaces underscores in attribute names with hyphens, and capitalizes role names.
 func hyphened(e *Element) *Element {
 	for _, name := range []string{"role", "from_role", "to_role"} {
 		if v, ok := e.Lookup(name); ok && v != "" {
@@ -67,7 +66,7 @@ func hyphened(e *Element) *Element {
 	return e
 }
 
-// propertySet puts nvpairs that stand directly in crm_config into a set.
+// propertySet moves the nvpairs that are direct children of crm_config into a new cluster_property_set.
 func (u *upgrader) propertySet(e *Element) *Element {
 	if e.name != "crm_config" || e.Child("nvpair") == nil {
 		return e
@@ -93,8 +92,8 @@ var ancientOptions = map[string]string{
 	"target_role": "target-role", "is-managed": "is-managed", "resource_failure_stickiness": "",
 }
 
-// ancientResource turns options into meta-attributes, whether they stood as
-// attributes or among the instance attributes (of clones, and target_role of all).
+// ancientResource turns options into meta-attributes. They may be XML attributes or instance attributes; of a primitive's
+// instance attributes, only target_role and is_managed are options.
 func (u *upgrader) ancientResource(e *Element) *Element {
 	for _, a := range e.Attrs() {
 		meta, known := ancientOptions[a.Name]
@@ -139,8 +138,8 @@ func (u *upgrader) ancientColocation(e *Element) *Element {
 	return e
 }
 
-// ancientOrder: "from after to" (the default) is "first to then from"; action
-// belongs to from, to_action to to.
+// ancientOrder converts an order constraint. The old "from=A to=B" starts A after B, unless type is "before", so it
+// becomes "first=B then=A". The old action belongs to from, and to_action to to.
 func (u *upgrader) ancientOrder(e *Element) *Element {
 	from, ok := e.Lookup("from")
 	if !ok {

@@ -2,21 +2,21 @@ package cib
 
 import "slices"
 
-// attributes are what appears in the tag of an element, and its character data. They are immutable, as the element is. A large CIB has
-// millions of attributes, but few kinds of element, and most values appear in many elements: so elements share both.
+// attributes holds an element's tag, attributes and character data. It is immutable. A large CIB has millions of
+// attributes but few distinct layouts, so elements share their layout, and often the strings of their values.
 type attributes struct {
 	*kind
-	values []string // as many as the kind has names; the character data comes last
+	values []string // one for each name in attrs, followed by the character data if there is any
 }
 
-// kind is what elements have in common that have the same name and the same attributes.
+// layout is the part that similar elements share: the tag and the names of the attributes, in order.
 type kind struct {
 	name  string
-	attrs []string // their names
+	attrs []string // the attribute names
 	text  bool     // there is character data
 }
 
-// attributesOf makes attributes. They share the kind of those before them, if it is the same.
+// attributesOf builds attributes from a list. It reuses the layout before, which may be nil, if that is the same.
 func attributesOf(before *kind, name string, list []Attr, text string) attributes {
 	a := attributes{&kind{name, make([]string, len(list)), text != ""}, make([]string, len(list), len(list)+1)}
 	for i := range list {
@@ -31,19 +31,18 @@ func attributesOf(before *kind, name string, list []Attr, text string) attribute
 	return a
 }
 
-// series is what a parser knows of tags that begin with the same attributes.
+// attrPrefix is a node in the parser's trie of start tags. It stands for a tag and its first attribute names, such as
+// <nvpair id name. It remembers what followed the last time, so that plain.go can predict the next attribute.
 type series struct {
 	*kind
-	next  map[*word]*series // with one attribute more, by its name
-	usual *series           // the last of them
-	after *word             // its last attribute
-
-	// said is how the last attribute stood in the document the last time it was plain, and value what that means.
-	said  []byte
-	value string
+	next  map[*word]*series // the prefixes with one more attribute, by that attribute's name
+	usual *series           // the entry of next that was used last
+	after *word             // the attribute name that leads to predicted
+	said  []byte            // the text of this prefix's last attribute when plain.go last read it, such as ` name="ip"`
+	value string            // the decoded value in lastText
 }
 
-// with is the series with one attribute more, nil if it has that already.
+// with returns the prefix extended by one attribute, or nil if the attribute is a duplicate.
 func (s *series) with(name *word) *series {
 	if s.after == name {
 		return s.usual

@@ -9,7 +9,7 @@ import (
 	"systole/crm/exit"
 )
 
-// The vocabulary this package writes and upgrades to.
+// These are the schema and feature set that this package writes and upgrades to.
 const (
 	CurrentSchema     = "pacemaker-3.9"
 	CurrentFeatureSet = "3.16.1"
@@ -20,7 +20,7 @@ const (
 // the status raises num_updates.
 type Version struct{ AdminEpoch, Epoch, NumUpdates int }
 
-// String is the triple with dots: "0.12.3".
+// String returns the triple with dots: "0.12.3".
 func (v Version) String() string {
 	return fmt.Sprintf("%d.%d.%d", v.AdminEpoch, v.Epoch, v.NumUpdates)
 }
@@ -30,7 +30,7 @@ func (v Version) Compare(w Version) int {
 	return cmp.Or(cmp.Compare(v.AdminEpoch, w.AdminEpoch), cmp.Compare(v.Epoch, w.Epoch), cmp.Compare(v.NumUpdates, w.NumUpdates))
 }
 
-// AnyNumUpdates as NumUpdates of an expected version: the status may have moved on.
+// AnyNumUpdates, as the NumUpdates of an expected version, accepts any changes to the status.
 const AnyNumUpdates = -1
 
 // ParseExpected reads an expected version: "A.E.U", or "A.E", which accepts any num_updates.
@@ -47,7 +47,7 @@ func ParseExpected(s string) (v Version, err error) {
 	return v, nil
 }
 
-// expects tells whether have is the version expected.
+// expects reports whether have is the version expected.
 func (v Version) expects(have Version) bool {
 	if v.NumUpdates == AnyNumUpdates {
 		v.NumUpdates = have.NumUpdates
@@ -61,7 +61,7 @@ type CIB struct {
 	version Version
 }
 
-// Empty is the CIB of a new cluster: all required sections, none with content,
+// Empty returns the CIB of a new cluster: all required sections, none with content,
 // version 0.0.0.
 func Empty() *CIB {
 	root := New("cib",
@@ -83,7 +83,7 @@ func FromRoot(root *Element) (*CIB, error) {
 		}
 		return nil, exit.Errorf(exit.Config, "the document's root is %s, not <cib>", name)
 	}
-	v, err := versionOf(root, "admin_epoch", "epoch", "num_updates")
+	v, err := versionOf(root)
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}
@@ -99,11 +99,11 @@ func ParseCIB(doc []byte, limits ...Limit) (*CIB, error) {
 	return FromRoot(root)
 }
 
-func versionOf(e *Element, adminEpoch, epoch, numUpdates string) (v Version, err error) {
+func versionOf(e *Element) (v Version, err error) {
 	for _, f := range []struct {
 		attr string
 		to   *int
-	}{{adminEpoch, &v.AdminEpoch}, {epoch, &v.Epoch}, {numUpdates, &v.NumUpdates}} {
+	}{{"admin_epoch", &v.AdminEpoch}, {"epoch", &v.Epoch}, {"num_updates", &v.NumUpdates}} {
 		text, ok := e.Lookup(f.attr)
 		if !ok || text == "" {
 			continue
@@ -115,19 +115,19 @@ func versionOf(e *Element, adminEpoch, epoch, numUpdates string) (v Version, err
 	return v, nil
 }
 
-// Root is the <cib> element.
+// Root returns the <cib> element.
 func (c *CIB) Root() *Element { return c.root }
 
-// Version is the version triple.
+// Version returns the version triple.
 func (c *CIB) Version() Version { return c.version }
 
-// Configuration is the configuration section; nil if the document has none.
+// Configuration returns the configuration section; nil if the document has none.
 func (c *CIB) Configuration() *Element { return c.root.Child("configuration") }
 
-// Status is the status section; nil if the document has none.
+// Status returns the status section; nil if the document has none.
 func (c *CIB) Status() *Element { return c.root.Child("status") }
 
-// Section is a section by its scope name ("resources", "status", "configuration",
+// Section returns a section by its scope name ("resources", "status", "configuration",
 // "cib" or "" for the root); nil when the document lacks it or the name is unknown.
 func (c *CIB) Section(scope string) *Element {
 	at, ok := sectionPath(scope)
@@ -137,11 +137,11 @@ func (c *CIB) Section(scope string) *Element {
 	return c.root.Path(at...)
 }
 
-// FindID is the first configuration element with the id, in document order; nil
+// FindID returns the first configuration element with the id, in document order; nil
 // without one. It walks the configuration.
 func (c *CIB) FindID(id string) *Element { return FindID(c.Configuration(), id) }
 
-// String is the whole document as cibadmin prints it.
+// String returns the whole document as cibadmin prints it.
 func (c *CIB) String() string { return c.root.String() }
 
 // WithVersion returns the document under another version.

@@ -2,20 +2,20 @@ package cib
 
 import "slices"
 
-// Columns compares some attributes of many elements. Elements of the same kind have them at the same places, which are looked up once.
-// It belongs to one goroutine.
+// Columns compares the same attributes of many elements quickly: it looks up their positions only when the layout changes.
+// It is not safe for concurrent use.
 type Columns struct {
 	names  []string
 	kind   *kind
-	places []int // in the kind, -1 for an attribute that it lacks
+	places []int // the position of each name in the cached layout, -1 if it is missing
 }
 
-// NewColumns are the attributes with these names.
+// NewColumns returns a Columns for the attributes with these names.
 func NewColumns(names ...string) *Columns {
 	return &Columns{names: names, places: make([]int, len(names))}
 }
 
-// Equal tells whether an element has these values, "" standing for none, too.
+// Equal reports whether e has these values, one for each name. A missing attribute equals "".
 func (c *Columns) Equal(e *Element, values ...string) bool {
 	if c.kind != e.kind {
 		c.kind = e.kind

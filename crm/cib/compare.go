@@ -58,15 +58,15 @@ func Changes(before, after *Element) iter.Seq2[*Element, *Element] {
 	}
 }
 
-// key is what a child is known by.
+// key returns the tag and id, which identify a child.
 func (e *Element) key() [2]string { return [2]string{e.name, e.ID()} }
 
-// EqualAttrs tells whether two elements have the same attributes, in the same order too.
+// EqualAttrs reports whether two elements have the same attributes, in the same order too.
 func EqualAttrs(a, b *Element) bool {
 	return (a.kind == b.kind || slices.Equal(a.attrs, b.attrs)) && slices.Equal(a.values[:len(a.attrs)], b.values[:len(b.attrs)])
 }
 
-// Equal tells whether two elements say the same: same tag, same text, same
+// Equal reports whether two elements say the same: same tag, same text, same
 // attributes in any order, equal children in the same order. Lines do not count.
 func Equal(a, b *Element) bool {
 	if a == b {
@@ -83,7 +83,7 @@ func Equal(a, b *Element) bool {
 	return true
 }
 
-// equalAttrs tells whether they have the same attributes in any order.
+// equalAttrs reports whether they have the same attributes in any order.
 func equalAttrs(a, b *Element) bool {
 	if EqualAttrs(a, b) {
 		return true

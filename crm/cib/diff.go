@@ -2,11 +2,9 @@ package cib
 
 import "slices"
 
-// Diff is the patch that makes new of old; both are roots of whole documents.
-// It carries the versions of both when they are <cib> elements. Elements are
-// the same when tag and id are; brothers that ids do not tell apart are either
-// left alone or taken out and put in again. Changes are ordered as crm_diff
-// orders them: all deletions, then the rest in the order of the new document.
+// Diff returns the patch that turns old into new; both are roots of whole documents. It carries both versions if they are
+// <cib> elements. Elements are matched by tag and id. Siblings that share both are either left alone, or deleted and
+// created again. Changes are in the order of crm_diff: all deletions, then the rest in the order of the new document.
 func Diff(old, new *Element) Patch {
 	var p Patch
 	if old.name == "cib" && new.name == "cib" {
@@ -22,14 +20,14 @@ func Diff(old, new *Element) Patch {
 }
 
 func versionIn(root *Element) *Version {
-	v, err := versionOf(root, "admin_epoch", "epoch", "num_updates")
+	v, err := versionOf(root)
 	if err != nil {
 		return nil
 	}
 	return &v
 }
 
-// key tells brothers apart. Comments are told apart by what they say.
+// key identifies an element among its siblings. A comment is identified by its text.
 type key struct{ name, id string }
 
 func keyOf(e *Element) key {
@@ -39,7 +37,7 @@ func keyOf(e *Element) key {
 	return key{e.name, e.ID()}
 }
 
-// pairing is an element in both documents and what became of its children.
+// pairing maps the children of an element in the old document to those of the same element in the new one.
 type pairing struct {
 	old, new *Element
 	toNew    []int      // for each old child its position in new, -1 if deleted
@@ -65,7 +63,7 @@ func pair(old, new *Element) *pairing {
 // cannot be addressed: its elements are paired only if all are as before. The
 // result says which new children have such keys; comments are among them.
 func (p *pairing) match() (ambiguous []bool) {
-	p.toNew, p.fromOld = fill(len(p.old.children)), fill(len(p.new.children))
+	p.toNew, p.fromOld = slices.Repeat([]int{-1}, len(p.old.children)), slices.Repeat([]int{-1}, len(p.new.children))
 	ambiguous = make([]bool, len(p.new.children))
 	where := make(map[key][]int, len(p.old.children))
 	for i, c := range p.old.children {
@@ -88,17 +86,8 @@ func (p *pairing) match() (ambiguous []bool) {
 	return ambiguous
 }
 
-func fill(n int) []int {
-	s := make([]int, n)
-	for i := range s {
-		s[i] = -1
-	}
-	return s
-}
-
-// moves marks the paired children whose place among the paired has changed. A
-// child that would have to move but cannot be addressed is unpaired, with all of its key, and the
-// answer is true: look again.
+// moves marks the paired children whose relative position has changed. If an ambiguous child would have to move, it
+// unpairs all children with that key and returns true; the caller must then call it again.
 func (p *pairing) moves(ambiguous []bool) (again bool) {
 	clear(p.moved)
 	rank := newRanks(p.fromOld)
@@ -144,8 +133,7 @@ func (p *pairing) unpair(k key) {
 	}
 }
 
-// ranks counts the paired new children before a position, some dropped (a
-// Fenwick tree: both operations take logarithmic time).
+// ranks is a Fenwick tree that counts, in logarithmic time, the paired new children before a position.
 type ranks []int
 
 func newRanks(fromOld []int) ranks {

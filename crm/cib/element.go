@@ -33,10 +33,10 @@ func New(name string, pairs ...string) *Element {
 	return &Element{attributes: attributesOf(nil, name, list, "")}
 }
 
-// Name is the tag; comments have the name "#comment" and their text in Text.
+// Name returns the tag; comments have the name "#comment" and their text in Text.
 func (e *Element) Name() string { return e.name }
 
-// Text is the element's own character data. A CIB has it only in a few free-text places.
+// Text returns the element's own character data. A CIB has it only in a few free-text places.
 func (e *Element) Text() string {
 	if !e.text {
 		return ""
@@ -44,19 +44,19 @@ func (e *Element) Text() string {
 	return e.values[len(e.attrs)]
 }
 
-// Line is where the element began in the document it was parsed from, 1-based; 0 if made in memory.
+// Line returns where the element began in the document it was parsed from, 1-based; 0 if made in memory.
 func (e *Element) Line() int { return int(e.line) }
 
-// ID is the value of the id attribute, "" without one.
+// ID returns the value of the id attribute, "" without one.
 func (e *Element) ID() string { return e.Get("id") }
 
-// Get is the value of an attribute, "" without one.
+// Get returns the value of an attribute, "" without one.
 func (e *Element) Get(name string) string {
 	v, _ := e.Lookup(name)
 	return v
 }
 
-// Lookup is the value of an attribute and whether it is there.
+// Lookup returns the value of an attribute and whether it is there.
 func (e *Element) Lookup(name string) (string, bool) {
 	for i, n := range e.attrs {
 		if n == name {
@@ -77,7 +77,7 @@ func (e *Element) Attrs() iter.Seq2[int, Attr] {
 	}
 }
 
-// AttrList is a copy of the attributes, in document order.
+// AttrList returns a copy of the attributes, in document order.
 func (e *Element) AttrList() []Attr {
 	list := make([]Attr, len(e.attrs), len(e.attrs)+1)
 	for i, a := range e.Attrs() {
@@ -86,10 +86,10 @@ func (e *Element) AttrList() []Attr {
 	return list
 }
 
-// Children are the child elements in document order. The slice must not be modified.
+// Children returns the child elements in document order. The slice must not be modified.
 func (e *Element) Children() []*Element { return e.children }
 
-// Child is the first child with the tag, nil without one. It may be called on nil.
+// Child returns the first child with the tag, nil without one. It may be called on nil.
 func (e *Element) Child(tag string) *Element {
 	if e == nil {
 		return nil
@@ -196,7 +196,7 @@ func (e *Element) RemoveChild(i int) *Element {
 	return e.WithChildren(slices.Delete(slices.Clone(e.children), i, i+1)...)
 }
 
-// IndexFunc is the position of the first child that satisfies f, -1 without one.
+// IndexFunc returns the position of the first child that satisfies f, -1 without one.
 // It may be called on nil.
 func (e *Element) IndexFunc(f func(*Element) bool) int {
 	if e == nil {
@@ -212,12 +212,12 @@ func (e *Element) WithOrdered(children ...*Element) *Element {
 	return c
 }
 
-// Ordered tells whether the children are in the order of their ids.
+// Ordered reports whether the children are in the order of their ids.
 func (e *Element) Ordered() bool {
 	return e.ordered || slices.IsSortedFunc(e.children, func(a, b *Element) int { return strings.Compare(a.ID(), b.ID()) })
 }
 
-// Find is the first child with the id, nil without one. It may be called on nil.
+// Find returns the first child with the id, nil without one. It may be called on nil.
 func (e *Element) Find(id string) *Element {
 	i, found := 0, false
 	if e != nil && e.ordered {

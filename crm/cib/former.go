@@ -9,10 +9,10 @@ import (
 	"systole/crm/score"
 )
 
-// What Heartbeat 2 and Pacemaker 0.6 said in other places than today. Facts: the crm.dtd of
-// Heartbeat 2, its manual, and files of its clusters.
+// This file does the first step of [Upgrade] for a CIB of Heartbeat 2 or Pacemaker 0.6: it moves and renames options and
+// history attributes. Sources: the crm.dtd of Heartbeat 2, its manual, and files of its clusters.
 
-// former brings options and the status to the places and names that [upgrader.translate] knows.
+// fromHeartbeat prepares such a CIB for [upgrader.translate].
 func (u *upgrader) former(root *Element) *Element {
 	silent := IsHeartbeat(root)
 	root = rewrite(root, func(e *Element) []*Element {
@@ -42,8 +42,7 @@ func (u *upgrader) former(root *Element) *Element {
 	})
 }
 
-// IsHeartbeat tells a document in the vocabulary of Heartbeat 2 and Pacemaker 0.6, whether it names
-// its schema or not.
+// IsHeartbeat reports whether a document has the format of Heartbeat 2 or Pacemaker 0.6, even if it names no schema.
 func IsHeartbeat(root *Element) bool {
 	if schemaOf(root) == schemaAncient || root.Get("have_quorum") != "" || root.Get("cib_feature_revision") != "" {
 		return true
@@ -56,7 +55,7 @@ func IsHeartbeat(root *Element) bool {
 	return false
 }
 
-// unfenced writes down what went without saying: nobody was fenced unless somebody asked for it.
+// defaultUnfenced adds stonith-enabled=false unless the option is set, because that was Heartbeat's default.
 func (u *upgrader) unfenced(conf *Element) *Element {
 	isSet := func(e *Element) bool { return e.name == "cluster_property_set" }
 	if _, said := valueIn(conf.Child("crm_config"), isSet, "stonith-enabled"); said {
@@ -74,14 +73,14 @@ func (u *upgrader) unfenced(conf *Element) *Element {
 	return conf.ReplaceChild(i, section.ReplaceChild(at, set.Append(u.pair(set.ID(), "stonith-enabled", "false"))))
 }
 
-// formerNames are options that are not merely written with underscores.
+// formerNames maps the old option names that changed by more than their underscores.
 var formerNames = map[string]string{
 	"transition-idle-timeout": "cluster-delay", "start-prereq": "requires", "prereq": "requires",
 	"max-masters": "master-max", "max-node-masters": "master-node-max",
 }
 
-// formerOptions are the options of a resource by today's names. A few are also names of agents'
-// parameters: those count as options of containers only, which have no agent.
+// formerOptions lists the resource options by their current names. The value is false if an agent's parameter can have the
+// same name; among instance attributes, such a name is an option only for groups and clones.
 var formerOptions = map[string]bool{
 	"target-role": true, "is-managed": true, "allow-migrate": true, "resource-stickiness": true, "resource-failure-stickiness": true,
 	"multiple-active": true, "restart-type": true, "requires": true, "migration-threshold": true, "failure-timeout": true,
@@ -97,7 +96,7 @@ func presentName(name string) string {
 	return name
 }
 
-// isDefault tells an option that says what holds without it.
+// isDefault reports whether an option has its default value, and can be dropped.
 func isDefault(name, value string) bool {
 	on, truth := ParseBool(value)
 	return value == "default" || value == "#default" || name == "collocated" && truth && on || name == "restart-type" && value == "ignore"
@@ -117,8 +116,8 @@ func (u *upgrader) property(pair *Element) []*Element {
 	return []*Element{pair.With("name", now)}
 }
 
-// options puts the options of a resource into meta_attributes, wherever they stood: among
-// the parameters, or as attributes of the element. What had a rule or a score keeps it.
+// options moves the options of a resource from its parameters and XML attributes into meta_attributes. Options under a
+// rule or a score keep it.
 func (u *upgrader) options(e *Element) *Element {
 	for _, a := range e.Attrs() {
 		name := presentName(a.Name)
@@ -178,7 +177,7 @@ func (u *upgrader) options(e *Element) *Element {
 	return e
 }
 
-// conditions is a new set of meta-attributes under the rules and score of another set, nil when that has none.
+// conditions returns a new set of meta-attributes under the rules and score of another set, nil when that has none.
 func (u *upgrader) conditions(set *Element) *Element {
 	points, scored := set.Lookup("score")
 	if set.Child("rule") == nil && !scored {
@@ -194,7 +193,7 @@ func (u *upgrader) conditions(set *Element) *Element {
 	return meta
 }
 
-// copied is the same under other ids.
+// withNewIDs returns a copy of e in which all ids are new.
 func (u *upgrader) copied(e *Element) *Element {
 	if id, ok := e.Lookup("id"); ok {
 		e = e.With("id", u.newID(id))
@@ -205,8 +204,8 @@ func (u *upgrader) copied(e *Element) *Element {
 	return e
 }
 
-// patience turns failure stickiness, which every failure added to the resource's score, into
-// the number of failures after which its stickiness was used up.
+// failureStickiness converts resource-failure-stickiness to migration-threshold. Heartbeat added it to the score for each
+// failure, so stickiness 100 and failure stickiness -40 moved a resource at the third failure: migration-threshold=3.
 func (u *upgrader) patience(conf *Element) *Element {
 	const stickiness, perFailure, threshold = "resource-stickiness", "resource-failure-stickiness", "migration-threshold"
 	crmConfig := func(e *Element) bool { return e.name == "cluster_property_set" }
@@ -245,7 +244,7 @@ func (u *upgrader) patience(conf *Element) *Element {
 	})
 }
 
-// valueIn is the value of the first pair with the name in the sets of e.
+// valueIn returns the value of the first pair with the name in the sets of e.
 func valueIn(e *Element, isSet func(*Element) bool, name string) (value string, ok bool) {
 	if e == nil {
 		return "", false
@@ -260,7 +259,7 @@ func valueIn(e *Element, isSet func(*Element) bool, name string) (value string, 
 	return "", false
 }
 
-// failures is how many failures a resource stays through, plus one; "" when it never moves.
+// failuresUntilMove returns the migration-threshold that is equivalent to the two scores, or "" if the resource never moves.
 func failures(stick, perFailure string) string {
 	s, f := score.ParseOr(stick, 0), score.ParseOr(perFailure, 0)
 	switch {
@@ -272,8 +271,8 @@ func failures(stick, perFailure string) string {
 	return strconv.Itoa(int(s/-f) + 1)
 }
 
-// result gives an entry of a node's history its present names, and its key the code that was
-// expected, which Heartbeat's had not: without it a probe that found nothing reads as a failure.
+// historyEntry renames the attributes of an lrm_rsc_op, and adds the expected exit code to its transition key. Heartbeat
+// did not record that code; without it, a probe that found nothing would read as a failure.
 func (u *upgrader) result(e *Element) *Element {
 	for _, a := range e.Attrs() {
 		switch a.Name {

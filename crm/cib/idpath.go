@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// pathStep is one step of a patch's id path.
+// pathStep is one step of the path in a patch, such as primitive[@id='db'] in /cib/configuration/resources/primitive[@id='db'].
 type pathStep struct {
 	name  string
 	id    string
 	hasID bool
-	nth   int // 1-based among brothers of the tag; 0 when not given
+	nth   int // 1-based among the siblings with this tag; 0 if not given
 }
 
 func (s pathStep) String() string {
@@ -24,8 +24,8 @@ func (s pathStep) String() string {
 	return "<" + s.name + ">"
 }
 
-// idStep is "/tag[@id='id']", or "/tag" without an id. The id stands as it is,
-// as crm_diff writes it; one with ' is put in " so that it can be read back.
+// idStep returns "/tag[@id='id']", or "/tag" without an id. As in crm_diff, the id is not escaped; one that contains a
+// single quote is put in double quotes, so that it can be read back.
 func idStep(e *Element) string {
 	id, ok := e.Lookup("id")
 	switch {
@@ -83,8 +83,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 	return s, rest, nil
 }
 
-// among is the place of the step's element among kids, -1 without one. A step
-// without id prefers an element that has none.
+// among returns the index of the step's element in kids, or -1. A step without an id prefers an element that has none.
 func (s pathStep) among(kids []*work) int {
 	first, n := -1, 0
 	for i, k := range kids {

@@ -2,13 +2,14 @@ package cib
 
 import "strings"
 
-// Operations know an element by its tag and id, so they take <instance_attributes id-ref="x"/> for any sister with that tag. The
-// logs of running clusters hold operations, so that stays. A client that means the reference uses this file, and sends the difference.
+// Operations match elements by tag and id, so <instance_attributes id-ref="x"/> matches any sibling with that tag. That
+// cannot change, because running clusters replay operations from their logs. A client that means one particular reference
+// applies the operation locally with this file, and sends the difference.
 
-// referenceID is the beginning of the id that a reference has meanwhile. No real id has a blank.
+// referenceID is the prefix of the temporary id that a reference gets. No real id contains a space.
 const referenceID = "ref "
 
-// Refers tells whether the operation looks for the place of an element that has an id-ref instead of an id.
+// Refers reports whether the operation has to match an element that has an id-ref instead of an id.
 func (op Op) Refers() bool {
 	switch {
 	case op.Data == nil:
@@ -28,7 +29,7 @@ func (op Op) Refers() bool {
 
 func isReference(e *Element) bool { return e.Get("id-ref") != "" && e.ID() == "" }
 
-// WithReferences is the document after the operation, with references told apart by what they refer to. Nothing is validated.
+// WithReferences applies the operation to root, matching references by their id-ref. It does not validate the result.
 func (op Op) WithReferences(root *Element) (*Element, error) {
 	named := func(e *Element) []*Element {
 		if isReference(e) {

@@ -1,5 +1,8 @@
 package cib
 
+// This file has the steps of [Upgrade] that move cluster options, rename fence parameters, and correct values and ids
+// which older releases accepted and the current schema does not.
+
 import (
 	"cmp"
 	"slices"
@@ -8,11 +11,11 @@ import (
 	"systole/crm/score"
 )
 
-// optionSets moves options that are defaults of resources and operations now, each under the
-// rule and the score of its set. Of several sets cib-bootstrap-options counted first.
+// optionSets moves the cluster options that are now rsc_defaults or op_defaults, keeping the rule and score of their set.
+// The options from cib-bootstrap-options keep their precedence.
 func (u *upgrader) optionSets(conf *Element) *Element {
 	moved := map[string][]*Element{} // by section
-	first := map[string]int{}        // in moved: what cib-bootstrap-options had
+	first := map[string]int{}        // by section: 1 + the index in moved of the set from cib-bootstrap-options
 	conf = rewrite(conf, func(set *Element) []*Element {
 		if set.name != "cluster_property_set" {
 			return []*Element{set}
@@ -121,8 +124,7 @@ func (u *upgrader) device(e *Element) []*Element {
 	})}
 }
 
-// tidy writes what older readers took loosely as the vocabulary has it, and drops attributes
-// that have no place in it.
+// normalize rewrites values in the spelling that the schema requires, and drops attributes that it does not allow.
 func (u *upgrader) tidy(conf *Element) *Element {
 	return rewrite(conf, func(e *Element) []*Element { return []*Element{u.tidied(e)} })
 }
@@ -182,7 +184,7 @@ func (u *upgrader) tidied(e *Element) *Element {
 	return e
 }
 
-// canonical is the value as the vocabulary has it, or as it is when that has nothing like it.
+// canonical returns the schema's spelling of a value, or the value itself if there is none.
 func (r attrRule) canonical(value string) string {
 	words := r.words
 	switch r.kind {
@@ -207,7 +209,7 @@ func (r attrRule) canonical(value string) string {
 	return value
 }
 
-// oneRule puts several rules of a set, any of which was enough, into one.
+// oneRule merges the rules of a set into one "or" rule, since a set may now have only one.
 func (u *upgrader) oneRule(set *Element) *Element {
 	var rules, rest []*Element
 	for _, c := range set.children {
@@ -225,8 +227,7 @@ func (u *upgrader) oneRule(set *Element) *Element {
 	return set.WithChildren(append([]*Element{any}, rest...)...)
 }
 
-// head gives the attributes of <cib> their present names; the bookkeeping of Heartbeat's daemons
-// goes. Sections that must be there are.
+// rootElement adds missing sections to <cib>, renames its attributes, and drops those that only Heartbeat's daemons used.
 func (u *upgrader) head(root *Element) *Element {
 	for _, must := range Empty().root.children {
 		root, _, _ = descend(root, []string{must.name}, true)
@@ -248,11 +249,10 @@ func (u *upgrader) head(root *Element) *Element {
 	return root.With("crm_feature_set", CurrentFeatureSet)
 }
 
-// identify gives every element that needs one an id of its own that is valid. What refers to
-// a resource that is called otherwise now, refers to it still.
+// fixIDs gives every element that needs one a valid, unique id, and updates the references to renamed resources.
 func (u *upgrader) identify(root *Element) *Element {
 	names, seen := map[string]string{}, map[string]bool{}
-	for _, resources := range []bool{true, false} { // what is referred to keeps its id before others
+	for _, resources := range []bool{true, false} { // elements that others refer to get to keep their ids first
 		root = u.configuration(root, func(conf *Element) *Element { return u.named(conf, "", resources, names, seen) })
 	}
 	if len(names) == 0 {
@@ -261,7 +261,8 @@ func (u *upgrader) identify(root *Element) *Element {
 	return rewrite(root, func(e *Element) []*Element { return []*Element{u.redirected(e, names)} })
 }
 
-// named does it for e and what is below; in is the id of the element around it.
+// fixIDsIn does one pass of fixIDs over e, for referable elements or for the others. in is the id of the parent, names
+// collects the renamed ids, and seen holds the ids that are assigned.
 func (u *upgrader) named(e *Element, in string, resources bool, names map[string]string, seen map[string]bool) *Element {
 	referable := IsResource(e.name) || e.name == "template" || e.name == "tag" || e.name == "acl_role"
 	id, has := e.Lookup("id")
@@ -304,7 +305,7 @@ func (v vocabulary) needsID(e *Element) bool {
 	return slices.Contains(v.ruleOf(e.name).required, "id") || e.name == "nvpair" || e.name == "rule" || e.name == "op" || e.name == "resource_set" || isAttributeSet(e)
 }
 
-// redirected follows resources to their new names, in constraints and in the history of nodes.
+// redirected updates the references to renamed resources in a constraint, tag or history entry.
 func (v vocabulary) redirected(e *Element, names map[string]string) *Element {
 	follow := func(attr string) {
 		id, instance := e.Get(attr), ""

@@ -8,13 +8,13 @@ import (
 	"systole/crm/score"
 )
 
-// sameKey: the tag is pattern's, and the id where pattern has one.
+// sameKey reports whether e has the pattern's tag, and its id if the pattern has one.
 func sameKey(e, pattern *Element) bool {
 	id, hasID := pattern.Lookup("id")
 	return e.name == pattern.name && (!hasID || e.ID() == id)
 }
 
-// hasAttrs: the tag is pattern's, and so is every attribute that pattern has.
+// hasAttrs reports whether e has the pattern's tag and all of its attributes.
 func hasAttrs(e, pattern *Element) bool {
 	if e.name != pattern.name {
 		return false
@@ -39,7 +39,7 @@ func matches(root, pattern *Element, like func(e, pattern *Element) bool) func(y
 	}
 }
 
-// findLike is the first of matches.
+// findLike returns the first of matches.
 func findLike(root, pattern *Element, like func(e, pattern *Element) bool) (Path, bool) {
 	for p := range matches(root, pattern, like) {
 		return p, true
@@ -90,8 +90,8 @@ func Merge(e, data *Element) *Element {
 	return e
 }
 
-// counted resolves the arithmetic of attribute values. What is there counts as
-// 0 when it is not a number; the sum saturates as a score.
+// increment returns the new value of an attribute whose old value is have, evaluating "NAME++" and "NAME+=N". An old value
+// that is not a number counts as 0, and the sum saturates like a score.
 func counted(have string, a Attr) string {
 	expr, ok := strings.CutPrefix(a.Value, a.Name)
 	if !ok {

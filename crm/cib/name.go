@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// isName is the Name production of XML 1.0 (fifth edition, 2.3), with at most
+// isName checks the Name production of XML 1.0 (fifth edition, 2.3), with at most
 // one colon as Namespaces in XML asks.
 func isName(b []byte) bool {
 	if len(b) == 0 || bytes.Count(b, []byte(":")) > 1 {

@@ -24,7 +24,7 @@ const (
 	OpErase     OpKind = "erase"      // empty the configuration and the status, raise admin_epoch
 	OpPatch     OpKind = "patch"      // apply Data, a <diff format="2">
 	OpBump      OpKind = "bump"       // raise epoch, change nothing else
-	OpUpgrade   OpKind = "upgrade"    // what earlier releases did to a vocabulary; [Upgrade] does more
+	OpUpgrade   OpKind = "upgrade"    // only [upgrader.translate], as in earlier releases; [Upgrade] does more
 )
 
 // Op is one operation on a CIB.
@@ -83,7 +83,7 @@ func (op Op) where() string {
 	return "cib"
 }
 
-// advance makes the next CIB of a changed root: checks it and moves the version.
+// advance validates a changed root and returns it as the next CIB, with a raised version.
 func (c *CIB) advance(root *Element, bumped, patched bool, by Stamp) (*CIB, error) {
 	next, err := FromRoot(root)
 	if err != nil {
@@ -112,9 +112,8 @@ func (c *CIB) advance(root *Element, bumped, patched bool, by Stamp) (*CIB, erro
 	return next, nil
 }
 
-// nextVersion goes on from the version there is, or from a later one that the
-// change wrote itself (by hand, or in a whole document). A patch brings the version
-// that its author's change had.
+// nextVersion increments the current version, or a later one that the change has written itself. If a patch has written a
+// later version, that is used as it is.
 func (c *CIB) nextVersion(written Version, configuration, patched bool) (Version, error) {
 	v := c.version
 	switch order := cmp.Or(cmp.Compare(written.AdminEpoch, v.AdminEpoch), cmp.Compare(written.Epoch, v.Epoch)); {
@@ -131,7 +130,7 @@ func (c *CIB) nextVersion(written Version, configuration, patched bool) (Version
 	return Version{v.AdminEpoch, v.Epoch, v.NumUpdates + 1}, nil
 }
 
-// depth is how deep elements nest; an element alone has 1. Comments do not count.
+// depth returns how deep elements nest; an element alone has 1. Comments do not count.
 func depth(e *Element) int {
 	deepest := 0
 	for _, c := range e.children {
@@ -218,7 +217,7 @@ func (op Op) apply(root *Element) (*Element, error) {
 	return nil, exit.Errorf(exit.Usage, "unknown operation %q", op.Kind)
 }
 
-// target is the path of the section or XPath match the operation works on, and
+// target returns the path of the section or XPath match the operation works on, and
 // the part of Data that belongs there. A known section that is missing is made
 // in the root that comes back, if the operation may add something.
 func (op Op) target(root *Element) (*Element, Path, *Element, error) {
@@ -298,9 +297,8 @@ func (op Op) create(root *Element, at Path, data *Element) (*Element, error) {
 	return at.Set(root, created), err
 }
 
-// createIn adds data's children to e. A child without id that is there already
-// is a container (<resources>, <operations>): its content is added to it. One
-// with an id must be new among its brothers.
+// createIn adds data's children to e. A child without an id that already exists is a container (<resources>,
+// <operations>), and its content is added to it. A child with an id must be new among its siblings.
 func createIn(e, data *Element) (*Element, error) {
 	for _, c := range data.children {
 		i := e.indexOf(c)
@@ -320,7 +318,7 @@ func createIn(e, data *Element) (*Element, error) {
 	return e, nil
 }
 
-// indexOf is the child with like's tag and id (any id when like has none), -1 without one.
+// indexOf returns the child with like's tag and id (any id when like has none), -1 without one.
 func (e *Element) indexOf(like *Element) int {
 	id, hasID := like.Lookup("id")
 	for i, c := range e.children {
@@ -360,11 +358,11 @@ func (op Op) replace(root *Element, at Path, data *Element) (*Element, error) {
 // replaceRoot takes a whole document unless it is older than the one there. A
 // document without status says nothing about it, so the status stays.
 func replaceRoot(root, data *Element) (*Element, error) {
-	have, err := versionOf(root, "admin_epoch", "epoch", "num_updates")
+	have, err := versionOf(root)
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}
-	given, err := versionOf(data, "admin_epoch", "epoch", "num_updates")
+	given, err := versionOf(data)
 	if err != nil {
 		return nil, exit.With(exit.DataErr, err)
 	}
@@ -411,7 +409,7 @@ func (op Op) delete(root *Element) (*Element, error) {
 	return deleteAll(root, found)
 }
 
-// patterns are what to delete: data, or the children of a section given as a whole.
+// patterns returns what to delete: data, or the children of a section given as a whole.
 func patterns(target, data *Element) []*Element {
 	if data.name == target.name && len(data.children) > 0 {
 		return data.children
@@ -446,7 +444,7 @@ func (op Op) patch(root *Element) (*Element, error) {
 		return nil, err
 	}
 	if p.Source != nil {
-		have, err := versionOf(root, "admin_epoch", "epoch", "num_updates")
+		have, err := versionOf(root)
 		if err != nil {
 			return nil, exit.With(exit.Config, err)
 		}
@@ -460,9 +458,9 @@ func (op Op) patch(root *Element) (*Element, error) {
 	return p.Apply(root)
 }
 
-// erased is the document with empty sections; other attributes of <cib> stay.
+// erased returns the document with empty sections; other attributes of <cib> stay.
 func erased(root *Element) (*Element, error) {
-	v, err := versionOf(root, "admin_epoch", "epoch", "num_updates")
+	v, err := versionOf(root)
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}

@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// optionCheck says what is wrong with the value of a known option or meta-attribute; nil for
-// others. They are free text to the vocabulary, so a wrong one is a warning: the
-// default is used in its place. Source: Pacemaker Explained, "Cluster Options",
+// optionCheck returns the check for the value of a known option or meta-attribute, or nil. The schema allows any text
+// there, so a bad value is only a warning, and the default is used. Source: Pacemaker Explained, "Cluster Options" and
 // "Resource Meta-Attributes".
 func optionCheck(name string) func(string) string {
 	switch name {

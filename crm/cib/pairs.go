@@ -1,6 +1,6 @@
 package cib
 
-// IsResource tells the tags of resources, at the top or in containers.
+// IsResource reports whether a tag is that of a resource.
 func IsResource(tag string) bool {
 	switch tag {
 	case "primitive", "group", "clone", "master", "bundle":
@@ -25,7 +25,7 @@ func Pairs(e *Element, tag string) func(yield func(*Element) bool) {
 	}
 }
 
-// Written is the value of the first of [Pairs] with the name, "" when there is none.
+// Written returns the value of the first of [Pairs] with the name, "" when there is none.
 func Written(e *Element, tag, name string) string {
 	for pair := range Pairs(e, tag) {
 		if pair.Get("name") == name {

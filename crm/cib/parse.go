@@ -59,7 +59,7 @@ func newParser(size int, limits []Limit) *parser {
 	return p
 }
 
-// finish reads what is left of a document, with or without the short way through plain tags.
+// finish reads the rest of a document with the lexer. If plain is set, it returns to the fast path after each token.
 func (p *parser) finish(rest []byte, plain bool) (*Element, error) {
 	doc := append(make([]byte, 0, len(rest)+1), rest...) // the lexer writes into it
 	if bytes.IndexByte(doc, '\r') >= 0 {                 // line ends become \n (XML 1.0, 2.11)
@@ -90,16 +90,16 @@ type parser struct {
 
 	root  *Element
 	open  []frame
-	kids  []*Element // children of all open elements, innermost last
-	words map[string]*word
-	tag   *word // the last one
+	kids  []*Element       // children of all open elements, innermost last
+	words map[string]*word // the interned names
+	tag   *word            // the name of the last start tag that the fast path read
 
-	slab        int // the size of the last one
+	slab        int // the size of the last element slab
 	elementSlab []Element
 	childSlab   []*Element
-	values      []string // of the tag being read, at the start of what is left of a slab
-	texts       strings.Builder
-	room        int // for texts
+	values      []string        // of the tag being read, at the start of what is left of a slab
+	texts       strings.Builder // the slab for attribute values
+	room        int             // the size of a new slab for texts
 }
 
 // frame is an element whose end tag has not been seen.
@@ -216,7 +216,7 @@ func (p *parser) begin(s *series, line int, closed bool) {
 	}
 }
 
-// attribute reads one more of the series.
+// attribute reads one attribute, and returns s extended by it.
 func (p *parser) attribute(s *series, data []byte) (*series, error) {
 	name, quoted := p.lex.Text(), p.lex.AttrVal()
 	p.line += bytes.Count(data, newline) // the lexer has already made blanks of line ends inside the value
@@ -364,7 +364,7 @@ func (p *parser) unescape(raw []byte) (string, error) {
 	return string(append(out, raw...)), nil
 }
 
-// frozen is a part of the document as a string, without a copy. It may be used until the end of its tag has been read.
+// unsafeString returns part of the document as a string without copying. It is valid only until the end of the current tag.
 func frozen(part []byte) string { return unsafe.String(unsafe.SliceData(part), len(part)) }
 
 func entity(name string) (rune, bool) {
@@ -429,7 +429,7 @@ func (p *parser) checkChars(b []byte) error {
 	return nil
 }
 
-// isChar is the Char production of XML 1.0.
+// isChar checks the Char production of XML 1.0.
 func isChar(r rune) bool {
 	return r == '\t' || r == '\n' || r == '\r' || ' ' <= r && r <= 0xD7FF || 0xE000 <= r && r <= 0xFFFD || 0x10000 <= r && r <= utf8.MaxRune
 }
@@ -438,7 +438,7 @@ func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\
 
 func (p *parser) newElement(a attributes, line int) *Element {
 	if len(p.elementSlab) == 0 {
-		p.slab = min(2*p.slab+2, 128) // what is kept of a small document must not keep much more
+		p.slab = min(2*p.slab+2, 128) // start small: any element that is kept holds on to its whole slab
 		p.elementSlab = make([]Element, p.slab)
 	}
 	e := &p.elementSlab[0]
@@ -468,7 +468,7 @@ func (p *parser) addValue(value string) {
 	p.values = append(p.values, value)
 }
 
-// takeAttrs are the attributes of the tag that has been read; the next one's values come after theirs.
+// takeAttrs returns the attributes of the tag that has been read; the next one's values come after theirs.
 func (p *parser) takeAttrs(s *series) attributes {
 	n := len(p.values)
 	a := attributes{s.kind, p.values[:n:n]}
@@ -490,14 +490,13 @@ func (p *parser) newChildren(kids []*Element) []*Element {
 	return children
 }
 
-// word is a name of tags or attributes that has been read.
+// symbol is an interned tag or attribute name.
 type word struct {
 	text  string
-	alone *series // tags of this name, without attributes
-	next  *word   // the tag that came after one of this name the last time
+	alone *series // the root of the trie for tags of this name
+	next  *word   // the start tag that followed this one the last time
 }
 
-// intern makes one word of each distinct name.
 func (p *parser) intern(name []byte) *word {
 	if w, ok := p.words[string(name)]; ok {
 		return w

@@ -1,6 +1,7 @@
 package cib
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -42,10 +43,10 @@ type Change struct {
 	Unset []string
 }
 
-// Empty tells whether the patch changes nothing.
+// Empty reports whether the patch changes nothing.
 func (p Patch) Empty() bool { return len(p.Changes) == 0 }
 
-// XML is the patch as a <diff format="2"> element.
+// XML returns the patch as a <diff format="2"> element.
 func (p Patch) XML() *Element {
 	var children []*Element
 	if p.Source != nil && p.Target != nil {
@@ -89,11 +90,11 @@ func ParsePatch(diff *Element) (Patch, error) {
 		return p, exit.Errorf(exit.DataErr, `a patch must be a <diff format="2"> element, as produced by crm_diff`)
 	}
 	if v := diff.Child("version"); v != nil && v.Child("source") != nil && v.Child("target") != nil {
-		source, err := versionOf(v.Child("source"), "admin_epoch", "epoch", "num_updates")
+		source, err := versionOf(v.Child("source"))
 		if err != nil {
 			return p, exit.With(exit.DataErr, err)
 		}
-		target, err := versionOf(v.Child("target"), "admin_epoch", "epoch", "num_updates")
+		target, err := versionOf(v.Child("target"))
 		if err != nil {
 			return p, exit.With(exit.DataErr, err)
 		}
@@ -179,8 +180,7 @@ func (p Patch) Apply(root *Element) (*Element, error) {
 	return top.kids[0].element(), nil
 }
 
-// work is an element being patched: its children are taken apart only along
-// the paths of the patch.
+// draftElement is a mutable element while a patch is applied. Its children are expanded (open) only along the patch's paths.
 type work struct {
 	e    *Element
 	kids []*work
@@ -288,14 +288,9 @@ func placeAll(inserts []insert) {
 	}
 }
 
+// byPosition sorts by position. As a uint, -1 (no position) comes last.
 func byPosition(a, b insert) int {
-	last := func(p int) int {
-		if p < 0 {
-			return int(^uint(0) >> 1)
-		}
-		return p
-	}
-	return last(a.position) - last(b.position)
+	return cmp.Compare(uint(max(a.position, -1)), uint(max(b.position, -1)))
 }
 
 // find resolves an id path: the parent and the target's place among its

@@ -10,7 +10,7 @@ import (
 // good only for the tree it was found in.
 type Path []int
 
-// In is the element the path leads to.
+// In returns the element the path leads to.
 func (p Path) In(root *Element) *Element {
 	for _, i := range p {
 		root = root.children[i]
@@ -18,7 +18,7 @@ func (p Path) In(root *Element) *Element {
 	return root
 }
 
-// Parent is the path without its last step; the root has none.
+// Parent returns the path without its last step; the root has none.
 func (p Path) Parent() (Path, bool) {
 	if len(p) == 0 {
 		return nil, false
@@ -135,7 +135,7 @@ func all(e *Element, yield func(*Element) bool) bool {
 	return true
 }
 
-// FindID is the first element at or below root with the id, nil without one. Nothing has the id "".
+// FindID returns the first element at or below root with the id, nil without one. Nothing has the id "".
 func FindID(root *Element, id string) *Element {
 	switch {
 	case root == nil || id == "":

@@ -7,8 +7,23 @@ import (
 	"math/bits"
 )
 
-// ParsePlain is [Parse] for a document as programs write it, and reads that in parts: so a large one is never in memory as a whole.
-// It returns nil for any other document.
+// This file is the XML parser's fast path. It reads "plain" tags, the way that programs write them: ASCII names, one space
+// before each attribute, and values in double quotes. That takes a fifth of the lexer's time, because tags repeat:
+//
+//	<nvpair id="a" name="ip" value="10.0.0.1"/>
+//	<nvpair id="b" name="ip" value="10.0.0.2"/>
+//
+// In the second line, the parser predicts the tag and each attribute name from the first, and recognizes ` name="ip"` with one
+// comparison. At anything else, such as id='a' or character data, it stops, and [Parse] hands over to the lexer. So this file
+// never reports an error, and must build exactly the tree that the lexer would ([FuzzPlain]).
+
+const (
+	notPlain = -1                 // returned in place of an offset if the text is not plain, or is cut off
+	eachByte = 0x0101010101010101 // eachByte*c is a word that has c in all eight bytes
+)
+
+// ParsePlain is like [Parse], but reads the document in chunks, so that a large one is never in memory as a whole. It accepts
+// only plain XML, as this package writes it, and returns nil for any other document.
 func ParsePlain(r io.Reader) *Element { return parsePlain(r, make([]byte, 0, 256<<10)) }
 
 func parsePlain(r io.Reader, window []byte) *Element {
@@ -16,39 +31,38 @@ func parsePlain(r io.Reader, window []byte) *Element {
 	for {
 		n, err := io.ReadFull(r, window[len(window):cap(window)])
 		window = window[:len(window)+n]
-		window = window[:copy(window, window[p.plain(window, 0):])]
-		switch {
-		case err == nil && len(window) < cap(window):
-		case (err == io.EOF || err == io.ErrUnexpectedEOF) && p.root != nil && len(p.open) == 0 && len(bytes.TrimLeft(window, xmlSpace)) == 0:
-			return p.root
-		default:
-			return nil
+		unread := window[p.plain(window, 0):]
+		window = window[:copy(window, unread)]
+		if err == nil && len(window) < cap(window) {
+			continue // some tags were read, so there is room for more input
 		}
+		atEOF := err == io.EOF || err == io.ErrUnexpectedEOF
+		rootClosed := p.root != nil && len(p.open) == 0
+		if atEOF && rootClosed && len(bytes.TrimLeft(window, xmlSpace)) == 0 {
+			return p.root
+		}
+		return nil
 	}
 }
 
-// plain reads tags as programs write them: names of ASCII, one blank before each attribute, and values in double quotes. As a rule a
-// CIB has nothing else, and reading it takes a fifth of the time the lexer needs. It stops before the first thing that is not so and
-// leaves it to the lexer, which knows all of XML: so nothing is refused here, and how a document is written makes no difference to
-// what is read ([FuzzPlain]).
+// plain reads plain tags, beginning at offset from. It returns the offset after the last one.
 func (p *parser) plain(doc []byte, from int) int {
 	for {
-		next := p.plainTag(doc, from)
-		if next == from {
+		at, lines := skipIndent(doc, from)
+		p.line += lines
+		end := p.plainTag(doc, at)
+		if end == notPlain {
+			p.line -= lines // the white space will be read again
 			return from
 		}
-		from = next
+		from = end
 	}
 }
 
-// ones times a byte is eight of them.
-const ones = 0x0101010101010101
-
-// plainTag reads one tag and the white space before it, and returns where it ends: where it began if it is not plain.
-func (p *parser) plainTag(doc []byte, from int) int {
-	at, lines := from, 0
+// skipIndent returns the offset after any spaces and newlines, and the number of newlines.
+func skipIndent(doc []byte, at int) (end, lines int) {
 	for at < len(doc) && (doc[at] == ' ' || doc[at] == '\n') {
-		if at+8 <= len(doc) && binary.LittleEndian.Uint64(doc[at:]) == ones*' ' {
+		if at+8 <= len(doc) && binary.LittleEndian.Uint64(doc[at:]) == eachByte*' ' {
 			at += 8
 			continue
 		}
@@ -57,135 +71,152 @@ func (p *parser) plainTag(doc []byte, from int) int {
 		}
 		at++
 	}
-	top := len(p.open) - 1
-	if top < 0 && p.root != nil || top+1 >= p.maxDepth || top >= 0 && len(p.open[top].text) > 0 || len(doc)-at < 4 || doc[at] != '<' {
-		return from
+	return at, lines
+}
+
+// plainTag reads one start tag, end tag or comment. It returns the offset after it, or notPlain.
+func (p *parser) plainTag(doc []byte, at int) int {
+	depth := len(p.open)
+	afterRoot := depth == 0 && p.root != nil
+	afterText := depth > 0 && len(p.open[depth-1].text) > 0 // white space may be part of that text
+	if afterRoot || afterText || depth >= p.maxDepth || len(doc)-at < len("<a/>") || doc[at] != '<' {
+		return notPlain
 	}
 	switch {
-	case top < 0 && (doc[at+1] == '/' || doc[at+1] == '!'):
-		return from
-	case doc[at+1] == '!':
-		end := at + bytes.Index(doc[at:], []byte("-->")) + len("-->")
-		comment := doc[at:max(at, end)]
-		p.line += lines
-		if !bytes.HasPrefix(comment, []byte("<!--")) || bytes.IndexByte(comment, '\r') >= 0 || p.comment(comment) != nil {
-			p.line -= lines
-			return from
-		}
-		p.line += bytes.Count(comment, newline)
-		return end
-	case doc[at+1] == '/':
-		name := p.open[top].e.name
-		end := at + len("</") + len(name)
-		if end >= len(doc) || doc[end] != '>' || string(doc[at+len("</"):end]) != name {
-			return from
-		}
-		p.line += lines
-		p.close()
-		return end + 1
+	case doc[at+1] == '/' && depth > 0:
+		return p.plainEndTag(doc, at+len("</"))
+	case doc[at+1] == '!' && depth > 0:
+		return p.plainComment(doc, at)
 	}
-	tag, at := p.plainName(doc, at+1, p.tag.next)
+	tag, at := p.plainName(doc, at+len("<"), p.tag.next)
 	if tag == nil {
-		return from
+		return notPlain
 	}
 	p.tag.next, p.tag = tag, tag
-	at, s := p.plainAttributes(doc, at, tag.alone)
-	if s == nil {
+	at, attrs := p.plainAttributes(doc, at, tag.alone)
+	if attrs == nil {
 		p.values = p.values[:0]
-		return from
+		return notPlain
 	}
-	p.line += lines
-	closed := doc[at] == '/'
-	p.begin(s, p.line, closed)
-	if closed {
-		at++
+	selfClosing := doc[at] == '/'
+	p.begin(attrs, p.line, selfClosing)
+	if selfClosing {
+		return at + len("/>")
 	}
 	return at + len(">")
 }
 
-// plainAttributes reads up to the > or /> of a start tag. The series is nil when something is not plain. Most attributes stand there
-// letter for letter as the last time.
+// plainEndTag closes the innermost element if its name and ">" are at the offset. It returns the offset after them, or notPlain.
+func (p *parser) plainEndTag(doc []byte, at int) int {
+	name := p.open[len(p.open)-1].e.name
+	end := at + len(name)
+	if end >= len(doc) || doc[end] != '>' || string(doc[at:end]) != name {
+		return notPlain
+	}
+	p.close()
+	return end + len(">")
+}
+
+// plainComment reads a comment without carriage returns. It returns the offset after it, or notPlain.
+func (p *parser) plainComment(doc []byte, at int) int {
+	length := bytes.Index(doc[at:], []byte("-->"))
+	if length < 0 {
+		return notPlain
+	}
+	comment := doc[at : at+length+len("-->")]
+	if !bytes.HasPrefix(comment, []byte("<!--")) || bytes.IndexByte(comment, '\r') >= 0 || p.comment(comment) != nil {
+		return notPlain
+	}
+	p.line += bytes.Count(comment, newline)
+	return at + len(comment)
+}
+
+// plainAttributes reads the attributes of a start tag, and appends their values to p.values. It returns the offset of the
+// closing ">" or "/>", and s extended by the attributes' names; that is nil if something is not plain.
 func (p *parser) plainAttributes(doc []byte, at int, s *series) (int, *series) {
 	for {
 		if next := s.usual; next != nil && next.said != nil && bytes.HasPrefix(doc[at:], next.said) {
-			p.addValue(next.value)
+			p.addValue(next.value) // name and value are the same as the last time
 			s, at = next, at+len(next.said)
 			continue
 		}
-		if at+1 >= len(doc) {
-			return at, nil
-		}
 		switch {
+		case at+1 >= len(doc):
+			return at, nil
 		case doc[at] == '>', doc[at] == '/' && doc[at+1] == '>':
 			return at, s
 		case doc[at] != ' ':
 			return at, nil
 		}
-		name, value := p.plainName(doc, at+1, s.after)
-		if name == nil || value+1 >= len(doc) || doc[value] != '=' || doc[value+1] != '"' {
+		name, equals := p.plainName(doc, at+1, s.after)
+		if name == nil || equals+1 >= len(doc) || doc[equals] != '=' || doc[equals+1] != '"' {
 			return at, nil
 		}
 		if s = s.with(name); s == nil {
+			return at, nil // a duplicate attribute
+		}
+		value, quote := p.plainValue(doc, equals+len(`="`))
+		if quote == notPlain {
 			return at, nil
 		}
-		text, end := p.plainValue(doc, value+len(`="`))
-		if end < 0 {
-			return at, nil
-		}
-		s.value, s.said = p.keep(text), append(s.said[:0], doc[at:end+1]...)
+		s.value = p.keep(value)
+		s.said = append(s.said[:0], doc[at:quote+1]...)
 		p.addValue(s.value)
-		at = end + 1
+		at = quote + 1
 	}
 }
 
-// plainValue reads up to the quotation mark behind a value, and returns where that is: -1 when the value is not plain.
+// plainValue returns a decoded attribute value, which may point into doc, and the offset of its closing quote, or notPlain.
 func (p *parser) plainValue(doc []byte, from int) (string, int) {
-	end := plainEnd(doc, from)
-	if end < 0 || doc[end] == '"' {
-		return frozen(doc[from:max(from, end)]), end
+	special := indexSpecial(doc, from)
+	if special == notPlain {
+		return "", notPlain
 	}
-	length := bytes.IndexByte(doc[end:], '"')
-	if length < 0 || bytes.ContainsAny(doc[end:end+length], "<\t\n\r") {
-		return "", -1
+	if doc[special] == '"' {
+		return frozen(doc[from:special]), special
 	}
-	text, err := p.unescape(doc[from : end+length])
+	rest := bytes.IndexByte(doc[special:], '"')
+	if rest < 0 || bytes.ContainsAny(doc[special:special+rest], "<\t\n\r") {
+		return "", notPlain
+	}
+	value, err := p.unescape(doc[from : special+rest])
 	if err != nil {
-		return "", -1
+		return "", notPlain
 	}
-	return text, end + length
+	return value, special + rest
 }
 
-// plainEnd is where the quotation mark behind a value is, or something before it that needs a closer look; -1 for neither. It looks at
-// eight bytes at once: of the highest bits of a word, the lowest one set belongs to the first such byte.
-func plainEnd(doc []byte, at int) int {
-	const highest = ones * 0x80
+// indexSpecial returns the offset of the next double quote, &, <, control character or non-ASCII byte. It tests eight bytes at
+// a time, and returns notPlain when fewer are left. (w - eachByte*n) &^ w sets the top bit in each byte of w that is below n.
+// A borrow can also set it in later bytes, so only the first hit is reliable.
+func indexSpecial(doc []byte, at int) int {
 	for ; at+8 <= len(doc); at += 8 {
-		w := binary.LittleEndian.Uint64(doc[at:])
-		mark := (w | ones*4) ^ ones*'&' // zero for " and &, which differ in one bit
-		less := w ^ ones*'<'
-		found := (w | (w-ones*' ')&^w | (mark-ones)&^mark | (less-ones)&^less) & highest
-		if found == 0 {
-			continue
+		w := binary.LittleEndian.Uint64(doc[at:])     // non-ASCII bytes have their top bit set already
+		quoteOrAmp := (w | eachByte*4) ^ eachByte*'&' // zero bytes for " and &, which differ only in the bit 4
+		less := w ^ eachByte*'<'                      // zero bytes for <
+		control := (w - eachByte*' ') &^ w
+		markup := (quoteOrAmp-eachByte)&^quoteOrAmp | (less-eachByte)&^less
+		if hits := (w | control | markup) & (eachByte * 0x80); hits != 0 {
+			return at + bits.TrailingZeros64(hits)/8
 		}
-		return at + bits.TrailingZeros64(found)/8
 	}
-	return -1
+	return notPlain
 }
 
-// plainName reads a name, probably the usual one, and returns where it ends; it is nil when there is none.
-func (p *parser) plainName(doc []byte, from int, usual *word) (*word, int) {
-	if usual != nil {
-		if at := from + len(usual.text); at < len(doc) && !asciiName[doc[at]&0x7f] && string(doc[from:at]) == usual.text {
-			return usual, at
+// plainName reads a name, trying the predicted one (which may be nil) first. It returns nil if there is no name, and the end offset.
+func (p *parser) plainName(doc []byte, from int, predicted *word) (*word, int) {
+	if predicted != nil {
+		if end := from + len(predicted.text); end < len(doc) && !asciiName[doc[end]&0x7f] && string(doc[from:end]) == predicted.text {
+			return predicted, end
 		}
 	}
-	at := from
-	for at < len(doc) && doc[at] < 0x80 && asciiName[doc[at]] && doc[at] != ':' {
-		at++
+	end := from
+	for end < len(doc) && doc[end] < 0x80 && asciiName[doc[end]] && doc[end] != ':' {
+		end++
 	}
-	name := doc[from:at]
-	if w := p.words[string(name)]; w != nil || !isName(name) {
-		return w, at
+	name := doc[from:end]
+	if known := p.words[string(name)]; known != nil || !isName(name) {
+		return known, end
 	}
-	return p.intern(name), at
+	return p.intern(name), end
 }

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// piece is about how many bytes of a large document are written at a time. To copy all of it in one go, as a growing
-// buffer does, cannot be interrupted; if the garbage collector then waits for that, so does the whole program.
+// chunkSize is roughly how many bytes of a large document are written at a time. A growing buffer would copy the whole
+// document in one step that cannot be preempted, and a garbage collection that waits for it would stall the whole program.
 const piece = 32 << 10
 
-// String is the element as XML, indented, without a final line end.
+// String returns the element as XML, indented, without a final line end.
 func (e *Element) String() string {
 	var pieces []string
 	rest := e.appendIndented(nil, 0, func(b []byte) { pieces = append(pieces, string(b)) })
@@ -33,7 +33,7 @@ func (e *Element) WriteTo(w io.Writer) (written int64, err error) {
 	return written, err
 }
 
-// appendIndented hands each full piece to take, unless that is nil.
+// appendIndented appends e at the given depth. Unless take is nil, it passes each full chunk to take and reuses b.
 func (e *Element) appendIndented(b []byte, depth int, take func([]byte)) []byte {
 	if take != nil && len(b) >= piece {
 		take(b)
@@ -88,7 +88,7 @@ func (e *Element) appendStart(b []byte) []byte {
 	return b
 }
 
-// appendComment writes a comment; a text no comment may hold is bent until one may.
+// appendComment writes a comment. It inserts spaces where the text has "--" or ends in "-", which XML forbids.
 func appendComment(b []byte, text string) []byte {
 	for strings.Contains(text, "--") {
 		text = strings.ReplaceAll(text, "--", "- -")

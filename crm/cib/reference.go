@@ -2,8 +2,7 @@ package cib
 
 import "strings"
 
-// references checks that ids are there where they must be, are given once, and
-// that what is referred to exists.
+// references checks that all ids are unique, and that every reference has a target.
 func (v *validator) references(conf *Element) {
 	ids := make(map[string]*Element)
 	for at, e := range Walk(conf) {
@@ -22,8 +21,7 @@ func (v *validator) references(conf *Element) {
 	}
 }
 
-// declares tells whether the element's id names it, rather than another element.
-// Node ids are names outside of the document's.
+// declares reports whether the element's id defines a name, rather than referring to one. Node ids are a separate namespace.
 func (v vocabulary) declares(e *Element) bool {
 	return v.ruleOf(e.name).attrs["id"].kind == "id"
 }

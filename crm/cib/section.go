@@ -9,12 +9,12 @@ var configSections = []string{
 	"fencing-topology", "acls", "tags", "alerts",
 }
 
-// Sections are the scope names that [CIB.Section] and [Op] know, without "cib".
+// Sections returns the scope names that [CIB.Section] and [Op] know, without "cib".
 func Sections() []string {
 	return append([]string{"configuration"}, append(slices.Clone(configSections), "status", "tickets")...)
 }
 
-// sectionPath gives the tags below the root for a scope name.
+// sectionPath returns the tags below the root for a scope name.
 func sectionPath(scope string) ([]string, bool) {
 	switch {
 	case scope == "" || scope == "cib" || scope == "all":

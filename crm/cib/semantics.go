@@ -10,7 +10,7 @@ import (
 	"systole/crm/score"
 )
 
-// sections: what every document has.
+// sections checks that the required sections exist.
 func (v *validator) sections() {
 	for _, section := range []string{"configuration", "status"} {
 		if v.root.Child(section) == nil {
@@ -27,8 +27,7 @@ func (v *validator) sections() {
 	}
 }
 
-// semantics checks what the vocabulary alone cannot say: which attributes and
-// children an element needs together.
+// semantics checks what the table in vocabulary.go cannot express: which attributes and children an element needs together.
 func (v *validator) semantics(conf *Element) {
 	for at, e := range Walk(conf) {
 		if check := shapes[e.name]; check != nil {
@@ -41,7 +40,7 @@ func (v *validator) semantics(conf *Element) {
 	}
 }
 
-// shapes are the checks by tag.
+// tagChecks has the semantic check for each tag.
 var shapes = map[string]func(v *validator, at Path, e *Element){
 	"primitive": func(v *validator, at Path, e *Element) {
 		v.agent(at, e)
@@ -184,7 +183,7 @@ func (v *validator) bundle(at Path, e *Element) {
 	}
 }
 
-// location: what (one of rsc, rsc-pattern, sets) and where (node with score, or rules).
+// location checks that a constraint names resources (rsc, rsc-pattern or sets) and either a node with a score, or rules.
 func (v *validator) location(at Path, e *Element) {
 	v.exactlyOne(at, e, "rsc", "rsc-pattern", "resource_set")
 	_, node := e.Lookup("node")
@@ -233,7 +232,7 @@ func (v *validator) pairOrSets(at Path, e *Element, one, other string) {
 	}
 }
 
-// exactlyOne: of attributes and children, one must be there.
+// exactlyOne checks that e has exactly one of the named attributes or children.
 func (v *validator) exactlyOne(at Path, e *Element, names ...string) {
 	n := 0
 	for _, name := range names {
@@ -298,7 +297,7 @@ func (v *validator) permission(at Path, e *Element) {
 	v.exactlyOne(at, e, "xpath", "reference", "object-type")
 }
 
-// set: attribute sets and resource sets have an id or refer to one that has.
+// set checks an attribute set or resource set: it needs an id or an id-ref, and may have one rule at most.
 func (v *validator) set(at Path, e *Element) {
 	_, hasID := e.Lookup("id")
 	_, hasRef := e.Lookup("id-ref")

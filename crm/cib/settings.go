@@ -8,13 +8,13 @@ import (
 	"systole/crm/score"
 )
 
-// Pacemaker 1 read the settings of resources and operations in more places than they are read today. Facts: what
-// cibadmin --upgrade of Pacemaker 2.1.5 makes of such documents.
+// This file is the step of [Upgrade] for settings of resources and operations that Pacemaker 1 read in more places than
+// today. It follows what cibadmin --upgrade of Pacemaker 2.1.5 makes of such documents.
 
-// opSettings counted among the parameters of an operation as they did among its meta attributes.
+// opSettings are the meta attributes of an operation that could also be written among its parameters.
 var opSettings = []string{"enabled", "interval-origin", "on-fail", "record-pending", "role", "start-delay", "timeout"}
 
-// settings brings them to where they are read now.
+// settings moves those settings to where they are read now.
 func (u *upgrader) settings(conf *Element) *Element {
 	return rewrite(conf, func(e *Element) []*Element {
 		switch {
@@ -44,8 +44,8 @@ func namedMeta(names ...string) func(set, pair *Element) bool {
 	return func(set, pair *Element) bool { return set.name == "meta_attributes" && named(names...)(set, pair) }
 }
 
-// takePairs takes pairs out of the sets of an element; a set that has no others goes with them. sets are those sets as they were,
-// with their rules, and with the pairs that were taken alone.
+// takePairs removes the chosen nvpairs from the sets of e, and drops sets that have no pairs left. It also returns copies
+// of the affected sets, with their rules and only the chosen pairs.
 func takePairs(e *Element, chosen func(set, pair *Element) bool) (rest *Element, sets []*Element) {
 	var children []*Element
 	for _, set := range e.children {
@@ -66,7 +66,7 @@ func takePairs(e *Element, chosen func(set, pair *Element) bool) (rest *Element,
 	return e.WithChildren(children...), sets
 }
 
-// asMeta gives an element the pairs of sets as meta attributes, under the rules that they had. What it has already counts first.
+// asMeta adds the pairs of sets to e as meta attributes, with their rules. Existing meta attributes take precedence.
 func (u *upgrader) asMeta(e *Element, sets []*Element) *Element {
 	for _, set := range sets {
 		var pairs []*Element
@@ -86,7 +86,7 @@ func (u *upgrader) asMeta(e *Element, sets []*Element) *Element {
 	return e
 }
 
-// hasMeta tells whether an element has a meta attribute that depends on no rule.
+// hasMeta reports whether an element has a meta attribute that depends on no rule.
 func hasMeta(e *Element, name string) bool {
 	_, has := valueIn(e, isPlainMeta, name)
 	return has
@@ -96,7 +96,7 @@ func isPlainMeta(set *Element) bool {
 	return set.name == "meta_attributes" && set.Get("id-ref") == "" && set.Child("rule") == nil
 }
 
-// withPlainMeta adds a pair to the last set of meta attributes if that has no rule, else to a new one: what has a rule goes on counting first.
+// withPlainMeta adds a pair to the last meta_attributes set, or to a new one if that has a rule, so that rules keep precedence.
 func (u *upgrader) withPlainMeta(e, pair *Element) *Element {
 	for i, set := range slices.Backward(e.children) {
 		if isPlainMeta(set) {
@@ -122,7 +122,7 @@ func (u *upgrader) opMeta(op *Element) *Element {
 	return u.asMeta(op, sets)
 }
 
-// requirement moves requires to the resource from wherever its start has it, or else its promotion. Other operations never needed anything.
+// moveRequires moves "requires" from the start operation, or else the promote, to the resource. On others it had no effect.
 func (u *upgrader) requirement(e *Element) *Element {
 	found := map[string][]*Element{} // by operation
 	i := e.IndexFunc(func(c *Element) bool { return c.name == "operations" })
@@ -146,7 +146,8 @@ func (u *upgrader) requirement(e *Element) *Element {
 	return u.asMeta(e, slices.Concat(found["start"], found["promote"]))
 }
 
-// intolerance turns the one failure stickiness that Pacemaker 1 still obeyed into the number of failures.
+// infiniteFailureStickiness converts a failure stickiness of -INFINITY, the only value that Pacemaker 1 still obeyed, to
+// migration-threshold=1. Other values are dropped.
 func (u *upgrader) intolerance(e *Element) *Element {
 	e, sets := takePairs(e, namedMeta("resource-failure-stickiness", "resource_failure_stickiness"))
 	for i, set := range sets {
@@ -165,7 +166,7 @@ func (u *upgrader) intolerance(e *Element) *Element {
 	return u.asMeta(e, sets)
 }
 
-// isolation stops a resource that ran inside a container: it would run on the node itself now.
+// isolation gives a resource with the obsolete isolation settings target-role=Stopped, or it would run outside its container.
 func (u *upgrader) isolation(e *Element) *Element {
 	e, sets := takePairs(e, namedMeta("isolation", "isolation-wrapper", "isolation-host", "isolation-instance"))
 	said := e.WithChildren(sets...)

@@ -2,8 +2,7 @@ package cib
 
 import "strings"
 
-// Clean makes text that an attribute may hold of text from anywhere (an agent's
-// message): what XML cannot hold becomes U+FFFD, as it does when printed.
+// Clean replaces the characters that XML cannot hold with U+FFFD, as printing does. Use it for text such as an agent's output.
 func Clean(text string) string {
 	for _, r := range text {
 		if !isChar(r) || r == '\uFFFD' {
@@ -18,7 +17,7 @@ func Clean(text string) string {
 	return text
 }
 
-// IsName tells whether text may name an element or attribute.
+// IsName reports whether text may name an element or attribute.
 func IsName(text string) bool { return isName([]byte(text)) }
 
 // CleanID makes an id of text: what an id cannot hold becomes a dot, as in the

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// translate is the part of [Upgrade] that a change "upgrade" ([OpUpgrade]) does alone. The logs
-// of running clusters hold that word, and what comes of it must stay the same for ever: change
-// nothing here, nor in ancient.go. The remaining steps are in former.go and loose.go.
+// translate is the part of [Upgrade] that the operation [OpUpgrade] performs. Running clusters replay that operation from
+// their logs, so its results must never change, here or in ancient.go. Upgrade's other steps are in heartbeat.go,
+// settings.go and normalize.go.
 func (u *upgrader) translate(next *Element, from schema) *Element {
 	if from == schemaAncient || from == schemaNone {
 		next = rewrite(next, u.ancient)
@@ -26,7 +26,7 @@ func (u *upgrader) translate(next *Element, from schema) *Element {
 	return next
 }
 
-// newID is an id like the one wished for that no element has.
+// newID returns an unused id: base itself, or base with a number appended.
 func (u *upgrader) newID(wish string) string {
 	wish = CleanID(wish)
 	id, n := wish, u.tried[wish]

@@ -6,8 +6,8 @@ import (
 	"systole/crm/exit"
 )
 
-// Operations take an element without an id for the first one with its tag. The logs of running clusters hold operations, so that
-// stays. A client uses this file to refuse an operation that would change an element which the user may not have meant.
+// Operations match an element without an id to the first one with its tag. That cannot change, because running clusters
+// replay operations from their logs. Clients use this file to refuse an operation that might change the wrong element.
 
 // CheckTargets returns an error with [exit.NoSuch] if a modify or a replace would write an element without an id over an element
 // of root that it does not identify. Other errors are left to the operation itself.

@@ -7,21 +7,20 @@ import (
 	"systole/crm/exit"
 )
 
-// newerSchema is Pacemaker 3's: it says less than the present one, and nothing else.
+// newerSchema is the schema of Pacemaker 3. It is a subset of [CurrentSchema], so only its name has to be changed.
 const newerSchema = "pacemaker-4.0"
 
-// Notes say for people what an upgrade did.
+// Notes describe for the user what an upgrade did.
 type Notes struct {
-	Changed []string // says the same in other words
-	Lost    []string // has no counterpart
+	Changed []string // what was rewritten with the same meaning
+	Lost    []string // what has no equivalent
 	// Programs are those of Lost that are about old fence plugins and Heartbeat scripts. Their resources are still in the document.
 	Programs []string
 }
 
-// Upgrade brings a document of an older vocabulary to [CurrentSchema], and it means what it meant: that of
-// Heartbeat 2 and Pacemaker 0.6 (validate-with pacemaker-0.6, transitional-0.6 or none at all), and those of
-// Pacemaker 1 and 2. Role names Master and Slave stay: readers know them. A document that is current comes
-// back itself. Elements that nobody knows stay, for [Validate] to name. The error carries [exit.Config].
+// Upgrade converts a document of Heartbeat 2 or Pacemaker 0.6 (validate-with pacemaker-0.6, transitional-0.6 or none), or
+// of Pacemaker 1 or 2, to [CurrentSchema], keeping its meaning. A current document is returned as it is. The role names
+// Master and Slave stay, as do unknown elements, which [Validate] reports. The error carries [exit.Config].
 func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	given := root
 	if root != nil && root.Get("validate-with") == newerSchema {
@@ -53,8 +52,8 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	return next, Notes{u.notes, u.lost, u.programs}, nil
 }
 
-// Present is a document as it comes from a file: upgraded if nothing but [Upgrade] understands its
-// vocabulary (Heartbeat's, and Pacemaker 3's), else itself.
+// Present prepares a document that was read from a file. It upgrades the formats that only [Upgrade] understands, those of
+// Heartbeat and Pacemaker 3, and returns any other document unchanged.
 func Present(root *Element) (*Element, Notes, error) {
 	if root.name != "cib" || root.Get("validate-with") != newerSchema && !IsHeartbeat(root) {
 		return root, Notes{}, nil
@@ -62,8 +61,7 @@ func Present(root *Element) (*Element, Notes, error) {
 	return Upgrade(root)
 }
 
-// Outdated tells whether a document must be upgraded before it says what it means. One with
-// validate-with="none" is taken at its word.
+// Outdated reports whether a document must be upgraded before it is interpreted. With validate-with="none" it is false.
 func Outdated(root *Element) bool {
 	if _, named := root.Lookup("validate-with"); !named {
 		return IsHeartbeat(root)
@@ -79,7 +77,7 @@ type upgrader struct {
 	programs    []string
 	root        *Element        // as it was given
 	ids         map[string]bool // see taken
-	tried       map[string]int  // the last number behind a wish
+	tried       map[string]int  // the last number that newID appended to each base
 }
 
 func newUpgrader(root *Element) (*upgrader, schema, error) {
@@ -97,7 +95,7 @@ func newUpgrader(root *Element) (*upgrader, schema, error) {
 	return u, from, nil
 }
 
-// taken are the ids that are in use. Most documents need no new one, so they are collected when it is first asked for.
+// taken returns the ids that are in use. Most documents need no new one, so they are collected when it is first asked for.
 func (u *upgrader) taken() map[string]bool {
 	if u.ids == nil {
 		u.ids = make(map[string]bool)
@@ -112,7 +110,7 @@ func (u *upgrader) taken() map[string]bool {
 
 func (u *upgrader) note(format string, args ...any) { add(&u.notes, format, args) }
 
-// lose notes what the document says no more.
+// lose records a setting that the upgraded document no longer has.
 func (u *upgrader) lose(format string, args ...any) { add(&u.lost, format, args) }
 
 func (u *upgrader) loseProgram(format string, args ...any) {

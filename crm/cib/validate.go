@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Severity tells an invalid document from a doubtful one.
+// Severity says whether a problem makes the document invalid.
 type Severity int
 
 // The severities.
@@ -40,7 +40,7 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s line %d: %s", p.Severity, p.Path, p.Line, p.Msg)
 }
 
-// Errors are the problems that make a document invalid.
+// Errors returns the problems that make a document invalid.
 func Errors(problems []Problem) []Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.Severity != Error })
 }
@@ -73,7 +73,7 @@ func Validate(root *Element) []Problem {
 	return v.problems
 }
 
-// schema is how a document wants to be read.
+// schema is the generation of the format that a document declares in validate-with.
 type schema int
 
 const (

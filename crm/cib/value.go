@@ -95,7 +95,7 @@ func ParseBool(text string) (value, ok bool) {
 	return false, false
 }
 
-// True tells whether a value of the CIB means yes; anything else is no.
+// True reports whether a value of the CIB means yes; anything else is no.
 func True(text string) bool {
 	yes, _ := ParseBool(text)
 	return yes

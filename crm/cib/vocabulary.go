@@ -93,10 +93,10 @@ type attrRule struct {
 	old   bool                     // only before 3.0
 }
 
-// vocabulary are the rules by tag, each read when it is first asked for: most documents have few kinds of elements.
+// vocabulary caches the rules by tag. Each is parsed on first use, since most documents use few tags.
 type vocabulary map[string]*elementRule
 
-// ruleOf is the line of a tag. That of an unknown one has no attributes, not even an empty map of them.
+// ruleOf returns the rule for a tag. For an unknown tag, its attrs are nil.
 func (v vocabulary) ruleOf(tag string) *elementRule {
 	r := v[tag]
 	if r == nil {
@@ -112,7 +112,7 @@ func (v vocabulary) ruleOf(tag string) *elementRule {
 	return r
 }
 
-// readRule reads what stands behind a tag.
+// readRule parses the rest of a line of vocabularyText, after the tag.
 func readRule(line string) *elementRule {
 	line, _, _ = strings.Cut(line, "\n")
 	parts := strings.SplitN(line, "|", 3)

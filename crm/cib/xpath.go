@@ -38,7 +38,7 @@ func CompileXPath(expr string) (x *XPath, err error) {
 	return &XPath{compiled}, nil
 }
 
-// Find gives the elements at or below root that the expression selects, in
+// Find returns the elements at or below root that the expression selects, in
 // document order and without repeats. A selected attribute, text or comment
 // gives the element it belongs to; the document itself gives root. An
 // expression that is not a node set (count(…)), or takes too many steps, is an
@@ -76,7 +76,7 @@ func Select(root *Element, expr string) ([]*Element, error) {
 	return found, nil
 }
 
-// document is the node above the root element, "/".
+// document returns the node above the root element, "/".
 func document(root *Element) *Element { return New("").WithChildren(root) }
 
 // navigator is the library's cursor over our tree. Elements know no parents, so
@@ -220,7 +220,7 @@ func (n *navigator) toChild(i int) bool {
 	return true
 }
 
-// toBrother goes to another child of the parent; the text is at -1 if there is one.
+// toSibling moves to child i of the parent. The parent's text, if any, is at -1.
 func (n *navigator) toBrother(i int) bool {
 	if n.attr != noAttr || len(n.stack) == 1 {
 		return false

@@ -3,6 +3,7 @@ package clitext
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/crm/cib"
@@ -119,7 +120,7 @@ func aclSpec(w word) (attribute, value string, _ error) {
 		if sc.word == name && sc.parts == len(args) && !slices.Contains(args, "") {
 			x := sc.xpath
 			for i, a := range args {
-				x = strings.ReplaceAll(x, "%"+itoa(i+1), a)
+				x = strings.ReplaceAll(x, "%"+strconv.Itoa(i+1), a)
 			}
 			return "xpath", x, nil
 		}

@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -78,14 +79,9 @@ func kindOf(section, tag string) (kind, bool) {
 	return kinds[i], true
 }
 
-// Keywords are the statements that define objects, sorted, with synonyms.
+// Keywords returns the statements that define objects, sorted, with synonyms.
 func Keywords() []string {
-	out := []string{"xml", "monitor", "user"}
-	for k := range objects {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
+	return slices.Sorted(slices.Values(slices.AppendSeq([]string{"xml", "monitor", "user"}, maps.Keys(objects))))
 }
 
 // ident reads the id of an object: X, id=X or $id=X.

@@ -164,7 +164,7 @@ func errValueLost(at word, name string) error {
 	return errorAt(at, "%s has no value in this statement, so its current value would be lost; use %[1]s=VALUE, or remove the setting with crm configure edit", name)
 }
 
-// sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.
+// sameRules reports whether two sets apply under the same conditions, whatever the ids of their rules are.
 func sameRules(a, b *cib.Element) bool {
 	return slices.EqualFunc(slices.Collect(a.Each("rule")), slices.Collect(b.Each("rule")), func(x, y *cib.Element) bool {
 		return Equivalent(x.With("id", ""), y.With("id", ""))
@@ -223,18 +223,8 @@ func addedTo(node, e *cib.Element, at word) (*cib.Element, error) {
 }
 
 func printProperty(p *printer, e *cib.Element) []string {
-	parts := []string{p.keyword + " " + e.ID() + ":"}
 	p.take(e.ID())
-	if score := printScore(e); score != "" {
-		parts = append(parts, score+":")
-	}
-	for r := range e.Each("rule") {
-		parts = append(parts, printRule(p, r, e.ID()))
-	}
-	for nv := range e.Each("nvpair") {
-		parts = append(parts, printPair(p, nv, e.ID()))
-	}
-	return parts
+	return append([]string{p.keyword + " " + e.ID() + ":"}, printSetBody(p, e)...)
 }
 
 // tag reads `tag ID[:] RSC…`.

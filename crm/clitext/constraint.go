@@ -100,11 +100,7 @@ func printLocation(p *printer, e *cib.Element) []string {
 	default:
 		words = append(words, "{", printRefs(e, "role", -1), "}")
 	}
-	for _, name := range []string{"resource-discovery", "role"} {
-		if v, ok := e.Lookup(name); ok {
-			words = append(words, name+"="+quote(v))
-		}
-	}
+	words = append(words, printOptions(e, "resource-discovery", "role")...)
 	if node, ok := e.Lookup("node"); ok {
 		words = append(words, printScore(e)+":", printName(node))
 	}

@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"slices"
 	"strings"
 
 	"systole/crm/cib"
@@ -65,11 +66,7 @@ func (b *builder) member(w word, container string, mayHold []string) (*cib.Eleme
 	if m == nil {
 		return nil, &missingError{SyntaxError{w.line, w.text, "there is no such resource; define it first"}}
 	}
-	allowed := false
-	for _, tag := range mayHold {
-		allowed = allowed || m.Name() == tag
-	}
-	if !allowed {
+	if !slices.Contains(mayHold, m.Name()) {
 		return nil, errorAt(w, "%s is a %s; only a %s is allowed here", id, m.Name(), strings.Join(mayHold, " or "))
 	}
 	if parent != nil && parent.ID() != container {
@@ -150,10 +147,8 @@ func (b *builder) bundle(s *scan) (*cib.Element, error) {
 	return e, nil
 }
 
-func fits(w word, keywords ...string) bool {
-	s := scan{words: []word{w}}
-	return s.is(keywords...)
-}
+// fits reports whether a word is one of the keywords, and not quoted.
+func fits(w word, keywords ...string) bool { return !w.quoted && slices.Contains(keywords, w.text) }
 
 // bundled reads the primitive of a bundle.
 func (b *builder) bundled(s *scan, id string) (*cib.Element, error) {

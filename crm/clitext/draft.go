@@ -165,10 +165,10 @@ func (d *Draft) subject(k kind, s Statement) string {
 	case "node":
 		sc.idOption()
 		sc.label()
-		uname, _, _ := cutColon(sc.peek().text)
+		uname, _, _ := strings.Cut(sc.peek().text, ":")
 		return uname
 	case "tag":
-		name, _, _ := cutColon(sc.peek().text)
+		name, _, _ := strings.Cut(sc.peek().text, ":")
 		return name
 	}
 	if _, id, ok := sc.idOption(); ok {
@@ -249,7 +249,7 @@ func idsToReuse(k kind, s Statement, old *cib.Element) *cib.Element {
 	return old
 }
 
-// keepIDs gives parts whose ids were made up the ids of the like parts of old.
+// keepIDs replaces the generated ids in e with the ids of the corresponding parts of old.
 func (n *namer) keepIDs(old, e *cib.Element) *cib.Element {
 	taken := map[*cib.Element]bool{}
 	children := slices.Clone(e.Children())
@@ -292,16 +292,11 @@ func partKey(e *cib.Element) string {
 	return ""
 }
 
-// unique says whether every id occurs only once in the element.
+// unique reports whether every id occurs only once in the element.
 func unique(e *cib.Element) bool {
 	seen := idPool{}
 	seen.add(e, 1)
-	for _, n := range seen {
-		if n > 1 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(slices.Collect(maps.Values(seen)), func(count int) bool { return count > 1 })
 }
 
 // Load carries out all statements of a text. The text need not be sorted: a statement may refer to an object that is defined
@@ -451,13 +446,10 @@ const (
 func (d *Draft) clear(keepIDs bool) {
 	if keepIDs {
 		d.previous = map[string]*cib.Element{}
-	}
-	for _, o := range d.objects() {
-		if o.kind.keyword == "node" {
-			continue
-		}
-		if keepIDs {
-			d.previous[o.id()] = o.elem
+		for _, o := range d.objects() {
+			if o.kind.keyword != "node" {
+				d.previous[o.id()] = o.elem
+			}
 		}
 	}
 	var kept []*cib.Element

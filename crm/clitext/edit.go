@@ -133,7 +133,7 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	return nil
 }
 
-// standsAt says whether a member of a group is directly after or before another one; without where, any place will do.
+// standsAt reports whether a member of a group is directly after or before another one; without where, any place will do.
 func standsAt(group *cib.Element, id, where, other string) bool {
 	var ids []string
 	for m := range group.Each("primitive") {

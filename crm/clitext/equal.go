@@ -10,7 +10,7 @@ import (
 // This file compares objects by their meaning. The printer uses it to check that its text means the same as the CIB. So
 // Equivalent must never return true if there is any difference for the cluster.
 
-// isAnonymous says whether elements with this tag have ids that nothing refers to.
+// isAnonymous reports whether elements with this tag have ids that nothing refers to.
 func isAnonymous(tag string) bool {
 	switch tag {
 	case "expression", "date_expression", "duration", "date_spec", "resource_set", "acl_permission", "fencing-level", "attribute":
@@ -28,7 +28,7 @@ var spelledDefaults = map[string]string{
 	"date_expression operation": "in_range",
 }
 
-// Equivalent says whether two elements mean the same. It ignores the order of attributes, the order of elements with
+// Equivalent reports whether two elements mean the same. It ignores the order of attributes, the order of elements with
 // different tags, written defaults, and ids that nothing refers to.
 func Equivalent(a, b *cib.Element) bool {
 	if a == b {

@@ -69,7 +69,7 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 		if container.Name() != "group" {
 			base = withoutCloneRoles(base, id)
 		}
-		if base.Get("with-rsc") == id && !strings.HasPrefix(base.Get("score"), "-") { // the members may run on different nodes, and it can run with only one of them
+		if base.Get("with-rsc") == id && !strings.HasPrefix(base.Get("score"), "-") { // the members may run on different nodes, and the dependent can follow only one
 			base = base.With("with-rsc", members[0])
 		}
 		next := []*cib.Element{redirect(base, id, members[0])}
@@ -91,7 +91,8 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 	return notes
 }
 
-// disinherited tells resources that have left a container which of its settings held them back or configured them.
+// lostInheritance returns notes on the settings that members no longer inherit from their container: those that kept them
+// stopped or unmanaged, and parameters.
 func disinherited(container *cib.Element, members []string) (notes []string) {
 	verb := "inherit"
 	if len(members) == 1 {
@@ -188,6 +189,7 @@ func withoutCloneRoles(e *cib.Element, id string) *cib.Element {
 	return e
 }
 
+// withoutPromotion maps the actions promote and demote in an attribute to start and stop, and removes a clone's role.
 func started(e *cib.Element, attr string) *cib.Element {
 	switch e.Get(attr) {
 	case "promote":

@@ -10,7 +10,7 @@ import (
 // This file generates the ids that a text leaves out. They must be the same each time, and the same as those of crmsh:
 // otherwise a text that was printed and loaded again would change the CIB.
 
-// isReference says whether the id of an element with this tag may be equal to that of another element. It either refers to the
+// isReference reports whether the id of an element with this tag may be equal to that of another element. It either refers to the
 // other element, or it belongs to a node: a resource may have the same id as a node.
 func isReference(tag string) bool {
 	switch tag {
@@ -98,8 +98,7 @@ func (n *namer) claim(w word, id string) error {
 // both make the same ids.
 func ncName(s string) string {
 	return strings.Map(func(r rune) rune {
-		switch {
-		case needsQuote(r) && r != '#' && r < 0x80:
+		if needsQuote(r) && r != '#' && r < 0x80 {
 			return '.'
 		}
 		return r

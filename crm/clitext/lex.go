@@ -27,10 +27,10 @@ type Statement struct {
 	raw      string   // everything after the first word, as it was written; for xml
 }
 
-// Line is the number of the line where the statement begins, from 1; 0 if it was made by FromArgs.
+// Line returns the number of the line where the statement begins, from 1; 0 if it was made by FromArgs.
 func (s Statement) Line() int { return s.words[0].line }
 
-// Keyword is the first word.
+// Keyword returns the first word.
 func (s Statement) Keyword() string { return s.words[0].text }
 
 // Args returns the words after the keyword, without quotation marks.
@@ -152,18 +152,15 @@ func Statements(text string) ([]Statement, error) {
 func statement(lines []string, first int) (Statement, error) {
 	var s Statement
 	joined := strings.TrimSpace(strings.Join(lines, "\n"))
-	if keyword, rest, _ := cutSpace(joined); keyword == "xml" {
+	keyword, rest, _ := cutSpace(joined)
+	s.raw = rest
+	if keyword == "xml" {
 		s.words = []word{{text: keyword, eq: -1, line: first}}
-		s.raw = rest
 		return s, nil
-	} else {
-		s.raw = rest
 	}
 	l := lexer{line: first}
 	for _, r := range plaintext.Typed(joined) {
-		if err := l.next(r); err != nil {
-			return Statement{}, err
-		}
+		l.next(r)
 	}
 	if l.quote != 0 {
 		return Statement{}, &SyntaxError{Line: l.word.line, Msg: "the quote is not closed; add " + string(l.quote)}
@@ -193,7 +190,7 @@ type lexer struct {
 	line   int
 }
 
-func (l *lexer) next(r rune) error {
+func (l *lexer) next(r rune) {
 	if !l.inWord && !unicode.IsSpace(r) {
 		l.inWord = true
 		l.word = word{line: l.line, eq: -1, quoted: r == '"' || r == '\''}
@@ -226,7 +223,6 @@ func (l *lexer) next(r rune) error {
 	if r == '\n' {
 		l.line++
 	}
-	return nil
 }
 
 // end closes the current word.
@@ -256,13 +252,11 @@ func quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
 	for i := 0; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == '"', c == '\\' && (i+1 == len(s) || s[i+1] == '"' || s[i+1] == '\\'):
+		c := s[i]
+		if c == '"' || c == '\\' && (i+1 == len(s) || s[i+1] == '"' || s[i+1] == '\\') {
 			b.WriteByte('\\')
-			b.WriteByte(c)
-		default:
-			b.WriteByte(c)
 		}
+		b.WriteByte(c)
 	}
 	b.WriteByte('"')
 	return b.String()

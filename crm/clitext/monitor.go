@@ -11,8 +11,7 @@ import (
 
 // This file carries out the statement monitor, which adds an operation to an existing primitive.
 
-// monitor carries out `monitor RSC[:ROLE] INTERVAL[:TIMEOUT]`: one more monitor operation. An update gives one that
-// exists the timeout.
+// monitor carries out `monitor RSC[:ROLE] INTERVAL[:TIMEOUT]`. If that monitor exists, Update mode changes its timeout.
 func (d *Draft) monitor(s Statement, mode Mode) error {
 	sc := &scan{words: s.words, pos: 1}
 	w, err := sc.need("the resource")

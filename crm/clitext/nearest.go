@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Nearest is the known word a misspelled one was most likely meant to be: the
+// Nearest returns the known word a misspelled one was most likely meant to be: the
 // same word in another case, the only one that begins with it, or the one with the smallest edit distance, if
 // that is at most a third of its length (at least 2, for up to three letters 1).
 // "" when none is near. Ties go to the first in sorted order.
@@ -33,7 +33,7 @@ func Nearest(word string, known []string) string {
 	return best
 }
 
-// onlyWithPrefix is the one known word that begins with a word of at least two letters.
+// onlyWithPrefix returns the one known word that begins with a word of at least two letters.
 func onlyWithPrefix(word string, known []string) string {
 	only := ""
 	for _, k := range known {
@@ -48,7 +48,7 @@ func onlyWithPrefix(word string, known []string) string {
 	return only
 }
 
-// distance is the Levenshtein distance, or limit when it is not below that.
+// distance returns the Levenshtein distance, or limit when it is not below that.
 func distance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
 		return limit

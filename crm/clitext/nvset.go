@@ -113,7 +113,7 @@ func (b *builder) nvpair(w word, setID string) (*cib.Element, error) {
 	return e.With("id", id), nil
 }
 
-// isWord tells whether s may stand alone as the name of an attribute without value.
+// isWord reports whether s may stand alone as the name of an attribute without value.
 func isWord(s string) bool { return strings.IndexFunc(s, needsQuote) < 0 }
 
 // printSet writes a set of attributes with its keyword.

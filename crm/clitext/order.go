@@ -10,7 +10,7 @@ import (
 // The order of a configuration matters: of two resources with the same priority, the first chooses its node first. "configure show" sorts
 // what it prints, so its output says nothing about that order. This file keeps the order when such a text replaces the configuration.
 
-// sortedAsShown says whether the statements about existing objects are in the order in which Show prints them by default.
+// sortedAsShown reports whether the statements about existing objects are in the order in which Show prints them by default.
 func (d *Draft) sortedAsShown(statements []Statement) bool {
 	var existing []object
 	for _, s := range statements {

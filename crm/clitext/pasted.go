@@ -10,7 +10,7 @@ import (
 // This file accepts text that people have pasted from a terminal, from documentation or from an old cluster: with
 // prompts, with commands around the objects, or with options that have moved.
 
-// isPrompt says whether a word is the prompt of crm, such as crm(live)configure#.
+// isPrompt reports whether a word is the prompt of crm, such as crm(live)configure#.
 func isPrompt(word string) bool {
 	word, begins := strings.CutPrefix(word, "crm(")
 	word, ends := strings.CutSuffix(word, "#")
@@ -43,7 +43,7 @@ func objectsOnly(statements []Statement) (out []Statement) {
 	return out
 }
 
-// Blank says whether a text has nothing but comments, white space and the words that frame a session.
+// Blank reports whether a text has nothing but comments, white space and the words that frame a session.
 func Blank(text string) bool {
 	statements, err := Statements(text)
 	return err == nil && objectsOnly(statements) == nil

@@ -26,7 +26,7 @@ func (d *Draft) setSection(name string, children []*cib.Element) {
 	}
 }
 
-// isOptional says whether a section is left out if it is empty.
+// isOptional reports whether a section is left out if it is empty.
 func isOptional(section string) bool { return slices.Index(sectionOrder, section) >= 4 }
 
 // section returns the children of a section.

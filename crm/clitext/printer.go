@@ -19,7 +19,7 @@ type printer struct {
 // take notes an id that is written in the text.
 func (p *printer) take(id string) { p.used[id] = true }
 
-// made says whether the reader will generate this id from the base.
+// made reports whether the reader will generate this id from the base.
 func (p *printer) made(base, id string) bool {
 	want := ncName(base)
 	for i := 0; p.used[want]; i++ {
@@ -28,8 +28,6 @@ func (p *printer) made(base, id string) bool {
 	p.used[id] = true
 	return id == want
 }
-
-func itoa(n int) string { return strconv.Itoa(n) }
 
 // continuation is written between the parts of a statement.
 const continuation = " \\\n\t"
@@ -74,7 +72,7 @@ func (d *Draft) print(k kind, e *cib.Element) string {
 	return strings.Join(k.print(p, e), continuation)
 }
 
-// comments are the comment lines of the object, each with its line end.
+// comments returns the comment lines of the object, each with its line end.
 func (o object) comments() string {
 	var b strings.Builder
 	for _, c := range o.elem.Children() {

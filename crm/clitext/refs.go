@@ -24,7 +24,7 @@ var refAttrs = map[string][]string{
 	"role":           {"id"},
 }
 
-// refersTo says whether an element refers to the object. It may be a constraint, a tag, a container, a resource with a template
+// refersTo reports whether an element refers to the object. It may be a constraint, a tag, a container, a resource with a template
 // or a fencing level.
 func refersTo(e *cib.Element, id string) bool {
 	for _, name := range refAttrs[e.Name()] {
@@ -74,13 +74,13 @@ func (d *Draft) Delete(ids ...string) (notes []string, err error) {
 	return notes, nil
 }
 
-// Has says whether there is an object with this id.
+// Has reports whether there is an object with this id.
 func (d *Draft) Has(id string) bool {
 	_, ok := d.find(id)
 	return ok
 }
 
-// deletedWithOther says whether an object of the original was deleted because of another one.
+// deletedWithOther reports whether an object of the original was deleted because of another one.
 func (d *Draft) deletedWithOther(original *Draft, id string) bool {
 	_, was := original.find(id)
 	_, is := d.find(id)

@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -254,16 +255,10 @@ func printRule(p *printer, e *cib.Element, base string) string {
 	if score := printScore(e); score != "inf" && score != "" {
 		words = append(words, score+":")
 	}
-	op := e.Get("boolean-op")
-	if op == "" {
-		op = "and"
-	}
-	first := true
-	for _, x := range e.Children() {
-		if !first {
-			words = append(words, op)
+	for i, x := range e.Children() {
+		if i > 0 {
+			words = append(words, cmp.Or(e.Get("boolean-op"), "and"))
 		}
-		first = false
 		words = append(words, printExpression(x)...)
 	}
 	return strings.Join(words, " ")
@@ -301,11 +296,7 @@ func printDate(e *cib.Element) []string {
 		words = append(words, "spec")
 	default:
 		words = append(words, "in")
-		for _, name := range []string{"start", "end"} {
-			if v, ok := e.Lookup(name); ok {
-				words = append(words, name+"="+quote(v))
-			}
-		}
+		words = append(words, printOptions(e, "start", "end")...)
 	}
 	for _, c := range e.Children() {
 		for _, a := range c.Attrs() {

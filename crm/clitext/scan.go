@@ -27,7 +27,7 @@ func (s *scan) next() word {
 	return w
 }
 
-// is says whether the next word is one of these keywords.
+// is reports whether the next word is one of these keywords.
 func (s *scan) is(keywords ...string) bool {
 	w := s.peek()
 	return s.more() && !w.quoted && slices.Contains(keywords, w.text)
@@ -95,6 +95,3 @@ func fold(s string, allowed ...string) (string, bool) {
 	}
 	return s, false
 }
-
-// cutColon splits at the first colon.
-func cutColon(s string) (before, after string, found bool) { return strings.Cut(s, ":") }

@@ -122,7 +122,7 @@ func (d *Draft) named(id string) (found []object) {
 	return found
 }
 
-// differs says whether the object is new or different compared with this draft.
+// differs reports whether the object is new or different compared with this draft.
 func (d *Draft) differs(o object) bool {
 	old, ok := d.find(o.id())
 	return !ok || old.kind.keyword != o.kind.keyword || !Equivalent(old.elem, o.elem)
@@ -142,11 +142,11 @@ func (d *Draft) related(arg string) func(object) bool {
 	}
 }
 
-// Matches says whether an id is the word, or fits it as a pattern with *, ? or [ ].
+// Matches reports whether an id is the word, or fits it as a pattern with *, ? or [ ].
 func Matches(word, id string) bool {
 	ok, _ := path.Match(word, id) // nothing fits a malformed pattern
 	return ok || word == id
 }
 
-// IsPattern says whether a word may stand for several ids.
+// IsPattern reports whether a word may stand for several ids.
 func IsPattern(word string) bool { return strings.ContainsAny(word, "*?[") }

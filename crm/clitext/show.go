@@ -116,7 +116,7 @@ func (d *Draft) showXML(chosen []object, opt ShowOptions) string {
 	return `<?xml version="1.0" ?>` + "\n" + root.String() + "\n"
 }
 
-// holds says whether a resource is in a container, also inside another container.
+// holds reports whether a resource is in a container, also inside another container.
 func holds(container, e *cib.Element) bool {
 	return slices.ContainsFunc(container.Children(), func(c *cib.Element) bool { return c == e || isContainer(c.Name()) && holds(c, e) })
 }

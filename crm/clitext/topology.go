@@ -7,8 +7,8 @@ import (
 	"systole/crm/cib"
 )
 
-// addedLevels returns the topology old with the levels of a statement, which are given as read. They replace the levels of the
-// targets that the statement names; other targets keep theirs.
+// addedLevels merges the fencing levels of statement s, already parsed as read, into the topology old. They replace the
+// levels of the targets that the statement names; other targets keep theirs.
 func (d *Draft) addedLevels(k kind, s Statement, old, read *cib.Element) (*cib.Element, error) {
 	named := func(level *cib.Element) bool {
 		return level.Name() == "fencing-level" && slices.ContainsFunc(withoutComments(read).Children(), func(l *cib.Element) bool { return d.sameTarget(l, level) })
@@ -29,7 +29,7 @@ func (d *Draft) addedLevels(k kind, s Statement, old, read *cib.Element) (*cib.E
 	return commented(old, s.comments), nil
 }
 
-// sameTarget says whether two fencing levels are for the same nodes. The case of a name matters only if it tells two nodes apart.
+// sameTarget reports whether two fencing levels are for the same nodes. The case of a name matters only if it tells two nodes apart.
 func (d *Draft) sameTarget(a, b *cib.Element) bool {
 	for _, name := range []string{"target-pattern", "target-attribute", "target-value"} {
 		if a.Get(name) != b.Get(name) {

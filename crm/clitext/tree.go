@@ -6,27 +6,27 @@ import (
 	"systole/crm/cib"
 )
 
-// This file keeps the configuration of a draft in lists that change in place. An Element never changes: to give one of 5000 resources a new
-// value takes a new list of all of them. So a draft makes Elements of its lists only when somebody asks for them.
+// This file holds a draft's configuration as a mutable tree. A cib.Element is immutable, so changing one of 5000 resources
+// would copy the list of all of them. The tree is changed in place instead, and builds Elements only on demand.
 
 // tree is a configuration with an index of its objects.
 type tree struct {
 	root *branch
 	// byID has the objects by id, except for nodes: a resource may have the name of a node.
 	byID map[string]*branch
-	// several has ids that more than one object has had. These are looked for in the order of the document.
+	// several holds the ids that more than one object has had. They are searched for in document order, not in byID.
 	several map[string]bool
-	// lender is the object in which a part was last found. Others mostly refer to parts of the same one.
+	// lastOwner is the object in which part last found an id. It is tried first, since references tend to go to one object.
 	lender *branch
 }
 
-// branch is an object, or what has objects in it: the configuration, a section, a container.
+// branch is a node of the tree: an object, or the configuration, a section or a container.
 type branch struct {
-	elem    *cib.Element // if stale, it has the children of before
+	elem    *cib.Element // if stale is set, its children are out of date
 	stale   bool
-	section string // the section that the object is in; "" for a section itself
-	in      *branch
-	at      int       // its place among the parts of in
+	section string    // the section that the object is in; "" for a section itself
+	in      *branch   // the parent
+	at      int       // the index in the parent's parts
 	parts   []*branch // the children, if objects are among them; nil in the place of one that was removed
 }
 
@@ -64,7 +64,7 @@ func (b *branch) grow() *branch {
 	return part
 }
 
-// holdsObjects says whether the children of a branch change one by one.
+// holdsObjects reports whether the children of a branch change one by one.
 func (b *branch) holdsObjects() bool {
 	if b.section == "" {
 		return b.elem.Name() != "fencing-topology"
@@ -72,7 +72,7 @@ func (b *branch) holdsObjects() bool {
 	return b.section == "resources" && isContainer(b.elem.Name())
 }
 
-// isObject says whether the branch is one, and not what has objects in it, a comment, or a part of a container.
+// isObject reports whether the branch is a configuration object, rather than a section, a comment or a container's settings.
 func (b *branch) isObject() bool {
 	if b.section == "" {
 		return b.elem.Name() == "fencing-topology"
@@ -93,7 +93,7 @@ func (b *branch) id() string {
 	return b.elem.ID()
 }
 
-// object describes the branch, which must be one.
+// object returns the object that the branch holds. isObject must be true.
 func (b *branch) object() object {
 	o := object{kind: kindIn(b.section, b.elem.Name()), elem: b.element(), at: b}
 	if b.in.section != "" {
@@ -115,7 +115,7 @@ func (b *branch) element() *cib.Element {
 	return b.elem
 }
 
-// changed notes that everything above the branch has other children now.
+// changed marks all ancestors of the branch as stale.
 func (b *branch) changed() {
 	for up := b.in; up != nil && !up.stale; up = up.in {
 		up.stale = true

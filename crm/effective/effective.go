@@ -62,7 +62,7 @@ func (v *View) Follow(root *cib.Element, now time.Time) (next *View, same bool) 
 	return v, same
 }
 
-// Options are the cluster properties.
+// Options returns the cluster properties.
 func (v *View) Options() options.Options {
 	return options.Read(v.Config.Source.Child("configuration"), v.Now)
 }
@@ -74,12 +74,12 @@ type Resource struct {
 	Within []*model.Resource
 }
 
-// Agent is that of a primitive.
+// Agent returns that of a primitive.
 func (r Resource) Agent() resources.AgentID {
 	return resources.AgentID{Class: resources.Class(r.Class), Provider: r.Provider, Type: r.Type}
 }
 
-// Outermost is the top-level resource that r is or is in.
+// Outermost returns the top-level resource that r is or is in.
 func (r Resource) Outermost() *model.Resource {
 	if len(r.Within) == 0 {
 		return r.Resource
@@ -87,7 +87,7 @@ func (r Resource) Outermost() *model.Resource {
 	return r.Within[len(r.Within)-1]
 }
 
-// Resources are all configured resources in document order, each before its members.
+// Resources returns all configured resources in document order, each before its members.
 func (v *View) Resources() []Resource {
 	if v.all == nil {
 		v.list(v.Config.Resources, nil)
@@ -119,7 +119,7 @@ func (v *View) Resource(id string) (Resource, bool) {
 	return r, ok
 }
 
-// Values are what the attribute sets of an element with this tag say, without a node and without inheritance. It is for
+// Values returns what the attribute sets of an element with this tag say, without a node and without inheritance. It is for
 // elements that are not resources, such as an alert.
 func (v *View) Values(e *cib.Element, tag string) map[string]string {
 	return v.values(model.Sets(e, tag), nil)
@@ -131,7 +131,7 @@ func (v *View) values(sets []*cib.Element, on Attributes) map[string]string {
 	return values
 }
 
-// Facts are what rules may know about a node.
+// Facts returns what rules may know about a node.
 func (v *View) Facts(on Attributes) rules.Facts {
 	facts := rules.Facts{Now: v.Now, Sets: v.Sets}
 	if on != nil {

@@ -11,8 +11,8 @@ import (
 	"systole/crm/score"
 )
 
-// Named are the resources that a name in a constraint stands for, which may be a tag or a template. The name of what is inside a clone or a
-// bundle stands for that clone or bundle.
+// Named returns the resources to which a name in a constraint refers; it may be a tag or a template. The name of a
+// resource inside a clone or bundle refers to that clone or bundle.
 func (v *View) Named(name string) []*model.Resource {
 	if v.named == nil {
 		v.named = map[string][]*model.Resource{}
@@ -28,7 +28,7 @@ func (v *View) Named(name string) []*model.Resource {
 	return out
 }
 
-// name notes what the ids and templates of some resources stand for: each resource itself, or else the clone or bundle around them.
+// indexNames fills v.named: each id and template maps to its resource, or to the clone or bundle around that.
 func (v *View) name(list []*model.Resource, around *model.Resource) {
 	for _, r := range list {
 		meant := cmp.Or(around, r)
@@ -44,13 +44,13 @@ func (v *View) name(list []*model.Resource, around *model.Resource) {
 	}
 }
 
-// InEffect tells whether an element's lifetime, if it has one, covers the present.
+// InEffect reports whether an element's lifetime, if it has one, covers the present.
 func (v *View) InEffect(e *cib.Element) bool {
 	lifetime := e.Child("lifetime")
 	return lifetime == nil || v.Holds(rules.EvalAll(lifetime, v.Facts(nil)))
 }
 
-// Subject is how a location constraint speaks of one resource.
+// Subject holds the details with which a location constraint selects one resource.
 type Subject struct {
 	Role string
 	// Matches are what a pattern found in the resource's id, and its groups.

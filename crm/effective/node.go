@@ -8,18 +8,18 @@ import (
 	"systole/crm/cib"
 )
 
-// Attributes are those of a node, which rules ask for. With nil, rules are evaluated without any node.
+// Attributes are a node's attributes, for evaluating rules. With nil, rules are evaluated without any node.
 type Attributes = map[string]string
 
-// Node is who a node is, before its attributes are read.
+// Node identifies the node whose attributes [View.Describe] reads.
 type Node struct {
 	ID, Name string
 	Kind     string       // for #kind: "cluster", "remote" or "container"
 	State    *cib.Element // its entry in the status section, nil without one
 }
 
-// Describe puts together what is known of a node: its configuration, over it what holds until it restarts, and what it is.
-// cluster is the property cluster-name.
+// Describe returns a node's attributes and utilization. Transient values override configured ones, and built-in attributes
+// such as #uname are added. cluster is the property cluster-name.
 func (v *View) Describe(n Node, cluster string) (attributes Attributes, utilization map[string]string) {
 	attributes = Attributes{"#uname": n.Name, "#id": n.ID, "#kind": n.Kind, "#is_dc": strconv.FormatBool(n.ID != "" && n.ID == v.root.Get("dc-uuid"))}
 	own, utilization := map[string]string{}, map[string]string{}

@@ -21,7 +21,7 @@ type Op struct {
 	timeoutIsSet bool
 }
 
-// Op finds the settings of an operation. What is done to notify has those of the notification unless it has its own.
+// Op returns the settings of an operation. If notify is set and the task is not configured, those of "notify" apply.
 func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify bool) Op {
 	op := Op{Config: FindOp(c, task, intervalMillis, true)}
 	if op.Config == nil && notify {
@@ -36,7 +36,7 @@ func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify 
 	return op
 }
 
-// Timeout is the time that the operation has.
+// Timeout returns the time that the operation has.
 func (op Op) Timeout() time.Duration {
 	return time.Duration(Number(op.Values["timeout"])) * time.Millisecond
 }
@@ -44,10 +44,10 @@ func (op Op) Timeout() time.Duration {
 // defaultMaxStartTime is enough for the crash recovery of a large database.
 const defaultMaxStartTime = time.Hour
 
-// stockUnitTimeout is nobody's choice: the vip template and pcs write it for every unit, to outlast systemd's own 90 s.
+// stockUnitTimeout counts as not set: the vip template and pcs write it for every unit, to outlast systemd's own 90 s.
 const stockUnitTimeout = 100 * time.Second
 
-// MaxStartTime is how long the start of a primitive may take while it shows progress; 0 if its timeout is the limit.
+// MaxStartTime returns how long the start of a primitive may take while it shows progress; 0 if its timeout is the limit.
 func (v *View) MaxStartTime(r Resource) time.Duration {
 	if text := v.Meta(r)["max-start-time"]; text != "" {
 		limit, _ := isotime.ParseInterval(text) // validation has warned
@@ -62,7 +62,7 @@ func (v *View) MaxStartTime(r Resource) time.Duration {
 	return defaultMaxStartTime
 }
 
-// OpParams are the parameters that one configured operation has beside those of its resource, on a node. op may be nil.
+// OpParams returns the parameters that one configured operation has beside those of its resource, on a node. op may be nil.
 func (v *View) OpParams(op *model.Op, on Attributes) map[string]string {
 	if op == nil {
 		return map[string]string{}
@@ -70,10 +70,10 @@ func (v *View) OpParams(op *model.Op, on Attributes) map[string]string {
 	return v.values(model.Sets(op.Source, "instance_attributes"), on)
 }
 
-// defaultTimeout is that of an operation for which nobody set any, in milliseconds.
+// defaultTimeout applies to an operation without a timeout. It is in milliseconds.
 const defaultTimeout = 20_000
 
-// FindOp is the configured operation with the name and interval, nil if there is none. Disabled ones count on request.
+// FindOp returns the configured operation with the name and interval, or nil. It skips disabled ones unless disabled is set.
 func FindOp(c *model.Resource, name string, intervalMillis uint32, disabled bool) *model.Op {
 	for i := range c.Ops {
 		op := &c.Ops[i]
@@ -84,7 +84,7 @@ func FindOp(c *model.Resource, name string, intervalMillis uint32, disabled bool
 	return nil
 }
 
-// Monitored says whether a primitive has a recurring monitor that is enabled.
+// Monitored reports whether a primitive has a recurring monitor that is enabled.
 func Monitored(c *model.Resource) bool { return mostFrequentMonitor(c) != nil }
 
 func intervalOf(op *model.Op) uint32 {
@@ -94,7 +94,7 @@ func intervalOf(op *model.Op) uint32 {
 
 func enabled(op *model.Op) bool { return TruthOr(op.Source.Get("enabled"), true) }
 
-// opValues are the attributes of the op element, then its meta_attributes, then the defaults of all operations.
+// opValues returns the attributes of the op element, then its meta_attributes, then the defaults of all operations.
 func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMillis uint32) (values map[string]string, timeoutIsSet bool) {
 	values = map[string]string{}
 	facts := rules.Facts{
@@ -133,7 +133,7 @@ func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMi
 	return values, timeoutIsSet
 }
 
-// mostFrequentMonitor is the one whose timeout a probe has that is not configured itself.
+// mostFrequentMonitor returns the enabled monitor with the shortest interval, or nil. An unconfigured probe uses its timeout.
 func mostFrequentMonitor(c *model.Resource) (found *model.Op) {
 	for i := range c.Ops {
 		op := &c.Ops[i]
@@ -160,8 +160,7 @@ func (v *View) startDelay(values map[string]string, interval int64) {
 	values["start-delay"] = strconv.FormatInt((interval-past)%interval, 10)
 }
 
-// promotedMonitorOnFail is what a failed demotion leads to when nobody said: the same as a failure of the monitor that
-// watches the promoted role. Of several the last counts.
+// promotedMonitorOnFail returns the on-fail of the last monitor for role Promoted, which is the default for a failed demote.
 func promotedMonitorOnFail(c *model.Resource) (text string) {
 	for i := range c.Ops {
 		op := &c.Ops[i]

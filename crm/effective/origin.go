@@ -38,7 +38,7 @@ func (v *View) Origin(owner *cib.Element, tag, name string, on Attributes) (set,
 	return nil, nil
 }
 
-// Possible are the values that each name can have on some node at some time. An earlier tier of sets overrides a later one.
+// Possible returns the values that each name can have on some node at some time. An earlier tier of sets overrides a later one.
 func (v *View) Possible(tiers ...[]*cib.Element) map[string][]string {
 	possible, settled := map[string][]string{}, map[string]bool{}
 	for _, sets := range tiers {
@@ -56,7 +56,7 @@ func (v *View) Possible(tiers ...[]*cib.Element) map[string][]string {
 	return possible
 }
 
-// PossibleParams are the values that [View.Params] can give.
+// PossibleParams returns the values that [View.Params] can give.
 func (v *View) PossibleParams(r Resource) map[string][]string {
 	tiers := [][]*cib.Element{r.Params}
 	for _, outer := range r.Within {
@@ -65,7 +65,7 @@ func (v *View) PossibleParams(r Resource) map[string][]string {
 	return v.Possible(tiers...)
 }
 
-// PossibleMeta are the values that attribute sets can give to [View.Meta].
+// PossibleMeta returns the values that attribute sets can give to [View.Meta].
 func (v *View) PossibleMeta(r Resource) map[string][]string {
 	tiers := [][]*cib.Element{r.Meta}
 	for _, outer := range r.Within {

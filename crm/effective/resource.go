@@ -9,7 +9,7 @@ import (
 	"systole/crm/rules"
 )
 
-// Params are the parameters that a resource's agent gets on a node: the resource's own, then those of what it is in.
+// Params returns the parameters that a resource's agent gets on a node: the resource's own, then those of what it is in.
 func (v *View) Params(r Resource, on Attributes) map[string]string {
 	values := v.values(r.Params, on)
 	for _, outer := range r.Within {
@@ -18,17 +18,17 @@ func (v *View) Params(r Resource, on Attributes) map[string]string {
 	return values
 }
 
-// Varies tells whether rules choose among the parameters of a resource, so that they may depend on the node or the time.
+// Varies reports whether rules choose among the parameters of a resource, so that they may depend on the node or the time.
 func (v *View) Varies(r Resource) bool {
 	return slices.ContainsFunc(append([]*model.Resource{r.Resource}, r.Within...), func(c *model.Resource) bool {
 		return slices.ContainsFunc(c.Params, func(set *cib.Element) bool { return v.Resolve(set).Child("rule") != nil })
 	})
 }
 
-// Utilization is what a resource needs of a node's capacity.
+// Utilization returns what a resource needs of a node's capacity.
 func (v *View) Utilization(c *model.Resource) map[string]string { return v.values(c.Utilization, nil) }
 
-// Meta are the meta attributes in force for a resource.
+// Meta returns the meta attributes in force for a resource.
 func (v *View) Meta(r Resource) map[string]string {
 	if len(r.Within) == 0 {
 		return v.Inherit(r.Resource, nil, nil)
@@ -36,12 +36,12 @@ func (v *View) Meta(r Resource) map[string]string {
 	return v.Inherit(r.Resource, r.Within[0], v.Meta(Resource{r.Within[0], r.Within[1:]}))
 }
 
-// Managed tells whether its meta attributes let the cluster start and stop a resource. properties are those of the cluster.
+// Managed reports whether its meta attributes let the cluster start and stop a resource. properties are those of the cluster.
 func Managed(meta, properties map[string]string) bool {
 	return TruthOr(meta["is-managed"], TruthOr(properties["is-managed-default"], true)) && !InMaintenance(meta)
 }
 
-// InMaintenance tells whether the meta attributes of a resource, or the attributes of a node, put it into maintenance.
+// InMaintenance reports whether the meta attributes of a resource, or the attributes of a node, put it into maintenance.
 func InMaintenance(attributes map[string]string) bool {
 	return TruthOr(attributes["maintenance"], false)
 }
@@ -64,7 +64,7 @@ func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) ma
 	return meta
 }
 
-// metaFacts are what the rules of meta attributes may know: the agent, but no node.
+// metaFacts returns what the rules of meta attributes may know: the agent, but no node.
 func (v *View) metaFacts(c *model.Resource) rules.Facts {
 	facts := rules.Facts{Now: v.Now}
 	if c.Kind == model.Primitive {
@@ -73,11 +73,11 @@ func (v *View) metaFacts(c *model.Resource) rules.Facts {
 	return facts
 }
 
-// TargetRole is the role that meta attributes ask for, RoleUnknown if they ask for none.
+// TargetRole returns the role that meta attributes ask for, RoleUnknown if they ask for none.
 func TargetRole(meta map[string]string) Role { return ParseRole(meta["target-role"]) }
 
-// Guest are the meta attributes by which a resource says that it is a guest node (remote-node and its kin). Only what is written
-// in the resource or its template counts: nodes must be known before rules can be evaluated.
+// Guest returns the meta attributes as written in a resource or its template, for reading remote-node and related ones. It
+// ignores rules, because the nodes must be known before rules can be evaluated.
 func Guest(c *model.Resource) map[string]string {
 	own := map[string]string{}
 	for pair := range cib.Pairs(c.Source, "meta_attributes") {
@@ -109,7 +109,7 @@ func ReadClone(c *model.Resource, meta map[string]string, nodes int) Clone {
 	return out
 }
 
-// anonymous tells whether the agent of a resource never learns which instance it runs for, as an init script or a unit.
+// anonymous reports whether the agent cannot tell instances apart, like an init script or a systemd unit.
 func anonymous(r *model.Resource) bool {
 	return slices.Contains([]string{"lsb", "systemd", "service", "upstart", "nagios"}, r.Class)
 }
@@ -124,13 +124,13 @@ func (v *View) Cloned(r Resource) (Clone, bool) {
 	return Clone{}, false
 }
 
-// Promotable tells whether a resource is a promotable clone, or is in one.
+// Promotable reports whether a resource is a promotable clone, or is in one.
 func (v *View) Promotable(r Resource) bool {
 	top := Resource{Resource: r.Outermost()}
 	return top.Kind == model.Clone && ReadClone(top.Resource, v.Meta(top), 0).Promotable
 }
 
-// Any tells whether one of the resources, or of those in them, is such.
+// Any reports whether such is true for one of the resources or their descendants.
 func Any(resources []*model.Resource, such func(*model.Resource) bool) bool {
 	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return such(r) || Any(r.Members, such) })
 }

@@ -8,7 +8,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// TruthOr reads a boolean, otherwise if it is none.
+// TruthOr parses a boolean, and returns otherwise if s is not one.
 func TruthOr(s string, otherwise bool) bool {
 	if v, ok := cib.ParseBool(s); ok {
 		return v
@@ -23,14 +23,14 @@ func Millis(s string) (ms int64, ok bool) {
 	return d.Milliseconds(), err == nil
 }
 
-// Number is the whole number that a text begins with, 0 without one.
+// Number returns the whole number that a text begins with, 0 without one.
 func Number(s string) int {
 	rest := strings.TrimLeft(strings.TrimLeft(s, "+-"), "0123456789")
 	n, _ := strconv.Atoi(s[:len(s)-len(rest)])
 	return n
 }
 
-// Limit reads how many there may be of something.
+// Limit parses a count such as clone-max. It returns otherwise for "", and 0 for a negative number.
 func Limit(s string, otherwise int) int {
 	if s == "" {
 		return otherwise
@@ -57,7 +57,7 @@ var roles = map[string]Role{
 	"stopped": RoleStopped, "started": RoleStarted, "unpromoted": RoleUnpromoted, "slave": RoleUnpromoted, "promoted": RolePromoted, "master": RolePromoted,
 }
 
-// String is the role's present-day name.
+// String returns the role's present-day name.
 func (r Role) String() string { return roleNames[r] }
 
 // ParseRole reads a role by its present or former name, in any case; RoleUnknown for anything else.

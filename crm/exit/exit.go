@@ -129,7 +129,7 @@ func row(c Code) (entry, bool) {
 	return table[i], true
 }
 
-// String is the text users see, as printed by crm_error -X. An unknown code
+// String returns the text users see, as printed by crm_error -X. An unknown code
 // reads "Unknown exit status".
 func (c Code) String() string {
 	if e, ok := row(c); ok {
@@ -138,7 +138,7 @@ func (c Code) String() string {
 	return "Unknown exit status"
 }
 
-// Name is the symbolic name, as printed by crm_error -X -n ("CRM_EX_NOSUCH").
+// Name returns the symbolic name, as printed by crm_error -X -n ("CRM_EX_NOSUCH").
 func (c Code) Name() string {
 	if e, ok := row(c); ok {
 		return e.name
@@ -163,7 +163,7 @@ type Failure struct {
 	Err  error
 }
 
-// Error is the wrapped error's text, or the status text without one.
+// Error returns the wrapped error's text, or the status text without one.
 func (f *Failure) Error() string {
 	if f.Err == nil {
 		return f.Code.String()
@@ -171,7 +171,7 @@ func (f *Failure) Error() string {
 	return f.Err.Error()
 }
 
-// Unwrap gives the wrapped error.
+// Unwrap returns the wrapped error.
 func (f *Failure) Unwrap() error { return f.Err }
 
 // Errorf makes a [Failure]; the format may use %w.
@@ -187,7 +187,7 @@ func With(c Code, err error) error {
 	return &Failure{Code: c, Err: err}
 }
 
-// Of is the status to end with for err: OK for nil, the code of the outermost
+// Of returns the status to end with for err: OK for nil, the code of the outermost
 // [Failure] inside err, else Error.
 func Of(err error) Code {
 	if err == nil {

@@ -13,7 +13,7 @@ type Duration struct {
 	Years, Months, Weeks, Days, Hours, Minutes, Seconds int
 }
 
-// IsZero tells whether the duration is empty.
+// IsZero reports whether the duration is empty.
 func (d Duration) IsZero() bool { return d == Duration{} }
 
 // maxDurationField keeps sums of durations and dates far from overflow.
@@ -127,7 +127,7 @@ func addMonths(t time.Time, months int) time.Time {
 	return first.AddDate(0, 0, min(t.Day(), last)-1)
 }
 
-// String is the duration in ISO 8601; an empty one is "PT0S".
+// String returns the duration in ISO 8601; an empty one is "PT0S".
 func (d Duration) String() string {
 	if d.IsZero() {
 		return "PT0S"

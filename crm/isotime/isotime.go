@@ -161,7 +161,7 @@ func parseZone(text string) (clock string, zone *time.Location, err error) {
 	return strings.TrimSpace(text[:i]), time.FixedZone("", seconds), nil
 }
 
-// parseClock gives the time since midnight; 24:00:00 is a whole day.
+// parseClock returns the time since midnight; 24:00:00 is a whole day.
 func parseClock(text string) (time.Duration, error) {
 	whole, fraction, hasFraction := strings.Cut(text, ".")
 	digits := strings.ReplaceAll(whole, ":", "")

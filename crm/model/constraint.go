@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"strings"
 
 	"systole/crm/cib"
@@ -40,15 +41,15 @@ const (
 	DrillPinPrefix = DrillPrefix + "pin-"
 )
 
-// ByDrill says whether a drill has made a constraint.
+// ByDrill reports whether a drill has made a constraint.
 func ByDrill(e *cib.Element) bool { return strings.HasPrefix(e.ID(), DrillPrefix) }
 
-// ByHand says whether "crm resource move" or "ban" has made a constraint.
+// ByHand reports whether "crm resource move" or "ban" has made a constraint.
 func ByHand(e *cib.Element) bool {
 	return e.Name() == "rsc_location" && (strings.HasPrefix(e.ID(), MovePrefix) || strings.HasPrefix(e.ID(), BanPrefix))
 }
 
-// NodeOf is the node of a constraint that was made [ByHand], in its simple form or in its rule.
+// NodeOf returns the node of a constraint that was made [ByHand], in its simple form or in its rule.
 func NodeOf(e *cib.Element) string {
 	if n, ok := e.Lookup("node"); ok {
 		return n
@@ -99,16 +100,16 @@ type Set struct {
 	Source                                            *cib.Element
 }
 
-// ConstraintID is the id in the CIB.
+// ConstraintID returns the id in the CIB.
 func (l *Location) ConstraintID() string { return l.ID }
 
-// ConstraintID is the id in the CIB.
+// ConstraintID returns the id in the CIB.
 func (c *Colocation) ConstraintID() string { return c.ID }
 
-// ConstraintID is the id in the CIB.
+// ConstraintID returns the id in the CIB.
 func (o *Order) ConstraintID() string { return o.ID }
 
-// ConstraintID is the id in the CIB.
+// ConstraintID returns the id in the CIB.
 func (t *Ticket) ConstraintID() string { return t.ID }
 
 func (c *Config) decodeConstraints(constraints *cib.Element) {
@@ -126,9 +127,7 @@ func (c *Config) decodeConstraints(constraints *cib.Element) {
 		case "rsc_location":
 			l := &Location{ID: id, Resource: e.Get("rsc"), Pattern: e.Get("rsc-pattern"), Sets: decodeSets(e, sets),
 				Role: e.Get("role"), Node: e.Get("node"), Score: e.Get("score"), Discovery: e.Get("resource-discovery"), Source: e}
-			for r := range e.Each("rule") {
-				l.Rules = append(l.Rules, r)
-			}
+			l.Rules = slices.Collect(e.Each("rule"))
 			c.Constraints = append(c.Constraints, l)
 		case "rsc_colocation":
 			c.Constraints = append(c.Constraints, &Colocation{ID: id,
@@ -163,7 +162,7 @@ func decodeSets(e *cib.Element, ids *idIndex) []Set {
 	return sets
 }
 
-// Attribute is an attribute of the set's element that has no field of its own.
+// Attribute returns an attribute of the set's element that has no field of its own.
 func (s Set) Attribute(name string) string {
 	if s.Source == nil {
 		return ""
@@ -171,7 +170,7 @@ func (s Set) Attribute(name string) string {
 	return s.Source.Get(name)
 }
 
-// JoinsTemplates says whether a colocation has a template on both sides. Pacemaker gives such a constraint no effect.
+// JoinsTemplates reports whether a colocation has a template on both sides. Pacemaker gives such a constraint no effect.
 func (c *Config) JoinsTemplates(k *Colocation) bool {
 	return c.Templates[k.Dependent] != nil && c.Templates[k.Primary] != nil
 }

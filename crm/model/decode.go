@@ -1,17 +1,18 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"systole/crm/cib"
 )
 
-// Decode reads the configuration section of a cib element. It never fails: what cannot
-// be understood is left out and named in Problems, as the field has always done, because a
-// cluster must not stop deciding over one bad constraint. An older vocabulary means what it means
-// after [cib.Upgrade]; Source is the upgraded document then.
+// Decode reads the configuration section of a cib element. It never fails, because one bad constraint must not stop the
+// scheduler: what it cannot understand is left out and listed in Problems. An outdated document is first converted by
+// [cib.Upgrade], and Source is then the converted one.
 func Decode(root *cib.Element) *Config {
 	if cib.Outdated(root) {
 		if upgraded, _, err := cib.Upgrade(root); err == nil {
@@ -40,7 +41,7 @@ func Decode(root *cib.Element) *Config {
 	return c
 }
 
-// Sets are the attribute sets with the tag under an element.
+// Sets returns the attribute sets with the tag under an element.
 func Sets(parent *cib.Element, tag string) []*cib.Element { return slices.Collect(parent.Each(tag)) }
 
 func (c *Config) problem(format string, args ...any) {
@@ -205,10 +206,7 @@ func decodeBundle(e *cib.Element) *BundleSpec {
 		b := &BundleSpec{
 			Engine: engine, Container: ct, Image: ct.Get("image"), RunCommand: ct.Get("run-command"),
 			Network: ct.Get("network"), Options: ct.Get("options"), Replicas: ct.Get("replicas"),
-			ReplicasPerHost: ct.Get("replicas-per-host"), PromotedMax: ct.Get("promoted-max"),
-		}
-		if b.PromotedMax == "" {
-			b.PromotedMax = ct.Get("masters")
+			ReplicasPerHost: ct.Get("replicas-per-host"), PromotedMax: cmp.Or(ct.Get("promoted-max"), ct.Get("masters")),
 		}
 		if n := e.Child("network"); n != nil {
 			b.IPRangeStart, b.ControlPort, b.AddHost = n.Get("ip-range-start"), n.Get("control-port"), n.Get("add-host")
@@ -245,15 +243,5 @@ func (c *Config) decodeFencing(topology *cib.Element) {
 
 // splitList takes a list separated by commas or white space apart.
 func splitList(s string) []string {
-	var out []string
-	start := -1
-	for i := 0; i <= len(s); i++ {
-		sep := i == len(s) || s[i] == ',' || s[i] == ' ' || s[i] == '\t' || s[i] == '\n'
-		if sep && start >= 0 {
-			out, start = append(out, s[start:i]), -1
-		} else if !sep && start < 0 {
-			start = i
-		}
-	}
-	return out
+	return slices.Collect(strings.FieldsFuncSeq(s, func(r rune) bool { return strings.ContainsRune(", \t\n", r) }))
 }

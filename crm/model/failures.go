@@ -19,8 +19,8 @@ type FailureAttr struct {
 	Count bool
 }
 
-// ParseFailureAttr returns the zero value and false for any other attribute. Entries of the log are applied with it, so all
-// releases must read a name alike.
+// ParseFailureAttr parses such a name, and returns false for any other attribute. Applying the replicated log depends on
+// it, so all releases must parse a name in the same way.
 func ParseFailureAttr(name string) (FailureAttr, bool) {
 	var a FailureAttr
 	switch {
@@ -38,7 +38,7 @@ func ParseFailureAttr(name string) (FailureAttr, bool) {
 	return a, true
 }
 
-// IsFailureAttr says whether a node attribute records failures.
+// IsFailureAttr reports whether a node attribute records failures.
 func IsFailureAttr(name string) bool {
 	_, ok := ParseFailureAttr(name)
 	return ok

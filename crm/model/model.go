@@ -26,7 +26,7 @@ const (
 
 var kindNames = [...]string{"primitive", "group", "clone", "bundle"}
 
-// String is the field's word for the kind.
+// String returns the kind's tag in the CIB.
 func (k Kind) String() string { return kindNames[k] }
 
 // Config is the decoded configuration section. Attribute sets stay XML: rules, id-refs and scores in them are read with the time and

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Pattern reads the rsc-pattern of a location. The result tells whether it means a resource, and what the groups have found.
-// A pattern that cannot be read means none; crm_verify names it.
+// Pattern compiles the rsc-pattern of a location; a leading "!" negates it. The function that it returns reports whether a
+// resource id matches, with the capture groups. An invalid pattern matches nothing; crm_verify reports it.
 func Pattern(pattern string) func(id string) (groups []string, meant bool) {
 	text, inverted := strings.CutPrefix(pattern, "!")
 	re, err := regexp.CompilePOSIX(text)

@@ -2,7 +2,7 @@ package options
 
 import "systole/resources"
 
-// metaAttributes are what can be said of any resource besides its agent's parameters.
+// metaAttributes describes the meta attributes of resources, for validation, completion and the manual.
 var metaAttributes = []resources.Parameter{
 	truth("accept-separate-data", "false", "Set to true on a database unit behind a virtual IP if its data is replicated or shared outside the cluster, "+
 		"or may differ between the nodes. This ends the warning in crm health"),
@@ -53,7 +53,7 @@ var metaAttributes = []resources.Parameter{
 	text("template-edition", "", "The version of the template's files that a site has; crm template sets it"),
 }
 
-// operationAttributes are what can be said of an operation.
+// operationAttributes describes the attributes of operations.
 var operationAttributes = []resources.Parameter{
 	number("OCF_CHECK_LEVEL", "0", "Depth of the monitor check, as defined by the agent"),
 	truth("enabled", "true", "Whether the operation is enabled"),
@@ -67,16 +67,16 @@ var operationAttributes = []resources.Parameter{
 	span("timeout", "20s", "Timeout of the operation"),
 }
 
-// MetaAttributes are the names of the meta attributes of resources, sorted.
+// MetaAttributes returns the names of the meta attributes of resources, sorted.
 func MetaAttributes() []string { return names(metaAttributes) }
 
-// OperationAttributes are the names of the attributes of operations, sorted.
+// OperationAttributes returns the names of the attributes of operations, sorted.
 func OperationAttributes() []string { return names(operationAttributes) }
 
-// MetaAttributeTable and OperationAttributeTable are the same with what the manual says of them.
+// MetaAttributeTable returns the meta attributes of resources with their descriptions.
 func MetaAttributeTable() []resources.Parameter { return metaAttributes }
 
-// OperationAttributeTable is the table of the attributes of operations.
+// OperationAttributeTable returns the table of the attributes of operations.
 func OperationAttributeTable() []resources.Parameter { return operationAttributes }
 
 func names(of []resources.Parameter) []string {

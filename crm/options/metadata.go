@@ -28,7 +28,7 @@ var titles = map[Daemon]string{
 	Fencer:     "Parameters available for every fence device",
 }
 
-// Metadata is the document of one daemon: an OCF description of its options.
+// Metadata returns the document of one daemon: an OCF description of its options.
 func Metadata(d Daemon) *resources.Metadata {
 	m := &resources.Metadata{Name: string(d), Version: Version, API: "1.1", Short: titles[d], Long: titles[d] + "."}
 	for _, p := range table(d) {
@@ -52,7 +52,7 @@ func table(d Daemon) []resources.Parameter {
 	return DeviceParameters()
 }
 
-// Property is a cluster property by its name, or a former or later one.
+// Property returns a cluster property by its name, or a former or later one.
 func Property(name string) (resources.Parameter, bool) {
 	name = Name(name)
 	for _, table := range properties {
@@ -65,7 +65,7 @@ func Property(name string) (resources.Parameter, bool) {
 	return resources.Parameter{}, false
 }
 
-// Properties are the names of all cluster properties, sorted.
+// Properties returns the names of all cluster properties, sorted.
 func Properties() []string {
 	var all []string
 	for _, table := range properties {
@@ -75,5 +75,5 @@ func Properties() []string {
 	return slices.Compact(all)
 }
 
-// DeviceParameters are the parameters every fence device takes besides its agent's.
+// DeviceParameters returns the parameters every fence device takes besides its agent's.
 func DeviceParameters() []resources.Parameter { return append(fencer, deviceActions()...) }

@@ -69,7 +69,7 @@ func present(found map[string]string) map[string]string {
 	return values
 }
 
-// Name is the present name of an option. Whoever asks may use that of an earlier release.
+// Name returns the present name of an option. Whoever asks may use that of an earlier release.
 func Name(name string) string {
 	switch name {
 	case "stonith-enabled", "stonith_enabled":
@@ -94,16 +94,16 @@ func Name(name string) string {
 	return name
 }
 
-// All are the options that are set, by present name.
+// All returns the options that are set, by present name.
 func (o Options) All() map[string]string { return maps.Clone(o.values) }
 
-// Lookup is an option's value as configured, and whether it is.
+// Lookup returns an option's value as configured, and whether it is.
 func (o Options) Lookup(name string) (string, bool) {
 	v, ok := o.values[Name(name)]
 	return v, ok
 }
 
-// Text is an option's value, the default without one.
+// Text returns an option's value, the default without one.
 func (o Options) Text(name string) string {
 	if v := o.values[Name(name)]; v != "" {
 		return v
@@ -116,7 +116,7 @@ func standard(name string) string {
 	return p.Default
 }
 
-// Truth is an option that is true or false, in any of the CIB's words for it. What is neither is the default.
+// Truth returns a boolean option, or its default if the value is not a boolean.
 func (o Options) Truth(name string) bool {
 	if on, ok := cib.ParseBool(o.values[Name(name)]); ok {
 		return on
@@ -125,7 +125,7 @@ func (o Options) Truth(name string) bool {
 	return on
 }
 
-// Span is an option that is a length of time. What is not a time above zero counts as the default.
+// Span returns an option that is a length of time. What is not a time above zero counts as the default.
 func (o Options) Span(name string) time.Duration {
 	if d, err := isotime.ParseInterval(o.values[Name(name)]); err == nil && d > 0 {
 		return d
@@ -134,10 +134,10 @@ func (o Options) Span(name string) time.Duration {
 	return d
 }
 
-// RideOut is the option ride-out, for which 0 is a value of its own. It takes all that the verification accepts, such as 7.5s.
+// RideOut returns the option ride-out, for which 0 is a value of its own. It takes all that the verification accepts, such as 7.5s.
 func (o Options) RideOut() time.Duration { return o.exactSpan("ride-out") }
 
-// TakeoverDeadline is the option takeover-deadline; 0 without one.
+// TakeoverDeadline returns the option takeover-deadline; 0 without one.
 func (o Options) TakeoverDeadline() time.Duration { return o.exactSpan("takeover-deadline") }
 
 func (o Options) exactSpan(name string) time.Duration {
@@ -147,7 +147,7 @@ func (o Options) exactSpan(name string) time.Duration {
 	return o.Span(name)
 }
 
-// Count is an option that is a number of times, up to INFINITY. What is not a number above zero counts as the default.
+// Count returns an option that is a number of times, up to INFINITY. What is not a number above zero counts as the default.
 func (o Options) Count(name string) int {
 	if n := score.ParseOr(o.values[Name(name)], 0); n > 0 {
 		return int(n)
@@ -155,10 +155,10 @@ func (o Options) Count(name string) int {
 	return int(score.ParseOr(standard(name), 0))
 }
 
-// Fencing says whether nodes that cannot be trusted are fenced, so that nothing else proves that they are silent.
+// Fencing reports whether fencing is enabled. If so, only fencing proves that a lost node has stopped.
 func (o Options) Fencing() bool { return o.Truth("fencing-enabled") }
 
-// ReliesOnWatchdog says whether stonith-watchdog-timeout lets a watchdog stand in for a fence device.
+// ReliesOnWatchdog reports whether stonith-watchdog-timeout lets a watchdog stand in for a fence device.
 func (o Options) ReliesOnWatchdog() bool {
 	return !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
 }
@@ -200,7 +200,7 @@ func (o Options) VotingNodes() VotingNodes {
 	return AllNodesVote
 }
 
-// Maintenance says whether nothing in the cluster is managed now.
+// Maintenance reports whether nothing in the cluster is managed now.
 func (o Options) Maintenance() bool { return o.Truth("maintenance-mode") }
 
 // NoQuorumPolicy is stop, freeze, ignore, demote or suicide.

@@ -2,7 +2,7 @@ package options
 
 import "systole/resources"
 
-// text, and those after it, make an option of that type.
+// text, truth, number, span and choice declare an option of that type, with its default and short description.
 func text(name, def, short string) resources.Parameter {
 	return resources.Parameter{Name: name, Type: resources.ParamString, Default: def, Short: short}
 }
@@ -28,12 +28,12 @@ func long(p resources.Parameter, text string) resources.Parameter {
 	return p
 }
 
-// kept is an option that configurations have and this program needs not; instead says why.
+// ignored marks an option that is accepted for compatibility but has no effect. instead explains why.
 func kept(p resources.Parameter, instead string) resources.Parameter {
 	return long(p, "Accepted for compatibility, but has no effect: "+instead)
 }
 
-// simulated is an attribute of a guest node.
+// simulated marks an attribute of guest nodes, which only crm_simulate supports.
 func simulated(p resources.Parameter) resources.Parameter {
 	return long(p, "This has no effect in a running cluster: crm_simulate can simulate guest nodes (Pacemaker Remote), but the cluster does not run them.")
 }
@@ -146,7 +146,7 @@ var (
 	properties = [...][]resources.Parameter{scheduler, controller, manager}
 )
 
-// deviceActions are the three parameters each action of a device may have.
+// deviceActions returns the three parameters each action of a device may have.
 func deviceActions() []resources.Parameter {
 	var out []resources.Parameter
 	for _, action := range []string{"reboot", "off", "on", "list", "monitor", "status"} {

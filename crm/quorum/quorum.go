@@ -4,24 +4,24 @@ package quorum
 
 import "slices"
 
-// Voters has a name for each vote. Nobody is a quorum of no voters.
+// Voters lists the names of the nodes that vote. An empty list never has a quorum.
 type Voters []string
 
-// Of is how many votes are a quorum when there are so many in all.
+// Of returns the smallest majority of a number of votes.
 func Of(votes int) int { return votes/2 + 1 }
 
-// Needed is how many of the voters are a quorum.
+// Needed returns how many of the voters are a quorum.
 func (v Voters) Needed() int { return Of(len(v)) }
 
-// Has says whether a node votes.
+// Has reports whether a node votes.
 func (v Voters) Has(node string) bool { return slices.Contains(v, node) }
 
-// Met says whether the voters that are present are a quorum.
+// Met reports whether the voters that are present are a quorum.
 func (v Voters) Met(present func(voter string) bool) bool {
 	return len(v)-len(v.Absent(present)) >= v.Needed()
 }
 
-// MetWithout says whether the voters that are present remain a quorum while one node is away and keeps its vote.
+// MetWithout reports whether the present voters would still be a quorum if one node were down but kept its vote.
 func (v Voters) MetWithout(node string, present func(voter string) bool) bool {
 	return v.Met(func(voter string) bool { return voter != node && present(voter) })
 }

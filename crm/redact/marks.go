@@ -12,7 +12,7 @@ import (
 // Marks returns the names of the parameters that an agent's metadata marks as private.
 type Marks func(resources.AgentID) []string
 
-// Source is [Marks] for those who may have to run the agent to find out.
+// Source is like [Marks], but takes a context because it may have to run the agent.
 type Source func(context.Context, resources.AgentID) []string
 
 // In returns the marks, asked for with a context; nil for a nil Source.

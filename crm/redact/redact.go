@@ -19,7 +19,7 @@ import (
 // names are patterns (path.Match) in lower case. They include the secret attributes of the mail, webhook and snmp alerts.
 var names = []string{"*passw*", "*passphrase*", "*secret*", "*token*", "*api_key*", "*access_key*", "*private_key*", "*community", "authorization"}
 
-// Named says whether the value of a parameter or attribute with this name is secret.
+// Named reports whether the value of a parameter or attribute with this name is secret.
 func Named(name string) bool {
 	name = strings.ToLower(name)
 	return slices.ContainsFunc(names, func(pattern string) bool { match, _ := path.Match(pattern, name); return match })
@@ -50,7 +50,7 @@ func isSecret(name, value string) bool {
 	return plain(value) && (Named(name) || embedded(value) != nil)
 }
 
-// plain says whether there is a value, and not only a reference to one.
+// isLiteral reports whether a value is set, and is not a [Reference].
 func plain(value string) bool { return value != "" && !strings.HasPrefix(value, Reference) }
 
 // Secrets are the elements of one document whose attribute "value" is secret.
@@ -117,7 +117,7 @@ func (f finder) marked(e *cib.Element, around []*cib.Element) {
 	}
 }
 
-// parameterSets are those of a resource and of its operations.
+// parameterSets returns those of a resource and of its operations.
 func parameterSets(r *cib.Element) (sets []*cib.Element) {
 	for e := range cib.All(r) {
 		if e.Name() == "instance_attributes" {

@@ -14,7 +14,7 @@ import (
 
 // This file takes values out of texts: messages of agents, errors, logs.
 
-// Blotted stands where a text had a value that must not be seen.
+// Blotted is the placeholder for a value that was redacted from a text.
 const Blotted = "(hidden)"
 
 const (
@@ -24,7 +24,7 @@ const (
 	shortestPart = 8
 )
 
-// Blotter takes values out of texts, in each of their spellings and in one pass. Of two that fit, it takes the longer.
+// Blotter returns a replacer that redacts the values in all their spellings, in one pass. The longest match wins.
 func Blotter(values ...string) *strings.Replacer { return Replacer(Blotted, values...) }
 
 // Replacer is a [Blotter] that writes another placeholder.
@@ -59,7 +59,7 @@ func passwordsIn(v string) (passwords []string) {
 // shellSpecial are the characters before which the shell's printf %q puts a backslash.
 var shellSpecial = regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]")
 
-// spellings are a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
+// spellings returns a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
 func spellings(v string) []string {
 	xml := cib.New("x", "v", v).String()
 	quoted := strconv.Quote(v)
@@ -97,8 +97,8 @@ func Among(params map[string]string, private []string) (values []string) {
 	return values
 }
 
-// Result takes values out of what an agent said. It must be called before the result is logged or recorded: those who read
-// it later do not know any more what was secret.
+// Result redacts the values in an agent's reason and output. Call it before the result is logged or recorded, because
+// later readers no longer know what was secret.
 func Result(res resources.Result, values []string) resources.Result {
 	if len(values) > 0 {
 		b := Blotter(values...)

@@ -80,7 +80,7 @@ func checkAttribute(e *cib.Element) error {
 	return nil
 }
 
-// kindOf is the type of comparison: the one given, or for an ordering a number
+// kindOf returns the type of comparison: the one given, or for an ordering a number
 // (an integer unless either value has a point), or a string.
 func kindOf(e *cib.Element, have, want string) string {
 	if t := e.Get("type"); t != "" {

@@ -10,7 +10,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// evalDate is a date_expression: gt, lt, in_range (also when no operation is
+// evalDate evaluates a date_expression: gt, lt, in_range (also when no operation is
 // given) or date_spec. Both ends of a range belong to it.
 func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 	fail := func(err error) (Answer, error) { return Answer{State: Undetermined}, err }
@@ -61,7 +61,7 @@ func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 	}
 }
 
-// within: from start (always, if zero) until just before end (for ever, if zero).
+// within evaluates the period from start up to, but excluding, end. A zero time leaves that side open.
 func within(now, start, end time.Time) Answer {
 	switch {
 	case !start.IsZero() && now.Before(start):
@@ -192,7 +192,7 @@ func fieldNumber(text string) (int, error) {
 	return n, nil
 }
 
-// value is the field at t. Weekdays are 1 (Monday) to 7.
+// value returns the field at t. Weekdays are 1 (Monday) to 7.
 func (u unit) value(t time.Time) int {
 	switch u {
 	case years:
@@ -219,7 +219,7 @@ func (u unit) value(t time.Time) int {
 	return t.Second()
 }
 
-// after is the first instant after t at which the field can have another value.
+// after returns the first instant after t at which the field can have another value.
 func (u unit) after(t time.Time) time.Time {
 	y, m, d := t.Date()
 	var next time.Time
@@ -246,7 +246,7 @@ func (u unit) after(t time.Time) time.Time {
 	return next
 }
 
-// matches tells whether every field given is in its span.
+// matches reports whether every field given is in its span.
 func (s *spec) matches(t time.Time) bool {
 	for u := range unitCount {
 		if s.given[u] && !s.fits(u, t) {
@@ -286,7 +286,7 @@ func (s *spec) eval(now time.Time) Answer {
 	return Answer{state, t}
 }
 
-// step is the next instant at which the state may be another: while all fields
+// step returns the next instant at which the state may be another: while all fields
 // fit, when the first of them changes; else when all that do not fit have
 // changed. It is zero when that never comes.
 func (s *spec) step(t time.Time) time.Time {

@@ -10,7 +10,7 @@ import (
 	"systole/crm/cib"
 )
 
-// This file finds rules that can be read, but do not do what they seem to say.
+// This file finds rules that are valid but can never match, or have fields without effect.
 
 // Fields lists the attributes that count in a date_spec or a duration.
 func Fields(tag string) []string {
@@ -53,7 +53,7 @@ func Futile(rule *cib.Element, now time.Time) (problems []error) {
 	return problems
 }
 
-// contradiction says why some expressions never hold together.
+// contradiction returns an error if the expressions can never all be true.
 func contradiction(all []*cib.Element, now time.Time) error {
 	var periods, comparisons []*cib.Element
 	var common spec
@@ -80,7 +80,7 @@ func contradiction(all []*cib.Element, now time.Time) error {
 	return common.occurs()
 }
 
-// clash tries the value that one expression demands on the others about the same attribute.
+// clash returns an error if the value that one expression requires of an attribute makes another expression false.
 func clash(all []*cib.Element) error {
 	all = slices.DeleteFunc(all, func(e *cib.Element) bool { return e.Get("value-source") != "" && e.Get("value-source") != "literal" })
 	for _, e := range all {
@@ -98,7 +98,7 @@ func clash(all []*cib.Element) error {
 	return nil
 }
 
-// overlap looks at the moment when the last of some periods begins.
+// overlap returns an error if the periods have no moment in common: one has expired when the last begins.
 func overlap(periods []*cib.Element, now time.Time) error {
 	begin := time.Unix(0, 0).In(now.Location())
 	for _, e := range periods {
@@ -122,7 +122,7 @@ func (s span) within(other span) span { return span{max(s.from, other.from), min
 
 func (s span) empty() bool { return s.to < s.from }
 
-// narrow leaves what another date_spec allows too.
+// narrow intersects s with another date_spec. It returns an error if nothing is left of a field.
 func (s *spec) narrow(other spec) error {
 	for u := range unitCount {
 		if !other.given[u] {
@@ -147,7 +147,7 @@ func (s *spec) narrow(other spec) error {
 // calendarYears is the longest time until a date falls on the same weekday again.
 const calendarYears = 40
 
-// occurs looks for a day that fits.
+// occurs returns an error if no day of the calendar matches the date fields.
 func (s spec) occurs() error {
 	clear(s.given[hours:])
 	first := max(1970, s.spans[years].from, s.spans[weekyears].from-1)

@@ -80,7 +80,7 @@ type Answer struct {
 	Next time.Time
 }
 
-// Holds tells whether the rule applies.
+// Holds reports whether the rule applies.
 func (a Answer) Holds() bool { return a.State == InEffect }
 
 // Eval evaluates a rule, or a single expression. Rules inside count as
@@ -204,7 +204,7 @@ func evalRule(rule *cib.Element, f Facts) Answer {
 	return total
 }
 
-// earlier is the earlier of two instants, where zero is never.
+// earlier returns the earlier of two instants, where zero is never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

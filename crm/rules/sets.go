@@ -9,7 +9,7 @@ import (
 	"systole/crm/score"
 )
 
-// Sets reads attribute sets: which of them apply, and what they say.
+// Sets evaluates attribute sets, such as instance_attributes: it follows id-refs, applies rules and scores, and collects values.
 type Sets struct {
 	// RecheckBy is the first moment at which one of the answers given may change; zero if never.
 	RecheckBy time.Time
@@ -18,10 +18,10 @@ type Sets struct {
 	elements      map[string]*cib.Element // by tag and id; nil until asked for
 }
 
-// NewSets reads those of a configuration section.
+// NewSets returns a Sets that resolves id-refs within a configuration section.
 func NewSets(configuration *cib.Element) *Sets { return &Sets{configuration: configuration} }
 
-// Collect adds to the values what sets say for the facts. What has a value keeps it: so whoever is asked first wins.
+// Collect adds the values of the sets that apply to into. It never overwrites a value, so the first source wins.
 func (s *Sets) Collect(into map[string]string, sets []*cib.Element, facts Facts) {
 	for _, set := range s.Ranked(sets) {
 		if s.Applies(set, facts) {
@@ -30,7 +30,7 @@ func (s *Sets) Collect(into map[string]string, sets []*cib.Element, facts Facts)
 	}
 }
 
-// Ranked resolves the sets of one place and sorts them: the higher score first, of equal ones the last.
+// Ranked resolves the sets and sorts them by precedence: the higher score first, and on a tie the later set.
 func (s *Sets) Ranked(sets []*cib.Element) []*cib.Element {
 	ranked := make([]*cib.Element, 0, len(sets))
 	for _, set := range slices.Backward(sets) {
@@ -44,13 +44,13 @@ func (s *Sets) Ranked(sets []*cib.Element) []*cib.Element {
 	return ranked
 }
 
-// Applies tells whether the rules of a set hold for the facts.
+// Applies reports whether the rules of a set hold for the facts.
 func (s *Sets) Applies(set *cib.Element, facts Facts) bool {
 	facts.Sets = s
 	return s.Holds(EvalAll(set, facts))
 }
 
-// Pairs adds what one set says, whether it applies or not.
+// Pairs adds the values of one set that into does not have yet, without checking the set's rules.
 func (s *Sets) Pairs(into map[string]string, set *cib.Element) {
 	for _, pair := range set.Children() {
 		switch pair.Name() {
@@ -67,7 +67,7 @@ func (s *Sets) Pairs(into map[string]string, set *cib.Element) {
 	}
 }
 
-// Holds tells whether a rule applies, and notes when that may change.
+// Holds reports whether a rule applies, and notes when that may change.
 func (s *Sets) Holds(a Answer) bool {
 	s.Recheck(a.Next)
 	return a.Holds()

@@ -8,10 +8,10 @@ import (
 	"systole/crm/status"
 )
 
-// Explanation tells why a resource is where it is to be, and what is to happen to it.
+// Explanation describes why a resource was given its node, and what will happen to it.
 type Explanation struct {
 	Resource string
-	// Node is where it is to be, "" for nowhere; Role in which role.
+	// Node and Role are the planned node ("" for none) and role.
 	Node string
 	Role status.Role
 	// Why says in one sentence what decided: why this node, or why none.
@@ -26,7 +26,7 @@ type Explanation struct {
 	Members []Explanation
 }
 
-// NodeExplanation is what made a resource's score on a node.
+// NodeExplanation lists what contributed to a resource's score on one node.
 type NodeExplanation = placement.NodeExplanation
 
 // Contribution is one thing that changed a resource's score on a node.
@@ -36,8 +36,7 @@ type Contribution = placement.Wish
 type ActionExplanation struct {
 	Task, Node     string
 	IntervalMillis uint32
-	// Blocked tells that the action cannot run.
-	Blocked bool
+	Blocked        bool // the action cannot run
 	// Reason says why it is needed, or why it is blocked; "" if nobody said.
 	Reason string
 	// Because is the chain of actions that led to it, the nearest first: "db start n1".
@@ -50,7 +49,7 @@ type Explainer struct {
 	notes *placement.Placement
 }
 
-// NewExplainer places everything once more, this time taking notes.
+// NewExplainer repeats the placement of a result, this time recording the source of every score.
 func NewExplainer(result *Result) Explainer {
 	return Explainer{result, placement.Place(result.Status, placement.Options{Notes: true})}
 }
@@ -97,7 +96,7 @@ func (x Explainer) because(a *Action) (out []string) {
 	return out
 }
 
-// Reason says why an action is needed, or why it cannot run, also where the summary says nothing; "" if nobody knows.
+// Reason returns why an action is needed or cannot run, even if the transition summary gives no reason; "" if unknown.
 func (r *Result) Reason(a *Action) string {
 	switch {
 	case a.Reason != "" || a.Runnable:
@@ -115,7 +114,7 @@ func (r *Result) Reason(a *Action) string {
 	return ""
 }
 
-// Obstacle says why a blocked change cannot be made; "" if nobody knows.
+// Obstacle returns the reason why a blocked change cannot be made, or "" if it is unknown.
 func (r *Result) Obstacle(c Change) string {
 	for i := range r.Plan.Actions {
 		a := &r.Plan.Actions[i]
@@ -126,7 +125,7 @@ func (r *Result) Obstacle(c Change) string {
 	return c.Reason
 }
 
-// Causes follows what led to an action, back to the first. Causes may go round: what stops cannot start, and what cannot start stops.
+// Causes returns the chain of actions that led to a, nearest first. It stops if the chain forms a cycle.
 func (r *Result) Causes(a *Action) (out []*Action) {
 	for seen := map[*Action]bool{a: true}; a.Cause != 0; seen[a] = true {
 		if a = &r.Plan.Actions[a.Cause-1]; seen[a] {

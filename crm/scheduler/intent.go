@@ -9,14 +9,13 @@ import (
 	"systole/crm/transition"
 )
 
-// verbs are the words of the transition summary for people who do not read graphs; %s is the
-// node, or from where to where.
+// verbs translates the verbs of the transition summary into plain sentences. %s is the node, or "n1 to n2".
 var verbs = map[string]string{
 	"Start": "starts on %s", "Stop": "stops on %s", "Move": "moves from %s", "Restart": "restarts on %s", "Reload": "reloads its parameters on %s",
 	"Promote": "is promoted on %s", "Re-promote": "is promoted again on %s", "Demote": "is demoted on %s", "Migrate": "live-migrates from %s",
 }
 
-// Intents are what the plan does, and what it would do if it could, in words.
+// Intents describes the plan in plain sentences, such as "db moves from n1 to n2". It includes blocked changes.
 func (r *Result) Intents() (out []transition.Intent) {
 	for _, c := range r.Plan.Changes {
 		i := transition.Intent{Blocked: c.Blocked, Nodes: involved(c)}
@@ -30,10 +29,10 @@ func (r *Result) Intents() (out []transition.Intent) {
 		}
 		i.Resource = r.Status.Resources[c.Resource].ID
 		if c.Verb == "Restart" && r.Status.Resources[c.Resource].StartPending && !r.stops(c.Resource) {
-			continue // the summary has this word for a start that is under way and is only ordered again
+			continue // the summary says "Restart" when a pending start is merely requested again
 		}
 		verb := c.Verb
-		if verb == "Recover" { // a failure is mended here, or elsewhere
+		if verb == "Recover" { // a recovery is a restart, or a move if the node changes
 			verb = "Restart"
 			if len(i.Nodes) > 1 {
 				verb = "Move"
@@ -58,18 +57,18 @@ func (r *Result) Intents() (out []transition.Intent) {
 	return out
 }
 
-// stops says whether the plan needs a stop of the resource.
+// stops reports whether the plan needs a stop of the resource.
 func (r *Result) stops(id status.ResID) bool {
 	return slices.ContainsFunc(r.Plan.Actions, func(a Action) bool { return a.Resource == id && a.Task == "stop" && !a.Optional })
 }
 
-// blocked are the same verbs for what cannot be done.
+// blocked has the wording of each verb after "cannot".
 var blocked = map[string]string{
 	"Start": "start", "Stop": "stop", "Move": "move", "Restart": "restart", "Reload": "take new parameters",
 	"Promote": "be promoted", "Re-promote": "be promoted again", "Demote": "be demoted", "Migrate": "move while it runs",
 }
 
-// involved are the nodes of a change, the source first.
+// involved returns the nodes of a change, the source first.
 func involved(c Change) []string {
 	return slices.DeleteFunc(slices.Compact([]string{c.From, c.To}), func(name string) bool { return name == "" })
 }

@@ -15,9 +15,9 @@ import (
 	"systole/crm/status"
 )
 
-// What the two halves say is what this package says.
+// These types are defined in the packages placement and actions.
 type (
-	// ScoreRecord is one line of crm_simulate -s: what a stage made of a resource on a node.
+	// ScoreRecord is one line of crm_simulate -s: the score of a resource on a node at one stage.
 	ScoreRecord = placement.ScoreRecord
 	// CapacityRecord is one line of crm_simulate -U.
 	CapacityRecord = placement.CapacityRecord
@@ -34,9 +34,9 @@ const PromotionScore = placement.PromotionScore
 type Options struct {
 	// Sanitized tells that hidden parameters may have been masked in the CIB, as reports do: a change in only those counts as none.
 	Sanitized bool
-	// TransitionID numbers the graph within its maker's life.
+	// TransitionID is the sequence number that the controller gives the graph.
 	TransitionID int
-	// PlanOnly leaves the graph out, which takes as long as the plan, and RecheckBy says nothing of the parameters in it.
+	// PlanOnly skips building the graph, which takes as long as the plan. RecheckBy then ignores the graph's parameters.
 	PlanOnly bool
 	// Memory makes runs for CIBs that hardly differ faster, see [status.Memory]; may be nil.
 	Memory *status.Memory
@@ -63,7 +63,8 @@ func ScheduleStatus(s *status.Status, options Options) *Result {
 	return &Result{Status: s, Placement: places, Result: done}
 }
 
-// Goes is by resource the node on which it will really be: none if it stops, or cannot start, whatever place is meant for it.
+// Goes returns, indexed by ResID, the node on which each resource will really run. Unlike Placement.Node, it has NoNode
+// for a resource that stops or whose start is blocked.
 func (r *Result) Goes() []status.NodeID {
 	out := slices.Clone(r.Placement.Node)
 	for i, role := range r.Placement.Role {

@@ -37,7 +37,7 @@ func (s Score) Add(t Score) Score {
 	return Of(int64(s) + int64(t))
 }
 
-// Neg is the opposite score.
+// Neg returns the opposite score.
 func (s Score) Neg() Score { return -s }
 
 // Times multiplies and saturates; an infinite score keeps its size and takes
@@ -57,7 +57,7 @@ func (s Score) Times(n int64) Score {
 	return Of(int64(s) * n)
 }
 
-// IsInfinite tells whether the score is at either bound.
+// IsInfinite reports whether the score is at either bound.
 func (s Score) IsInfinite() bool { return s >= Infinity || s <= MinusInfinity }
 
 // String prints INFINITY, -INFINITY or the number.

@@ -1,9 +1,7 @@
-// Package simulate is a virtual cluster: it pretends events, schedules, and carries the
-// transition out on paper, with the scheduler and the progress machine that the real
-// cluster runs. It is the engine of crm_simulate, of failure analysis and of every
-// --dry-run.
+// Package simulate runs a virtual cluster: it injects events into a CIB, schedules, and executes the transition in memory, with
+// the same scheduler and [transition.Run] as a real cluster. It backs crm_simulate, failure analysis and every --dry-run.
 //
-// It is pure: the caller gives the time, and results are new CIBs beside the old ones.
+// It is pure: the caller gives the time, and the input CIB is never changed.
 package simulate
 
 import (
@@ -27,7 +25,7 @@ func Run(root *cib.Element, now time.Time, o ExecuteOptions) Round {
 	return Round{Plan: plan, Execution: Execute(root, plan.Graph, o)}
 }
 
-// Idle tells that the plan had nothing to do. Where utilization counts, even such a plan notes that each node has made room.
+// Idle reports whether the plan had nothing to do. It ignores the load_stopped pseudo-actions, which even such a plan can have.
 func (r Round) Idle() bool {
 	return !slices.ContainsFunc(r.Steps, func(s Step) bool { return !strings.HasPrefix(s.Action.Task, "load_stopped") })
 }

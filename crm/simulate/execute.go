@@ -12,8 +12,7 @@ import (
 // Step is one action that a simulated transition executed.
 type Step struct {
 	Action *transition.Action
-	// Resource is what the field calls the resource of an operation here: the name in the
-	// history where any node's history has one, else the instance's; "" without resource.
+	// Resource is the name that crm_simulate prints: the history name if any node has one, else the instance's; "" for none.
 	Resource string
 	// Failed is set where a failure was asked for; RC is then the return code it gave.
 	Failed bool
@@ -22,32 +21,31 @@ type Step struct {
 	Notes []Note
 }
 
-// Execution is a transition that was carried out on paper.
+// Execution is the result of a simulated transition.
 type Execution struct {
 	Steps []Step
 	// CIB is the document afterwards.
 	CIB *cib.Element
 	// State is how the run ended.
 	State transition.State
-	// Waiting are the actions, without pseudo-actions, that a plan that got stuck never came to.
+	// Waiting are the actions that a stalled transition never reached, without pseudo-actions.
 	Waiting []*transition.Action
 }
 
-// ExecuteOptions say how.
+// ExecuteOptions control [Execute].
 type ExecuteOptions struct {
 	// At is stamped on results; it should not be before the times in the CIB, because
 	// the newest result of an operation counts.
 	At time.Time
 	// Fail are the operations that shall fail when the transition comes to them.
 	Fail []OpSpec
-	// KeepGuests leaves in the history of a guest node what ran there before its container was stopped, as the field's
-	// crm_simulate does: it then wants to fence the guest again, for ever.
+	// KeepGuests keeps a guest node's history when its container is stopped, as Pacemaker's crm_simulate does. Every later
+	// plan then fences the guest again.
 	KeepGuests bool
 }
 
-// Execute carries a transition out on paper: every action succeeds at once, in the
-// order of the progress machine, unless a failure was asked for, and leaves in the CIB what it
-// would leave in a real cluster.
+// Execute simulates a transition. Every action succeeds at once unless o.Fail lists it, and leaves the same history in the
+// CIB as it would in a real cluster.
 func Execute(root *cib.Element, g *transition.Graph, o ExecuteOptions) Execution {
 	w := newWorld(root, o.At)
 	w.keepGuests = o.KeepGuests
@@ -110,7 +108,6 @@ func (h historyNames) of(a *transition.Action) string {
 	return a.Resource.LongID
 }
 
-// perform does one action.
 func (w *world) perform(a *transition.Action, name string, fail []OpSpec) Step {
 	switch {
 	case a.Kind == transition.KindResource:
@@ -127,8 +124,8 @@ func (w *world) perform(a *transition.Action, name string, fail []OpSpec) Step {
 	return Step{Action: a, Resource: name}
 }
 
-// operate runs one operation of an agent. Its result goes where the node's history has the
-// name shown, else under the name the graph gives.
+// operate simulates an agent's operation. It records the result under name if the node's history has that, else under the
+// graph's.
 func (w *world) operate(a *transition.Action, name string, fail []OpSpec) Step {
 	step := Step{Action: a, Resource: name}
 	s := w.node(a.Node, a.NodeID)
@@ -175,8 +172,7 @@ func (w *world) operate(a *transition.Action, name string, fail []OpSpec) Step {
 	return step
 }
 
-// asked finds the failure wanted for an action; the resource may be named with or
-// without its instance number.
+// requestedFailure finds the failure that was requested for an action. The resource's instance number is optional.
 func asked(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
 	for _, f := range fail {
 		if f.Task == a.Task && f.Interval == a.Interval() && f.Node == a.Node && f.RC != a.TargetRC() &&

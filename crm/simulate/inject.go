@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// ChangeKind is a kind of event that a simulation pretends.
+// ChangeKind is a kind of event that can be injected.
 type ChangeKind uint8
 
 // The kinds, in the order in which crm_simulate applies them.
@@ -31,21 +32,20 @@ const (
 	Operation
 )
 
-// Change is one event to pretend before scheduling. Value is the node, the ticket, the
-// boolean of Quorum and Watchdog, or the operation specification.
+// Change is one event to inject. Value is the node, the ticket, the boolean of Quorum and Watchdog, or an [OpSpec] as text.
 type Change struct {
 	Kind  ChangeKind
 	Value string
 }
 
-// Note is one thing that an injection did, in words and as the tools' XML says it.
+// Note describes one effect of an injection, as text and as crm_simulate's XML output.
 type Note struct {
 	Text string
 	XML  *cib.Element
 }
 
-// Inject pretends events. Its errors name the node, ticket or operation that is at fault
-// and carry the exit status a tool ends with.
+// Inject returns the CIB as it would be after the events. Its errors name the bad node, ticket or operation, and carry an
+// exit status.
 func Inject(root *cib.Element, changes []Change, at time.Time) (*cib.Element, []Note, error) {
 	w := newWorld(root, at)
 	var notes []Note
@@ -79,18 +79,9 @@ func modifyCluster(name, value string) *cib.Element { return cib.New("cluster_in
 
 // setProperty sets a cluster option in the first property set.
 func (w *world) setProperty(name, value string) {
-	conf := w.root.Child("configuration")
-	if conf == nil {
-		conf = cib.New("configuration")
-	}
-	section := conf.Child("crm_config")
-	if section == nil {
-		section = cib.New("crm_config")
-	}
-	set := section.Child("cluster_property_set")
-	if set == nil {
-		set = cib.New("cluster_property_set", "id", "cib-bootstrap-options")
-	}
+	conf := cmp.Or(w.root.Child("configuration"), cib.New("configuration"))
+	section := cmp.Or(conf.Child("crm_config"), cib.New("crm_config"))
+	set := cmp.Or(section.Child("cluster_property_set"), cib.New("cluster_property_set", "id", "cib-bootstrap-options"))
 	pairs := append([]*cib.Element(nil), set.Children()...)
 	found := false
 	for i, p := range pairs {

@@ -59,7 +59,7 @@ func (w *world) record(s *nodeState, o outcome) {
 	s.put(r)
 }
 
-// entryIDs are the ids under which a result is remembered.
+// entryIDs returns the ids under which a result is remembered.
 func entryIDs(rsc, opKey string, o outcome) []string {
 	last, failure := rsc+"_last_0", rsc+"_last_failure_0"
 	switch {

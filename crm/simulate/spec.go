@@ -19,7 +19,7 @@ type OpSpec struct {
 	RC             resources.Code
 }
 
-// String is the form that ParseOpSpec reads.
+// String returns the form that ParseOpSpec reads.
 func (s OpSpec) String() string {
 	return transition.OpKey(s.Resource, s.Task, s.Interval) + "@" + s.Node + "=" + strconv.Itoa(int(s.RC))
 }

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -11,8 +12,7 @@ import (
 // origin is what entries written by a simulation carry as crm-debug-origin.
 const origin = "crm_simulate"
 
-// world is a CIB under simulation: the document with its node states taken apart, so
-// that thousands of results cost no copies of the whole.
+// mutableCIB is a CIB under simulation. Its node states are unpacked, so that thousands of results need no copies of the whole.
 type world struct {
 	root    *cib.Element
 	states  []*nodeState
@@ -71,16 +71,10 @@ func (w *world) add(s *nodeState) {
 	}
 }
 
-// name is the node's name; very old documents have only the id.
-func (s *nodeState) name() string {
-	if name := s.element.Get("uname"); name != "" {
-		return name
-	}
-	return s.element.ID()
-}
+// name returns the node's name; very old documents have only the id.
+func (s *nodeState) name() string { return cmp.Or(s.element.Get("uname"), s.element.ID()) }
 
-// node is the state of a node, made when the node is known and has none; id may be "",
-// and is then the configured one. It is nil for a name that nobody knows.
+// node returns a node's state, and creates it if necessary. An empty id means the configured one; nil means an unknown node.
 func (w *world) node(name, id string) *nodeState {
 	if s := w.byName[name]; s != nil {
 		return s
@@ -124,10 +118,7 @@ func (s *nodeState) finish() *cib.Element {
 	if !s.hasLRM {
 		return s.element.WithChildren(withoutChild(s.element, "lrm")...)
 	}
-	lrm := s.element.Child("lrm")
-	if lrm == nil {
-		lrm = cib.New("lrm", "id", s.element.ID())
-	}
+	lrm := cmp.Or(s.element.Child("lrm"), cib.New("lrm", "id", s.element.ID()))
 	return withChild(s.element, lrm.WithChildren(cib.New("lrm_resources").WithChildren(s.history...)))
 }
 
@@ -160,7 +151,7 @@ func (s *nodeState) forget() {
 	s.history, s.index, s.hasLRM, s.untouched = nil, map[string]int{}, false, false
 }
 
-// resource is a resource's history entry, made from like when there is none.
+// resource returns a resource's history entry, made from like when there is none.
 func (s *nodeState) resource(like *cib.Element) *cib.Element {
 	if i, ok := s.index[like.ID()]; ok {
 		return s.history[i]
@@ -197,14 +188,8 @@ func (s *nodeState) remove(id string) {
 // attribute sets a transient attribute; value computes the new value from the old one.
 func (s *nodeState) attribute(name string, value func(old string) string) {
 	id := s.element.ID()
-	ta := s.element.Child("transient_attributes")
-	if ta == nil {
-		ta = cib.New("transient_attributes", "id", id)
-	}
-	set := ta.Child("instance_attributes")
-	if set == nil {
-		set = cib.New("instance_attributes", "id", "status-"+id)
-	}
+	ta := cmp.Or(s.element.Child("transient_attributes"), cib.New("transient_attributes", "id", id))
+	set := cmp.Or(ta.Child("instance_attributes"), cib.New("instance_attributes", "id", "status-"+id))
 	pairs := slices.Clone(set.Children())
 	for i, p := range pairs {
 		if p.Get("name") == name {

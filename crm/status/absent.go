@@ -7,11 +7,10 @@ import (
 	"systole/crm/model"
 )
 
-// Nearly all of a large cluster's history says of a resource only that it was looked for on a node and did not run. That needs no more
-// than a note, so it is told apart once, before the entry is read: nothing else stands in it, and whose entry it is follows from the
-// configuration.
+// This file is a fast path. In a large cluster, nearly all history entries say only that a probe found the resource not running.
+// Such an entry is recognized without parsing its operations, because it needs nothing but a mark that the state is known.
 
-// absent is the configured resource of which an entry says only that it did not run, NoRes for other entries.
+// absent returns the configured resource if its history e holds only a probe with "not running". Otherwise it returns NoRes.
 func (h *historian) absent(e *cib.Element) ResID {
 	ops := e.Children()
 	if len(ops) != 1 || !h.result.Equal(ops[0], "monitor", "0", "7", "0") || ops[0].ID() == "" || strings.HasSuffix(ops[0].ID(), "_last_failure_0") {

@@ -7,17 +7,15 @@ import (
 	"systole/resources"
 )
 
-// belief is what the entries read so far say of one resource on one node.
+// replayState is the state of one resource on one node, as it follows from the operations that have been replayed so far.
 type belief struct {
-	role Role // RoleUnknown while nothing was told
-	// due is the most severe reaction to failures that nothing has settled; failed the last of them.
-	due    OnFail
-	failed *entry
-	// ceiling is the failure that limits the next role, for as long as nothing has settled it.
-	ceiling mishap
+	role    Role   // RoleUnknown until an operation reveals it
+	due     OnFail // the most severe on-fail of the unresolved failures
+	failed  *entry // the latest failure
+	ceiling mishap // the unresolved failure that limits the next role
 }
 
-// read lets one entry change the belief.
+// replay applies one operation of the history to b. later are the operations that follow it on the node.
 func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) {
 	if e.running() {
 		h.readRunning(r, n, b, e)
@@ -44,13 +42,13 @@ func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) 
 			h.Expired = append(h.Expired, e.op)
 		}
 	case f.role == RoleStopped && e.task == resources.ActionMonitor && !h.Resources[r].Managed:
-		b.role, b.due = RoleStopped, OnFailIgnore // somebody else may stop it
+		b.role, b.due = RoleStopped, OnFailIgnore // an unmanaged resource may be stopped by hand
 	default:
 		h.fail(r, n, b, e)
 	}
 }
 
-// readRunning reads an operation whose end nobody knows yet.
+// replayPending applies an operation that has not finished yet.
 func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
 	if e.probe() || b.failed != nil && e.recurring() && b.failed.task == e.task && b.failed.interval == e.interval && b.failed.changed >= e.changed {
 		return
@@ -67,7 +65,7 @@ func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
 	rsc.Progress = e.op.Get("exit-reason")
 }
 
-// succeed is for an operation that ended as expected.
+// succeed applies an operation that ended as expected. That may resolve earlier failures.
 func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 	o, ok := succeeded[e.task]
 	switch role := findings[e.code].role; {
@@ -94,7 +92,7 @@ func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 	}
 }
 
-// fail is for one that did not.
+// fail applies an operation that failed: it reports the failure, adds any bans, and notes the on-fail reaction in b.
 func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	rsc := &h.Resources[r]
 	missing := e.status == resources.StatusNotInstalled
@@ -109,7 +107,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	}
 	due := h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail
 	if e.task == resources.ActionStop && reachOf(e) == here && !h.CanFence(n) {
-		due = OnFailBlock // nobody can tell whether it still runs
+		due = OnFailBlock // the resource may still be running
 	}
 	if due == OnFailIgnore && !missing {
 		rsc.FailureIgnored = true
@@ -165,7 +163,7 @@ func (h *historian) suffer(r ResID, n NodeID, b *belief, m mishap) {
 	rsc.FailureIgnored = rsc.FailureIgnored || m.over
 }
 
-// report lists a failure for people: once, though its entry may have a copy that outlives it.
+// report adds a failure to Status.Failures. The history may hold it twice (as _last_failure_0 too), but it is listed once.
 func (h *historian) report(r ResID, n NodeID, e *entry) {
 	if !h.Nodes[n].Online {
 		return

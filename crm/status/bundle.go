@@ -22,8 +22,8 @@ const (
 	bundleLogs   = "/var/log/pacemaker/bundles"
 )
 
-// bundle makes what a bundle implies: a clone of what is bundled, and for each replica a container, an address if it has a
-// range of them, and a connection to what is in the container.
+// bundle expands a bundle into its implied resources: a clone of the bundled primitive and, for each replica, a container,
+// an address (with ip-range-start) and a connection into the container.
 func (m *maker) bundle(id ResID) {
 	c := m.Resources[id].Config
 	spec := c.Bundle
@@ -55,7 +55,7 @@ func (m *maker) bundle(id ResID) {
 	m.Resources[id].Children = slices.DeleteFunc(append(parts, b.Member), func(part ResID) bool { return part == NoRes })
 }
 
-// bundledClone is the clone that runs what is bundled, an instance in each container.
+// bundledClone returns the clone that runs what is bundled, an instance in each container.
 func bundledClone(bundle *model.Resource, replicas int, b *BundleState) *model.Resource {
 	name := bundle.ID + "-clone"
 	values := []string{"ordered", "true", "clone-max", strconv.Itoa(replicas), "clone-node-max", strconv.Itoa(b.PerHost),
@@ -115,7 +115,7 @@ func (m *maker) replica(bundle ResID, i int, addresses []string, controlled bool
 	return rep
 }
 
-// implied is a primitive that nobody configured.
+// implied builds the configuration of a primitive that is not in the CIB.
 func implied(id, class, provider, agent string, parts ...*cib.Element) *model.Resource {
 	e := cib.New("primitive", "id", id, "class", class, "provider", provider, "type", agent).Append(parts...)
 	r := &model.Resource{
@@ -127,7 +127,7 @@ func implied(id, class, provider, agent string, parts ...*cib.Element) *model.Re
 	return r
 }
 
-// monitor is the operations section of an implied primitive.
+// monitor returns the operations section of an implied primitive.
 func monitor(id, interval, timeout string, more ...*cib.Element) *cib.Element {
 	op := cib.New("op", "id", id+"-monitor-"+interval, "interval", interval, "name", "monitor")
 	if timeout != "" {
@@ -136,7 +136,7 @@ func monitor(id, interval, timeout string, more ...*cib.Element) *cib.Element {
 	return cib.New("operations").Append(append([]*cib.Element{op}, more...)...)
 }
 
-// pairs is an attribute set of names and values.
+// pairs returns an attribute set of names and values.
 func pairs(tag, id string, values ...string) *cib.Element {
 	set := cib.New(tag, "id", id)
 	for i := 0; i < len(values); i += 2 {
@@ -145,7 +145,7 @@ func pairs(tag, id string, values ...string) *cib.Element {
 	return set
 }
 
-// containerParams are the parameters of a replica's container, to the blank as the field writes them: they are digested.
+// containerParams returns the parameters of a replica's container. They must match Pacemaker's byte for byte, for the digest.
 func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []string, controlled bool) []string {
 	name := bundle + "-" + strconv.Itoa(i)
 	port := cmp.Or(spec.ControlPort, remotePort)
@@ -234,7 +234,7 @@ func addressRange(first string, count int) []string {
 	return out
 }
 
-// guestConnection is the connection to the guest node that a resource says it is, nil for none.
+// guestConnection returns the connection to the guest node that a resource says it is, nil for none.
 func (m *maker) guestConnection(r *model.Resource) *model.Resource {
 	own := effective.Guest(r)
 	name := own["remote-node"]
@@ -258,7 +258,7 @@ func (m *maker) guestConnection(r *model.Resource) *model.Resource {
 		given("remote-addr", "addr", "remote-port", "port"), start)
 }
 
-// connection is that to a guest node inside of a resource.
+// connection builds the implied connection to the guest node inside container.
 func connection(name, container string, meta, params []string, ops ...*cib.Element) *model.Resource {
 	return implied(name, "ocf", "pacemaker", "remote", monitor(name, "30s", "30s", ops...),
 		pairs("meta_attributes", name+"-meta_attributes", append(meta, "internal", "true", "container", container)...),

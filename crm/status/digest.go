@@ -26,12 +26,12 @@ const (
 // Digests are the fingerprints of an operation's present parameters.
 type Digests struct {
 	Change Change
-	// Secure tells whether without the parameters that reports hide nothing has changed.
+	// SecureUnchanged is true if only sensitive parameters, which reports mask, have changed.
 	SecureUnchanged bool
 	All             string
 }
 
-// DigestOf is the fingerprint of parameters as lrm_rsc_op records it.
+// DigestOf returns the fingerprint of parameters as lrm_rsc_op records it.
 func DigestOf(params map[string]string) string {
 	attrs := make([]cib.Attr, 0, len(params))
 	for name, value := range params {
@@ -66,11 +66,11 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 	restart, reloads := op.Lookup("op-restart-digest")
 	forcing, listedThen := op.Lookup("op-force-restart")
 	switch {
-	case slices.Contains(ev.s.Expired, op): // it stays silent about a failure that lasts, unless it is ordered anew
+	case slices.Contains(ev.s.Expired, op): // a recurring operation reports a lasting failure only if it is scheduled again
 		d.Change = NeedRestart
 	case !recorded:
 		d.Change = Unknown
-	case isDemotionWithParams(meta.Config): // its digest has those, which say nothing about the running instance
+	case isDemotionWithParams(meta.Config): // the digest includes the demote's own parameters, so it proves nothing
 	case reloads && listedThen && restart != DigestOf(only(params, forcing, true)):
 		d.Change = NeedRestart
 	case then == d.All:
@@ -92,7 +92,7 @@ func isDemotionWithParams(op *model.Op) bool {
 	return op != nil && resources.Action(op.Name) == resources.ActionDemote && op.Source.Child("instance_attributes") != nil
 }
 
-// only are the parameters that are listed, or those that are not.
+// only returns the parameters that are listed in names if want is true, and the others if not.
 func only(params map[string]string, names string, want bool) map[string]string {
 	list := strings.Fields(names)
 	out := maps.Clone(params)

@@ -21,8 +21,8 @@ type entry struct {
 	code     resources.Code
 	expected resources.Code // noCode where nobody said
 	status   resources.Status
-	changed  int64 // Unix seconds of its last news, 0 if unknown
-	// transition and controller say who ordered it, and when in that controller's life.
+	changed  int64 // last-rc-change in Unix seconds, 0 if unknown
+	// transition and controller identify the transition that requested the operation, and its DC.
 	transition int
 	controller string
 }
@@ -54,20 +54,20 @@ func (e *entry) probe() bool     { return e.task == resources.ActionMonitor && e
 func (e *entry) recurring() bool { return e.interval > 0 }
 func (e *entry) running() bool   { return e.status == resources.StatusPending }
 
-// hidesRecoveryFrom says whether the entry has replaced that of an operation which had ended a failure.
+// hidesRecoveryFrom reports whether the entry has replaced that of an operation which had ended a failure.
 func (e *entry) hidesRecoveryFrom(failed *entry) bool {
 	call := number(e.op.Get(model.AttrRecoveredAt), -1)
 	ordered := failed.call >= 0 // without a call id, nobody can tell which came first
 	return ordered && failed.call < call && call < e.call
 }
 
-// ordinary tells of a probe that did not find the agent's programs, unless somebody has recorded that as a failure: not every node has
-// every program.
+// expectedAbsence reports whether the result is "not installed" and was not recorded as a failure. That is normal for a
+// probe, since not every node has every program.
 func (e *entry) ordinary() bool {
 	return e.code == resources.ErrInstalled && e.status == resources.StatusDone && !strings.HasSuffix(e.op.ID(), "_last_failure_0")
 }
 
-// valid tells whether an entry says anything at all.
+// valid reports whether an entry is well-formed, and was not cancelled.
 func (e *entry) valid() bool {
 	ended := e.code >= 0 && e.code <= 255 && e.status > resources.StatusPending && e.status <= resources.StatusNoSecrets
 	return e.op.ID() != "" && e.task != "" && (e.running() || ended && e.status != resources.StatusCancelled)
@@ -94,7 +94,7 @@ func (e *entry) compare(f *entry, sameNode bool) int {
 	return cmp.Compare(e.changed, f.changed)
 }
 
-// SortedOps are the operations that a node remembers of a resource, in the order in which they happened.
+// SortedOps returns the operations that a node remembers of a resource, in the order in which they happened.
 func SortedOps(resource *cib.Element) []*cib.Element {
 	return operations(sorted(resource, func(entry) bool { return false }))
 }
@@ -119,24 +119,24 @@ func operations(entries []entry) (ops []*cib.Element) {
 	return ops
 }
 
-// SinceStart are those since the node last started the resource that tell of its state; none if it has stopped it.
+// SinceStart returns the state-relevant operations since the node last started the resource; none if it has stopped it since.
 func SinceStart(resource *cib.Element) []*cib.Element {
 	return operations(sinceStart(remembered(resource)))
 }
 
-// telling are the operations that tell anything about state.
+// stateOps are the operations whose results reveal a resource's state.
 var telling = map[resources.Action]bool{
 	resources.ActionStart: true, resources.ActionStop: true, resources.ActionMonitor: true, resources.ActionPromote: true,
 	resources.ActionDemote: true, resources.ActionMigrateTo: true, resources.ActionMigrateFrom: true, "asyncmon": true,
 }
 
-// remembered are the entries that tell of a resource's state, in the order in which they happened.
+// stateEntries returns the valid stateOps of an lrm_resource, oldest first.
 func remembered(resource *cib.Element) []entry {
 	return sorted(resource, func(e entry) bool { return !telling[e.task] || !e.valid() })
 }
 
 func sinceStart(entries []entry) []entry {
-	stop, started, changed, found := -1, -1, -1, -1 // where the start itself is not remembered, something later tells of it
+	stop, started, changed, found := -1, -1, -1, -1 // indexes; if the start was overwritten, a later operation stands in for it
 	for i := range entries {
 		switch e := &entries[i]; {
 		case e.task == resources.ActionStart, e.task == resources.ActionMigrateFrom:

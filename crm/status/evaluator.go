@@ -13,7 +13,7 @@ type Evaluator struct {
 	*effective.View
 	// BundleHost finds the node on which the container behind a bundle's connection is or will be; nil while nothing is placed.
 	BundleHost func(ResID) (string, bool)
-	// Memory spares it what an earlier run has found out; may be nil.
+	// Memory caches results from an earlier run; may be nil.
 	Memory *Memory
 
 	s       *Status
@@ -21,13 +21,12 @@ type Evaluator struct {
 	fails   map[NodeID]map[string][]failure    // on each node, by resource; nil until asked for
 }
 
-// Evaluator makes a new one.
 func (s *Status) Evaluator() *Evaluator {
 	return &Evaluator{View: effective.Of(s.Config, s.Now), s: s,
 		history: map[NodeID]map[string]*cib.Element{}, fails: map[NodeID]map[string][]failure{}}
 }
 
-// History is the lrm_resource entry of a resource name in a node's history, nil without one.
+// History returns the lrm_resource entry of a resource name in a node's history, nil without one.
 func (ev *Evaluator) History(n NodeID, name string) *cib.Element {
 	if ev.history[n] == nil {
 		byName := map[string]*cib.Element{}
@@ -59,7 +58,7 @@ func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches 
 	return ev.Holds(answer)
 }
 
-// on are the attributes of a node, nil for NoNode.
+// on returns the attributes of a node, nil for NoNode.
 func (ev *Evaluator) on(n NodeID) effective.Attributes {
 	if n == NoNode {
 		return nil
@@ -67,7 +66,7 @@ func (ev *Evaluator) on(n NodeID) effective.Attributes {
 	return ev.s.Nodes[n].Attributes
 }
 
-// Params are the instance attributes of a resource and its ancestors on a node (NoNode: as without any node).
+// Params returns the instance attributes of a resource and its ancestors on a node (NoNode: as without any node).
 func (ev *Evaluator) Params(r ResID, node NodeID) map[string]string {
 	var within []*model.Resource
 	for p := ev.s.Resources[r].Parent; p != NoRes; p = ev.s.Resources[p].Parent {

@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// expireFailures notes the failures that have expired. The first old entry answers whether one blocks: where that is another than the
-// failure, clearing is asked for in vain, as the resource is blocked.
+// expireFailures asks to clear the fail count of r on n once failure-timeout has passed. Only the first old entry is
+// checked for on-fail=block. If another entry has blocked the resource, the request is made but has no effect.
 func (h *historian) expireFailures(r ResID, n NodeID, entries []entry) {
 	rsc := &h.Resources[r]
 	i := slices.IndexFunc(entries, func(e entry) bool { return h.old(rsc, &e) })
@@ -23,12 +23,12 @@ func (h *historian) expireFailures(r ResID, n NodeID, entries []entry) {
 	}
 }
 
-// old tells whether the last news of an entry is failure-timeout or longer ago.
+// old reports whether an entry last changed at least failure-timeout ago.
 func (h *historian) old(rsc *Resource, e *entry) bool {
 	return rsc.FailureTimeout > 0 && e.changed > 0 && h.Now.Unix() >= e.changed+int64(WholeSeconds(rsc.FailureTimeout).Seconds())
 }
 
-// expired tells whether a failure is so long ago that it says nothing any more.
+// expired reports whether a failed operation is past its failure-timeout, and is to be ignored.
 func (h *historian) expired(r ResID, n NodeID, e *entry) bool {
 	rsc := &h.Resources[r]
 	if !h.old(rsc, e) || e.status == resources.StatusNotInstalled || h.ev.blocks(r, n, e.op) {
@@ -44,7 +44,7 @@ func (h *historian) expired(r ResID, n NodeID, e *entry) bool {
 	return true
 }
 
-// outdated has a failure forgotten if the parameters that it came of have changed.
+// clearIfReconfigured asks to clear a failed start or monitor if the resource's parameters have changed since.
 func (h *historian) outdated(r ResID, n NodeID, e *entry) {
 	if e.task != resources.ActionStart && e.task != resources.ActionMonitor || !strings.HasSuffix(e.op.ID(), "_last_failure_0") {
 		return

@@ -14,8 +14,7 @@ import (
 	"systole/resources"
 )
 
-// failure is what one of a node's attributes says of an operation that failed: fail-count-RESOURCE#OPERATION_INTERVAL how often,
-// last-failure-… with the same ending when last.
+// failure is one parsed node attribute: fail-count-RESOURCE#OPERATION_INTERVAL sets count, and last-failure-… sets last.
 type failure struct {
 	resource string
 	task     resources.Action
@@ -23,7 +22,7 @@ type failure struct {
 	last     int64 // Unix seconds
 }
 
-// failures are a node's failures by the name of the resource, without number.
+// failures returns a node's failures by the name of the resource, without number.
 func (ev *Evaluator) failures(n NodeID) map[string][]failure {
 	if ev.fails[n] == nil {
 		byName := map[string][]failure{}
@@ -46,7 +45,7 @@ func (ev *Evaluator) failures(n NodeID) map[string][]failure {
 	return ev.fails[n]
 }
 
-// failuresOf are those of one primitive.
+// failuresOf returns those of one primitive.
 func (ev *Evaluator) failuresOf(r ResID, n NodeID) iter.Seq[failure] {
 	rsc := &ev.s.Resources[r]
 	return func(yield func(failure) bool) {
@@ -59,10 +58,10 @@ func (ev *Evaluator) failuresOf(r ResID, n NodeID) iter.Seq[failure] {
 	}
 }
 
-// Failed tells whether anything has failed on a node that is not forgotten.
+// Failed reports whether anything has failed on a node that is not forgotten.
 func (ev *Evaluator) Failed(n NodeID) bool { return len(ev.failures(n)) > 0 }
 
-// FailCount is how often a resource has failed on a node, and when last (zero: unknown). Effective counts leave out what
+// FailCount returns how often a resource has failed on a node, and when last (zero: unknown). Effective counts leave out what
 // failure-timeout has let expire; fillers adds the failures of what lives in the resource. The operation narrows the
 // question whether a failure blocks; nil asks about all.
 func (ev *Evaluator) FailCount(r ResID, n NodeID, effective, fillers bool, op *cib.Element) (count int32, last time.Time) {
@@ -100,8 +99,8 @@ func (ev *Evaluator) FailCount(r ResID, n NodeID, effective, fillers bool, op *c
 	return int32(total), last
 }
 
-// blocks tells whether a person has to look at a failure before it is forgotten: on-fail=block stands on the operation that
-// failed, be it the given one or any that the node remembers.
+// blocks reports whether a failure must not expire because the failed operation has on-fail=block. With a nil entry, it
+// checks all operations in the resource's history on the node.
 func (ev *Evaluator) blocks(r ResID, n NodeID, entry *cib.Element) bool {
 	rsc := &ev.s.Resources[r]
 	blocks := func(entry *cib.Element) bool {

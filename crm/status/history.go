@@ -7,10 +7,11 @@ import (
 	"systole/crm/cib"
 )
 
-// historian reads what the nodes remember of operations: one pass a node, from entries to a belief, and from there to what follows.
+// historyReader replays each node's operation history (the lrm section). For every resource it derives a [replayState],
+// and from that where the resource is active and how to react to its failures.
 type historian struct {
 	*maker
-	lent []ResID // clones' instances that the node read now has borrowed
+	lent []ResID // clone instances that are tentatively assigned to the node being read
 	late []Want  // stops of replicas, which come after everything else
 	// Columns for absent (absent.go), which recognizes probes that found nothing running.
 	result, agent *cib.Columns
@@ -22,7 +23,7 @@ func (m *maker) histories() {
 	h := &historian{maker: m,
 		result: cib.NewColumns("operation", "interval", "rc-code", "op-status"), agent: cib.NewColumns("class", "provider", "type", "shutdown-lock")}
 	states := slices.Collect(m.Source.Child("status").Each("node_state"))
-	if !h.Options.Fencing { // who is there has the first claim on a clone's instances
+	if !h.Options.Fencing { // online nodes get the first choice of a clone's instances
 		slices.SortStableFunc(states, func(a, b *cib.Element) int { return FalseFirst(h.away(a), h.away(b)) })
 	}
 	for again := true; again; {
@@ -53,8 +54,8 @@ func (m *maker) histories() {
 	h.Wants = append(h.Wants, h.late...)
 }
 
-// unread is the node that an entry speaks of if its history has not been read yet. A remote node may be known only since a
-// history spoke of its connection.
+// unread returns the node of a node_state entry, or nil if its history has been read already. A remote node may become
+// known only when another node's history mentions its connection.
 func (h *historian) unread(e *cib.Element) *Node {
 	n := h.stateOf(e)
 	if n == nil || n.Unpacked {
@@ -70,7 +71,7 @@ func (h *historian) unread(e *cib.Element) *Node {
 	return n
 }
 
-// readable tells whether a node's history counts already.
+// readable reports whether a node's history counts already.
 func (h *historian) readable(n *Node) bool {
 	if n.IsRemote() {
 		return h.reached(n)
@@ -78,7 +79,7 @@ func (h *historian) readable(n *Node) bool {
 	return h.Options.Fencing || n.Online || n.Unproven || h.Options.ShutdownLock
 }
 
-// away tells of a cluster node that is not there.
+// isOffline reports whether a node_state entry belongs to an offline cluster node.
 func (h *historian) away(e *cib.Element) bool {
 	n := h.stateOf(e)
 	return n != nil && !n.IsRemote() && !n.Online
@@ -112,7 +113,7 @@ func (h *historian) node(n NodeID) {
 	h.Nodes[n].Absent = absent
 }
 
-// resourceOn draws the conclusions from what a node remembers of one resource.
+// resourceOn replays e, the history of one resource on node n, and records the result in the status.
 func (h *historian) resourceOn(n NodeID, e *cib.Element) {
 	entries, r := h.ev.remembered(e), h.find(n, e)
 	h.expireFailures(r, n, entries)
@@ -166,7 +167,7 @@ func (m *maker) ban(r ResID, n NodeID, origin BanOrigin, why string) {
 	m.want(Want{Kind: WantScore, Res: r, Node: n, Score: banned, Origin: origin, Reason: why})
 }
 
-// know notes that a resource's state on a node is known, and so that of what it is in.
+// markKnown records that the state of a resource, and so of its ancestors, is known on a node.
 func (h *historian) know(r ResID, n NodeID) {
 	for p := r; p != NoRes; p = h.Resources[p].Parent {
 		h.Resources[p].Known = h.Resources[p].Known.with(n)

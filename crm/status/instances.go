@@ -9,13 +9,12 @@ import (
 
 // This file finds the resource that a node's history is about. For a clone, that says which node has web:0 and which has web:1.
 //
-// The configuration makes all instances with their numbers, from 0 on (clone in make.go). What is looked for is the node of
-// each number; the next run may find another. The history of a globally unique clone names the instance. That of an anonymous
-// clone says only "web", and instanceOn gives the node the lowest instance that is free. An instance that runs nowhere gets its
-// node from the scheduler (match in scheduler/placement/clones.go), as a rule the lowest number first.
+// The configuration creates all instances, numbered from 0 (clone in make.go). Each run works out again which node has
+// which number. The history of a globally unique clone names the instance. That of an anonymous clone says only "web", and
+// instanceOn gives the node the lowest free instance. An inactive instance gets its node from the scheduler
+// (placeInstances in scheduler/placement/clones.go), usually the lowest number first.
 
-// find is the resource that a node remembers by a name, made if nobody configured it. An anonymous clone's instances share one
-// name: which one a node has is decided by where they are.
+// find returns the resource to which a history entry on a node belongs. If none is configured, it creates an orphan.
 func (h *historian) find(node NodeID, entry *cib.Element) ResID {
 	base := BaseName(entry.ID())
 	for i, name := range []string{entry.ID(), base, base + ":0"} { // it may have been a clone, or be one now
@@ -31,8 +30,7 @@ func (h *historian) find(node NodeID, entry *cib.Element) ResID {
 	return h.orphan(entry)
 }
 
-// Whole is the anonymous clone that a resource is an instance of, or part of: nodes know all its instances by one name. Any other
-// resource is whole itself.
+// Whole returns the anonymous clone that contains r, whose instances all share one name in the history. Otherwise it returns r.
 func (s *Status) Whole(r ResID) ResID {
 	for p := s.Resources[r].Parent; p != NoRes; p = s.Resources[p].Parent {
 		if s.Resources[p].Kind == model.Clone && !s.Resources[p].Unique {
@@ -42,9 +40,9 @@ func (s *Status) Whole(r ResID) ResID {
 	return r
 }
 
-// instanceOn is the instance that a node's history of an anonymous clone belongs to: the one that is there already, or else
-// the lowest that is nowhere. A node that does not run the clone only borrows it while its history is read. Where all are
-// taken, or the place must not be used up by a node that is gone, an instance comes into being that is one too many, and must stop.
+// instanceOn returns the instance of an anonymous clone for a history on node n: the one that is already there, or else
+// the lowest free one. It stays free if the node turns out not to run it. If all are taken, or an offline node must not
+// use one up, it creates an extra instance as an orphan, which will be stopped.
 func (h *historian) instanceOn(n NodeID, member ResID) ResID {
 	clone := h.Whole(member)
 	base := h.Resources[member].BaseID
@@ -92,7 +90,7 @@ func (h *historian) instanceOn(n NodeID, member ResID) ResID {
 	return free
 }
 
-// orphan makes a resource of what only a history knows. It exists until it is gone.
+// orphan creates a resource for a history entry that is no longer in the configuration.
 func (h *historian) orphan(entry *cib.Element) ResID {
 	container := entry.Get("container")
 	id := h.resource(implied(entry.ID(), entry.Get("class"), entry.Get("provider"), entry.Get("type"),

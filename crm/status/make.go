@@ -15,12 +15,12 @@ import (
 	"systole/crm/score"
 )
 
-// maker turns a configuration into the nodes and resources that there should be.
+// builder holds the state of [Unpack]. The methods in this file create the nodes and resources from the configuration.
 type maker struct {
 	*Status
 	ev     *Evaluator
 	guests []*model.Resource // connections that guests imply, made last
-	held   []hold
+	held   []hold            // shutdown locks found in the history
 }
 
 // make fills in nodes and resources as the configuration has them. Connections imply nodes, and guests imply connections.
@@ -54,7 +54,6 @@ func (m *maker) configuredNode(c model.NodeConfig) {
 	n.ConfigScore = n.Score
 }
 
-// node adds a node.
 func (m *maker) node(id, name string, kind NodeKind) *Node {
 	n := NodeID(len(m.Nodes))
 	m.Nodes = append(m.Nodes, Node{Index: n, ID: id, Name: name, Kind: kind, Connection: NoRes})
@@ -87,7 +86,7 @@ func isConnection(r *model.Resource) bool {
 	return r.Class == "ocf" && r.Provider == "pacemaker" && r.Type == "remote"
 }
 
-// remoteNode is the node of that name, made if nobody configured it.
+// remoteNode returns the node of that name, made if nobody configured it.
 func (m *maker) remoteNode(name string, kind NodeKind) NodeID {
 	id, known := m.names.nodes[name]
 	if !known {
@@ -97,7 +96,7 @@ func (m *maker) remoteNode(name string, kind NodeKind) NodeID {
 	return id
 }
 
-// resource makes a configured resource with everything in it, NoRes if it cannot be. The number is that of the clone's instance it is in, "" for none.
+// resource creates a resource and its descendants, or returns NoRes if it is invalid. number is its clone instance, or "".
 func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 	id := ResID(len(m.Resources))
 	var inherited *Resource
@@ -137,7 +136,7 @@ func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 	return id
 }
 
-// clone makes a clone's instances, at least one: what is looked for must have a name.
+// clone creates a clone's instances. Even clone-max=0 gets one, because a probe needs a name.
 func (m *maker) clone(id ResID) {
 	r := &m.Resources[id]
 	if most := max(cib.MaxCloneInstances, len(m.Nodes)); r.Clone.Max > most {
@@ -153,12 +152,11 @@ func (m *maker) clone(id ResID) {
 	}
 }
 
-// instance makes one more instance of a clone.
 func (m *maker) instance(clone ResID, number int) ResID {
 	return m.resource(m.Resources[clone].Clone.Member, clone, strconv.Itoa(number))
 }
 
-// meta are the meta attributes in force for a resource in a parent, which may be nil.
+// meta returns the meta attributes in force for a resource in a parent, which may be nil.
 func (m *maker) meta(c *model.Resource, parent *Resource) map[string]string {
 	if parent == nil {
 		return m.ev.Inherit(c, nil, nil)
@@ -217,12 +215,12 @@ func (m *maker) describe(r *Resource, parent *Resource) {
 	}
 }
 
-// unpromotable tells whether a resource, or the one that a clone copies, has an agent without the notion of being promoted.
+// unpromotable reports whether a resource, or the one that a clone copies, has an agent without the notion of being promoted.
 func unpromotable(c *model.Resource) bool {
 	return c.Kind == model.Primitive && c.Class != "ocf" || c.Kind == model.Clone && unpromotable(c.Members[0])
 }
 
-// cap is the role that target-role keeps a resource from exceeding, RoleUnknown for no cap.
+// cap returns the role that target-role keeps a resource from exceeding, RoleUnknown for no cap.
 func (r *Resource) cap() Role {
 	switch role := effective.TargetRole(r.Meta); {
 	case role == RoleStopped, role == RoleUnpromoted && r.Promotable:

@@ -14,7 +14,7 @@ import (
 	"systole/crm/score"
 )
 
-// word is one of the words by which a node's entry tells how far it takes part; whatever stands for all.
+// condition is a value in the decision tables nodeRules and migrationRules. The zero value, anyValue, matches everything.
 type word uint8
 
 const (
@@ -30,14 +30,14 @@ const (
 
 func (w word) fits(told word) bool { return w == whatever || w == told }
 
-// A beliefRow says what to think of a cluster node while fencing is on, by what its entry says.
+// nodeRule is one row of the table that derives a cluster node's state from its node_state entry, if fencing is enabled.
 type beliefRow struct {
-	member, controller, expected, join word
-	online, pending, unclean           bool
+	member, controller, expected, join word // the conditions
+	online, pending, unclean           bool // the resulting state
 	why                                string
 }
 
-// beliefs are read from the top; the first row that fits counts, and one does.
+// nodeRules are tried from the top, and the first match wins. Some row always matches.
 var beliefs = []beliefRow{
 	{member: never, unclean: true, why: peerUnseen},
 	{member: no, join: refused, unclean: true, why: peerRefused},
@@ -52,15 +52,14 @@ var beliefs = []beliefRow{
 	{member: yes, controller: yes, expected: yes, join: unknown, online: true, unclean: true, why: peerUnknown},
 }
 
-// banned is the score of what must not be.
 const banned = int32(score.MinusInfinity)
 
 var joinWords = map[string]word{"member": joined, "pending": joining, "down": joining, "banned": refused}
 
-// testimony is what a node's entry says.
+// presence is the membership information in a node_state entry.
 type testimony struct {
 	member, controller, expected, join word
-	since                              time.Time // when it became a member; zero if that is not told
+	since                              time.Time // when it became a member; zero if unknown
 }
 
 func readTestimony(e *cib.Element) testimony {
@@ -98,7 +97,7 @@ func (m *maker) membership() {
 	}
 }
 
-// stateOf is the node that an entry speaks of: by id first, whose letters may be of either case, then by name.
+// stateOf returns the node that an entry speaks of: by id first, whose letters may be of either case, then by name.
 func (m *maker) stateOf(e *cib.Element) *Node {
 	if n, ok := m.names.nodeIDs[strings.ToLower(e.ID())]; ok {
 		return &m.Nodes[n]
@@ -109,7 +108,7 @@ func (m *maker) stateOf(e *cib.Element) *Node {
 	return nil
 }
 
-// judge finds what to think of a cluster node.
+// deriveState decides whether a cluster node is online, pending, shutting down or unclean.
 func (m *maker) judge(n *Node, t testimony) {
 	asked := n.Attributes["shutdown"]
 	n.Shutdown = asked != "" && asked != "0"
@@ -146,7 +145,7 @@ func (m *maker) judge(n *Node, t testimony) {
 	}
 }
 
-// idleWitness tells whether a node needs no fencing when it is lost.
+// idleWitness reports whether a node needs no fencing when it is lost.
 func (m *maker) idleWitness(n *Node) bool {
 	return n.DiscoveryOff && command.IsIdleWitness(m.Source, n.Name)
 }
@@ -161,7 +160,7 @@ func (m *maker) believe(n *Node, t testimony) {
 	}
 }
 
-// patience ends when a node that became a member has not brought its controller along for too long.
+// checkPendingTimeout fences a node whose controller has not joined within node-pending-timeout of its becoming a member.
 func (m *maker) patience(n *Node, t testimony) {
 	limit := WholeSeconds(m.Options.Span("node-pending-timeout"))
 	if limit == 0 || t.since.IsZero() {
@@ -206,7 +205,7 @@ func (m *maker) describeNode(n *Node, state *cib.Element) {
 	n.Attributes, n.Utilization = own, amounts(amount)
 }
 
-// trueOrTime reads a value that says yes either in a word, or by telling since when.
+// trueOrTime reports whether text is a true boolean or a positive Unix time.
 func trueOrTime(text string) bool {
 	seconds, _ := strconv.ParseInt(text, 10, 64)
 	return seconds > 0 || cib.True(text)

@@ -10,29 +10,29 @@ import (
 	"systole/resources"
 )
 
-// Memory keeps what one run has found out for the next. Versions of the CIB share the elements that did not change, so after a small
-// change most of what nodes remember is known already. The answers must be the same as without a Memory (TestPropMemory in
-// crm/scheduler). It belongs to one goroutine; a nil one keeps nothing.
+// Memory is a cache that one scheduler run leaves for the next. Versions of the CIB share their unchanged elements, so it
+// is keyed by element pointer. The results must be the same as without it (TestPropMemory in crm/scheduler). It is not
+// safe for concurrent use; a nil Memory caches nothing.
 type Memory struct {
 	configuration *cib.Element
 	now           time.Time           // what is known holds from then on
 	attributes    []map[string]string // of the nodes
 
-	steady      []bool // nodes whose attributes are still the same
-	last, known map[*cib.Element]*remark
+	steady      []bool                   // nodes whose attributes are still the same
+	last, known map[*cib.Element]*remark // by lrm_resource: the entries of the previous run, and of this one
 	rules       map[*cib.Element]*ruling
 }
 
-// ruling is what the rule of a location constraint says of each node, if that depends on the node's attributes alone.
+// cachedRule holds, by node, the result of a location rule that depends only on node attributes.
 type ruling struct{ known, holds []bool }
 
-// remark is what one run has found out about one lrm_resource.
+// cachedHistory is the parsed form of one lrm_resource.
 type remark struct {
 	entries []entry
 	agrees  bool // see Agrees; false if nobody asked
 }
 
-// begin forgets what the last run did not ask for, and all if the same elements may now mean something else.
+// begin starts a run. It drops what the last run did not use, and everything if the configuration changed or the clock went back.
 func (m *Memory) begin(root *cib.Element, now time.Time) {
 	m.last, m.known = m.known, map[*cib.Element]*remark{}
 	if c := root.Child("configuration"); m.configuration != c || now.Before(m.now) {
@@ -41,7 +41,7 @@ func (m *Memory) begin(root *cib.Element, now time.Time) {
 	m.now = now
 }
 
-// end compares the nodes with those of the last run. A node's name is one of its attributes.
+// end invalidates the cached rules for each node whose attributes have changed. A node's name is one of its attributes.
 func (m *Memory) end(s *Status) {
 	last := m.attributes
 	m.attributes, m.steady = make([]map[string]string, len(s.Nodes)), make([]bool, len(s.Nodes))
@@ -59,7 +59,7 @@ func (m *Memory) end(s *Status) {
 	}
 }
 
-// ruling is what is known of a rule, for the caller to add to.
+// ruleCache returns the cache entry of a rule, which the caller may update.
 func (m *Memory) ruling(rule *cib.Element) *ruling {
 	r := m.rules[rule]
 	if r == nil {
@@ -69,7 +69,7 @@ func (m *Memory) ruling(rule *cib.Element) *ruling {
 	return r
 }
 
-// of is what is known of an lrm_resource; its entries at least.
+// of returns the cache entry of an lrm_resource, and parses the element if necessary.
 func (m *Memory) of(resource *cib.Element) *remark {
 	r := m.known[resource]
 	if r == nil {
@@ -84,7 +84,7 @@ func (m *Memory) of(resource *cib.Element) *remark {
 	return r
 }
 
-// remembered is the function of that name, for the caller to change.
+// stateEntries is the cached form of the function of the same name. The caller may modify the result.
 func (ev *Evaluator) remembered(resource *cib.Element) []entry {
 	if ev.Memory == nil {
 		return remembered(resource)
@@ -92,7 +92,7 @@ func (ev *Evaluator) remembered(resource *cib.Element) []entry {
 	return slices.Clone(ev.Memory.of(resource).entries)
 }
 
-// Agrees tells whether a resource runs on a node with its present parameters, and only with operations that are configured.
+// Agrees reports whether a resource runs on a node with its present parameters, and only with operations that are configured.
 func (ev *Evaluator) Agrees(r ResID, n NodeID, history *cib.Element) bool {
 	if ev.Memory == nil {
 		return ev.agrees(r, n, remembered(history))
@@ -119,14 +119,14 @@ func (ev *Evaluator) agrees(r ResID, n NodeID, entries []entry) bool {
 	})
 }
 
-// ShowsParameters tells whether an entry of the history has the parameters that its resource runs with. A demotion
-// replaces the start there, and a restart that is interrupted after it must not be forgotten. One that a node has only
-// inferred has no digest, and says nothing.
+// ShowsParameters reports whether a history entry's digest shows the parameters with which the resource runs. A demote
+// counts, because it overwrites the start, and a restart that is interrupted after it must not be forgotten. A demote
+// without a digest was only inferred by the node, and does not count.
 func ShowsParameters(task string, op *cib.Element) bool {
 	return Establishes(task) || resources.Action(task) == resources.ActionDemote && op.Get("op-digest") != ""
 }
 
-// Establishes tells whether a resource runs with the parameters of an operation from then on.
+// Establishes reports whether an operation sets the parameters with which the resource runs from then on.
 func Establishes(task string) bool {
 	switch resources.Action(task) {
 	case resources.ActionStart, resources.ActionPromote, resources.ActionMigrateFrom, resources.ActionMonitor:

@@ -7,24 +7,24 @@ import (
 	"systole/resources"
 )
 
-// A live migration is migrate_to on the source, migrate_from on the target, stop on the source. What to believe of one that may
-// not have come to its end is decided where the source's migrate_to is read, by what both nodes remember since.
+// This file works out where a resource is after a live migration that may be incomplete. A migration is migrate_to on the source,
+// migrate_from on the target, and stop on the source. It is judged when the migrate_to is replayed, from both nodes' histories.
 
-// A traceRow says what a migration leads to.
+// migrationRule is one row of the decision table: six conditions, then the conclusions.
 type traceRow struct {
-	sent    word // the source's half: yes, or no when it failed
-	arrived word // the target's: never when it has none
+	sent    word // migrate_to succeeded
+	arrived word // migrate_from succeeded; never if there is none
 	left    word // whether the source has started, stopped or sent it since
-	// Of the target: whether it is there, whether it remembers the resource at all, whether something has happened to it since.
+	// These describe the target: it is online; it has a history of the resource; it has run a later operation on it.
 	online, known, news word
 
-	source, target Role // where it is active; RoleUnknown: as the node itself says
+	source, target Role // the role on each node; RoleUnknown leaves that to the node's own history
 	unfinished     bool // the migration can go on
 	dangling       bool // only the stop on the source is missing
 	failed         bool // it has to be restarted, and cannot migrate
 }
 
-// traces are read from the top; the first row that fits counts.
+// migrationRules are tried from the top, and the first match wins.
 var traces = []traceRow{
 	{left: yes, news: yes},
 	{sent: yes, arrived: yes, left: yes},
@@ -55,7 +55,7 @@ func yesNo(b bool) word {
 	return no
 }
 
-// moves are the operations that make an earlier migration out of date. A node that promotes remembers no longer that it started.
+// supersedesMigration lists the operations that make an earlier migration irrelevant. A promote overwrites the start's record.
 var moves = map[resources.Action]bool{
 	resources.ActionPromote: true, resources.ActionDemote: true,
 	resources.ActionStart: true, resources.ActionStop: true, resources.ActionMigrateTo: true, resources.ActionMigrateFrom: true,
@@ -105,7 +105,7 @@ func (h *historian) wentWell(r ResID, e *entry) word {
 	return yesNo(ignored || e.status == resources.StatusDone && e.code == resources.OK)
 }
 
-// arrival is what the target remembers of a migration, and of what came after it.
+// arrival derives the conditions arrived, known and newer from the target's history.
 func (h *historian) arrival(r ResID, target NodeID, e *entry) traceRow {
 	t := traceRow{arrived: never, known: no, news: no}
 	entries := remembered(h.ev.History(target, e.resource))
@@ -126,7 +126,7 @@ func (h *historian) arrival(r ResID, target NodeID, e *entry) traceRow {
 	return t
 }
 
-// before tells whether an entry of another node is older, by the transition that ordered it or else by the time.
+// before reports whether an entry of another node is older, by the transition that ordered it or else by the time.
 func (e *entry) before(f *entry) bool {
 	if e.controller == f.controller {
 		return cmp.Compare(uint(e.transition), uint(f.transition)) < 0

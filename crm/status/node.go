@@ -54,7 +54,7 @@ type Node struct {
 	// Score is the node's default score for every resource; BundleOnly that no resource but its bundle's may use it.
 	Score      int32
 	BundleOnly bool
-	// BundleOnlyFrom is the first resource read after that was known: the field's scores show it.
+	// BundleOnlyFrom is the first resource that was created after BundleOnly was set. Pacemaker's scores depend on that.
 	BundleOnlyFrom ResID
 	// ConfigScore is the default score before the node's state was known.
 	ConfigScore int32
@@ -62,28 +62,28 @@ type Node struct {
 	Priority int32
 	// State is the node_state entry, nil without one.
 	State *cib.Element
-	// Absent is by entry of its history: the resource of which that says only that it did not run there; NoRes for other entries,
-	// empty while the history has not been read.
+	// Absent parallels History: the resource whose entry is only a "not running" probe, or else NoRes. It is empty until
+	// Unpacked.
 	Absent []ResID
 	// Feature is the feature set the node last announced.
 	Feature string
 }
 
-// IsRemote tells whether the node is reached through a connection resource (remote or guest).
+// IsRemote reports whether the node is reached through a connection resource (remote or guest).
 func (n *Node) IsRemote() bool { return n.Kind == Remote || n.Kind == Guest }
 
-// usable tells whether resources may run on the node as far as its own state says.
+// usable reports whether resources may run on the node as far as its own state says.
 func (n *Node) usable() bool { return n.Online && !n.Unclean }
 
 // NodeSet is a set of nodes.
 type NodeSet []uint64
 
-// Has tells whether the node is in the set.
+// Has reports whether the node is in the set.
 func (s NodeSet) Has(n NodeID) bool {
 	return n >= 0 && int(n/64) < len(s) && s[n/64]>>(n%64)&1 == 1
 }
 
-// with is the set with one node more. It writes into the set where there is room.
+// with returns the set with one node more. It writes into the set where there is room.
 func (s NodeSet) with(n NodeID) NodeSet {
 	for int(n/64) >= len(s) {
 		s = append(s, 0)
@@ -92,7 +92,7 @@ func (s NodeSet) with(n NodeID) NodeSet {
 	return s
 }
 
-// History are the entries of what the node remembers, one for each resource.
+// History returns the entries of what the node remembers, one for each resource.
 func (n *Node) History() []*cib.Element {
 	if list := n.State.Path("lrm", "lrm_resources"); list != nil {
 		return list.Children()

@@ -43,7 +43,7 @@ func (ev *Evaluator) OpMeta(r ResID, task string, intervalMillis uint32, notify 
 	return m
 }
 
-// onFail is the reaction to a failure of the operation: what is written, where that fits, or else the default.
+// onFail returns the reaction to a failure of the operation: what is written, where that fits, or else the default.
 func (ev *Evaluator) onFail(r ResID, m *OpMeta, task string, intervalMillis uint32) OnFail {
 	rsc := &ev.s.Resources[r]
 	action := resources.Action(task)
@@ -75,7 +75,7 @@ func (ev *Evaluator) onFail(r ResID, m *OpMeta, task string, intervalMillis uint
 	return OnFailRestart
 }
 
-// OpParams are the parameters of one configured operation on a node.
+// OpParams returns the parameters of one configured operation on a node.
 func (ev *Evaluator) OpParams(op *model.Op, node NodeID) map[string]string {
 	return ev.View.OpParams(op, ev.on(node))
 }

@@ -65,8 +65,7 @@ func readOptions(root *cib.Element, now time.Time) Options {
 	return out
 }
 
-// WholeSeconds rounds a length of time as everything that is compared with the clock: one that is not zero counts at
-// least a second.
+// WholeSeconds rounds a duration to seconds, for comparisons with the clock. A positive duration becomes at least a second.
 func WholeSeconds(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0

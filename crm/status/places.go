@@ -6,7 +6,7 @@ import (
 	"systole/crm/model"
 )
 
-// severalPlaces decides about what is active on more nodes than it should be.
+// multipleActive applies the multiple-active policy to each primitive that is active on more than one node.
 func (m *maker) severalPlaces() {
 	for i := range m.Resources {
 		r := &m.Resources[i]
@@ -25,8 +25,7 @@ func (m *maker) severalPlaces() {
 	}
 }
 
-// Places counts where a resource runs that should run once. A node that is gone is no place, unless the resource has to wait for
-// its fencing.
+// Places counts the nodes on which a resource is active. An offline or unclean node counts only if the resource requires fencing.
 func (s *Status) Places(r *Resource) (count int) {
 	for _, n := range r.Active {
 		if s.Nodes[n].usable() || r.NeedsFencing {
@@ -46,14 +45,14 @@ func (m *maker) block(r ResID) {
 	}
 }
 
-// hold is the wish of a node that left properly to find a resource again that it ran.
+// shutdownLock reserves resource r for node n, which shut down cleanly at the Unix time since.
 type hold struct {
 	r     ResID
 	n     NodeID
 	since int64
 }
 
-// locks keeps what nodes left behind for them, for as long as that may last. What is active somewhere has no lock.
+// applyShutdownLocks sets Resource.Locked until shutdown-lock-limit has passed. An active resource is never locked.
 func (m *maker) locks() {
 	for _, held := range m.held {
 		r := &m.Resources[held.r]
@@ -73,7 +72,7 @@ func (m *maker) locks() {
 	}
 }
 
-// Lockable tells whether a resource can wait for a node that left properly: it could run anywhere, but once.
+// Lockable reports whether shutdown-lock applies: to primitives outside clones and bundles, except devices and connections.
 func (s *Status) Lockable(r *Resource) bool {
 	return s.Options.ShutdownLock && r.Kind == model.Primitive && !r.FenceDevice && !r.RemoteConnection &&
 		s.Resources[s.Top(r.Index)].Kind != model.Clone && !s.Bundled(r.Index)

@@ -2,8 +2,8 @@ package status
 
 import "systole/crm/score"
 
-// react puts the consequences of unsettled failures into effect. On a node that was unclean before they are hidden: they have none
-// of their own.
+// react applies the on-fail reaction for the unresolved failures of r on n. hidden means that the node was already
+// unclean; the reaction is then skipped.
 func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
 	due := b.due
@@ -80,7 +80,7 @@ func (h *historian) activate(r ResID, n NodeID, role Role) {
 	}
 }
 
-// lose is for a resource that is thought to be active where nobody can ask. The node has to be fenced.
+// activeOnLostNode handles a resource that is recorded as active on an offline node: the node must be fenced.
 func (h *historian) lose(r ResID, n NodeID) {
 	node := &h.Nodes[n]
 	if node.Maintenance || !h.Options.Fencing && h.guestOf(node) == NoRes || node.UncleanReason != "" {
@@ -94,7 +94,7 @@ func (h *historian) lose(r ResID, n NodeID) {
 	h.reset(n, why)
 }
 
-// reset has a node fenced. A guest is restarted instead, which makes it as new, unless it is in maintenance.
+// reset requests the fencing of a node. For a guest it restarts the container instead, unless the guest is in maintenance.
 func (h *historian) reset(n NodeID, why string) {
 	node := &h.Nodes[n]
 	guest := h.guestOf(node)

@@ -2,7 +2,7 @@ package status
 
 import "slices"
 
-// reached finds the state of a remote or guest node by that of its connection, and tells whether its history can count already.
+// deriveRemoteState sets the state of a remote or guest node from its connection. It reports whether its history can be read yet.
 func (h *historian) reached(n *Node) bool {
 	if n.Connection == NoRes {
 		return false

@@ -87,13 +87,13 @@ type Resource struct {
 	Fillers   []ResID
 }
 
-// HistoryName is the name operations are recorded under.
+// HistoryName returns the name operations are recorded under.
 func (r *Resource) HistoryName() string { return cmp.Or(r.HistoryID, r.ID) }
 
-// IsActive tells whether the resource is active anywhere.
+// IsActive reports whether the resource is active anywhere.
 func (r *Resource) IsActive() bool { return len(r.Active) > 0 }
 
-// ActiveOn tells whether the resource is active on the node.
+// ActiveOn reports whether the resource is active on the node.
 func (r *Resource) ActiveOn(n NodeID) bool { return slices.Contains(r.Active, n) }
 
 // CloneOptions are a clone's numbers.
@@ -146,5 +146,5 @@ const (
 	RolePromoted   = effective.RolePromoted
 )
 
-// Supplements says that a resource only adds capacity, so that clients are served without it.
+// Supplements reports whether a resource has supplementary=true: it only adds capacity, and clients are served without it.
 func (r *Resource) Supplements() bool { return cib.True(r.Meta["supplementary"]) }

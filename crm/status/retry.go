@@ -26,14 +26,14 @@ type retry struct {
 	at    time.Time // when the pause ends
 }
 
-// retryStage is how far a primitive has come since its failure.
+// retryStage is how far a primitive's recovery has come since its failure.
 type retryStage uint8
 
 const (
-	held     retryStage = iota // on-fail asks for something else than a restart, or see [Status.WithOnly]
+	held     retryStage = iota // no retry: on-fail is not "restart", or [Status.WithOnly] has refused it
 	stopping                   // its stop has not succeeded yet
-	pausing
-	retried // it runs again
+	pausing                    // it has stopped, and waits for the retry
+	retried                    // it runs again
 )
 
 func stageOf(b *belief) retryStage {
@@ -48,7 +48,7 @@ func stageOf(b *belief) retryStage {
 	return pausing
 }
 
-// NextRetry is when failure-retry has the cluster start a failed primitive again on a node, or with NoNode on any. The time is in the
+// NextRetry returns when failure-retry has the cluster start a failed primitive again on a node, or with NoNode on any. The time is in the
 // past if the retry is due; constraints may still prevent the start. It is zero if no retry is planned.
 func (s *Status) NextRetry(r ResID, n NodeID) (at time.Time) {
 	for _, x := range s.retries {
@@ -60,12 +60,12 @@ func (s *Status) NextRetry(r ResID, n NodeID) (at time.Time) {
 	return at
 }
 
-// BanLifted tells whether failure-retry lets a primitive run on a node in spite of its failures there.
+// BanLifted reports whether failure-retry lets a primitive run on a node in spite of its failures there.
 func (s *Status) BanLifted(r ResID, n NodeID) bool {
 	return slices.ContainsFunc(s.retries, func(x retry) bool { return x.node == n && s.alike(r, x.res) && s.lifted(x) })
 }
 
-// MayRetry tells whether a ban is in force that failure-retry may lift once something has stopped.
+// MayRetry reports whether a ban is in force that failure-retry may lift once something has stopped.
 func (s *Status) MayRetry() bool {
 	return slices.ContainsFunc(s.retries, func(x retry) bool { return !s.lifted(x) })
 }
@@ -76,7 +76,7 @@ type Retry struct {
 	Node NodeID
 }
 
-// DueRetries are those whose pause is over. Their bans are lifted, but the scheduler may keep some with [Status.WithOnly].
+// DueRetries returns those whose pause is over. Their bans are lifted, but the scheduler may keep some with [Status.WithOnly].
 func (s *Status) DueRetries() (due []Retry) {
 	for _, x := range s.retries {
 		if s.due(x) {
@@ -86,7 +86,7 @@ func (s *Status) DueRetries() (due []Retry) {
 	return due
 }
 
-// WithOnly returns the status in which all other due retries are off, so that their bans are in force.
+// WithOnly returns a copy of the status in which only the allowed due retries are made. The bans of the others stay in force.
 func (s *Status) WithOnly(allowed []Retry) *Status {
 	only := *s
 	only.retries = slices.Clone(s.retries)
@@ -100,7 +100,7 @@ func (s *Status) WithOnly(allowed []Retry) *Status {
 	return &only
 }
 
-// alike tells whether two primitives share their failures, as the instances of an anonymous clone do.
+// alike reports whether two primitives share their failures, as the instances of an anonymous clone do.
 func (s *Status) alike(a, b ResID) bool {
 	return a == b || !s.Resources[a].Unique && s.Resources[a].BaseID == s.Resources[b].BaseID
 }
@@ -124,7 +124,7 @@ func (n *Node) keepsResources() bool {
 	return n.usable() && !n.Standby && !n.Shutdown && !n.Maintenance
 }
 
-// servedElsewhere tells whether a retry could pull something that works away from another node.
+// servedElsewhere reports whether a retry could pull something that works away from another node.
 func (s *Status) servedElsewhere(x retry) bool {
 	top := &s.Resources[s.Top(x.res)]
 	others := 0
@@ -169,7 +169,7 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	h.retries = append(h.retries, x)
 }
 
-// undatedRetry is when to retry a failure of unknown age: in the first seconds of each minute. "Now" would retry without a pause
+// undatedRetry returns when to retry a failure of unknown age: in the first seconds of each minute. "Now" would retry without a pause
 // for as long as the clock is wrong.
 func undatedRetry(now time.Time) time.Time {
 	const window = 2 * time.Second
@@ -180,7 +180,7 @@ func undatedRetry(now time.Time) time.Time {
 	return minute.Add(time.Minute)
 }
 
-// TimesFailed is the fail count of one action.
+// TimesFailed returns the fail count of one action.
 func (ev *Evaluator) TimesFailed(r ResID, n NodeID, task resources.Action) int32 {
 	var total score.Score
 	for f := range ev.failuresOf(r, n) {

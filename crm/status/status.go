@@ -22,7 +22,7 @@ type Status struct {
 	Options Options
 	// Nodes are all nodes: configured ones in document order, then those that resources imply.
 	Nodes []Node
-	// NodesByName are the same in the order in which the field lists nodes (digits as numbers).
+	// NodesByName lists the same nodes in the order of [CompareNames].
 	NodesByName []NodeID
 	// Resources are all resources; parents come before their children.
 	Resources []Resource
@@ -47,16 +47,16 @@ type Status struct {
 	RecheckBy time.Time
 	// Expired are recurring operations whose failure failure-timeout has let expire: they must be scheduled again.
 	Expired []*cib.Element
-	// Wants are the actions and bans the history itself calls for, in the order found.
+	// Wants are the actions and bans that the operation history requires, in the order found.
 	Wants []Want
-	// Problems are sentences about things ignored.
+	// Problems describe the parts of the CIB that were ignored.
 	Problems []string
 
 	names   names
 	retries []retry
 }
 
-// names find things by what the CIB calls them.
+// names are the indexes for looking up nodes and resources.
 type names struct {
 	nodes     map[string]NodeID // by name
 	nodeIDs   map[string]NodeID // by XML id, in lower case
@@ -93,16 +93,16 @@ const (
 	WantBanAll                    // forget all scores and ban it everywhere
 )
 
-// Want is one thing the history calls for. The scheduler turns it into actions and scores.
+// Want is a request that follows from the history, such as "stop db on n1". The scheduler turns it into an action or a score.
 type Want struct {
 	Kind           WantKind
 	Res            ResID
 	Node           NodeID
-	Task           string
+	Task           string // with IntervalMillis: the operation of a WantRecurring
 	IntervalMillis uint32
 	Score          int32
 	Reason         string
-	NodeScore      int32
+	NodeScore      int32 // the node's default score when the request was made
 	Origin         BanOrigin
 }
 
@@ -125,7 +125,7 @@ func (s *Status) Node(name string) (*Node, bool) {
 	return nil, false
 }
 
-// NameOf is a node's name, "" for NoNode.
+// NameOf returns a node's name, "" for NoNode.
 func (s *Status) NameOf(n NodeID) string {
 	if n == NoNode {
 		return ""
@@ -141,7 +141,7 @@ func (s *Status) Resource(id string) (*Resource, bool) {
 	return nil, false
 }
 
-// Top is the topmost ancestor of a resource, not counting bundles: the clone or group it is in, or itself.
+// Top returns the topmost ancestor of a resource, not counting bundles: the clone or group it is in, or itself.
 func (s *Status) Top(r ResID) ResID {
 	for p := s.Resources[r].Parent; p != NoRes && s.Resources[p].Kind != model.Bundle; p = s.Resources[p].Parent {
 		r = p
@@ -149,10 +149,10 @@ func (s *Status) Top(r ResID) ResID {
 	return r
 }
 
-// Bundled tells whether the resource lives inside a bundle.
+// Bundled reports whether the resource lives inside a bundle.
 func (s *Status) Bundled(r ResID) bool { return s.Resources[s.Top(r)].Parent != NoRes }
 
-// CurrentNode is where a resource should be taken to be active. Of several nodes the source of a live migration that is half
+// CurrentNode returns where a resource should be taken to be active. Of several nodes the source of a live migration that is half
 // done comes first.
 func (s *Status) CurrentNode(r ResID) NodeID {
 	if rsc := &s.Resources[r]; rsc.PartialSource != NoNode && rsc.ActiveOn(rsc.PartialSource) {
@@ -161,7 +161,7 @@ func (s *Status) CurrentNode(r ResID) NodeID {
 	return s.Foremost(r)
 }
 
-// Foremost is the first node on which a resource is active, whatever has become of a migration; for one that does not require fencing,
+// Foremost returns the first node on which a resource is active, whatever has become of a migration; for one that does not require fencing,
 // the first clean one.
 func (s *Status) Foremost(r ResID) NodeID {
 	rsc := &s.Resources[r]
@@ -176,12 +176,12 @@ func (s *Status) Foremost(r ResID) NodeID {
 	return NoNode
 }
 
-// IsDisabled tells whether target-role keeps a resource from running, or a promotable instance from being promoted.
+// IsDisabled reports whether target-role keeps a resource from running, or a promotable instance from being promoted.
 func (s *Status) IsDisabled(r ResID) bool {
 	return s.Resources[r].cap() != RoleUnknown
 }
 
-// CanFence tells whether a node can be fenced: it is a guest whose container's nodes can, or fencing is enabled, some
+// CanFence reports whether a node can be fenced: it is a guest whose container's nodes can, or fencing is enabled, some
 // device exists and the partition is allowed to fence.
 func (s *Status) CanFence(n NodeID) bool {
 	node := &s.Nodes[n]
@@ -205,7 +205,7 @@ func (s *Status) CanFence(n NodeID) bool {
 	return node.Online
 }
 
-// guestOf is the resource that a guest node lives in, NoRes for other nodes.
+// guestOf returns the resource that a guest node lives in, NoRes for other nodes.
 func (s *Status) guestOf(n *Node) ResID {
 	if !n.IsRemote() || n.Connection == NoRes {
 		return NoRes
@@ -213,5 +213,5 @@ func (s *Status) guestOf(n *Node) ResID {
 	return s.Resources[n.Connection].Container
 }
 
-// LacksFencing tells whether fencing is enabled but has no device. Nothing is started or stopped then.
+// LacksFencing reports whether fencing is enabled but has no device. Nothing is started or stopped then.
 func (s *Status) LacksFencing() bool { return s.Options.Fencing && !s.HaveFencing }

@@ -10,14 +10,14 @@ import (
 	"systole/crm/model"
 )
 
-// understood is the newest crm_feature_set whose CIBs are read: what a newer program meant cannot be guessed.
+// newestFeatureSet is the highest crm_feature_set that can be read. The contents of a newer CIB are ignored.
 const understood = "3.20.5"
 
 // Unpack reads a cib element at a moment. It never fails: what cannot be understood is left out and named in Problems. The
 // element and the result share structure, and neither is ever modified.
 func Unpack(root *cib.Element, now time.Time) *Status { return (*Memory)(nil).Unpack(root, now) }
 
-// Unpack is the function of that name, with what earlier runs have found out.
+// Unpack is like the function [Unpack], but uses and updates the cache.
 func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	s := &Status{Source: root, Config: &model.Config{Source: root}, Now: now, DC: NoNode, names: names{
 		nodes: map[string]NodeID{}, nodeIDs: map[string]NodeID{}, resources: map[string]ResID{},
@@ -32,7 +32,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	s.Options = readOptions(root, now)
 	s.Quorum = cib.True(root.Get("have-quorum"))
 
-	// A cluster that is just booting must not shoot itself: it has to have had quorum before.
+	// With no-quorum-policy=suicide, a booting cluster must not fence itself: it has to have had quorum before.
 	if s.Options.NoQuorum == NoQuorumFence && !s.Quorum && !(s.Options.Fencing && cib.True(root.Get("no-quorum-panic"))) {
 		s.Options.NoQuorum = NoQuorumStop
 	}
@@ -54,7 +54,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	return s
 }
 
-// tickets reads who may run what in this site.
+// tickets reads the state of this site's tickets.
 func (m *maker) tickets() {
 	for e := range m.Source.Path("status", "tickets").Each("ticket_state") {
 		t := Ticket{ID: e.ID(), Granted: cib.True(e.Get("granted")), Standby: cib.True(e.Get("standby")),
@@ -69,7 +69,7 @@ func (m *maker) tickets() {
 	slices.SortStableFunc(m.Tickets, func(a, b Ticket) int { return strings.Compare(a.ID, b.ID) })
 }
 
-// count sums up and sorts what was found.
+// count computes the totals and node priorities, and sorts Roots and NodesByName.
 func (m *maker) count() {
 	for i := range m.Resources {
 		r := &m.Resources[i]

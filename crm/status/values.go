@@ -7,7 +7,7 @@ import (
 	"systole/crm/effective"
 )
 
-// BaseName is a resource name without an instance number: "web" for "web:3".
+// BaseName returns a resource name without an instance number: "web" for "web:3".
 func BaseName(id string) string {
 	i := strings.LastIndexByte(id, ':')
 	if i < 1 || i == len(id)-1 || strings.Trim(id[i+1:], digits) != "" {
@@ -41,9 +41,9 @@ func cutNumber(s string) (number, rest string) {
 
 const digits = "0123456789"
 
-// MergeSort sorts a list stably by merging its halves, the shorter one first. For an order that is one, it gives what any
-// stable sort does. The field's comparisons of operations (a pending one has no call id) and of instances are not always
-// transitive, and what comes first then depends on which elements are compared; these are the comparisons it makes.
+// MergeSort is a stable merge sort with a fixed sequence of comparisons. Pacemaker's orders of operations (a pending one
+// has no call id) and of instances are not transitive, so the result depends on which pairs are compared. MergeSort
+// compares the pairs that give Pacemaker's results.
 func MergeSort[T any](list []T, compare func(a, b T) int) {
 	if len(list) < 2 {
 		return
@@ -71,7 +71,7 @@ func amounts(values map[string]string) map[string]int {
 	return out
 }
 
-// FalseFirst compares two facts for a sort: what is not so comes first.
+// FalseFirst compares two booleans for sorting, with false before true.
 func FalseFirst(a, b bool) int {
 	switch {
 	case a == b:

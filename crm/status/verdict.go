@@ -1,22 +1,23 @@
 package status
 
+// This file has the tables with which replay.go and reaction.go interpret the results of operations.
+
 import (
 	"slices"
 
 	"systole/resources"
 )
 
-// probe stands in the tables for a monitor without interval.
+// probe stands for a monitor without an interval in these tables.
 const probe resources.Action = "probe"
 
-// A finding is what an exit code tells of the resource.
+// codeMeaning is what an exit code says about the resource.
 type finding struct {
-	role Role // RoleUnknown: it does not tell, so the resource may be active
-	// fact: a probe that ends so has found something out. It has not failed.
-	fact bool
+	role Role // RoleUnknown: the resource may be active
+	fact bool // for a probe, the code is an answer and not a failure
 }
 
-// findings are by exit code. Others are as ErrGeneric.
+// codeMeanings has the exit codes that reveal a role. Any other code is treated like ErrGeneric.
 var findings = map[resources.Code]finding{
 	resources.OK:              {role: RoleStarted, fact: true},
 	resources.RunningPromoted: {role: RolePromoted, fact: true},
@@ -24,10 +25,10 @@ var findings = map[resources.Code]finding{
 	resources.FailedPromoted:  {role: RolePromoted},
 }
 
-// healthy are the codes that stand for the same with a word of warning.
+// degradedCodes maps each "degraded" exit code to the success code that it counts as.
 var healthy = map[resources.Code]resources.Code{resources.Degraded: resources.OK, resources.DegradedPromoted: resources.RunningPromoted}
 
-// endings are the exit codes of operations that did not get as far as to have one.
+// statusCodes supplies an exit code for an operation that ended without one, for example by a timeout.
 var endings = map[resources.Status]resources.Code{
 	resources.StatusTimeout:       resources.ErrGeneric,
 	resources.StatusNotSupported:  resources.ErrGeneric,
@@ -40,7 +41,7 @@ var endings = map[resources.Status]resources.Code{
 	resources.StatusNotInstalled:  resources.ErrInstalled,
 }
 
-// reach is how far it matters that an operation cannot work.
+// errorScope says where a failed operation cannot succeed: OCF's soft, hard and fatal errors.
 type reach uint8
 
 const (
@@ -49,7 +50,7 @@ const (
 	everywhere              // on no node
 )
 
-// hopeless says of which operations a failure with a code will not pass by trying again. A row without operations means all.
+// permanentErrors lists the exit codes for which a retry will not help. A row without tasks applies to all operations.
 var hopeless = map[resources.Code]struct {
 	reach reach
 	tasks []resources.Action
@@ -61,7 +62,6 @@ var hopeless = map[resources.Code]struct {
 	resources.ErrConfigured:    {reach: everywhere},
 }
 
-// reachOf says how far a failure matters beyond its moment.
 func reachOf(e *entry) reach {
 	task := e.task
 	if e.probe() {
@@ -73,7 +73,7 @@ func reachOf(e *entry) reach {
 	return passes
 }
 
-// relief is how far an operation that went well ends earlier failures; each one does what those above it do, too.
+// resolution is the degree to which a successful operation resolves earlier failures. Each level includes the lower ones.
 type relief uint8
 
 const (
@@ -83,13 +83,12 @@ const (
 	allForgiven        // it does not run
 )
 
-// An outcome is what an operation leaves behind.
 type outcome struct {
 	role   Role
 	brings relief
 }
 
-// succeeded says what operations lead to that ended as expected. Monitors tell by their code.
+// succeeded gives the role and resolution after each successful operation. For a monitor, the exit code decides.
 var succeeded = map[resources.Action]outcome{
 	resources.ActionStart:       {RoleStarted, recovery},
 	resources.ActionMigrateFrom: {RoleStarted, recovery},
@@ -98,18 +97,17 @@ var succeeded = map[resources.Action]outcome{
 	resources.ActionDemote:      {RoleUnpromoted, demotion},
 }
 
-// A mishap is what an operation leaves behind that failed.
+// failureRule says in which state a failed operation leaves the resource.
 type mishap struct {
-	task resources.Action
-	due  OnFail // the row counts only for this reaction; OnFailIgnore: for any
-	role Role   // RoleUnknown: what the exit code tells
-	next Role   // what the resource is to be next, RoleUnknown if that stays open
-	// avoid: it must not go there again. over: the failure has no consequences of its own.
-	avoid, over bool
+	task        resources.Action
+	due         OnFail // the row counts only for this reaction; OnFailIgnore: for any
+	role        Role   // RoleUnknown: the role follows from the exit code
+	next        Role   // what the resource is to be next, RoleUnknown if that stays open
+	avoid, over bool   // ban it from the node; set Resource.FailureIgnored
 	why         string
 }
 
-// mishaps are read from the top; the first row that fits counts.
+// failureRules are tried from the top, and the first match wins.
 var mishaps = []mishap{
 	{task: resources.ActionStop, due: OnFailRestartContainer, role: RoleStopped, over: true}, // it goes down with its container
 	{task: resources.ActionStop, avoid: true, why: "stop failed here"},
@@ -118,19 +116,17 @@ var mishaps = []mishap{
 	{task: resources.ActionDemote, role: RoleUnpromoted},
 }
 
-// running says what to take a resource for while an operation is on its way.
+// pendingRoles gives the role that is assumed while an operation is in progress.
 var running = map[resources.Action]Role{resources.ActionStart: RoleStarted, resources.ActionPromote: RolePromoted}
 
-// A consequence is what a failure that nothing has settled means for the resource. What it means for its node stands in
-// historian.react.
+// consequence is the effect of an unresolved failure on the resource. [historyReader.react] has the effects on the node.
 type consequence struct {
 	failed, needStop, blocked bool
-	outlasts                  bool // a stop does not end the failure
-	endsWith                  relief
+	outlasts                  bool   // a stop does not end the failure
+	endsWith                  relief // the least resolution that ends the failure
 	wants                     []WantKind
 }
 
-// consequences are by on-fail.
 var consequences = [...]consequence{
 	OnFailIgnore:           {},
 	OnFailDemote:           {endsWith: demotion, failed: true, wants: []WantKind{WantDemote}},

@@ -9,10 +9,9 @@ import (
 	"systole/crm/cib"
 )
 
-// Digest is the op-digest of an operation with these graph attributes: by it a later
-// scheduler sees that parameters changed since. MD5 over an XML text of the parameters
-// in Pacemaker's own spelling (found by trying crm_simulate -O), so that either may read the
-// other's history. Of the CRM_meta_* facts only the time-out of a recurring operation counts.
+// Digest returns the op-digest of an operation with these graph attributes, by which the scheduler later detects changed
+// parameters. It is the MD5 of the parameters as XML, spelled exactly like Pacemaker's (as observed with crm_simulate -O),
+// so that each can read the other's history. Of the CRM_meta_* values, only a recurring operation's timeout counts.
 func Digest(attrs []cib.Attr, recurring bool) string {
 	var params []cib.Attr
 	for _, at := range attrs {

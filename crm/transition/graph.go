@@ -1,14 +1,13 @@
-// Package transition holds the cluster's plan as a value: the transition graph
-// that the scheduler makes, its texts (XML, DOT), the keys by which results find
-// their action again, and the progress machine [Run] that says which actions may go
-// next. The simulator and the DC's controller drive the same machine.
+// Package transition defines the transition graph, which is the scheduler's plan: actions and their dependencies. It has
+// the graph's XML and DOT forms, the keys that link a result to its action, and [Run], the state machine that decides
+// which actions may start next. The simulator and the DC's controller both use Run.
 //
-// The package is pure: no clock (callers pass now), no goroutine, no I/O beyond an
-// io.Writer handed in. A [Graph] is immutable once built and may be shared freely; a
-// [Run] belongs to one goroutine.
+// The package is pure: no clock (callers pass now), no goroutine, no I/O beyond an io.Writer handed in. A [Graph] is
+// immutable once built and may be shared freely; a [Run] belongs to one goroutine.
 package transition
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ const (
 	KindCluster                  // crm_event: the cluster itself: fencing, shutdown, clearing a fail count
 )
 
-// String is the element name in the XML graph.
+// String returns the element name in the XML graph.
 func (k Kind) String() string {
 	switch k {
 	case KindResource:
@@ -65,15 +64,10 @@ type Resource struct {
 	Type     string
 }
 
-// Name is the instance the scheduler spoke of: LongID where there is one, else ID.
-func (r Resource) Name() string {
-	if r.LongID != "" {
-		return r.LongID
-	}
-	return r.ID
-}
+// Name returns the scheduler's name for the instance: LongID if it is set, else ID.
+func (r Resource) Name() string { return cmp.Or(r.LongID, r.ID) }
 
-// Agent is the colon form of the resource's agent: "ocf:heartbeat:IPaddr2".
+// Agent returns the colon form of the resource's agent: "ocf:heartbeat:IPaddr2".
 func (r Resource) Agent() string {
 	return resources.AgentID{Class: resources.Class(r.Class), Provider: r.Provider, Type: r.Type}.String()
 }
@@ -104,7 +98,7 @@ type Action struct {
 	Downed []string
 }
 
-// Attribute is the value of one attribute, "" without it.
+// Attribute returns the value of one attribute, "" without it.
 func (a *Action) Attribute(name string) string {
 	i, found := slices.BinarySearchFunc(a.Attributes, name, func(at cib.Attr, n string) int {
 		return strings.Compare(at.Name, n)
@@ -115,21 +109,21 @@ func (a *Action) Attribute(name string) string {
 	return a.Attributes[i].Value
 }
 
-// Meta is the value of CRM_meta_NAME, "" without it.
+// Meta returns the value of CRM_meta_NAME, "" without it.
 func (a *Action) Meta(name string) string { return a.Attribute("CRM_meta_" + name) }
 
-// Is says whether the action is one of these operations of an agent.
+// Is reports whether the action is one of these operations of an agent.
 func (a *Action) Is(operations ...resources.Action) bool {
 	return a.Kind == KindResource && slices.Contains(operations, resources.Action(a.Task))
 }
 
-// Fences says whether the action switches a node off or cuts it off.
+// Fences reports whether the action switches a node off or cuts it off.
 func (a *Action) Fences() bool { return a.Task == TaskFence && !a.Unfences() }
 
-// Unfences says whether the action gives a node its access back.
+// Unfences reports whether the action gives a node its access back.
 func (a *Action) Unfences() bool { return a.Task == TaskFence && a.Meta("stonith_action") == "on" }
 
-// Nodes are where the action has an effect: its own node, or both ends of a live migration.
+// Nodes returns where the action has an effect: its own node, or both ends of a live migration.
 func (a *Action) Nodes() []string {
 	if ends := a.migrationNodes(); ends != nil {
 		return ends
@@ -138,12 +132,7 @@ func (a *Action) Nodes() []string {
 }
 
 // UniqueKey tells apart actions on different instances of a clone: InternalKey where there is one, else Key.
-func (a *Action) UniqueKey() string {
-	if a.InternalKey != "" {
-		return a.InternalKey
-	}
-	return a.Key
-}
+func (a *Action) UniqueKey() string { return cmp.Or(a.InternalKey, a.Key) }
 
 // Synapse is one action with what must have happened before it. (Pacemaker's synapses
 // may hold several actions and never do.)
@@ -164,7 +153,7 @@ type Options struct {
 	FailedStartOffset  string // INFINITY, or 1 with start-failure-is-fatal=false
 	BatchLimit         int    // property batch-limit: actions in flight in the cluster; 0 or less: no bound
 	MigrationLimit     int    // property migration-limit: migrations in flight on one node; less than 0: no bound
-	TransitionID       int    // number of this graph within its maker's life; a result with another number is stale
+	TransitionID       int    // the graph's sequence number on its DC; a result with another number is stale
 	RecheckBy          int64  // seconds since the epoch when the plan may change by itself; 0: never
 	MigrationLimitText string // as configured; "" when it is not, and then the XML graph leaves it out
 }
@@ -188,7 +177,7 @@ func (g *Graph) Action(id ActionID) *Action {
 	return nil
 }
 
-// Empty tells whether there is nothing to do.
+// Empty reports whether there is nothing to do.
 func (g *Graph) Empty() bool { return len(g.Synapses) == 0 }
 
 // Drawing is a plan as its diagram shows it: also the actions that are wanted and
@@ -212,7 +201,7 @@ type DrawnEdge struct {
 	Solid    bool
 }
 
-// DrawnName is the label of an action: "KEY NODE", or the bare key without a node.
+// DrawnName returns the label of an action: "KEY NODE", or the bare key without a node.
 func DrawnName(key, node string) string {
 	if node == "" {
 		return key

@@ -51,7 +51,7 @@ type Key struct {
 	UUID       string         // of the DC's term that made the graph
 }
 
-// String is the form stored in lrm_rsc_op.
+// String returns the form stored in lrm_rsc_op.
 func (k Key) String() string {
 	return fmt.Sprintf("%d:%d:%d:%s", k.Action, k.Transition, k.TargetRC, k.UUID)
 }
@@ -91,7 +91,7 @@ type Magic struct {
 	Key    Key
 }
 
-// String is the form stored in lrm_rsc_op.
+// String returns the form stored in lrm_rsc_op.
 func (m Magic) String() string { return fmt.Sprintf("%d:%d;%s", m.Status, m.RC, m.Key) }
 
 // ParseMagic reads a transition magic.

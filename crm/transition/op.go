@@ -9,7 +9,7 @@ import (
 
 // This file turns an action into the operation that an agent carries out.
 
-// Op is the operation of an action on a resource; the zero value for any other action.
+// Op returns the operation of an action on a resource; the zero value for any other action.
 func (a *Action) Op() resources.Op {
 	if a.Resource == nil {
 		return resources.Op{}

@@ -25,8 +25,8 @@ type ParamRules struct {
 // secretNames are the parameters that count as private if an agent's metadata does not mark any.
 var secretNames = []string{"password", "passwd", "user"}
 
-// Marked returns those of the private parameters in a record that are secret. A list of nothing but [secretNames] is that of an agent
-// without marks, and the name of a user is no secret.
+// Marked returns the recorded private parameters if the agent has marked them, and otherwise nil. A list with only
+// [secretNames] is the default for an agent without marks, and includes "user", which is not a secret.
 func Marked(private []string) []string {
 	if slices.ContainsFunc(private, func(name string) bool { return !slices.Contains(secretNames, name) }) {
 		return private
@@ -61,7 +61,7 @@ func NewParamRules(m *resources.Metadata) ParamRules {
 	return out
 }
 
-// Digests are the attributes of an lrm_rsc_op by which the scheduler finds out what a change of
+// Digests returns the attributes of an lrm_rsc_op by which the scheduler finds out what a change of
 // parameters calls for: op-digest of all; where the agent can reload, the list of those that
 // need a restart and their digest; where some are private, their list and the digest of the others.
 func (m ParamRules) Digests(op resources.Op) map[string]string {
@@ -94,7 +94,7 @@ func list(names []string) string {
 	return " " + strings.Join(append(slices.Clone(names), ""), " ")
 }
 
-// only is the operation with those of its parameters.
+// only returns the operation with those of its parameters.
 func only(op resources.Op, keep func(name string) bool) resources.Op {
 	op.Params = maps.Clone(op.Params)
 	maps.DeleteFunc(op.Params, func(name, _ string) bool { return !keep(name) })

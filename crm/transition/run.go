@@ -27,7 +27,7 @@ const (
 	Stalled                 // nothing can go on although nothing failed: inputs are missing or wait for each other
 )
 
-// String is the word used in logs.
+// String returns the word used in logs.
 func (s State) String() string {
 	return [...]string{"active", "complete", "aborted", "failed", "terminated", "stalled"}[s]
 }
@@ -64,18 +64,18 @@ type Run struct {
 	graph      *Graph
 	position   map[ActionID]int // index of the synapse
 	dependents [][]int          // synapses that have this one as an input
-	unmet      []int            // inputs not yet confirmed; those missing from the graph stay for ever
+	unmet      []int            // inputs not yet confirmed; an input that is not in the graph never is
 	progress   []progress
 
 	thisPass, nextPass queue // synapses with all inputs met, by position
 	inPass             bool
-	cursor             int // position looked at last in this pass
+	cursor             int // the synapse that this pass has examined last
 
 	flight     []Pending
 	migrations map[string]int   // node → migrations in flight
 	jobs       map[string]int   // node → resource actions in flight
 	bounds     map[string]int   // node → how many of them may be; none is no bound
-	held       map[string]queue // node → synapses that only its bound keeps back
+	held       map[string]queue // node → synapses that wait only because of its bound
 	beside     int              // resource actions of other runs
 	counts     Counts
 	abort      *Abort
@@ -161,12 +161,11 @@ func (r *Run) Ready(now time.Time) iter.Seq[*Action] {
 	}
 }
 
-// refill is how many places must be free on a node that has many, before it gets more to do: what is
-// ordered together is recorded together, and every node of the cluster applies each record.
+// refill is how many slots must be free before a node with a large bound gets more actions. Actions that start together
+// are recorded together, which matters because every node of the cluster applies each record.
 const refill = 8
 
-// Bound sets how many resource actions may be in flight on a node at once; below 1 there is
-// no bound. What is beyond a new bound goes on.
+// Bound limits how many resource actions may be in flight on a node; below 1 there is no limit. Running actions continue.
 func (r *Run) Bound(node string, jobs int) {
 	old := r.bounds[node]
 	if jobs < 1 {
@@ -179,10 +178,10 @@ func (r *Run) Bound(node string, jobs int) {
 	}
 }
 
-// Held says whether only its bound keeps a node from getting more to do.
+// Held reports whether the node has actions that wait only because of its bound.
 func (r *Run) Held(node string) bool { return len(r.held[node]) > 0 }
 
-// Working is how many nodes have resource actions in flight or held.
+// Working returns how many nodes have resource actions in flight or held.
 func (r *Run) Working() int {
 	count := 0
 	for node, jobs := range r.jobs {
@@ -193,7 +192,7 @@ func (r *Run) Working() int {
 	return count
 }
 
-// worker is the node whose executor has the work of a resource action; "" for other actions.
+// worker returns the node whose executor has the work of a resource action; "" for other actions.
 func (a *Action) worker() string {
 	if a.Kind != KindResource {
 		return ""
@@ -206,7 +205,7 @@ func (r *Run) full(node string) bool {
 	return bounded && r.jobs[node] >= bound
 }
 
-// release lets as many of the held synapses take part again as the node has room for.
+// release queues as many of a node's held synapses as it has free slots.
 func (r *Run) release(node string) {
 	q := r.held[node]
 	bound, bounded := r.bounds[node]
@@ -234,8 +233,8 @@ func (r *Run) endPass() {
 	r.thisPass = r.thisPass[:0]
 }
 
-// mayStart applies aborts and the limits on parallel work. A pseudo-action is no work. Nothing is promoted after an abort:
-// who should be is for the next plan to say.
+// mayStart applies aborts and the limits on parallel actions, which do not count pseudo-actions. No promotion starts after
+// an abort: the next plan decides which instance to promote.
 func (r *Run) mayStart(s *Synapse) bool {
 	if r.terminated || r.abort != nil && (s.Priority < r.abort.Priority || s.Action.Task == string(resources.ActionPromote)) {
 		return false
@@ -256,7 +255,7 @@ func (r *Run) mayStart(s *Synapse) bool {
 	return true
 }
 
-// batch is how many actions in flight count against batch-limit. Those of other runs never hold up a fencing.
+// batch returns how many actions in flight count against batch-limit. Those of other runs never hold up a fencing.
 func (r *Run) batch(next *Action) int {
 	if next.Fences() {
 		return r.counts.InFlight
@@ -279,7 +278,7 @@ func (r *Run) Beside(a *Action) {
 // Action finds an action of the graph.
 func (r *Run) Action(id ActionID) *Action { return r.graph.Synapses[r.position[id]].Action }
 
-// migrationNodes are the two ends of a live migration, nil for any other action.
+// migrationNodes returns the two ends of a live migration, nil for any other action.
 func (a *Action) migrationNodes() []string {
 	switch resources.Action(a.Task) {
 	case resources.ActionMigrateTo, resources.ActionMigrateFrom:
@@ -343,7 +342,7 @@ func (r *Run) Abort(a Abort) {
 	}
 }
 
-// Aborting is the abort in force, if any.
+// Aborting returns the abort in force, if any.
 func (r *Run) Aborting() (Abort, bool) {
 	if r.abort == nil {
 		return Abort{}, false
@@ -362,7 +361,6 @@ func (r *Run) Terminate(cause string) {
 	r.flight = nil
 }
 
-// State is where the run stands.
 func (r *Run) State() State {
 	switch {
 	case r.terminated:
@@ -379,7 +377,7 @@ func (r *Run) State() State {
 	return Stalled
 }
 
-// canStart tells whether another pass would start something.
+// canStart reports whether another pass would start something.
 func (r *Run) canStart() bool {
 	for _, q := range [...]queue{r.thisPass, r.nextPass} {
 		if slices.ContainsFunc(q, func(i int) bool { return r.mayStart(&r.graph.Synapses[i]) }) {
@@ -389,19 +387,19 @@ func (r *Run) canStart() bool {
 	return false
 }
 
-// Awaits says whether an action is in flight.
+// Awaits reports whether an action is in flight.
 func (r *Run) Awaits(id ActionID) bool {
 	i, ok := r.position[id]
 	return ok && r.progress[i] == inFlight
 }
 
-// InFlight are the actions started and not confirmed, in the order they were started.
+// InFlight returns the actions started and not confirmed, in the order they were started.
 func (r *Run) InFlight() []Pending { return slices.Clone(r.flight) }
 
 // Counts sums up the run for the log.
 func (r *Run) Counts() Counts { return r.counts }
 
-// Deadline is the earliest deadline of an action in flight.
+// Deadline returns the earliest deadline of an action in flight.
 func (r *Run) Deadline() (time.Time, bool) {
 	if len(r.flight) == 0 {
 		return time.Time{}, false

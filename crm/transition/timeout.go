@@ -14,9 +14,8 @@ const (
 	DefaultFencingTimeout = 60 * time.Second
 )
 
-// Patience is how long to wait for an action's result before it counts as failed:
-// its own time-out (fencing-timeout for fencing) and start-delay, and cluster-delay
-// for the way there and back.
+// Patience returns the total timeout for an action's result, after which it counts as failed. It adds up the action's timeout
+// (fencing-timeout for fencing), its start-delay and priority-fencing-delay, and cluster-delay for the round trip.
 func (g *Graph) Patience(a *Action) time.Duration {
 	timeout := metaMillis(a, "timeout")
 	switch {
@@ -29,13 +28,13 @@ func (g *Graph) Patience(a *Action) time.Duration {
 	return timeout + metaMillis(a, "start_delay") + a.FencingDelay() + duration(g.ClusterDelay, DefaultClusterDelay)
 }
 
-// FencingDelay is how long a fencing waits because of priority-fencing-delay.
+// FencingDelay returns how long a fencing waits because of priority-fencing-delay.
 func (a *Action) FencingDelay() time.Duration { return duration(a.Meta("priority_fencing_delay"), 0) }
 
-// NoWait tells that an action counts as done once it was sent (CRM_meta_op_no_wait).
+// NoWait reports whether an action counts as done once it was sent (CRM_meta_op_no_wait).
 func (a *Action) NoWait() bool { return a.Meta("op_no_wait") == "true" }
 
-// TargetRC is the return code that means "as expected" (CRM_meta_op_target_rc), 0 when not given.
+// TargetRC returns the return code that means "as expected" (CRM_meta_op_target_rc), 0 when not given.
 func (a *Action) TargetRC() resources.Code {
 	n, err := strconv.Atoi(a.Meta("op_target_rc"))
 	if err != nil {
@@ -47,7 +46,7 @@ func (a *Action) TargetRC() resources.Code {
 // Interval of a recurring operation, 0 for all others.
 func (a *Action) Interval() time.Duration { return metaMillis(a, "interval") }
 
-// Timeout is the operation's own time-out, 0 when the graph gives none.
+// Timeout returns the operation's own time-out, 0 when the graph gives none.
 func (a *Action) Timeout() time.Duration { return metaMillis(a, "timeout") }
 
 func metaMillis(a *Action, name string) time.Duration {

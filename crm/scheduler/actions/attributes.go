@@ -15,7 +15,7 @@ import (
 
 const meta = "CRM_meta_"
 
-// attributes are the parameters of a step's agent, and the facts about the operation.
+// attributes returns the name-value pairs of an action in the graph: the agent's parameters and the CRM_meta_ variables.
 func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 	m := map[string]string{"crm_feature_set": cib.CurrentFeatureSet}
 	add := func(name, value string) {
@@ -99,7 +99,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 	return sortedAttributes(m)
 }
 
-// hostOf is the node on which a container or connection will be, or on which it is still; "" for none.
+// hostOf returns the planned node of a container or connection, or its current node if still is set or none is planned.
 func (p *planner) hostOf(r status.ResID, still bool) string {
 	n := p.node[r]
 	if now := p.s.CurrentNode(r); now != status.NoNode && (n == status.NoNode || still) {
@@ -108,7 +108,7 @@ func (p *planner) hostOf(r status.ResID, still bool) string {
 	return p.s.NameOf(n)
 }
 
-// callID is the number under which a node's executor runs a recurring operation.
+// callID returns the number under which a node's executor runs a recurring operation.
 func (p *planner) callID(r *status.Resource, s *step) string {
 	for op := range p.ev.History(s.node, r.HistoryName()).Each("lrm_rsc_op") {
 		if ms, err := strconv.Atoi(op.Get("interval")); err == nil && uint32(ms) == s.interval && op.Get("operation") == "monitor" {
@@ -118,7 +118,7 @@ func (p *planner) callID(r *status.Resource, s *step) string {
 	return ""
 }
 
-// cloneFacts tell an instance about its clone.
+// addCloneMeta adds the variables that describe an instance's clone to m.
 func (p *planner) cloneFacts(r *status.Resource, s *step, m map[string]string) {
 	c := p.cloneOf(r.Index)
 	if c == nil {
@@ -136,5 +136,5 @@ func (p *planner) cloneFacts(r *status.Resource, s *step, m map[string]string) {
 	}
 }
 
-// expected is what a monitor finds that all is well with, where that is not OK.
+// expected is the exit code that a monitor should return in each role. A missing role expects OK.
 var expected = map[status.Role]resources.Code{status.RolePromoted: resources.RunningPromoted, status.RoleStopped: resources.NotRunning}

@@ -7,8 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// bundle lets each replica's address come before its container, the container before the connection to what is inside, and that
-// before the service.
+// bundle creates and orders the steps of a bundle. Each replica starts in this order: address, container, connection, service.
 func (p *planner) bundle(r *status.Resource) {
 	var containers []status.ResID
 	for _, i := range r.Children {
@@ -63,7 +62,7 @@ func (p *planner) bundle(r *status.Resource) {
 	}
 }
 
-// unplaced makes the starts of a replica's parts that have no place, because something inside or around them asks.
+// addUnplacedStarts creates an impossible start for a container that has no node, so that nothing starts inside it.
 func (p *planner) unplaced(c *status.Replica) {
 	if x := p.at(c.Container, start); x == none || p.steps[x].node == status.NoNode {
 		x := p.missing(c.Container, start, false)
@@ -73,7 +72,7 @@ func (p *planner) unplaced(c *status.Replica) {
 		}
 		for _, y := range append(p.all(c.Member, start), p.all(c.Member, promote)...) {
 			p.relate(x, y, waits|pulls|gates)
-			p.relate(p.at(c.Remote, start), y, gates) // nearer, so it is told
+			p.relate(p.at(c.Remote, start), y, gates) // the summary then names the connection as the cause
 		}
 	}
 	if c.Member != status.NoRes {
@@ -81,7 +80,7 @@ func (p *planner) unplaced(c *status.Replica) {
 	}
 }
 
-// inside lets what lives in a resource, or needs it, start after it and stop before it.
+// orderInside makes inner, which runs in outer or needs it, start after outer and stop before it.
 func (p *planner) inside(outer, inner status.ResID, e effects) {
 	if outer == status.NoRes {
 		return
@@ -99,8 +98,8 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 	}
 }
 
-// opens tells whether a bundle's start is part of the transition although no container starts: something inside wants to, and it
-// is new there or the bundle follows another collective.
+// forcesBundleStart reports whether a bundle's start milestone belongs in the graph even if no container starts. It does
+// if the service inside starts, and either was inactive or the bundle is ordered after another group, clone or bundle.
 func (p *planner) opens(r *status.Resource) bool {
 	m := r.Bundle.Member
 	return m != status.NoRes && p.happens(p.at(m, start)) && (p.followsCollective(r) || slices.ContainsFunc(r.Bundle.Replicas, func(c status.Replica) bool {
@@ -108,7 +107,7 @@ func (p *planner) opens(r *status.Resource) bool {
 	}))
 }
 
-// followsCollective tells whether a bundle's start waits for the milestone at which another group, clone or bundle has done something.
+// followsCollective reports whether a bundle's start waits for the milestone at which another group, clone or bundle has done something.
 func (p *planner) followsCollective(r *status.Resource) bool {
 	begin := p.at(r.Index, start)
 	return slices.ContainsFunc(p.relations, func(w relation) bool {
@@ -117,7 +116,7 @@ func (p *planner) followsCollective(r *status.Resource) bool {
 	})
 }
 
-// containers start before what lives in them, and stop after it.
+// orderAfterContainer makes r start after its container and stop before it.
 func (p *planner) containers(r *status.Resource) {
 	e := waits | gates
 	if g := r.Parent; g == status.NoRes || p.s.Resources[g].Kind != model.Group {

@@ -6,14 +6,15 @@ import (
 	"systole/crm/status"
 )
 
-// rooms makes, for each node, the moment at which what leaves it has made room.
+// addLoadStopped creates a load_stopped milestone for each node if utilization counts. It marks the moment when the
+// resources that leave the node have freed its capacity.
 func (p *planner) rooms() {
 	uses := func(r status.Resource) bool { return len(r.Utilization) > 0 }
 	if p.s.Options.Placement == "" || p.s.Options.Placement == "default" || !slices.ContainsFunc(p.s.Resources, uses) {
 		return
 	}
 	p.room = slices.Repeat([]id{none}, len(p.s.Nodes))
-	// First those where the foremost resource is that takes room.
+	// The nodes of the first resource with a utilization come first, which decides the steps' numbers.
 	for _, top := range p.s.Roots {
 		parts := p.primitives(&p.s.Resources[top])
 		if i := slices.IndexFunc(parts, func(r status.ResID) bool { return uses(p.s.Resources[r]) }); i >= 0 {
@@ -35,7 +36,7 @@ func (p *planner) makeRoom(n status.NodeID) {
 	}
 }
 
-// capacity lets what has a utilization come only when there is room.
+// capacity makes a resource with a utilization stop before its old node's load_stopped, and start after that of its new node.
 func (p *planner) capacity(r *status.Resource) {
 	if p.room == nil || len(r.Utilization) == 0 {
 		return

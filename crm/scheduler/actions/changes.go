@@ -10,8 +10,8 @@ import (
 	"systole/crm/transition"
 )
 
-// changes compares what each node runs to the configuration: other parameters mean a restart or a reload, another agent a new
-// life, another definition of a recurring operation that operation anew.
+// checkDefinitions compares what each node runs with the configuration. Changed parameters cause a restart or a reload, a
+// changed agent causes a restart with a fresh history, and a changed recurring operation is scheduled again.
 func (p *planner) changes() {
 	named := map[string][]*status.Resource{}
 	for i := range p.s.Resources {
@@ -94,7 +94,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 	default:
 		x, reason := p.get(r.Index, start, place), definitionChanged
 		if !r.NeedsQuorum && !r.NeedsFencing {
-			reason = "" // as the field has it for what requires nothing
+			reason = "" // Pacemaker gives no reason for requires=nothing
 		}
 		if r.Managed {
 			p.need(x, reason)
@@ -113,7 +113,7 @@ func (p *planner) differs(r *status.Resource, n status.NodeID, op *cib.Element) 
 	return d.Change
 }
 
-// otherAgent tells whether the history is that of another agent under the same name.
+// otherAgent reports whether the history is that of another agent under the same name.
 func otherAgent(r *status.Resource, entry *cib.Element) bool {
 	return entry.Get("class") != r.Config.Class || entry.Get("provider") != r.Config.Provider || entry.Get("type") != r.Config.Type
 }
@@ -132,7 +132,7 @@ func (p *planner) forgetFailures() {
 	}
 }
 
-// cancel ends a recurring operation.
+// cancel turns the step of a recurring operation into its cancellation.
 func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, interval uint32, reason string) id {
 	x := p.operation(r.Index, n, task, interval)
 	s := &p.steps[x]
@@ -141,8 +141,8 @@ func (p *planner) cancel(r *status.Resource, n status.NodeID, task string, inter
 	return x
 }
 
-// reload has agents take over changed parameters, if their resources neither stop nor are demoted anyway; the recurring
-// operations begin anew after it. It is a second round: only when all else is settled is it known.
+// reload schedules reload-agent for resources with changed parameters, followed by their recurring operations. It skips a
+// resource that stops or is demoted anyway, and so must run after solve.
 func (p *planner) reload() {
 	for _, x := range p.reloads {
 		s := &p.steps[x]

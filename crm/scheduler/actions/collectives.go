@@ -8,8 +8,8 @@ import (
 	"systole/crm/status"
 )
 
-// milestones frame what the members of a group, the instances of a clone or the containers of a bundle do. A group has done it when
-// every member has, the others when any part has.
+// milestones creates two pseudo-actions for each verb of a group, clone or bundle, such as "start" and "running", and orders the
+// parts' steps between them. A group needs every member to reach the second; a clone or bundle needs any one part.
 func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...verb) {
 	for _, v := range verbs {
 		begin := p.new(step{verb: v, res: r.Index, node: status.NoNode, pseudo: true})
@@ -46,7 +46,7 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 	}
 }
 
-// verbsOf are what a group does.
+// verbsOf returns the verbs for which a group has milestones.
 func verbsOf(r *status.Resource) []verb {
 	if r.Promotable {
 		return []verb{start, stop, demote, promote}
@@ -54,7 +54,7 @@ func verbsOf(r *status.Resource) []verb {
 	return []verb{start, stop}
 }
 
-// chain lets the members of a group follow one another.
+// orderGroup makes the members of a group start in their listed order, and stop in reverse.
 func (p *planner) chain(r *status.Resource) {
 	if r.Kind != model.Group || !p.follows(r) {
 		return
@@ -93,7 +93,7 @@ func (p *planner) chain(r *status.Resource) {
 	}
 }
 
-// clone puts all that goes down before all that goes up.
+// clone creates a clone's milestones and notifications. All stops come before all starts.
 func (p *planner) clone(r *status.Resource) {
 	p.milestones(r, r.Children, start, stop)
 	p.announce(r, start, stop)
@@ -111,7 +111,7 @@ func (p *planner) clone(r *status.Resource) {
 	}
 }
 
-// inTurn puts demotions before all else, and promotions behind.
+// orderRoleChanges puts a promotable resource's demotions first, and its promotions last.
 func (p *planner) inTurn(r *status.Resource) {
 	for _, v := range [...]verb{stop, start, promote} {
 		p.relate(p.at(r.Index, demoted), p.at(r.Index, v), waits)
@@ -127,7 +127,7 @@ func (p *planner) inTurn(r *status.Resource) {
 	}
 }
 
-// ordered lets the instances of a clone that act follow one another by their numbers.
+// orderInstances implements ordered=true: instances start in the order of their numbers, and stop in reverse.
 func (p *planner) ordered(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
 		var before []id
@@ -153,7 +153,7 @@ func (p *planner) ordered(r *status.Resource) {
 	}
 }
 
-// ends is the step at which what a step begins is done.
+// endOf returns the closing milestone for a pseudo-action, and x itself for a real action.
 func (p *planner) ends(x id) id {
 	if s := &p.steps[x]; s.pseudo {
 		return p.at(s.res, s.verb.end())
@@ -161,14 +161,14 @@ func (p *planner) ends(x id) id {
 	return x
 }
 
-// follows tells whether a group's members start one after the other.
+// isOrdered reports whether a group's members start one after the other.
 func (p *planner) follows(r *status.Resource) bool {
 	ordered, given := r.Meta["ordered"]
 	return !given || cib.True(ordered)
 }
 
-// children are the parts of a collective, in the order in which to tell of them: instances by their numbers where they are
-// probed, else as they chose their places.
+// children returns the parts of a group, clone or bundle in output order: that of their placement, except that the
+// instances of a clone outside a bundle are listed by number if probes are enabled.
 func (p *planner) children(r *status.Resource) []status.ResID {
 	if list := p.in.Instances[r.Index]; len(list) == len(r.Children) && (!p.s.Options.Probes || p.s.Bundled(r.Index)) {
 		return list

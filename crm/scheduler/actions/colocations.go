@@ -6,7 +6,8 @@ import (
 	"systole/crm/status"
 )
 
-// colocations keep down what has to be with something that cannot start, or cannot be promoted.
+// colocations relates the steps of mandatory colocations. A dependent cannot start or be promoted if its primary cannot,
+// and with a score of -INFINITY each resource waits for the other to leave.
 func (p *planner) colocations() {
 	for i := range p.in.Bonds {
 		b := &p.in.Bonds[i]
@@ -42,13 +43,13 @@ func (p *planner) colocations() {
 	}
 }
 
-// comes and goes are what a resource does to take a role, and to give it up.
+// entersRole and leavesRole give the verb by which a resource takes a role, and gives it up.
 var (
 	comes = map[status.Role]verb{status.RolePromoted: promote, status.RoleUnpromoted: demote}
 	goes  = map[status.Role]verb{status.RolePromoted: demote, status.RoleUnpromoted: promote, status.RoleUnknown: stop, status.RoleStarted: stop}
 )
 
-// apart lets a resource come only when one that must not be with it has left, or is known not to be there.
+// apart lets a take role as only when b has left role bs, or is known not to be on the node.
 func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs status.Role) {
 	if p.s.Resources[a].Kind != model.Primitive || p.s.Resources[b].Kind != model.Primitive {
 		p.relateAll(p.last(side{b, goes[bs], none}, false), p.all(a, comes[as]), waits|hinders)

@@ -8,7 +8,8 @@ import (
 	"systole/crm/status"
 )
 
-// applyOrders turns orders between resources into relations between steps. Nobody after it knows what a clone is.
+// applyOrders expands each order between two resources into relations between their steps. This is where groups, clones
+// and bundles are resolved to their members, so that the solver needs only steps.
 func (p *planner) applyOrders() {
 	for _, o := range p.orders {
 		switch {
@@ -23,8 +24,8 @@ func (p *planner) applyOrders() {
 	}
 }
 
-// comesTooLate says that an order only asks a supplementary resource to make way before a primitive stops, and that
-// fencing stops that primitive. Whatever follows the fencing would wait for nothing.
+// comesTooLate reports whether o is an optional order that stops a supplementary resource before a primitive which fencing
+// will stop. Such an order is dropped: it would delay everything after the fencing for no benefit.
 func (p *planner) comesTooLate(o order) bool {
 	first, second := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
 	betweenStops := o.first.verb == stop && o.second.verb == stop
@@ -35,7 +36,7 @@ func (p *planner) comesTooLate(o order) bool {
 	return len(second.Active) > 0 && !slices.ContainsFunc(second.Active, survives)
 }
 
-// counted lets a milestone count what can act: a resource, or each instance of a clone.
+// countTowards makes milestone m count the step of a resource, or that of each instance of a clone.
 func (p *planner) counted(a side, m id, e effects) {
 	if r := &p.s.Resources[a.res]; r.Kind == model.Clone {
 		for _, c := range r.Children {
@@ -46,7 +47,7 @@ func (p *planner) counted(a side, m id, e effects) {
 	p.relateAll(p.last(a, true), []id{m}, e)
 }
 
-// link relates what one resource does to what another does.
+// link relates the steps of side a to those of side b. mirror is true for the reverse (stop) half of a symmetrical order.
 func (p *planner) link(a, b side, e effects, mirror bool) {
 	one, other := &p.s.Resources[a.res], &p.s.Resources[b.res]
 	ends, first, order := p.last(a, true), p.all(b.res, b.verb), e&mild|waits
@@ -106,7 +107,7 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	p.beside(p.members(a), p.heads(b), e&pulls, ends)
 }
 
-// beside relates steps on the same node. Reasons name the collective's step, the first of those told.
+// relateOnSameNode relates those firsts and seconds that share a node. blame[0] is named as the cause in the summary.
 func (p *planner) beside(firsts, seconds []id, e effects, told []id) {
 	for _, x := range firsts {
 		for _, y := range seconds {
@@ -117,7 +118,7 @@ func (p *planner) beside(firsts, seconds []id, e effects, told []id) {
 	}
 }
 
-// spare has instances without a place ask for the foremost instance that they could be with.
+// linkUnplaced orders each unplaced instance in seconds after the instance in firsts whose node sorts first.
 func (p *planner) spare(firsts []copied, do verb, seconds []copied) {
 	for _, i := range seconds {
 		if i.at != status.NoNode || p.s.Resources[i.res].Kind != model.Primitive {
@@ -132,7 +133,7 @@ func (p *planner) spare(firsts []copied, do verb, seconds []copied) {
 	}
 }
 
-// within tells whether a step happens on a guest node that lives in the other's resource.
+// runsInGuestOf reports whether step x happens on a guest node whose container is the resource of step y.
 func (p *planner) within(x, y id) bool {
 	n := p.steps[x].node
 	if n == status.NoNode || p.s.Nodes[n].Kind != status.Guest {
@@ -141,7 +142,7 @@ func (p *planner) within(x, y id) bool {
 	return p.s.Resources[p.s.Nodes[n].Connection].Container == p.steps[y].res
 }
 
-// carry relates some steps to all that a resource does.
+// relateToSide relates the steps in ends to the steps of side b and, for a collective, to those of its members.
 func (p *planner) carry(ends []id, b side, e effects) {
 	for _, x := range ends {
 		p.relateAll([]id{x}, p.all(b.res, b.verb), e)
@@ -149,7 +150,7 @@ func (p *planner) carry(ends []id, b side, e effects) {
 		if r.Kind == model.Primitive {
 			continue
 		}
-		// The milestone at which they begin asks for its members, one by one: first what they need, then what they cannot do.
+		// The opening milestone evaluates these relations for its members, with pulls in a pass of its own.
 		begin := p.at(b.res, b.verb)
 		members := p.members(b)
 		for _, c := range r.Children {
@@ -165,20 +166,19 @@ func (p *planner) carry(ends []id, b side, e effects) {
 	}
 }
 
-// many tells whether a resource is one of many alike instances.
 func many(r *status.Resource) bool { return r.Kind == model.Clone || r.Kind == model.Bundle }
 
-// interleaves tells whether each instance of a collective depends on the one beside it alone.
+// interleaves reports whether each instance of a clone or bundle depends only on the instance on its own node.
 func interleaves(r *status.Resource) bool { return cib.True(r.Meta["interleave"]) }
 
-// copied is an instance, and the cluster's node on which it comes or goes.
+// instance is an instance of a clone or bundle, with the cluster node on which it starts or stops.
 type copied struct {
 	res status.ResID
 	at  status.NodeID
 }
 
-// copies are the instances of a clone, or what counts for the replicas of a bundle: as the first side of an order the service
-// inside, unless it stops; as the second the container, unless it is about promotion.
+// instances returns the instances of a clone, or one resource for each replica of a bundle. That is the service for a
+// promotion or demotion, and on the first side of an order unless it stops. Otherwise it is the container.
 func (p *planner) copies(r *status.Resource, v verb, first bool) (out []copied) {
 	if r.Kind == model.Clone {
 		for _, c := range r.Children {
@@ -196,7 +196,7 @@ func (p *planner) copies(r *status.Resource, v verb, first bool) (out []copied) 
 	return out
 }
 
-// partner is the instance on a node, NoRes without one.
+// instanceOn returns the instance on a node, or NoRes.
 func (p *planner) partner(n status.NodeID, of []copied) status.ResID {
 	for _, c := range of {
 		if c.at == n && n != status.NoNode {
@@ -206,7 +206,7 @@ func (p *planner) partner(n status.NodeID, of []copied) status.ResID {
 	return status.NoRes
 }
 
-// where is the node on which an instance goes up, or down.
+// nodeFor returns the node on which an instance carries out v: the planned one to start or promote, else the current one.
 func (p *planner) where(r status.ResID, v verb) status.NodeID {
 	for _, c := range p.s.Resources[r].Children {
 		if n := p.where(c, v); n != status.NoNode {
@@ -222,8 +222,8 @@ func (p *planner) where(r status.ResID, v verb) status.NodeID {
 	return p.s.CurrentNode(r)
 }
 
-// last are the steps after which a resource has done something. What is down already has stopped; a start or promotion that
-// does not exist counts as impossible.
+// lastSteps returns the steps that complete side a. A resource that is already stopped has none. If wanted is set, a start
+// or promotion that does not exist is created as an impossible step.
 func (p *planner) last(a side, wanted bool) []id {
 	if p.s.Resources[a.res].Kind != model.Primitive {
 		if t, ok := p.rounds[a]; ok {
@@ -242,13 +242,13 @@ func (p *planner) last(a side, wanted bool) []id {
 	return p.all(a.res, a.verb)
 }
 
-// early tells of a bundle whose service notifies its instances. What follows it waits only until it begins, as Pacemaker has it:
-// a bundle itself never tells that all were told.
+// isNotifyingBundle reports whether r is a bundle whose service has notify=true. As in Pacemaker, what is ordered after it
+// waits only for its opening milestone, because a bundle has no milestone for the end of the notifications.
 func (p *planner) early(r *status.Resource) bool {
 	return r.Bundle != nil && r.Bundle.Member != status.NoRes && p.s.Resources[r.Bundle.Member].Notify
 }
 
-// heads are the steps through which the members of a group hear of it: they follow one another.
+// heads is like members, but returns only the first member's steps when an ordered group starts or is promoted.
 func (p *planner) heads(b side) []id {
 	if r := &p.s.Resources[b.res]; r.Kind == model.Group && b.verb.up() && len(r.Children) > 0 && p.follows(r) {
 		return p.members(side{r.Children[0], b.verb, none})
@@ -256,7 +256,7 @@ func (p *planner) heads(b side) []id {
 	return p.members(b)
 }
 
-// members are the steps of all primitives in a resource that do something.
+// members returns the steps of side b for all primitives in its resource. A bundle starts and stops through its containers.
 func (p *planner) members(b side) (out []id) {
 	r := &p.s.Resources[b.res]
 	switch {

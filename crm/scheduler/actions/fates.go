@@ -7,7 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// fate is what becomes of a node in this transition, and why if it is to be fenced.
+// nodePlan is what happens to a node in this transition, with the reason if it is fenced.
 type fate struct {
 	outcome outcome
 	reason  string
@@ -22,8 +22,8 @@ const (
 	unfenceable // a guest that would be fenced if its container could be stopped; it counts as a lost node
 )
 
-// decideFates decides which nodes are fenced. It comes first, because it changes what is possible. Without a device for it, or
-// with nothing managed in the cluster, no node is.
+// decideFencing decides which nodes are fenced. It runs first, because fencing changes which actions are possible. No node
+// is fenced if there is no device for it, or if the cluster manages no resource.
 func (p *planner) decideFates() {
 	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Managed })
 	p.fates = make([]fate, len(p.s.Nodes))
@@ -75,7 +75,7 @@ func (p *planner) decideFates() {
 	}
 }
 
-// outlives tells of a container that nothing ends in this transition: it is not managed, and its host is not fenced.
+// outlives reports whether a container survives this transition: it is unmanaged, and its host is not fenced.
 func (p *planner) outlives(container status.ResID) bool {
 	c := &p.s.Resources[container]
 	return !c.Managed && slices.ContainsFunc(c.Active, func(host status.NodeID) bool { return !p.willBeFenced(host) })

@@ -7,7 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// fence is the fencing of a node, made if need be.
+// fence returns the step that fences a node, and creates it if necessary.
 func (p *planner) fence(n status.NodeID, reason string) id {
 	if node := &p.s.Nodes[n]; p.fences[n] == none {
 		p.fences[n] = p.new(step{verb: fence, res: status.NoRes, node: n, pseudo: node.Kind == status.Guest,
@@ -16,7 +16,7 @@ func (p *planner) fence(n status.NodeID, reason string) id {
 	return p.fences[n]
 }
 
-// fenceAction is what is done to a node. A guest goes away with its container.
+// fenceAction returns "reboot" or "off". For a guest, that depends on whether its container starts again.
 func (p *planner) fenceAction(n status.NodeID) string {
 	node := &p.s.Nodes[n]
 	if node.Kind != status.Guest {
@@ -37,8 +37,8 @@ func (p *planner) fenceConnections() {
 	}
 }
 
-// leavers fences the unclean nodes and lets go those that ask to leave: one after the other, the DC last, because each loss of
-// the DC ends the transition.
+// fenceAndShutDown schedules the fencing of unclean nodes and the shutdown of those that asked for it. The DC comes last,
+// because losing the DC ends the transition. Fencings are serialized unless concurrent-fencing is set.
 func (p *planner) leavers() {
 	var fencings, leaving []id
 	for _, n := range p.s.NodesByName { // their place in the summary is behind the others
@@ -89,7 +89,7 @@ func (p *planner) leavers() {
 	p.fenced, p.leaving = fencings, leaving
 }
 
-// afterFencing ties what a resource does to the nodes that go.
+// afterFencing orders the steps of r relative to fencings and shutdowns. A stop on a fenced node becomes a pseudo-action.
 func (p *planner) afterFencing(r *status.Resource) {
 	for _, x := range p.of[r.Index] {
 		s := &p.steps[x]
@@ -111,7 +111,7 @@ func (p *planner) afterFencing(r *status.Resource) {
 				}
 			}
 			if r.NeedsFencing && s.verb == stop && s.node == r.PartialSource && !s.pseudo {
-				p.relate(p.fences[r.PartialTarget], x, waits) // which may have got it
+				p.relate(p.fences[r.PartialTarget], x, waits) // the migration may have reached the target
 			}
 			if s.verb == stop {
 				for _, y := range p.leaving {
@@ -130,13 +130,13 @@ func (p *planner) afterFencing(r *status.Resource) {
 	}
 }
 
-// maybeOn tells whether a resource that does not ask for fencing may still run on a node that is fenced.
+// maybeOn reports whether a resource that does not ask for fencing may still run on a node that is fenced.
 func (p *planner) maybeOn(r *status.Resource, node *status.Node) bool {
 	return !node.BundleOnly && !r.Known.Has(node.Index) && (r.FenceDevice || !p.known(r, node.Index))
 }
 
-// fencingDelay is what priority-fencing-delay asks for: of two halves that would shoot each other, the one with the more
-// important resources is shot later, so that it wins.
+// fencingDelay returns the priority-fencing-delay in seconds, or "". When two halves of a cluster would fence each other,
+// the node with the most important resources is fenced later, so that it wins.
 func (p *planner) fencingDelay(s *step) string {
 	delay := status.WholeSeconds(p.s.Options.Span("priority-fencing-delay"))
 	if delay <= 0 || s.verb != fence || p.s.Nodes[s.node].Kind != status.Member {

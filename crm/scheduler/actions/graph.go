@@ -14,7 +14,7 @@ import (
 	"systole/crm/transition"
 )
 
-// graph writes what will happen, resource by resource, actions on nodes last.
+// graph builds the transition graph from the steps that will happen: resource by resource, with actions on nodes last.
 func (p *planner) graph(plan *Plan) *transition.Graph {
 	g := &transition.Graph{Options: p.graphOptions()}
 	for _, x := range p.graphOrder() {
@@ -43,12 +43,12 @@ func (p *planner) graphOptions() transition.Options {
 	return g
 }
 
-// recheckBy is the next moment at which the same CIB may lead to another plan. The graph leaves out the cluster's options.
+// recheckBy returns the next moment at which the same CIB may lead to another plan. The graph leaves out the cluster's options.
 func (p *planner) recheckBy() time.Time {
 	return earliest(p.s.RecheckBy, p.in.RecheckBy, p.ev.RecheckBy)
 }
 
-// earliest is the first of some moments; those that are zero never come.
+// earliest returns the earliest of the times that are not zero.
 func earliest(moments ...time.Time) (first time.Time) {
 	for _, t := range moments {
 		if first.IsZero() || !t.IsZero() && t.Before(first) {
@@ -58,7 +58,7 @@ func earliest(moments ...time.Time) (first time.Time) {
 	return first
 }
 
-// graphOrder is the order in which the graph lists the steps: a resource's latest first, a group's own before its members', a
+// graphOrder returns the order in which the graph lists the steps: a resource's latest first, a group's own before its members', a
 // clone's after them, those of bundles and nodes at the end.
 func (p *planner) graphOrder() []id {
 	out := make([]id, 0, len(p.steps))
@@ -101,7 +101,8 @@ func (p *planner) graphOrder() []id {
 	return out
 }
 
-// priority lets a step go on after others have failed: the closing milestones of clones, so that everybody is told.
+// priority returns the priority of a step in the graph. INFINITY lets it run after other actions have failed; the closing
+// milestones of clones have that, so that the notifications are still sent.
 func (p *planner) priority(x id) int {
 	s := &p.steps[x]
 	if s.res == status.NoRes {
@@ -114,7 +115,7 @@ func (p *planner) priority(x id) int {
 	return int(r.Priority)
 }
 
-// leads tells whether r is the first member of a clone's group, and a mandatory colocation says where that clone is
+// leads reports whether r is the first member of a clone's group, and a mandatory colocation says where that clone is
 // promoted. Programs that read the graph expect that promotion to be urgent; the controller never takes one for urgent.
 func (p *planner) leads(r *status.Resource) bool {
 	if r.Parent == status.NoRes || p.s.Resources[r.Parent].Kind != model.Group || p.s.Resources[r.Parent].Children[0] != r.Index {
@@ -126,7 +127,7 @@ func (p *planner) leads(r *status.Resource) bool {
 	})
 }
 
-// graphAction is a step as who carries it out must know it.
+// graphAction converts a step into an action with everything that the executing node needs.
 func (p *planner) graphAction(x id) *transition.Action {
 	s := &p.steps[x]
 	a := &transition.Action{ID: transition.ActionID(x + 1), Kind: transition.KindPseudo, Task: s.task, Key: s.key, Downed: p.downed(s)}
@@ -162,13 +163,13 @@ func (p *planner) graphAction(x id) *transition.Action {
 		a.Resource = p.agent(r)
 	}
 	if s.verb == stop && !s.pseudo && p.s.Nodes[s.node].Shutdown && len(r.Active) == 1 && p.s.Lockable(r) {
-		a.ShutdownLock = p.s.Nodes[s.node].Attributes["shutdown"] // since then it waits for the node that leaves properly
+		a.ShutdownLock = p.s.Nodes[s.node].Attributes["shutdown"] // the lock dates from the shutdown request
 	}
 	a.Attributes = p.attributes(s, a)
 	return a
 }
 
-// agent names the resource as the node's history does.
+// agent returns the agent of a resource, and the id under which the node's history records it.
 func (p *planner) agent(r *status.Resource) *transition.Resource {
 	out := &transition.Resource{ID: r.ID, Class: r.Config.Class, Provider: r.Config.Provider, Type: r.Config.Type}
 	if c := p.cloneOf(r.Index); c != nil && !c.Unique {
@@ -182,7 +183,7 @@ func (p *planner) agent(r *status.Resource) *transition.Resource {
 	return out
 }
 
-// downed are the nodes that a step takes down, guests included.
+// downed returns the nodes that a step takes down, guests included.
 func (p *planner) downed(s *step) (out []string) {
 	switch s.verb {
 	case fence, shutdown:

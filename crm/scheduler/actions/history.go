@@ -6,7 +6,7 @@ import (
 	"systole/crm/status"
 )
 
-// history makes the steps that the operations recorded call for.
+// history creates the steps that the status asks for because of past operations (Status.Wants), and the fencings for tickets.
 func (p *planner) history() {
 	for _, w := range p.s.Wants {
 		switch w.Kind {
@@ -42,13 +42,13 @@ func (p *planner) history() {
 	}
 }
 
-// need makes a step needed, with a reason that nothing has given yet.
+// need marks a step as needed. The reason is kept only if the step has none yet.
 func (p *planner) need(x id, reason string) {
 	s := &p.steps[x]
 	s.needed, s.cause.text = true, cmp.Or(s.cause.text, reason)
 }
 
-// operation is a recurring operation on a node, made if need be.
+// operation returns the step of a recurring operation on a node, and creates it if necessary.
 func (p *planner) operation(r status.ResID, n status.NodeID, task string, interval uint32) id {
 	if x := p.running(r, n, task, interval); x != none {
 		return x

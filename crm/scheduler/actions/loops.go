@@ -15,7 +15,7 @@ func (p *planner) reachMilestones() {
 	}
 }
 
-// binds tells whether the second step of a relation really waits for the first.
+// enforced reports whether the second step of a relation really waits for the first.
 func (p *planner) binds(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
 	return r.effects&waits != 0 && p.happens(r.first) && p.happens(r.second) &&
@@ -23,7 +23,7 @@ func (p *planner) binds(r *relation) bool {
 			r.effects&mild != 0 && first.verb == stop && first.node == status.NoNode)
 }
 
-// waiting lists, by step, the relations by which others wait for it, apart from those with some effects.
+// waiting lists, for each step, the enforced relations in which it comes first. It skips those with an effect in except.
 func (p *planner) waiting(except effects) [][]*relation {
 	after := make([][]*relation, len(p.steps))
 	for i := range p.relations {
@@ -34,9 +34,9 @@ func (p *planner) waiting(except effects) [][]*relation {
 	return after
 }
 
-// breakCircles turns a live migration into stop and start if something has to happen after its stop and before its start, as when a group
-// or clone that it depends on restarts, or if the migration waits for something that waits for it. The constraints are mandatory, so it is
-// the migration that gives way.
+// breakCycles turns a live migration into a stop and a start if the migration would be part of a cycle. That happens if
+// something must come between its stop and its start, as when a group or clone that it depends on restarts, or if it waits
+// for something that waits for it. The constraints are mandatory, so the migration gives way.
 func (v *solver) breakCircles() {
 	if !slices.ContainsFunc(v.moves, func(m move) bool { return m.live && !m.broken }) {
 		return
@@ -56,8 +56,8 @@ func (v *solver) breakCircles() {
 	}
 }
 
-// untangle drops waits that are a mere courtesy where they close a circle, so that every step can be reached. The last ones go first, and
-// those of optional orders only if that is not enough.
+// dropWeakCycles removes bestEffort waits that close a cycle, so that every step can be reached. It removes the newest
+// first, and those of optional orders only if that is not enough.
 func (p *planner) untangle() {
 	after := p.waiting(0)
 	for _, kind := range [...]effects{courtesy, courtesy | mild} {
@@ -69,7 +69,7 @@ func (p *planner) untangle() {
 	}
 }
 
-// leads tells whether one step has to be over before another begins.
+// precedes reports whether a chain of waits leads from one step to another.
 func leads(after [][]*relation, from, to id, seen map[id]bool) bool {
 	seen[from] = true
 	return from == to || slices.ContainsFunc(after[from], func(r *relation) bool {

@@ -6,10 +6,11 @@ import (
 	"systole/crm/status"
 )
 
-// A node that is lost without fencing may still run everything it ran, until time proves that it does not. Until then nothing
-// starts elsewhere that may be there. The same holds for a guest whose container has failed and is blocked or unmanaged.
+// This file handles nodes that are lost without fencing. Such a node may still run everything that it ran, until a timeout
+// proves otherwise. Until then, nothing that may be there starts elsewhere. The same holds for a guest whose container has
+// failed and is blocked or unmanaged.
 
-// unproven tells whether a node is lost, will not be fenced, and nothing proves that it has stopped.
+// unproven reports whether a node is lost, will not be fenced, and nothing proves that it has stopped.
 func (p *planner) unproven(n status.NodeID) bool {
 	return p.s.Nodes[n].Unproven && !p.willBeFenced(n) || p.fates[n].outcome == unfenceable
 }
@@ -34,7 +35,7 @@ func (p *planner) awaitProof(r *status.Resource, s *step) {
 	}
 }
 
-// mayBePromoted tells whether an instance of a clone may be promoted on a node that does not answer.
+// mayBePromoted reports whether an instance of a clone may be promoted on a node that does not answer.
 func (p *planner) mayBePromoted(c *status.Resource, n status.NodeID) bool {
 	known, fits := false, !p.s.Nodes[n].BundleOnly
 	for _, i := range p.primitives(c) {

@@ -27,7 +27,7 @@ func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 	m.broken = len(r.Dangling) > 0 // an old migration has to be cleaned up first
 }
 
-// migrate makes the two halves of a live migration. The stop on the old node follows, and the start only tells that it is done.
+// migrate creates the two halves of a live migration. The stop on the old node follows; the start becomes a pseudo-action.
 func (p *planner) migrate(r *status.Resource, place status.NodeID) {
 	m := &p.moves[r.Index]
 	if r.PartialTarget != place {
@@ -44,7 +44,7 @@ func (p *planner) migrate(r *status.Resource, place status.NodeID) {
 	p.relate(m.arrive, p.find(r.Index, start, place), waits)
 }
 
-// precede relates two steps of resources. What the start or stop waits for, the live migration that replaces it waits for, too.
+// precede is like relate, but if a live migration replaces the second step, the migration also waits for the first.
 func (p *planner) precede(first, second id, e effects) {
 	if first == none || second == none {
 		return
@@ -70,7 +70,7 @@ func (p *planner) precede(first, second id, e effects) {
 	}
 }
 
-// interrupt turns the live migration that replaces a start or stop into stop and start.
+// interrupt cancels the live migration that replaces a start or stop, so that the resource restarts. from is the cause.
 func (v *solver) interrupt(replaced, from id) {
 	if !v.live(&v.steps[replaced]) {
 		return

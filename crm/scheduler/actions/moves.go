@@ -7,15 +7,15 @@ import (
 	"systole/crm/status"
 )
 
-// move is how a primitive gets from where it is to where it should be.
+// move records whether a primitive changes its node by live migration.
 type move struct {
-	live          bool          // it migrates live, as long as nothing interrupts it
-	broken        bool          // something has
-	from          status.NodeID // where it leaves, if live
-	leave, arrive id            // the two halves; none for one that is done
+	live          bool          // a live migration is planned
+	broken        bool          // it was cancelled in favour of a stop and a start
+	from          status.NodeID // the source node, if live
+	leave, arrive id            // migrate_to and migrate_from; none for a half that is already done
 }
 
-// resource makes the steps of a resource, those of its members before its own milestones.
+// resource creates the steps of a resource: first those of its members, then its own milestones.
 func (p *planner) resource(r *status.Resource) {
 	if r.Kind == model.Bundle {
 		p.bundle(r)
@@ -35,9 +35,9 @@ func (p *planner) resource(r *status.Resource) {
 	}
 }
 
-// primitive makes the steps of a resource that a node runs, and what ties them together.
+// primitive creates the steps that take a primitive from its current state to its placement, and orders them.
 func (p *planner) primitive(r *status.Resource) {
-	place := p.in.Node[r.Index] // also one that an order denies: the step is there, and impossible
+	place := p.in.Node[r.Index] // even if an order denies that node: the start then exists, but is impossible
 	if r.Blocked {
 		place = status.NoNode
 	}
@@ -60,7 +60,7 @@ func (p *planner) primitive(r *status.Resource) {
 	p.capacity(r)
 }
 
-// settled tells whether a resource is where it should be, and nowhere else.
+// settled reports whether a resource is where it should be, and nowhere else.
 func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if place == status.NoNode || !r.ActiveOn(place) || p.willBeFenced(place) && p.s.Nodes[place].Kind != status.Guest {
 		return false
@@ -75,15 +75,15 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	return places == 1 || places == 0 && len(r.Active) == 1
 }
 
-// miscast tells of a resource that has a role which only instances of promotable clones can have: it was one. Only a stop ends that.
+// hasStaleRole reports whether a resource is promoted or unpromoted but no longer promotable. Only a stop ends that role.
 func (p *planner) miscast(r *status.Resource) bool {
 	return r.Role > status.RoleStarted && !p.s.Resources[p.s.Top(r.Index)].Promotable
 }
 
-// asleep tells of a resource whose history is that of an active one, though it does not run.
+// roleStopped reports whether a resource does not run, even if the history lists it as active on some node.
 func asleep(r *status.Resource) bool { return r.Role <= status.RoleStopped }
 
-// goDown makes the stops and demotions, wherever a resource is.
+// addStops creates the stops and demotions wherever r is active. place is its planned node; here means that it is only there.
 func (p *planner) goDown(r *status.Resource, place status.NodeID, here bool) {
 	several := len(r.Active) > 1
 	nodes := append(slices.Clone(r.Dangling), r.Active...)
@@ -107,13 +107,13 @@ func (p *planner) goDown(r *status.Resource, place status.NodeID, here bool) {
 	p.relateAll(p.all(r.Index, demote), p.all(r.Index, stop), waits|calls)
 }
 
-// goesOn tells of a resource that is not stopped where it should be when it is found elsewhere, too. Of one that was half
-// migrated neither node has the whole.
+// keepsExpected reports whether multiple-active=stop_unexpected lets a resource keep running on its planned node while the
+// other copies stop. That excludes a half-migrated resource, which is complete on neither node.
 func goesOn(r *status.Resource) bool {
 	return r.MultipleActive == status.StopUnexpected && r.PartialTarget == status.NoNode
 }
 
-// comeUp makes the start and the promotion.
+// addStart creates the start of r on place, and its promotion if it is to be promoted.
 func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 	up := p.get(r.Index, start, place)
 	if r.FenceDevice || r.NeedsUnfencing {
@@ -125,11 +125,11 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 	if (goesOn(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
 		s.pseudo = true // it goes on; what depends on it restarts
 	}
-	s.underway = here && r.StartPending && r.PendingNode == place && r.Managed // not one that a lost node never ended
+	s.underway = here && r.StartPending && r.PendingNode == place && r.Managed // a start that was pending on a lost node does not count
 	p.possible(r, s)
 	s.impossible = s.impossible || denied
-	// It runs, so it has to stop before it can start: a start that is needed makes the stop needed, and so does one that is impossible.
-	// That is how an order stops its second side. The words are explained in relations.go.
+	// A running resource must stop before it can start. So a start that is needed, or impossible, makes the stop needed.
+	// That is how an order stops its second resource. The effects are explained in relations.go.
 	for _, x := range p.all(r.Index, stop) {
 		n := p.steps[x].node
 		switch {
@@ -156,7 +156,7 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 	}
 }
 
-// cleanUp puts what happens to a resource's history and operations into its place between stop and start.
+// orderCleanup orders the clearing of failures, the deletion of history and cancellations relative to stop and start.
 func (p *planner) cleanUp(r *status.Resource) {
 	if r.Orphan {
 		p.relateAll(p.all(r.Index, clearFailures), p.all(r.Index, stop), waits)
@@ -166,7 +166,7 @@ func (p *planner) cleanUp(r *status.Resource) {
 	}
 	p.relateAll(p.all(r.Index, stop), p.all(r.Index, forget), waits)
 	for _, x := range p.all(r.Index, forget) {
-		p.relate(p.find(r.Index, stop, p.steps[x].node), x, sticks) // the history is all that tells of what cannot be stopped
+		p.relate(p.find(r.Index, stop, p.steps[x].node), x, sticks) // keep the only record of a resource that cannot be stopped
 	}
 	p.relateAll(p.all(r.Index, forget), []id{p.at(r.Index, start)}, waits)
 	for _, x := range p.all(r.Index, cancel) {
@@ -174,7 +174,7 @@ func (p *planner) cleanUp(r *status.Resource) {
 	}
 }
 
-// down is a stop or demotion.
+// down creates a stop or demotion on n, and decides whether it is needed and possible.
 func (p *planner) down(r *status.Resource, v verb, n status.NodeID, wanted bool) id {
 	x := p.get(r.Index, v, n)
 	s := &p.steps[x]
@@ -186,7 +186,7 @@ func (p *planner) down(r *status.Resource, v verb, n status.NodeID, wanted bool)
 	return x
 }
 
-// outOfReach tells whether nothing can be done on a node, nor will it be fenced.
+// outOfReach reports whether nothing can be done on a node, nor will it be fenced.
 func (p *planner) outOfReach(n status.NodeID) bool {
 	node := &p.s.Nodes[n]
 	switch {
@@ -201,10 +201,10 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 	return !answers(node)
 }
 
-// answers tells whether a node does what it is told.
+// responsive reports whether a node can execute actions.
 func answers(node *status.Node) bool { return node.Online && !node.Unclean && !node.Pending }
 
-// possible finds what keeps a start or promotion from happening, apart from other resources.
+// checkPossible marks a start or promotion as impossible if a lost node, clone-max, the node's state or quorum forbids it.
 func (p *planner) possible(r *status.Resource, s *step) {
 	p.awaitProof(r, s)
 	p.awaitRoom(r, s)
@@ -226,9 +226,9 @@ func (p *planner) possible(r *status.Resource, s *step) {
 	}
 }
 
-// missing is the start or promotion of a resource without a place. It is there only because something asks about it; then it
-// is part of what the collective does, too. If an order names it, it comes after the collective has begun, and a start is wanted again as
-// soon as the resource stops.
+// placeholder returns the start or promotion of r. If r has none, it creates an impossible one without a node, so that
+// dependent steps become impossible too, and links it to the parent's milestones. named means that an order constraint
+// names r: the step then follows the parent's opening milestone, and a start becomes needed if the resource stops.
 func (p *planner) missing(r status.ResID, v verb, named bool) id {
 	if x := p.at(r, v); x != none {
 		if up := p.s.Resources[r].Parent; named && up != status.NoRes && p.steps[x].node == status.NoNode && p.s.Resources[up].Kind == model.Clone {
@@ -253,7 +253,7 @@ func (p *planner) missing(r status.ResID, v verb, named bool) id {
 	return x
 }
 
-// unnamed makes the steps that a collective asks its members about and that they do not have.
+// addMemberPlaceholders gives each member of a collective the start, promote and demote that it lacks, as impossible steps.
 func (p *planner) unnamed(r *status.Resource) {
 	for _, c := range r.Children {
 		p.unnamed(&p.s.Resources[c])
@@ -276,7 +276,7 @@ func (p *planner) unnamed(r *status.Resource) {
 	}
 }
 
-// unnamedPromotions makes the promotions of a group that is demoted in part: the rest of it asks for them.
+// addGroupPromotions makes the promotions of a group needed if only some of its members are demoted.
 func (p *planner) unnamedPromotions(r *status.Resource) {
 	demoted := func(c status.ResID) bool { return p.anyNeeded(c, demote) }
 	rest := slices.DeleteFunc(slices.Clone(r.Children), demoted)
@@ -295,8 +295,8 @@ func (p *planner) unnamedPromotions(r *status.Resource) {
 	}
 }
 
-// unnamedHosts does the same for containers and connections that what is inside asks about. A start without a place comes after the
-// stops, too.
+// addHostPlaceholders adds the impossible probes of containers, and starts of connections to fenced nodes, that are
+// missing. It also orders each start without a node after the resource's stops.
 func (p *planner) unnamedHosts() {
 	for i := range p.s.Resources {
 		if r := &p.s.Resources[i]; r.Container != status.NoRes && !p.s.Bundled(r.Index) {
@@ -321,7 +321,7 @@ func (p *planner) ask(r status.ResID, v verb) {
 	}
 }
 
-// stops tells whether a resource stops where it is active; a stop that ends an old migration does not touch it.
+// stops reports whether a resource stops where it is active; a stop that ends an old migration does not touch it.
 func (p *planner) stops(r *status.Resource) bool {
 	return slices.ContainsFunc(p.all(r.Index, stop), func(x id) bool { return p.steps[x].needed && r.ActiveOn(p.steps[x].node) })
 }

@@ -6,14 +6,14 @@ import (
 	"systole/crm/status"
 )
 
-// notifyOrder is that of the rounds: all have been told of one before the next begins.
+// notifyOrder is the order of the notification rounds. Each round completes before the next begins.
 var notifyOrder = [...]verb{demote, stop, start, promote}
 
-// round is the notification of one thing that a clone's instances do. The actions come between preDone and post; each "done" is when
-// all have been told.
+// round holds the four milestones of a clone's notifications for one verb (notify=true). The actions themselves come
+// between preDone and post. Each "done" milestone is reached when all instances have been notified.
 type round struct{ pre, preDone, post, postDone id }
 
-// announce makes the milestones of the notifications around some of what a clone's instances do.
+// addRounds creates a round of notifications for each of the verbs, if the clone has notify=true.
 func (p *planner) announce(r *status.Resource, verbs ...verb) {
 	if !r.Notify {
 		return
@@ -38,7 +38,6 @@ func (p *planner) announce(r *status.Resource, verbs ...verb) {
 	}
 }
 
-// notifications puts the rounds of notifications into their order.
 func (p *planner) notifications(r *status.Resource) {
 	var before []id
 	for _, v := range notifyOrder {
@@ -49,8 +48,9 @@ func (p *planner) notifications(r *status.Resource) {
 	}
 }
 
-// tell has instances told of each round: before it the active ones, but for those that stop before a start; after it those that are
-// still active, and after a start those on their new nodes. Of a promotion only these are told.
+// notifyInstances creates the notify actions of each round. "pre" goes to the active instances, except those that stop
+// before a start. "post" goes to those that are still active, or after a start to their new nodes. Both notifications of a
+// promotion go only to the new nodes.
 func (p *planner) tell(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
 		t, ok := p.rounds[side{r.Index, v, none}]
@@ -88,7 +88,7 @@ func (p *planner) tell(r *status.Resource) {
 	}
 }
 
-// tellOfFencing has an instance's siblings told when its node has been fenced, as if it had stopped.
+// notifyOfFencing notifies the other instances of a clone when an instance's node is fenced, as if that instance had stopped.
 func (p *planner) tellOfFencing() {
 	for _, fencing := range p.fenced {
 		n := p.steps[fencing].node
@@ -97,7 +97,7 @@ func (p *planner) tellOfFencing() {
 			case !p.willStop(i, n):
 			case c != nil && c.Notify:
 				p.tellOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
-			case c == nil && r.Notify: // such as the container of a bundle with notify=true: there is nobody to tell
+			case c == nil && r.Notify: // such as the container of a bundle with notify=true, which has no siblings
 				p.tellOfLoss(r, fencing, nil, round{})
 			}
 		}
@@ -132,17 +132,17 @@ func (p *planner) tellOfLoss(r *status.Resource, fencing id, members []status.Re
 	}
 }
 
-// willStop tells whether an instance leaves a node, which is before anything starts.
+// willStop reports whether r will be stopped on n.
 func (p *planner) willStop(r status.ResID, n status.NodeID) bool {
 	return p.happens(p.find(r, stop, n))
 }
 
-// happens tells whether a step will be carried out.
+// happens reports whether a step will be carried out.
 func (p *planner) happens(x id) bool {
 	return x != none && (p.steps[x].needed || p.steps[x].underway) && !p.steps[x].impossible
 }
 
-// inform tells one instance before or after a round's actions.
+// addNotify returns the "pre" or "post" notify action for one instance on n, or none if that instance is not notified.
 func (p *planner) inform(r *status.Resource, n status.NodeID, when string, v verb, t round) id {
 	begin, end, about := t.pre, t.preDone, notice{when, tasks[v], tasks[v]}
 	if when == "post" {
@@ -167,7 +167,6 @@ func (p *planner) inform(r *status.Resource, n status.NodeID, when string, v ver
 	return x
 }
 
-// primitives are all primitives in a resource.
 func (p *planner) primitives(r *status.Resource) (out []status.ResID) {
 	if len(r.Children) == 0 {
 		return []status.ResID{r.Index}

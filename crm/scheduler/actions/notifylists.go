@@ -12,7 +12,7 @@ import (
 // entry is an instance in one of the lists, and its node.
 type entry struct{ name, node string }
 
-// notifyLists say what happens to a clone's instances: agents read them from the environment.
+// notifyLists returns the CRM_meta_notify_* variables for an instance: which instances start, stop and so on, and where.
 func (p *planner) notifyLists(r *status.Resource) map[string]string {
 	c := p.cloneOf(r.Index)
 	if c == nil || !c.Notify {
@@ -88,7 +88,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 // older are the former names of two lists; agents may know either.
 var older = map[string]string{"promoted": "master", "unpromoted": "slave"}
 
-// blank is what agents are used to: an empty list is one blank.
+// joinList joins a list with spaces. An empty list becomes one space, which agents expect.
 func blank(list []string) string {
 	if len(list) == 0 {
 		return " "
@@ -96,7 +96,7 @@ func blank(list []string) string {
 	return strings.Join(list, " ")
 }
 
-// cloneOf is the clone that a resource is part of, or itself; nil for none.
+// cloneOf returns the clone that a resource is part of, or itself; nil for none.
 func (p *planner) cloneOf(r status.ResID) *status.Resource {
 	for ; r != status.NoRes; r = p.s.Resources[r].Parent {
 		if p.s.Resources[r].Kind == model.Clone {

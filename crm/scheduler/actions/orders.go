@@ -11,7 +11,7 @@ import (
 	"systole/crm/status"
 )
 
-// kind of an order, as the administrator writes it.
+// kind is the "kind" attribute of an rsc_order constraint.
 type kind uint8
 
 const (
@@ -27,40 +27,38 @@ type side struct {
 	step id // a milestone; none for a resource
 }
 
-// undone is the side of the mirror image.
+// undone returns the opposite action of the same resource: stop for start, demote for promote.
 func (s side) undone() side { return side{s.res, s.verb.opposite(), none} }
 
-// team is some resources that do the same.
+// actionSet is a list of resources that all carry out the same verb.
 type team struct {
 	members []status.ResID
 	do      verb
 }
 
-// order is one pair of sides with what the pair asks for. All constraints become such pairs.
+// order says that one side comes before another. Every rsc_order constraint, with or without sets, is reduced to these.
 type order struct {
 	first, second side
 	effects       effects
-	// mirror tells that it is the mirror image of what is written: the dependent comes first, because it stops first.
+	// mirror marks the reverse half of a symmetrical order: "start a, then start b" implies "stop b, then stop a".
 	mirror bool
 }
 
-// The effects of an order by kind, as written and in its mirror image.
+// orderEffects gives the effects (see relations.go) of each kind of order: forward and backward for the two halves of a
+// symmetrical order, and oneway for symmetrical=false, which leaves a running b alone.
 //
-// A mandatory order "a, then b" stops b when a stops, and it does so by way of the starts:
-//   - a restarts: its start is needed, and pulls b's start. b runs, so it has to stop before it can start.
-//   - a has no place to start: that is impossible, and gates b's start. So b stops if it runs, and stays down.
+// A mandatory order "a, then b" stops b when a stops, and it does so through the starts (see addStart in moves.go):
 //
-// That a start which is needed, or impossible, makes its own resource stop is said in comeUp (moves.go).
+//	a restarts:     its start is needed and pulls b's start. b is running, so it must stop first.
+//	a has no node:  its start is impossible and gates b's start. b stops, and stays down.
 //
-// The mirror image alone stops nothing. It lets b stop before a, and keeps a up if b is blocked and both are primitives. An order that has none (symmetrical=false)
-// is oneway: it spares a b that runs already. What each word carries stands in relations.go.
+// The backward half alone stops nothing. It orders b's stop before a's, and keeps a up if b is blocked and both are primitives.
 var orderEffects = [...]struct{ forward, oneway, backward effects }{
 	mandatory: {forward: waits | pulls | gates, oneway: waits | spares, backward: waits | sticks | breaks},
 	optional:  {forward: waits | mild, oneway: waits | mild, backward: waits | mild},
 	serialize: {forward: waits, oneway: waits},
 }
 
-// readOrders reads the constraints.
 func (p *planner) readOrders() {
 	for _, c := range p.s.Config.Constraints {
 		o, ok := c.(*model.Order)
@@ -78,7 +76,7 @@ func (p *planner) readOrders() {
 	}
 }
 
-// pairs puts each of some resources before each of others, with the mirror image if there is one.
+// addOrders orders each of firsts before each of seconds, and adds the reverse order if mirrored is set.
 func (p *planner) pairs(firsts, seconds team, k kind, mirrored bool, o *model.Order) {
 	e := orderEffects[k]
 	for _, a := range firsts.members {
@@ -97,7 +95,7 @@ func (p *planner) pairs(firsts, seconds team, k kind, mirrored bool, o *model.Or
 	}
 }
 
-// minimum is how many instances of a clone that comes first must be up for what follows; 0 for all there are.
+// minimum returns how many instances of a clone that comes first must be up for what follows; 0 for all there are.
 func (p *planner) minimum(a status.ResID, o *model.Order) int32 {
 	r := &p.s.Resources[a]
 	if r.Kind != model.Clone {
@@ -152,7 +150,7 @@ func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
 	}
 }
 
-// any lets some resources wait until as many of others as needed have acted, whichever they are.
+// addOneOrMore makes seconds wait, through a milestone, until any "needed" of firsts have acted.
 func (p *planner) any(name string, needed int32, firsts, seconds team, k kind, mirrored bool) {
 	x := p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: status.NoNode, pseudo: true, atLeast: needed})
 	m := side{status.NoRes, milestone, x}
@@ -170,7 +168,7 @@ func (p *planner) any(name string, needed int32, firsts, seconds team, k kind, m
 	}
 }
 
-// named are the resources that a constraint's name stands for: one, or those of a tag or template. The name of what a clone or
+// named returns the resources that a constraint's name stands for: one, or those of a tag or template. The name of what a clone or
 // bundle copies means the whole.
 func (p *planner) named(name string) []status.ResID {
 	if name == "" {
@@ -191,7 +189,7 @@ func (p *planner) named(name string) []status.ResID {
 	return slices.Compact(out)
 }
 
-// whole is the clone or bundle a resource is part of, or itself.
+// whole returns the clone or bundle a resource is part of, or itself.
 func (p *planner) whole(r status.ResID) status.ResID {
 	for x := r; x != status.NoRes; x = p.s.Resources[x].Parent {
 		if many(&p.s.Resources[x]) {

@@ -6,8 +6,8 @@ import (
 	"systole/crm/status"
 )
 
-// settlePartners takes their places from instances that may only be where another clone's instance is, and have none beside them.
-// It comes before the steps are made, so that nobody counts on them; one that loses its place may be another's partner.
+// unplaceUnpaired handles mandatory orders between interleaved clones. An instance of the second clone loses its node if the
+// first clone has no instance there. That can cascade, so it repeats until nothing changes. It runs before the steps are made.
 func (p *planner) settlePartners() {
 	for again := true; again; {
 		again = false
@@ -21,7 +21,7 @@ func (p *planner) settlePartners() {
 			}
 			partners := slices.DeleteFunc(p.copies(one, o.first.verb, true), func(c copied) bool {
 				r := &p.s.Resources[c.res]
-				return p.anyBlocked(r) && (one.Bundle == nil || r.ReplicaContainer) // a blocked service leaves its replica a partner
+				return p.anyBlocked(r) && (one.Bundle == nil || r.ReplicaContainer) // a replica still counts if only its service is blocked
 			})
 			for _, i := range p.copies(other, o.second.verb, false) {
 				if p.where(i.res, start) == status.NoNode || p.content(i.res, p.partner(i.at, partners)) {
@@ -36,8 +36,8 @@ func (p *planner) settlePartners() {
 	}
 }
 
-// content tells whether an instance keeps its place beside a partner. A partner that is asked for its promotion counts even if it has
-// lost its own place, because the order then prevents what follows. That would not end a promotion which exists already.
+// keepsNode reports whether an instance keeps its node, given the first clone's instance there (or NoRes). If that one has lost
+// its own node, the order blocks what follows anyway. But it would not end an existing promotion, so a promoted instance must go.
 func (p *planner) content(instance, partner status.ResID) bool {
 	isPromoted := func(r status.ResID) bool { return p.s.Resources[r].Role == status.RolePromoted }
 	return partner != status.NoRes && (p.where(partner, start) != status.NoNode || !slices.ContainsFunc(p.primitives(&p.s.Resources[instance]), isPromoted))

@@ -11,7 +11,7 @@ import (
 	"systole/crm/transition"
 )
 
-// Input is what is to be carried out.
+// Input is the current state of the cluster and the placement to be reached.
 type Input struct {
 	Status *status.Status
 	*placement.Placement
@@ -21,7 +21,7 @@ type Input struct {
 	Memory              *status.Memory
 }
 
-// Action is one action considered.
+// Action is one action that the planner has considered. It happens only if InGraph is true.
 type Action struct {
 	ID             transition.ActionID
 	Key, Task      string
@@ -30,7 +30,7 @@ type Action struct {
 	Node           status.NodeID // NoNode for most pseudo-actions
 	Optional       bool          // nothing needs it
 	Runnable       bool
-	Pseudo         bool
+	Pseudo         bool // it runs nothing, and only orders other actions
 	InGraph        bool
 	// Reason says why the action is required, or why it cannot run; "" if nobody said.
 	Reason string
@@ -52,7 +52,7 @@ type Change struct {
 	// Reason stands after "due to"; for actions on nodes it is quoted. "" for none.
 	Reason  string
 	Blocked bool
-	// Awaits is the resource that a blocked start waits for in vain: it has failed, and nobody manages it. "" for none.
+	// Awaits names a failed, unmanaged resource that blocks this start, or is "".
 	Awaits string
 	// From and To are the nodes on which the resource is and will be; "" for none. The target of a fencing is in To.
 	From, To string
@@ -79,33 +79,33 @@ type Result struct {
 	RecheckBy time.Time
 }
 
-// planner holds the plan in the making. Each stage fills its part, and no later stage changes it.
+// planner holds the plan while it is built. Each stage of [Make] fills in its part, and no later stage changes that.
 type planner struct {
 	in Input
 	s  *status.Status
 	ev *status.Evaluator
 
-	// node is where each resource is to be: the placement, without those that an order denies their place.
+	// node is the planned node by ResID: the placement, minus the instances that unplaceUnpaired has removed.
 	node []status.NodeID
 
 	steps     []step
-	of        [][]id // by resource
+	of        [][]id // the steps of each resource
 	relations []relation
 	moves     []move // by resource
 	fences    []id   // by node
 	fates     []fate // by node
 	// fenced and leaving are the fencings and shutdowns that will happen.
 	fenced, leaving []id
-	reloads         []id
-	on              []id                               // by node: switching it on
-	room            []id                               // by node; nil if capacity does not count
+	reloads         []id                               // candidates for reload-agent, decided after solve
+	on              []id                               // by node: its unfencing step
+	room            []id                               // by node: its load_stopped step; nil if utilization does not count
 	lists           map[status.ResID]map[string]string // what notified agents read, by clone
 	rounds          map[side]round
 	orders          []order
 }
 
-// freeze takes out of management what the placement has left alone: what a lost ticket freezes, and everything while fencing is on and
-// has no device.
+// freeze marks as unmanaged, in a copy of the status, the primitives that the placement has left alone: those that a lost
+// ticket freezes, and all of them while fencing is enabled without a device.
 func (in *Input) freeze() {
 	if !slices.ContainsFunc(in.Status.Resources, func(r status.Resource) bool { return in.Frozen[r.Index] || r.Managed != in.Managed(r.Index) }) {
 		return
@@ -124,7 +124,7 @@ func (in *Input) freeze() {
 func Make(in Input) *Result {
 	in.freeze()
 	p := newPlanner(in)
-	// What is given: nodes that go, operations that the history calls for, orders, definitions that changed.
+	// Read the inputs: nodes to fence, operations that the history calls for, orders, and changed definitions.
 	p.decideFates()
 	p.history()
 	p.readOrders()
@@ -135,12 +135,12 @@ func Make(in Input) *Result {
 	p.probes()
 	p.forgetFailures()
 	p.fenceConnections()
-	// What each resource does.
+	// Create the steps of each resource.
 	for _, r := range in.Order {
 		p.resource(&p.s.Resources[r])
 	}
 	p.leavers()
-	// Who waits for whom.
+	// Relate the steps to each other, and solve which are needed and which impossible.
 	p.each(p.afterFencing)
 	p.each(p.throughConnections)
 	p.tellOfFencing()
@@ -156,7 +156,7 @@ func Make(in Input) *Result {
 	p.each(p.unnamedPromotions)
 	p.unnamedHosts()
 	p.solve()
-	// What follows from a plan that is settled.
+	// Add what depends on the solution.
 	p.reload()
 	p.waitForProbes()
 	p.each(p.waitWithoutMilestone)
@@ -175,7 +175,7 @@ func newPlanner(in Input) *planner {
 	return p
 }
 
-// bundleHost is the node on which the container behind a bundle's connection is or will be.
+// bundleHost returns the node on which the container behind a bundle's connection is or will be.
 func (p *planner) bundleHost(r status.ResID) (string, bool) {
 	if c := p.s.Resources[r].Container; c != status.NoRes {
 		r = c

@@ -7,7 +7,7 @@ import (
 	"systole/crm/status"
 )
 
-// probes asks each node about each resource whose state there is not known.
+// probes schedules a probe (a one-time monitor) of each resource on each node where its state is unknown.
 func (p *planner) probes() {
 	if !p.s.Options.Probes {
 		return
@@ -39,14 +39,14 @@ func (p *planner) probe(r *status.Resource, node *status.Node) {
 	}
 }
 
-// unprobed tells whether anything is still to be probed on a node.
+// unprobed reports whether anything is still to be probed on a node.
 func (p *planner) unprobed(node *status.Node) bool {
 	return p.s.Options.Probes && !node.DiscoveryOff && slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool {
 		return r.Kind == model.Primitive && !p.known(&r, node.Index) && p.probed(&r, node)
 	})
 }
 
-// probed tells whether a resource could be on a node at all, so that it is worth asking.
+// needsProbe reports whether a resource could be on a node at all, so that a probe there makes sense.
 func (p *planner) probed(r *status.Resource, node *status.Node) bool {
 	if r.Orphan {
 		return false // all that is known of it is its history
@@ -64,7 +64,7 @@ func (p *planner) probed(r *status.Resource, node *status.Node) bool {
 	return p.discovered(r.Index, node.Index)
 }
 
-// discovered tells whether a resource may be looked for on a node.
+// discoverable reports whether resource-discovery allows a probe of r on n.
 func (p *planner) discovered(r status.ResID, n status.NodeID) bool {
 	for ; r != status.NoRes; r = p.s.Resources[r].Parent {
 		if !p.in.Discovery[r].Allows(n) {
@@ -74,8 +74,7 @@ func (p *planner) discovered(r status.ResID, n status.NodeID) bool {
 	return true
 }
 
-// home is the inside of the replica that a bundle's service belongs to: it can be nowhere else, and nothing else can be there. NoNode
-// for other resources.
+// replicaNode returns the guest node to which a bundle's service is confined, or NoNode for other resources.
 func (p *planner) home(r *status.Resource) status.NodeID {
 	if b := p.s.Resources[p.s.Top(r.Index)].Parent; b != status.NoRes {
 		for _, c := range p.s.Resources[b].Bundle.Replicas {
@@ -87,7 +86,7 @@ func (p *planner) home(r *status.Resource) status.NodeID {
 	return status.NoNode
 }
 
-// guestStays tells whether what a guest node lives in runs and goes on running.
+// guestStays reports whether the container of a guest node is running and stays on its node.
 func (p *planner) guestStays(node *status.Node) bool {
 	if node.Connection == status.NoRes {
 		return false
@@ -96,7 +95,7 @@ func (p *planner) guestStays(node *status.Node) bool {
 	return c != status.NoRes && p.node[c] != status.NoNode && p.s.CurrentNode(c) == p.node[c] && !node.RemoteReset
 }
 
-// asked is the instance of an anonymous clone that speaks for all on a node: the one that is or will be there.
+// instanceToProbe returns the instance that is probed on n for a whole anonymous clone: the one that is or will be there.
 func (p *planner) asked(r *status.Resource, n status.NodeID) status.ResID {
 	for _, c := range r.Children { // a group of which something is known there
 		if slices.ContainsFunc(p.s.Resources[c].Children, func(m status.ResID) bool { return p.s.Resources[m].Known.Has(n) }) {
@@ -134,7 +133,7 @@ func (p *planner) afterProbes(r *status.Resource) {
 	}
 }
 
-// afterGuests lets a resource start only when the containers have stopped in which nobody can look for it any more.
+// afterGuests makes a start wait for the stop of each guest in which the resource might run but can no longer be probed.
 func (p *planner) afterGuests(r *status.Resource) {
 	if !p.s.Options.Probes {
 		return
@@ -148,7 +147,7 @@ func (p *planner) afterGuests(r *status.Resource) {
 	}
 }
 
-// usable tells whether a node answers, or will when its connection is up.
+// usable reports whether a node answers, or will when its connection is up.
 func (p *planner) usable(node *status.Node) bool {
 	if node.Unclean && p.outOfReach(node.Index) || p.willBeFenced(node.Index) && node.Kind == status.Member {
 		return false
@@ -156,12 +155,12 @@ func (p *planner) usable(node *status.Node) bool {
 	return node.Online || node.Connection != status.NoRes && p.node[node.Connection] != status.NoNode
 }
 
-// known tells whether a resource's state on a node is known. Of an anonymous clone any instance tells for all.
+// known reports whether a resource's state on a node is known. For an anonymous clone, that of any instance is enough.
 func (p *planner) known(r *status.Resource, n status.NodeID) bool {
 	return r.Known.Has(n) || p.s.Whole(r.Index) != r.Index && slices.ContainsFunc(p.alike(r), func(c *status.Resource) bool { return c.Known.Has(n) })
 }
 
-// alike are the copies of a resource in all instances of an anonymous clone. A node knows them by one name.
+// alike returns the copies of a resource in all instances of an anonymous clone. A node knows them by one name.
 func (p *planner) alike(r *status.Resource) (copies []*status.Resource) {
 	for _, i := range p.primitives(&p.s.Resources[p.s.Whole(r.Index)]) {
 		if c := &p.s.Resources[i]; c.BaseID == r.BaseID {

@@ -78,7 +78,7 @@ func (p *planner) recur(r *status.Resource, task string, interval uint32, n stat
 	}
 }
 
-// watchAbsence has the operations for role Stopped run wherever the resource will not be.
+// monitorStopped schedules an operation for role Stopped on every node except the resource's planned one.
 func (p *planner) watchAbsence(r *status.Resource, task string, interval uint32, place status.NodeID) {
 	if p.s.Whole(r.Index) != r.Index {
 		return
@@ -100,12 +100,12 @@ func (p *planner) watchAbsence(r *status.Resource, task string, interval uint32,
 	}
 }
 
-// running is a recurring operation that a node has, none if it does not.
+// findRecurring returns the step of a recurring operation on a node, or none.
 func (p *planner) running(r status.ResID, n status.NodeID, task string, interval uint32) id {
 	return p.keyed(r, transition.OpKey(p.s.Resources[r].ID, task, time.Duration(interval)*time.Millisecond), n)
 }
 
-// twice tells whether another operation has the same name and interval: then nobody could tell their results apart.
+// isDuplicateOp reports whether operation i shares its name and interval with another, so that results would be ambiguous.
 func twice(c *model.Resource, i int) bool {
 	ms, _ := effective.Millis(c.Ops[i].Interval)
 	for j := range c.Ops {

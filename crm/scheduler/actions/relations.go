@@ -1,42 +1,41 @@
 package actions
 
-// effects say what a relation between two steps, a first and a second, carries from one to the other.
+// effects is a bit set that says how the two steps of a relation, first and second, depend on each other. For example, a
+// mandatory "start db, then start web" has waits|pulls|gates: web waits for db, restarts with it, and cannot start without it.
 type effects uint32
 
 const (
 	waits       effects = 1 << iota // the second comes after the first, if both happen
-	pulls                           // if the first is needed, so is the second
-	completes                       // pulls, even if a live migration replaces the first
+	pulls                           // if the first is needed, so is the second, unless a live migration replaces the first
+	completes                       // like pulls, even if a live migration replaces the first
 	gates                           // if the first is impossible, so is the second
-	spares                          // gates, but only a second that is not done yet; see [planner.weakGate]
-	holds                           // gates, but only if both are needed, and not what fencing brings about
+	spares                          // like gates, unless the second's goal is already reached; see [solver.weakGate]
+	holds                           // like gates, but only if both are needed and the second's node is not fenced
 	calls                           // if the second is needed, so is the first
 	forces                          // if the second is impossible, the first is needed
-	sticks                          // if the first cannot stop, a needed second is impossible; see [solver.stuck]
-	keeps                           // gates, with the reason that the two have to be together
-	breaks                          // if the second is needed and not live, the first is no part of a live migration
-	hinders                         // breaks, but only if the start that the migration replaces also waits for the second; see [solver.breakCircles]
-	counts                          // the second is a milestone that needs the first to be possible
-	unlessMoved                     // waits, but not for a second that a live migration replaces
-	unlessLive                      // waits, but not for a first that a live migration replaces
-	mild                            // waits, but not for the stop of a bundle as a whole
-	courtesy                        // waits, unless that closes a circle
+	sticks                          // if the first, a stop, is impossible, so is a needed second; see [solver.stuck]
+	keeps                           // like gates, with a colocation as the reason
+	breaks                          // a second that is needed and not live cancels the first's live migration
+	hinders                         // like cancelsMigration, but only to break a cycle; see [solver.breakCycles]
+	counts                          // the second is a milestone that counts how many of its firsts are possible
+	unlessMoved                     // limits waits: not if a live migration replaces the second
+	unlessLive                      // limits waits: not if a live migration replaces only the first
+	mild                            // marks an optional order, which does not wait for the stop of a whole bundle
+	courtesy                        // limits waits: dropped if it closes a cycle
 )
 
-// ahead are the effects by which a second step learns from the first, back those by which the first learns from the second.
+// forwardEffects propagate from the first step to the second, and backwardEffects from the second to the first.
 const (
 	ahead = pulls | completes | gates | spares | holds | sticks | keeps | counts
 	back  = calls | forces | breaks
 )
 
-// relation is one row of the table that the solver works on.
+// relation is an edge between two steps in the solver's dependency graph.
 type relation struct {
 	first, second id
 	effects       effects
-	// told is the step that reasons name in place of the first; none for the first itself.
-	told id
-	// asker is the step that asks about it; mostly the second itself.
-	asker id
+	told          id // the step that the summary names as the cause; none means first
+	asker         id // the step whose evaluation applies this relation; usually second
 }
 
 func (p *planner) relate(first, second id, e effects) { p.relateFor(second, first, second, e) }
@@ -50,14 +49,14 @@ func (p *planner) relateAll(firsts, seconds []id, e effects) {
 	}
 }
 
-// relateFor is a relation about which another step asks.
+// relateFor is like relate, but the solver applies the relation when it evaluates owner. It ignores steps that are none.
 func (p *planner) relateFor(asker, first, second id, e effects) {
 	if asker != none && first != none && second != none && first != second {
 		p.relations = append(p.relations, relation{first, second, e, none, asker})
 	}
 }
 
-// source is the step that reasons name.
+// source returns the step that the summary names as the cause.
 func (r *relation) source() id {
 	if r.told != none {
 		return r.told

@@ -6,7 +6,8 @@ import (
 	"systole/crm/status"
 )
 
-// looks are a resource's probes for which a stop may wait. Those behind a connection that moves wait for stops themselves.
+// probesBeforeStop returns the probes of r for which a stop may wait. It leaves out those behind a connection that moves
+// or stops: they wait for stops themselves, which would form a cycle.
 func (p *planner) looks(r status.ResID) []id {
 	return slices.DeleteFunc(p.all(r, probe), func(x id) bool {
 		n := p.steps[x].node
@@ -18,7 +19,7 @@ func (p *planner) looks(r status.ResID) []id {
 	})
 }
 
-// throughConnections ties what happens on remote and guest nodes to their connections.
+// throughConnections orders the steps of r on remote and guest nodes after the connection's start, or before its stop.
 func (p *planner) throughConnections(r *status.Resource) {
 	for _, x := range p.of[r.Index] {
 		s := &p.steps[x]

@@ -16,15 +16,14 @@ const (
 	interrupted // of a live migration: it becomes stop and start
 )
 
-// solver carries facts along the relations until nothing changes. Facts only ever become true, so it ends, and the order in which
-// steps ask decides nothing but which cause is told, as Pacemaker tells it: the step made last asks first, it looks at the
-// latest relation first, and when it learns something, those that follow it ask at once.
+// solver propagates facts along the relations until nothing changes. For example, an impossible start makes every start that it
+// gates impossible. Facts only ever become true, so it terminates, and the order of evaluation decides only which cause is
+// reported. To report the same cause as Pacemaker, it takes the newest step and relation first, and follows each change at once.
 type solver struct {
 	*planner
-	// before and after are, by step, the relations that it asks about, and those by which others hear of it.
-	before, after [][]*relation
-	// news tells that a fact became true in this round, late that nothing else did in the one before.
-	news, late bool
+	before, after [][]*relation // by step: the relations that it owns, and those whose source it is
+	news          bool          // a fact has become true in this pass
+	late          bool          // the previous pass changed nothing, so the rules of last resort apply
 }
 
 func (p *planner) solve() {
@@ -71,7 +70,7 @@ func (p *planner) solve() {
 	}
 }
 
-// ask lets a step learn from those before it, and if it does, those after it.
+// evaluate applies the relations that step x owns, and continues with every step that has changed.
 func (v *solver) ask(x id) {
 	was := v.facts(x)
 	for _, r := range slices.Backward(v.before[x]) {
@@ -98,7 +97,7 @@ func (v *solver) ask(x id) {
 	}
 }
 
-// follow has those ask that can still learn something from a step.
+// propagate evaluates the successors of x that can still change.
 func (v *solver) follow(x id) {
 	for _, r := range slices.Backward(v.after[x]) {
 		if r.effects&ahead != 0 && v.facts(r.second) != (facts{true, true}) {
@@ -107,13 +106,12 @@ func (v *solver) follow(x id) {
 	}
 }
 
-// facts are what is known of a step.
 type facts struct{ needed, impossible bool }
 
 func (v *solver) facts(x id) facts { return facts{v.steps[x].needed, v.steps[x].impossible} }
 
-// strands tells of a start that follows that of a failed resource which is not managed: nobody will bring it up. A blocked one has no
-// start to wait for, and what runs already is left alone.
+// waitsInVain reports whether r orders the start of an inactive resource after that of a failed, unmanaged one, which will
+// never start. A blocked resource is excluded, because it has no start to wait for.
 func (p *planner) strands(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
 	if first.verb != start || second.verb != start || first.res == status.NoRes || second.res == status.NoRes || second.pseudo {
@@ -123,7 +121,7 @@ func (p *planner) strands(r *relation) bool {
 	return lost.Failed && !lost.Managed && !lost.Blocked && !p.s.Resources[second.res].IsActive()
 }
 
-// mark makes a fact true.
+// mark makes fact f true of step n. from is the step that caused it, or none.
 func (v *solver) mark(n id, f fact, from id) {
 	s := &v.steps[n]
 	v.explain(s, f, from)
@@ -138,7 +136,7 @@ func (v *solver) mark(n id, f fact, from id) {
 	}
 }
 
-// bar makes a step impossible. Milestones count on one less.
+// markImpossible makes a step impossible, and lowers the count of each milestone that counts it.
 func (v *solver) bar(n id) {
 	s := &v.steps[n]
 	s.impossible, v.news = true, true
@@ -150,15 +148,15 @@ func (v *solver) bar(n id) {
 	}
 }
 
-// keepPartners keeps down at once what has to be with something that cannot start, or with the collective whose last hope it was. The
-// instances of a clone hear of it later: an order that says the same is told there.
+// blockColocated blocks the steps that are colocated with the impossible start or promotion n, or with a collective that n makes
+// impossible. Clone instances are blocked in a late pass instead, so that an equivalent order is reported as their cause.
 func (v *solver) keepPartners(n id) {
 	if s := &v.steps[n]; s.verb.up() {
 		v.keepWith(n, v.partner(s))
 	}
 }
 
-// keepWith does so under the name of what cannot start.
+// blockColocatedWith is the recursive part of blockColocated. name is the resource to report as the cause.
 func (v *solver) keepWith(n id, name string) {
 	for _, r := range v.after[n] {
 		second := &v.steps[r.second]
@@ -172,7 +170,7 @@ func (v *solver) keepWith(n id, name string) {
 	}
 }
 
-// partner is the name under which something is told to what has to be with it: that of its group or clone, unless it has no place.
+// reportedName returns the resource to name in "colocation with": the step's group or clone, unless the step has no node.
 func (v *solver) partner(s *step) string {
 	r := &v.s.Resources[s.res]
 	for s.node != status.NoNode && r.Parent != status.NoRes && v.s.Resources[r.Parent].Bundle == nil {
@@ -216,7 +214,8 @@ func (v *solver) forward(r *relation) {
 	}
 }
 
-// pointless tells of a promotion whose resource is not managed, or cannot even start, which is known late.
+// skipPromotion reports whether s is a promotion that must not become needed: its resource is unmanaged or cannot start.
+// That is known only in a late pass, so all promotions are skipped until then.
 func (v *solver) pointless(s *step) bool {
 	if s.verb != promote || s.pseudo {
 		return false
@@ -243,7 +242,7 @@ func (v *solver) backward(r *relation) {
 	}
 }
 
-// keepDown marks what has to be with something that cannot start.
+// blockByColocation makes x impossible, with the colocated resource that cannot start as the reason.
 func (v *solver) keepDown(x id, with string) {
 	if s := &v.steps[x]; s.cause.text == "" && !s.impossible && s.cause.from == none {
 		s.cause.text = togetherWith + with
@@ -252,24 +251,24 @@ func (v *solver) keepDown(x id, with string) {
 	v.mark(x, impossible, none)
 }
 
-// stuck tells whether a stop that cannot be done keeps a second step, which is needed, from happening. Within a resource or a group it
+// stuck reports whether a stop that cannot be done keeps a second step, which is needed, from happening. Within a resource or a group it
 // always does. Across an order it does only if the resource is blocked, or may still run on a lost node.
 func (v *solver) stuck(first, second *step) bool {
 	r := &v.s.Resources[first.res]
 	return first.res == second.res || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent || r.Blocked || v.unproven(first.node)
 }
 
-// anyBlocked tells whether a part of a collective may not be touched.
+// anyBlocked reports whether a part of a collective may not be touched.
 func (p *planner) anyBlocked(r *status.Resource) bool {
 	return r.Blocked || slices.ContainsFunc(r.Children, func(c status.ResID) bool { return p.anyBlocked(&p.s.Resources[c]) })
 }
 
-// live tells whether a live migration replaces the step.
+// live reports whether a live migration replaces the step.
 func (p *planner) live(s *step) bool {
 	return s.res != status.NoRes && (s.verb == start || s.verb == stop) && p.moves[s.res].live && !p.moves[s.res].broken
 }
 
-// weakGate leaves the second step of a one-way order alone as long as the resource is already as the order wants it.
+// weakGate applies a one-way order whose first step is impossible. It blocks the second, unless its goal is already reached.
 func (v *solver) weakGate(r *relation) {
 	s := &v.steps[r.second]
 	there := v.s.Resources[s.res].Active
@@ -286,8 +285,7 @@ func (v *solver) weakGate(r *relation) {
 
 var causes = [...]string{needed: "required ", impossible: "unrunnable ", interrupted: "unmigrateable "}
 
-// explain keeps the first reason that another resource gives for what becomes true. What a resource's own steps make impossible has no
-// reason yet.
+// explain records why f becomes true of s. The first reason from another resource wins; the resource's own steps give no text.
 func (v *solver) explain(s *step, f fact, from id) {
 	news := f == needed && !s.needed || f == impossible && (!s.impossible || s.cause.from != none)
 	if from == none || s.cause.text != "" || !news {
@@ -299,7 +297,7 @@ func (v *solver) explain(s *step, f fact, from id) {
 	}
 }
 
-// sameFamily tells whether two resources are one, or one is directly part of the other.
+// sameFamily reports whether two resources are one, or one is directly part of the other.
 func (p *planner) sameFamily(a, b status.ResID) bool {
 	return a != status.NoRes && b != status.NoRes && (a == b || p.s.Resources[a].Parent == b || p.s.Resources[b].Parent == a)
 }

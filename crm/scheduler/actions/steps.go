@@ -7,7 +7,7 @@ import (
 	"systole/crm/transition"
 )
 
-// id numbers the steps of a plan, in the order in which they came into being; none is no step.
+// id is an index into planner.steps, which are in order of creation. The constant none means no step.
 type id int32
 
 const none id = -1
@@ -31,9 +31,9 @@ const (
 	cancel
 	reload
 	clearFailures
-	forget // the resource's history on the node
+	forget // deletes the resource's history on the node
 	unlock // the same, to end a shutdown lock
-	tell   // one instance what happens to the others
+	tell   // notifies one instance of what happens to the others
 	fence
 	unfence
 	shutdown
@@ -46,49 +46,43 @@ var tasks = [...]string{start: "start", stop: "stop", promote: "promote", demote
 	cancel: transition.TaskCancel, reload: "reload-agent", clearFailures: transition.TaskClearFailCount, forget: transition.TaskDelete, unlock: "lrm_delete",
 	tell: "notify", fence: transition.TaskFence, unfence: transition.TaskFence, shutdown: transition.TaskShutdown}
 
-// end is the milestone at which a collective has done what the verb began.
+// end returns the milestone that closes the verb: running for start, stopped for stop, and so on.
 func (v verb) end() verb { return v + running }
 
-// opposite is what undoes the verb.
+// opposite swaps start with stop, and promote with demote.
 func (v verb) opposite() verb { return v ^ 1 }
 
-// up tells whether the verb makes a resource do more.
 func (v verb) up() bool { return v == start || v == promote }
 
-// down tells whether the verb, or milestone, is of a resource that does less.
 func (v verb) down() bool { return v == stop || v == demote || v == stopped || v == demoted }
 
-// step is one thing that could be done. Its three facts only ever go from no to yes.
+// step is one candidate action. It enters the graph if it is needed (or underway) and not impossible.
 type step struct {
 	verb     verb
-	task     string
-	key      string
-	interval uint32
+	task     string // the operation's name, such as "start"
+	key      string // RESOURCE_TASK_INTERVAL
+	interval uint32 // in milliseconds
 	res      status.ResID
 	node     status.NodeID
 
 	needed     bool
 	impossible bool
 
-	underway bool // it happens again, though nothing needs it: nobody knows how it ends
-	pseudo   bool // runs nothing: only others wait for it
-	// quorum of a milestone: how many of the steps counted must be possible, and how many are.
-	atLeast, possible int32
-	// told says which notification it is part of.
-	told notice
-	// awaits is the abandoned resource that an impossible step waits for, NoRes for none.
-	awaits status.ResID
-	// cause says what set the first fact.
-	cause cause
+	underway          bool         // it is repeated although nothing needs it, because its result is unknown
+	pseudo            bool         // runs nothing: only others wait for it
+	atLeast, possible int32        // for a milestone: how many counted steps must be possible, and how many are
+	told              notice       // the notification that the step belongs to, if any
+	awaits            status.ResID // the failed, unmanaged resource that blocks the step, or NoRes
+	cause             cause        // why it first became needed or impossible
 }
 
-// down tells whether the step, or what it tells of, makes a resource do less.
+// down reports whether the step belongs to a stop or demotion, or notifies of one.
 func (s *step) down() bool {
 	return s.verb.down() || s.told.operation == tasks[stop] || s.told.operation == tasks[demote]
 }
 
-// notice is a notification: "pre" or "post" (with "confirmed-" when all know), of which operation, and that under the name of
-// the milestone before it.
+// notice identifies a notification. when is "pre", "post", "confirmed-pre" or "confirmed-post". operation is the task,
+// such as "start", and key its name in the action's key, such as "running" after a start.
 type notice struct{ when, operation, key string }
 
 // cause is why a step is needed or impossible: a fact about the resource itself, or the relation that carried one over.
@@ -115,7 +109,7 @@ func (p *planner) new(s step) id {
 	return n
 }
 
-// find is a resource's step on a node (NoNode: on any), none without one.
+// find returns a resource's step on a node (NoNode: on any), none without one.
 func (p *planner) find(r status.ResID, v verb, n status.NodeID) id {
 	for _, x := range p.of[r] {
 		if s := &p.steps[x]; s.verb == v && (n == status.NoNode || s.node == n) {
@@ -125,10 +119,10 @@ func (p *planner) find(r status.ResID, v verb, n status.NodeID) id {
 	return none
 }
 
-// at is a resource's step wherever it may be, none without one.
+// at returns a resource's step wherever it may be, none without one.
 func (p *planner) at(r status.ResID, v verb) id { return p.find(r, v, status.NoNode) }
 
-// keyed is a resource's step with a key on a node, none without one.
+// keyed returns a resource's step with a key on a node, none without one.
 func (p *planner) keyed(r status.ResID, key string, n status.NodeID) id {
 	for _, x := range p.of[r] {
 		if s := &p.steps[x]; s.key == key && s.node == n {
@@ -138,7 +132,7 @@ func (p *planner) keyed(r status.ResID, key string, n status.NodeID) id {
 	return none
 }
 
-// get is a resource's step on a node, made if need be.
+// ensure returns a resource's step on a node, and creates it if necessary.
 func (p *planner) get(r status.ResID, v verb, n status.NodeID) id {
 	if x := p.find(r, v, n); x != none {
 		return x
@@ -146,7 +140,7 @@ func (p *planner) get(r status.ResID, v verb, n status.NodeID) id {
 	return p.new(step{verb: v, res: r, node: n})
 }
 
-// all are a resource's steps of a verb on every node. A collective has one: the milestone at which it begins.
+// all returns a resource's steps of a verb on every node. A collective has one: the milestone at which it begins.
 func (p *planner) all(r status.ResID, v verb) (out []id) {
 	if r == status.NoRes {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// summary tells in one line per resource and node what happens to it.
+// summary returns the transition summary: one line for each fencing, and for each resource that changes.
 func (p *planner) summary() (out []Change) {
 	for _, x := range slices.Backward(slices.Sorted(slices.Values(p.fences))) {
 		if x == none || !p.steps[x].needed {
@@ -55,7 +55,7 @@ func (p *planner) tellChange(r *status.Resource, out []Change) []Change {
 	return out
 }
 
-// primitiveChange compares what a resource is with what it will be.
+// primitiveChange appends the summary lines of a primitive, if any. It picks the verb from the steps that are needed.
 func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	if !r.Managed {
 		return out
@@ -151,7 +151,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	return out
 }
 
-// containerDown tells whether a resource's container, or the machine of the guest that it is placed on, has failed or cannot start. A
+// containerDown reports whether a resource's container, or the machine of the guest that it is placed on, has failed or cannot start. A
 // start in it is listed as blocked like any other, as in Pacemaker.
 func (p *planner) containerDown(r *status.Resource, place status.NodeID) bool {
 	c := r.Container
@@ -165,7 +165,8 @@ func (p *planner) containerDown(r *status.Resource, place status.NodeID) bool {
 	return p.s.Resources[c].Failed || up != none && p.steps[up].impossible
 }
 
-// onlyStarted tells of a member that is not called unpromoted, because another member of its group has been promoted or demoted, or has failed to start.
+// onlyStarted reports whether the summary shows a group member as Started rather than Unpromoted. It does so if another
+// member has been promoted or demoted, or has failed to start.
 func (p *planner) onlyStarted(r *status.Resource) bool {
 	group := &p.s.Resources[r.Parent]
 	return r.Role == status.RoleStarted && group.Kind == model.Group && slices.ContainsFunc(group.Children, func(m status.ResID) bool {
@@ -175,8 +176,8 @@ func (p *planner) onlyStarted(r *status.Resource) bool {
 	})
 }
 
-// whyStopped is why a resource stops for good: what the stop says, or else the start. If it has a place, a fact of its own that keeps it
-// from starting there says more.
+// whyStopped returns why a resource stops for good: the cause of its stop, or else that of its start. If the resource has
+// a node, a reason of its own that prevents the start, such as "no quorum", takes precedence.
 func (p *planner) whyStopped(down, up *step, placed bool) cause {
 	ownFact := placed && up.cause.from == none && !p.unproven(down.node) && up.cause.text != ""
 	if ownFact || down.cause.text == "" {
@@ -188,7 +189,7 @@ func (p *planner) whyStopped(down, up *step, placed bool) cause {
 // missingStep stands for one that does not exist.
 var missingStep = step{node: status.NoNode, awaits: status.NoRes}
 
-// label is the role as far as people have to know it.
+// label returns the role as the summary prints it: "" for a resource that is not promotable.
 func (p *planner) label(r *status.Resource, role status.Role) string {
 	switch {
 	case p.miscast(r):

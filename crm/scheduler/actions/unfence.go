@@ -11,8 +11,8 @@ import (
 	"systole/crm/transition"
 )
 
-// unfencing is the switching on of nodes, where a fence device asks for it: before it is probed or started there, and before any
-// resource that wants it.
+// unfencing creates an unfencing step for every node if any resource requires it. Unfencing ("on") restores a node's access, for
+// example to shared storage. It precedes the probes and starts of fence devices and of the resources that require it.
 func (p *planner) unfencing() {
 	if slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.NeedsUnfencing }) {
 		for _, n := range p.s.NodesByName {
@@ -27,7 +27,7 @@ func (p *planner) switchOn(n status.NodeID) {
 	}
 }
 
-// switchOnAgain repeats it for a node on which a device that does it has changed.
+// unfenceAgain unfences a node again if r, whose definition has changed, is a device that provides unfencing.
 func (p *planner) switchOnAgain(r *status.Resource, n status.NodeID, reason string) {
 	if p.s.Unfencing && r.FenceDevice && r.Meta["provides"] == "unfencing" {
 		p.switchOn(n)
@@ -35,7 +35,7 @@ func (p *planner) switchOnAgain(r *status.Resource, n status.NodeID, reason stri
 	}
 }
 
-// afterUnfencing ties a resource's steps to the switching on of their nodes.
+// afterUnfencing orders the probes and starts of r after the unfencing of their nodes.
 func (p *planner) afterUnfencing(r *status.Resource) {
 	if !r.FenceDevice && !r.NeedsUnfencing {
 		return
@@ -62,8 +62,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 	}
 }
 
-// outdated tells of a node that was switched on when a device had other parameters, or did not exist. If only secrets differ, a report
-// may have masked them.
+// outdated reports whether a node was unfenced before a device was added or changed. In a sanitized CIB, secrets do not count.
 func (p *planner) outdated(node *status.Node) bool {
 	if node.Attributes[transition.AttrDigestsAll] == "" {
 		return false
@@ -76,7 +75,7 @@ func (p *planner) outdated(node *status.Node) bool {
 	return !covers(transition.AttrDigestsAll, all) && !(p.in.Sanitized && covers(transition.AttrDigestsSecure, secure))
 }
 
-// digests are the fingerprints of the devices that switch nodes on: by them a later plan sees that one has changed.
+// digests returns the digests of the unfencing devices' parameters, by which a later plan detects a change.
 func (p *planner) digests() (all, secure string) {
 	var devices []*status.Resource
 	for i := range p.s.Resources {

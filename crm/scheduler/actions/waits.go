@@ -7,11 +7,11 @@ import (
 	"systole/crm/status"
 )
 
-// waitForProbes lets what would restart because of a start wait for the probes before that start already with its stop: a probe
-// may find the resource running, and make all the restarts unnecessary. It comes when the facts are settled, and adds waits alone.
+// waitForProbes delays restarts until the probes are done. If the start of A makes B restart, the stop of B waits for the
+// probes of A: they may find A running, which makes the restart unnecessary. It runs after solve, and adds only waits.
 func (p *planner) waitForProbes() {
 	stops := func(s step) bool { return s.verb == stop && s.needed && !s.pseudo }
-	if !slices.ContainsFunc(p.steps, stops) {
+	if !slices.ContainsFunc(p.steps, stops) { // a shortcut: the search below is quadratic in the length of a group
 		return // in a long group each probe would follow all members after it to find that out
 	}
 	var more []relation
@@ -54,13 +54,13 @@ func (p *planner) waitForProbes() {
 	p.relations = append(p.relations, more...)
 }
 
-// upward tells whether a step is a start, or a milestone of starts.
+// upward reports whether a step is a start, or a milestone of starts.
 func upward(s *step) bool {
 	return s.verb == start || s.verb == running || s.told.operation == "start"
 }
 
-// waitWithoutMilestone lets an instance wait for the probes of its clone itself if the clone's start, which does that otherwise, is
-// not in the graph. A probe on a remote node that cannot be reached has that effect.
+// waitWithoutMilestone orders a clone's instances directly after its probes if the clone's start milestone, which normally
+// does that, is impossible. That happens when a probe is due on a remote node that cannot be reached.
 func (p *planner) waitWithoutMilestone(r *status.Resource) {
 	c := p.cloneOf(r.Index)
 	if r.Kind != model.Primitive || c == nil || p.at(c.Index, start) == none || !p.steps[p.at(c.Index, start)].impossible {

@@ -10,7 +10,7 @@ import (
 	"systole/crm/transition"
 )
 
-// write reads the plan off the facts.
+// write converts the solved steps and relations into the result: the actions, the summary, the graph and its drawing.
 func (p *planner) write() *Result {
 	plan := &Plan{Actions: make([]Action, len(p.steps))}
 	for i := range p.s.Resources {
@@ -56,7 +56,7 @@ func (p *planner) write() *Result {
 	return r
 }
 
-// drawing is the picture of a plan.
+// drawing returns the nodes and edges for the plan's DOT output.
 func (p *planner) drawing(plan *Plan, edges [][]edge) (drawing transition.Drawing) {
 	for i, a := range plan.Actions {
 		if p.drawn(id(i)) {
@@ -72,13 +72,13 @@ func (p *planner) drawing(plan *Plan, edges [][]edge) (drawing transition.Drawin
 	return drawing
 }
 
-// drawn tells whether the picture shows a step: what is wanted, but not what an unmanaged resource cannot do.
+// drawn reports whether the picture shows a step: what is wanted, but not what an unmanaged resource cannot do.
 func (p *planner) drawn(x id) bool {
 	s := &p.steps[x]
 	return (s.needed || s.underway) && (!s.impossible || s.res == status.NoRes || p.s.Resources[s.res].Managed)
 }
 
-// drawnName is what the picture calls a step.
+// drawnName returns what the picture calls a step.
 func (p *planner) drawnName(s *step) string {
 	key, node := s.key, p.s.NameOf(s.node)
 	switch {

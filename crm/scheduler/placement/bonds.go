@@ -12,7 +12,8 @@ import (
 	"systole/crm/status"
 )
 
-// Bond is a colocation: the dependent goes where the primary is, or away from it.
+// Bond is one colocation between two resources: the dependent runs with the primary or, if Score is negative, apart from
+// it. Colocation constraints, groups and bundles are all reduced to bonds, so that later stages handle one form.
 type Bond struct {
 	// ID is that of the constraint, or says what implies the bond.
 	ID                 string
@@ -22,15 +23,15 @@ type Bond struct {
 	Attribute string
 	// DependentRole and PrimaryRole are RoleUnknown, RoleUnpromoted or RolePromoted.
 	DependentRole, PrimaryRole status.Role
-	// Influence lets the dependent's wishes move a primary that is active.
+	// Influence lets the dependent's node preferences move a primary that is already active.
 	Influence bool
-	// Implied tells that no constraint says so, but a group or a bundle.
+	// Implied is true if a group or bundle implies the bond, and no constraint.
 	Implied bool
 
 	number int // in the order of the configuration
 }
 
-// factor is the score as a part of INFINITY.
+// factor returns the score as a fraction of INFINITY.
 func (b *Bond) factor() float32 { return float32(b.Score) / float32(infinity) }
 
 func (b *Bond) mandatory() bool { return score.Score(b.Score).IsInfinite() }
@@ -41,10 +42,10 @@ const (
 	containerBond = "the resource must run with its container"
 )
 
-// connectionPull is how much a bundle's connection would like to be on its container's node.
+// connectionScore is the colocation score between a bundle's connection and its container.
 const connectionPull = 10_000
 
-// translate turns constraints, groups and bundles into bonds. Nothing after it reads a colocation constraint.
+// buildBonds turns constraints, groups and bundles into bonds. No later stage reads a colocation constraint.
 func (p *run) translate() {
 	for _, c := range p.s.Config.Constraints {
 		if c, ok := c.(*model.Colocation); ok && p.ev.InEffect(c.Source) {
@@ -83,13 +84,13 @@ func (p *run) constraint(c *model.Colocation) {
 	}
 	for i, set := range sets {
 		p.setBonds(c, set, points)
-		if i > 0 { // the set before depends on this one: its first member, or each, on the last of this, or each
+		if i > 0 { // the previous set (its first member) depends on this set (its last member)
 			p.bind(c, edge(sets[i-1], 0), edge(set, len(set.Members)-1), points)
 		}
 	}
 }
 
-// edge are the members of a set that stand for it: the one at an index, or all where they have no order.
+// representatives narrows a sequential set to the member at index i. An unordered set keeps all its members.
 func edge(set model.Set, i int) model.Set {
 	if len(set.Members) > 0 && sequential(set) {
 		set.Members = set.Members[i : i+1]
@@ -102,7 +103,7 @@ func sequential(set model.Set) bool {
 	return yes || !said
 }
 
-// setBonds binds the members of a set: each to the one before it, or apart from all before it.
+// bindWithinSet colocates each member of a set with the previous one or, for a negative score, apart from all earlier ones.
 func (p *run) setBonds(c *model.Colocation, set model.Set, points int32) {
 	if !sequential(set) {
 		return
@@ -124,7 +125,7 @@ func (p *run) setBonds(c *model.Colocation, set model.Set, points int32) {
 	}
 }
 
-// bind ties each member of a set to each of another.
+// bind adds a bond from each dependent to each primary.
 func (p *run) bind(c *model.Colocation, dependents, primaries model.Set, points int32) {
 	if points == 0 {
 		return
@@ -143,7 +144,7 @@ func (p *run) bind(c *model.Colocation, dependents, primaries model.Set, points 
 	}
 }
 
-// limit is a role that a constraint is for; Started is no limit.
+// roleFilter parses the role to which a constraint is limited. It returns RoleUnknown (any role) for Started.
 func limit(role string) status.Role {
 	if r := effective.ParseRole(role); r > status.RoleStarted {
 		return r
@@ -151,7 +152,7 @@ func limit(role string) status.Role {
 	return status.RoleUnknown
 }
 
-// implied binds the members of a group, and the parts of a bundle's replicas.
+// addImpliedBonds colocates a resource with its container, the members of a group, and the parts of a bundle's replicas.
 func (p *run) implied(r *status.Resource) {
 	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
 		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
@@ -174,7 +175,7 @@ func (p *run) implied(r *status.Resource) {
 	}
 }
 
-// together tells of a group whose members share a node.
+// isColocatedGroup reports whether r is a group whose members share a node.
 func together(r *status.Resource) bool {
 	if r.Kind != model.Group {
 		return false
@@ -183,14 +184,13 @@ func together(r *status.Resource) bool {
 	return !set || cib.True(value)
 }
 
-// imply adds such a bond if the dependent exists.
 func (p *run) imply(why string, dependent, primary status.ResID, points int32, influence bool) {
 	if dependent != status.NoRes {
 		p.Bonds = append(p.Bonds, Bond{ID: why, Dependent: dependent, Primary: primary, Score: points, Influence: influence, Implied: true})
 	}
 }
 
-// meant are the resources that a name in a constraint stands for.
+// resolveName returns the resources to which a name in a constraint refers.
 func (p *run) meant(name string) (out []status.ResID) {
 	if p.made == nil {
 		p.made = map[*model.Resource]status.ResID{}
@@ -208,8 +208,9 @@ func (p *run) meant(name string) (out []status.ResID) {
 	return out
 }
 
-// bearing finds the bonds that bear on what chooses a node, or on a clone as a whole: those that name it, and those it takes over
-// from the collectives above it. The first member of a group obeys for all, the last is pulled at for all.
+// effectiveBonds returns the bonds that affect r as a dependent, or else as a primary: those that name r, and those that
+// it inherits from its group, clone or bundle. A group's first member acts as the dependent for the whole group, and its
+// last member as the primary.
 func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
 	own, up := slices.Clone(named[r]), p.s.Resources[r].Parent
 	if up == status.NoRes {
@@ -230,14 +231,14 @@ func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
 			}
 		}
 	case dependent && slices.ContainsFunc(members[:slices.Index(members, r)], func(m status.ResID) bool { return !p.Managed(m) }):
-		// what comes after a member that stays put goes where the group has to be all the same
+		// A member behind an unmanaged one must still satisfy the group's mandatory colocations.
 		return append(own, slices.DeleteFunc(above, func(b *Bond) bool { return b.Score < infinity })...)
 	}
 	return own
 }
 
-// sorted puts bonds into the order in which they bear: by the partner, the more important first. Only [run.choose] takes the
-// mandatory ones before the others.
+// sortBonds sorts bonds by the importance of the resource at their other end, highest priority first. [run.choose]
+// additionally applies the mandatory bonds before the optional ones.
 func (p *run) sorted(bonds []*Bond, partner func(*Bond) status.ResID) []*Bond {
 	slices.SortFunc(bonds, func(a, b *Bond) int {
 		x, y := &p.s.Resources[partner(a)], &p.s.Resources[partner(b)]

@@ -2,7 +2,7 @@ package placement
 
 import "systole/crm/status"
 
-// bundle places a bundle's containers like the instances of a clone, then what goes with each.
+// bundle places a bundle's containers like the instances of a clone, then each replica's address, connection and service.
 func (p *run) bundle(r status.ResID) {
 	b := p.s.Resources[r].Bundle
 	var containers []status.ResID
@@ -25,7 +25,6 @@ func (p *run) bundle(r status.ResID) {
 	p.settle(b.Member)
 }
 
-// recordBundle records a bundle with all its parts.
 func (p *run) recordBundle(r status.ResID) {
 	b := p.s.Resources[r].Bundle
 	p.record(stageBundle, r)
@@ -37,7 +36,7 @@ func (p *run) recordBundle(r status.ResID) {
 	p.recordAll(stageBundle, b.Member)
 }
 
-// connect ties the connection to a container on a remote node to the node from which that remote node is reached.
+// pinConnection applies to a container on a remote node: its connection must run where that node's connection runs.
 func (p *run) connect(rep status.Replica) {
 	at := p.Node[rep.Container]
 	if at == status.NoNode || p.s.Nodes[at].Connection == status.NoRes {
@@ -51,7 +50,7 @@ func (p *run) connect(rep status.Replica) {
 	}
 }
 
-// fill places what a container holds on the node that the container makes, and nowhere else.
+// placeInContainer places a replica's service on the guest node that its container provides, and nowhere else.
 func (p *run) fill(member status.ResID, rep status.Replica) {
 	for n := range p.s.Nodes {
 		switch v := &p.tables[member][n]; {

@@ -24,7 +24,7 @@ type CapacityRecord struct {
 	Values   []Capacity
 }
 
-// packing tells whether capacities count.
+// usesUtilization reports whether the placement-strategy takes node capacity into account.
 func (p *run) packing() bool {
 	return p.s.Options.Placement != "default" && p.s.Options.Placement != ""
 }
@@ -44,6 +44,7 @@ func listed(values map[string]int) []Capacity {
 	return out
 }
 
+// consumeCapacity subtracts the utilization of r from the free capacity of n.
 func (p *run) take(r status.ResID, n status.NodeID) {
 	need := p.s.Resources[r].Utilization
 	p.Capacities = append(p.Capacities, CapacityRecord{"pcmk__assign_resource", r, n, listed(need)})
@@ -55,7 +56,7 @@ func (p *run) take(r status.ResID, n status.NodeID) {
 	}
 }
 
-// freer compares the free capacity of two nodes: the one that leads in more kinds has more.
+// compareFree is positive if node a has more free capacity than b in most kinds of utilization.
 func (p *run) freer(a, b status.NodeID) int {
 	lead, kinds := 0, maps.Clone(p.free[a])
 	maps.Copy(kinds, p.free[b])
@@ -74,7 +75,7 @@ func (p *run) fits(need map[string]int, n status.NodeID) bool {
 	return true
 }
 
-// withRoom is the best node that has room for a primitive, NoNode if there is none.
+// withRoom returns the best node that has room for a primitive, NoNode if there is none.
 func (p *run) withRoom(r status.ResID) status.NodeID {
 	if !p.packing() {
 		return p.best(r)
@@ -93,8 +94,8 @@ func (p *run) withRoom(r status.ResID) status.NodeID {
 	return p.best(r)
 }
 
-// makeRoom forbids the nodes without room for a resource and all that has to be with it; if no node has so much, those without room
-// for it alone.
+// banFullNodes bans r from the nodes that cannot hold need, the utilization of r and everything colocated with it. If no
+// node can hold that much, it bans only the nodes that cannot hold r alone.
 func (p *run) makeRoom(r status.ResID, need map[string]int) {
 	p.crowded = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.open(p.tables[r], n) && p.fits(need, n) })
 	if p.crowded {
@@ -107,8 +108,8 @@ func (p *run) makeRoom(r status.ResID, need map[string]int) {
 	}
 }
 
-// together are a resource and all that must be on the same node and has no place yet: whole groups, but of a clone or a bundle only
-// one instance. What merely goes with a clone on the way may be with another of its instances.
+// colocatedWith returns r and all unplaced resources that must share its node: whole groups, but only one instance of a
+// clone or bundle. It leaves out the other dependents of such a clone, because they can use another instance.
 func (p *run) together(r status.ResID) []status.ResID {
 	all := []status.ResID{r}
 	for i := 0; i < len(all); i++ {

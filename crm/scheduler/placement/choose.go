@@ -8,7 +8,8 @@ import (
 	"systole/crm/status"
 )
 
-// choose gives a primitive its node: once everything it depends on has a place, and everything that depends on it has spoken.
+// choose assigns a node to a primitive. It first places the resources that r depends on and applies those colocations, and
+// adds the node preferences of the resources that depend on r. The node with the best score then wins.
 func (p *run) choose(r status.ResID) {
 	for _, mandatory := range []bool{true, false} {
 		for _, b := range p.obeyed[r] {
@@ -39,7 +40,7 @@ func (p *run) choose(r status.ResID) {
 	}
 }
 
-// banEverywhere forbids a primitive all nodes, those included that were not in its table.
+// banEverywhere bans a primitive from all nodes, even those that were absent from its table.
 func (p *run) banEverywhere(r status.ResID, source Reason) {
 	for n := range p.tables[r] {
 		p.tables[r][n] = banned
@@ -47,7 +48,7 @@ func (p *run) banEverywhere(r status.ResID, source Reason) {
 	}
 }
 
-// put records where a primitive goes, and what that changes for what is placed later.
+// assign records the node of a primitive (or NoNode), and updates the node's load and free capacity.
 func (p *run) put(r status.ResID, n status.NodeID) {
 	p.state[r] = placed
 	p.Node[r] = n
@@ -61,7 +62,6 @@ func (p *run) put(r status.ResID, n status.NodeID) {
 	}
 }
 
-// count changes the number of primitives on a node.
 func (p *run) count(r status.ResID, n status.NodeID, more int) {
 	p.load[n] += int32(more)
 	if p.options.Others != nil {
@@ -69,8 +69,8 @@ func (p *run) count(r status.ResID, n status.NodeID, more int) {
 	}
 }
 
-// connected tells what is placed later whether the node behind a connection can be used. One that is unclean only because its
-// connection is down will be clean again. A guest whose machine has failed stays down if nobody manages that.
+// updateRemoteNode marks the node behind connection r as usable or not, for the resources that are placed later. A node
+// that is unclean only because its connection is down counts as usable. A failed, unmanaged guest does not.
 func (p *run) connected(r status.ResID, placed bool) {
 	if c := p.s.Resources[r].Container; c != status.NoRes && p.s.Resources[c].Failed && !p.Managed(c) {
 		placed = false
@@ -82,11 +82,11 @@ func (p *run) connected(r status.ResID, placed bool) {
 	}
 }
 
-// best is the node that a primitive likes best, NoNode if none can take it.
+// best returns the preferred node for a primitive, or NoNode if no node can take it.
 func (p *run) best(r status.ResID) status.NodeID {
 	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.stays(r)
 	n := p.favourite(r, func(n status.NodeID) bool { return p.open(t, n) && (!stays || n == current || t[n] > t[current]) })
-	if n == status.NoNode && p.s.HaveRemotes { // the best of the bad will do if it is a guest: whether that comes up is seen later
+	if n == status.NoNode && p.s.HaveRemotes { // fall back on a guest node, which may still come up
 		if n = p.favourite(r, func(status.NodeID) bool { return true }); n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
 			n = status.NoNode
 		}
@@ -94,14 +94,13 @@ func (p *run) best(r status.ResID) status.NodeID {
 	return n
 }
 
-// stays tells that a primitive stays where it is unless it likes another node more, whatever their load. That needs no stickiness.
+// stays reports whether a primitive keeps its current node on equal scores, whatever the load and even without stickiness.
 func (p *run) stays(r status.ResID) bool {
 	t, current := p.tables[r], p.s.CurrentNode(r)
 	return current != status.NoNode && p.open(t, current) && (p.staying || t[current] > 0 && !p.numbered(r))
 }
 
-// favourite is the node among some that a primitive likes best, NoNode if there is none. Where others share the cluster, they decide
-// between nodes that only their load tells apart.
+// bestOf returns the best node that candidate accepts, or NoNode. If Options.Others is set, it breaks ties in the score.
 func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) status.NodeID {
 	t, current, nodes := p.tables[r], p.s.CurrentNode(r), p.candidates(r, candidate)
 	if len(nodes) == 0 {
@@ -118,7 +117,7 @@ func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) stat
 	return p.options.Others.Choose(p.choice(r, equal))
 }
 
-// candidates are some of the nodes in a primitive's table.
+// candidates returns the nodes in a primitive's table that the filter accepts.
 func (p *run) candidates(r status.ResID, such func(status.NodeID) bool) (nodes []status.NodeID) {
 	for n, points := range p.tables[r] {
 		if points != absent && such(status.NodeID(n)) {
@@ -128,12 +127,11 @@ func (p *run) candidates(r status.ResID, such func(status.NodeID) bool) (nodes [
 	return nodes
 }
 
-// numbered tells whether r is an instance of a globally unique clone.
 func (p *run) numbered(r status.ResID) bool {
 	return p.s.Resources[r].Instance != "" && p.s.Resources[r].Unique
 }
 
-// open tells whether a node can take what has the table.
+// allows reports whether node n is usable and has no negative score in t.
 func (p *run) open(t table, n status.NodeID) bool { return p.usable[n] && t[n] >= 0 }
 
 // prefer compares two nodes: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
@@ -152,7 +150,7 @@ func (p *run) prefer(t table, current, a, b status.NodeID) int {
 	return c
 }
 
-// worth is a node's score, and that of a node that is not usable as bad as can be.
+// effectiveScore returns the score of n in t, or -INFINITY if the node is unusable or absent.
 func (p *run) worth(t table, n status.NodeID) int32 {
 	if !p.usable[n] || t[n] == absent {
 		return banned
@@ -160,7 +158,6 @@ func (p *run) worth(t table, n status.NodeID) int32 {
 	return t[n]
 }
 
-// openings counts the nodes that can take what has the table.
 func (p *run) openings(t table) (count int) {
 	for n := range t {
 		if p.open(t, status.NodeID(n)) {

@@ -25,7 +25,7 @@ func (p *run) clone(k status.ResID) {
 	}
 }
 
-// recordAll records a resource, if there is one, with all that is in it.
+// recordAll records the scores of a resource and its descendants. It ignores NoRes.
 func (p *run) recordAll(stage string, r status.ResID) {
 	if r == status.NoRes || p.s.Resources[r].Orphan {
 		return
@@ -40,7 +40,8 @@ func (p *run) recordAll(stage string, r status.ResID) {
 	}
 }
 
-// match finds nodes for instances that are alike: first for those that may stay where they are, then for the rest.
+// placeInstances places the instances of clone k, or the containers of bundle k: at most total, and perNode on each node.
+// It first keeps running instances on their nodes, up to a fair share for each node, and then places the rest.
 func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int) {
 	p.gathered = map[*Bond]*gathered{}
 	defer func() { p.gathered = nil }()
@@ -60,7 +61,7 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 				p.banEverywhere(r, reason(OtherReason, "this instance may still be running on a lost node, so other instances are used instead"))
 			}
 			m.attempt(i, nil)
-			m.placed++ // it counts: else there might be more than there may be
+			m.placed++ // it counts towards the total, or clone-max could be exceeded
 		}
 	}
 	for _, i := range instances {
@@ -81,28 +82,28 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 	p.enough[k] = m.placed >= total
 }
 
-// mayStillRun tells of an anonymous instance on a lost node of which nothing proves that it has stopped. Nobody can stop it there,
-// and another one can start elsewhere.
+// mayStillRun reports whether an anonymous instance was on a lost node that cannot be fenced, with no proof that it has
+// stopped. Such an instance cannot be moved, but another instance can start elsewhere.
 func (p *run) mayStillRun(i status.ResID) bool {
 	return !p.s.Resources[i].Unique && slices.ContainsFunc(p.s.Resources[i].Active, func(n status.NodeID) bool {
 		return p.s.Nodes[n].Unproven && !p.s.CanFence(n)
 	})
 }
 
-// parts are an instance and, if it is a group, its members.
+// parts returns an instance and, if it is a group, its members.
 func (p *run) parts(i status.ResID) []status.ResID {
 	return append([]status.ResID{i}, p.s.Resources[i].Children...)
 }
 
-// done tells whether an instance has been placed, or left without a place, for good.
+// done reports whether the placement of an instance is final, even if it has no node.
 func (p *run) done(i status.ResID) bool { return p.state[i] == placed }
 
-// matcher is the state of one match.
+// instancePlacer holds the state of one call of placeInstances.
 type matcher struct {
 	*run
 	clone          status.ResID
 	total, perNode int
-	placed         int
+	placed         int             // instances that have a node so far
 	taken          []int           // instances by node
 	occupied       []status.NodeID // where a blocked instance may still be active, even if it gets no place
 }
@@ -114,14 +115,14 @@ func (m *matcher) count(i status.ResID) {
 	}
 }
 
-// mayStay tells whether an instance runs well on a node that can still have it.
+// mayStay reports whether an instance runs well on a node that can still have it.
 func (m *matcher) mayStay(i status.ResID) bool {
 	r, home := &m.s.Resources[i], m.s.CurrentNode(i)
 	return home != status.NoNode && !r.Failed && !r.Orphan && m.open(m.tables[m.clone], home) && m.open(m.tables[i], home)
 }
 
-// stay tries to leave an instance where it is: it may if that is among the best places, as many as instances are still to be
-// placed.
+// tryStay keeps an instance on its current node, unless better nodes have room for all instances that are still to be
+// placed. It places the instance on trial. If another node wins, it undoes that, excludes the node and tries again.
 func (m *matcher) stay(i status.ResID, home status.NodeID) {
 	var passed []status.NodeID
 	for left := m.total - m.placed; left > 0; {
@@ -146,7 +147,7 @@ func (m *matcher) stay(i status.ResID, home status.NodeID) {
 	}
 }
 
-// attempt places an instance on a node with room left.
+// attempt places an instance on a node that has room for one more and is not excluded.
 func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 	for n := range m.s.Nodes {
 		n := status.NodeID(n)
@@ -160,13 +161,13 @@ func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 	m.settle(i)
 }
 
-// keeps tells whether an instance of a unique clone is on a node already. Unlike an anonymous one, it is not the same thing as a
-// blocked instance there.
+// runsUniqueOn reports whether i is a unique instance that already runs on n. It may share n with a blocked instance,
+// which an anonymous instance may not.
 func (m *matcher) keeps(i status.ResID, n status.NodeID) bool {
 	return m.numbered(i) && m.s.Resources[i].ActiveOn(n)
 }
 
-// leaveOut places an instance nowhere, since there are enough. One that is not managed stays all the same.
+// leaveOut gives a surplus instance no node. An unmanaged instance stays where it is.
 func (m *matcher) leaveOut(i status.ResID) {
 	for _, r := range m.parts(i) {
 		m.banEverywhere(r, reason(NoInstanceLeft, "all instances are in use"))
@@ -178,7 +179,7 @@ func (m *matcher) leaveOut(i status.ResID) {
 	}
 }
 
-// remember returns what takes back all that placing an instance changes.
+// checkpoint returns a function that undoes everything that placing instance i changes.
 func (p *run) remember(i status.ResID) (undo func()) {
 	before := map[status.ResID]table{}
 	for _, r := range p.parts(i) {
@@ -194,7 +195,7 @@ func (p *run) remember(i status.ResID) (undo func()) {
 	}
 }
 
-// leave takes back a primitive's place.
+// unassign reverses [run.assign].
 func (p *run) leave(r status.ResID) {
 	if n := p.Node[r]; n != status.NoNode {
 		p.count(r, n, -1)

@@ -6,20 +6,20 @@ import (
 	"systole/crm/status"
 )
 
-// The instances of a clone are all pulled at by the same dependents, and these change nothing while the instances choose. So what comes
-// through each bond is worked out once, and added as long as that gives the same as the careful way. With thousands of dependents this
-// halves the time of placing.
+// This file is an optimization of pull.go for clones. All instances of a clone have the same dependents, whose scores do
+// not change while the instances are placed. So each bond's contribution is summed up once, and reused whenever that gives
+// the same result as [propagation.apply]. With thousands of dependents, this halves the time of a placement.
 
-// gathered is all that comes to each node through a bond.
+// contribution is the sum of the scores that reach each node through one bond. The slices are indexed by NodeID.
 type gathered struct {
-	points table // the finite points
-	size   int32 // how large a finite sum can become on the way
-	banned []bool
-	sure   []bool
-	never  []bool // some points are negative
+	points table  // the sum of the finite scores
+	size   int32  // an upper bound on the magnitude of any partial sum
+	banned []bool // some score is -INFINITY
+	sure   []bool // some score is INFINITY
+	never  []bool // some score is negative
 }
 
-// pullOnce lets a dependent of a clone bear on the table of an instance.
+// applyDependent adds the preferences of the dependent of b to t, the table of primitive i. It uses the cache if it can.
 func (p *run) pullOnce(i status.ResID, t table, b *Bond) {
 	careful := pull{run: p, at: i}
 	if p.gathered == nil || p.options.Notes || b.Implied || b.Score < 0 || p.s.Resources[b.Primary].Kind != model.Clone {
@@ -57,8 +57,8 @@ func (p *run) pullOnce(i status.ResID, t table, b *Bond) {
 	}
 }
 
-// fits tells whether the sum is what adding one after the other gives: no finite sum reaches INFINITY on the way, and some node
-// stays a place all the time, so that nothing is left out.
+// exact reports whether adding the sum to t equals adding its terms one by one. That holds if no partial sum reaches
+// INFINITY, and some node remains allowed throughout, so that no term would be skipped.
 func (g *gathered) fits(p *run, t table) bool {
 	place := false
 	for n, v := range t {
@@ -70,7 +70,7 @@ func (g *gathered) fits(p *run, t table) bool {
 	return place
 }
 
-// gather is from without a table: it sums up what would come.
+// gather follows the same bonds as [propagation.walk], but sums up the scores in g instead of changing a table.
 func (k pull) gather(g *gathered, near status.ResID, b *Bond, factor float32, way []status.ResID) {
 	d := k.speaker(b.Dependent)
 	if factor *= b.factor(); factor == 0 || slices.Contains(way, d) || !k.sways(near, b) {

@@ -6,10 +6,10 @@ import (
 	"systole/crm/model"
 )
 
-// This file keeps a drill from standing in the way of a real failover (crm/control/drill/DESIGN.md).
+// This file keeps a failover drill from blocking a real failover (crm/control/drill/DESIGN.md).
 
-// lapsed says that a constraint is a drill's, and that a node to which the drill has moved a service is not usable.
-// The survivor of a pair plans as if its peer were online and in maintenance.
+// suspendedDrill reports whether l belongs to a drill and must be ignored, because a target node of the drill is unusable.
+// Maintenance counts as unusable: the survivor of a pair plans as if its peer were online and in maintenance.
 func (p *run) lapsed(l *model.Location) bool {
 	if !strings.HasPrefix(l.ID, model.DrillPrefix) {
 		return false

@@ -31,7 +31,7 @@ func Eligible(s *status.Status) Eligibility {
 	return e
 }
 
-// Allows says whether a resource, or any part of a collective, may run on a node.
+// Allows reports whether a resource, or any part of a collective, may run on a node.
 func (e Eligibility) Allows(r status.ResID, n status.NodeID) bool {
 	all := e.run.s.Resources
 	if all[r].Kind != model.Primitive {
@@ -46,7 +46,7 @@ func (e Eligibility) Allows(r status.ResID, n status.NodeID) bool {
 	return points != absent && points >= 0
 }
 
-// narrow bans from a node the dependents of what may not run there. It says whether it has banned any.
+// narrow bans from n each dependent whose primary may not run there. It reports whether it banned any.
 func (e Eligibility) narrow(n status.NodeID) (changed bool) {
 	for _, b := range e.Bonds {
 		if b.Binds() && e.Allows(b.Dependent, n) && !e.AllowsAs(b.Primary, b.PrimaryRole, n) {
@@ -66,13 +66,13 @@ func (e Eligibility) AllowsAs(r status.ResID, role status.Role, n status.NodeID)
 	return e.Allows(r, n)
 }
 
-// Binds says that the dependent runs only on a node of the primary, in whatever role.
+// Binds reports whether the dependent runs only on a node of the primary, in whatever role.
 func (b *Bond) Binds() bool {
 	sameNode := b.Attribute == "" || b.Attribute == "#uname"
 	return sameNode && b.Score >= infinity && b.DependentRole == status.RoleUnknown
 }
 
-// Discovers says whether resource-discovery lets the cluster look for a resource on a node.
+// Discovers reports whether resource-discovery lets the cluster probe a resource on a node.
 func (e Eligibility) Discovers(r status.ResID, n status.NodeID) bool {
 	return r == status.NoRes || e.run.Discovery[r].Allows(n) && e.Discovers(e.run.s.Resources[r].Parent, n)
 }

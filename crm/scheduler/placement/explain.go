@@ -9,7 +9,7 @@ import (
 	"systole/crm/status"
 )
 
-// NodeExplanation is what made a resource's score on a node.
+// NodeExplanation lists what contributed to a resource's score on one node.
 type NodeExplanation struct {
 	Node string
 	// Score is what the contributions came to; Considered is false for nodes the resource may not use at all.
@@ -22,8 +22,8 @@ type NodeExplanation struct {
 	Against []Reason
 }
 
-// Explain says in one sentence what decided about a resource's place, and for each node, in order of name, what spoke for and
-// against it. The placement must have been made with Options.Notes. A collective has no place of its own, and no sentence.
+// Explain returns one sentence on why a resource got its node, and the scores on each node in order of name. The placement
+// must have been made with Options.Notes. For a group, clone or bundle the sentence is empty.
 func (p *Placement) Explain(r status.ResID) (why string, nodes []NodeExplanation) {
 	s, byNode := p.s, make([][]Wish, len(p.s.Nodes))
 	for _, w := range p.Wishes {
@@ -81,7 +81,6 @@ func (p *Placement) why(r status.ResID, nodes []NodeExplanation) string {
 	return "no node can run it: " + strings.Join(all, "; ")
 }
 
-// chosen says why the best node is the best.
 func chosen(name string, nodes []NodeExplanation) string {
 	best := nodes[slices.IndexFunc(nodes, func(n NodeExplanation) bool { return n.Node == name })].Score
 	why := name + " has the highest score, " + score.Score(best).String()
@@ -93,7 +92,7 @@ func chosen(name string, nodes []NodeExplanation) string {
 	return why
 }
 
-// refusals are the bans among the contributions, and what the node's state forbids.
+// refusals returns the bans among the contributions, and what the node's state forbids.
 func refusals(n *status.Node, e *NodeExplanation) []Reason {
 	var out []Reason
 	add := func(is bool, why Reason) {

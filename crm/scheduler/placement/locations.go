@@ -11,7 +11,7 @@ import (
 	"systole/crm/status"
 )
 
-// locations adds the location constraints. Those for role Promoted do not place anything: they are claims.
+// locations adds the scores of all location constraints. Those for role Promoted affect only the choice of whom to promote.
 func (p *run) locations() {
 	p.Discovery = map[status.ResID]Discovery{}
 	for _, c := range p.s.Config.Constraints {
@@ -37,10 +37,10 @@ func (p *run) restrict(r status.ResID, d Discovery) {
 	}
 }
 
-// Discovery says whether a resource may be looked for on a node: what its location constraints say, that for NoNode about all others.
+// Discovery holds a resource's resource-discovery setting for each node. The entry for NoNode applies to all other nodes.
 type Discovery map[status.NodeID]string
 
-// Allows tells whether the resource may be looked for on a node.
+// Allows reports whether the resource may be probed on a node.
 func (d Discovery) Allows(n status.NodeID) bool { return cmp.Or(d[n], d[status.NoNode]) != "never" }
 
 func (p *run) location(l *model.Location) {
@@ -70,15 +70,15 @@ func (p *run) location(l *model.Location) {
 	}
 }
 
-// target is a resource that a location is about.
+// target is a resource, with a role, to which a constraint applies.
 type target struct {
 	r    status.ResID
 	role string
-	// matches are what a pattern found, and its groups.
+	// matches are the match of rsc-pattern and its capture groups.
 	matches []string
 }
 
-// subjects are the resources that sets name; the role is for those that say none.
+// subjects returns the resources that the sets name. role is the default for a set without one.
 func (p *run) subjects(role string, sets ...model.Set) (out []target) {
 	for _, set := range sets {
 		for _, m := range set.Members {

@@ -7,8 +7,9 @@ import (
 	"systole/crm/status"
 )
 
-// obey changes a dependent's table by where the primary of a bond is. To go with a group means to be where all of it is; any other
-// bond looks at its first member. What has no place yet closes a circle, and means nothing.
+// applyColocation adjusts the table of dependent d according to where the primary of b was placed. If the primary is a
+// group, a mandatory positive bond follows its last member, and any other bond its first. A primary that is not placed yet
+// means that the colocations form a cycle, and the bond is ignored.
 func (p *run) obey(d status.ResID, b *Bond) {
 	primary := p.member(b.Primary, b.Score >= infinity)
 	if p.state[primary] != placed {
@@ -24,7 +25,7 @@ func (p *run) obey(d status.ResID, b *Bond) {
 		if !(b.Score >= infinity && b.DependentRole == status.RolePromoted && b.PrimaryRole == status.RolePromoted) {
 			p.change(d, b, timid, func(n status.NodeID) int32 { return p.besideRole(b, n) })
 		}
-	case p.pairs(b) && b.Score >= 0: // who avoids only one instance moves beside another, and away from that the next time
+	case p.pairs(b) && b.Score >= 0: // not for a negative score: avoiding just one instance would move d beside another, again and again
 		home := p.nodeOf(p.s.Resources[d].Parent) // of the first member, if d is a later one of a cloned group
 		partner := p.favourite(d, func(n status.NodeID) bool {
 			return (home == status.NoNode || n == home) && p.partnered(b, n) && (b.DependentRole != status.RoleUnknown || p.complete(b, n))
@@ -52,7 +53,7 @@ func (p *run) obey(d status.ResID, b *Bond) {
 	}
 }
 
-// follow is obey for a primary in one place, NoNode if it has none. A finite bond never takes the last place.
+// colocateWithNode applies a bond whose primary is on node at, which may be NoNode. An optional bond never bans the last node.
 func (p *run) follow(d status.ResID, b *Bond, at status.NodeID) {
 	if b.DependentRole != status.RoleUnknown {
 		return
@@ -70,7 +71,7 @@ func (p *run) follow(d status.ResID, b *Bond, at status.NodeID) {
 	})
 }
 
-// change adds points to a dependent's table; a timid change is left out if it would leave no place.
+// addScores adds points to a dependent's table. If optional is set, it does nothing if no node would remain allowed.
 func (p *run) change(d status.ResID, b *Bond, timid bool, points func(status.NodeID) int32) {
 	after := slices.Clone(p.tables[d])
 	for n := range after {
@@ -84,13 +85,13 @@ func (p *run) change(d status.ResID, b *Bond, timid bool, points func(status.Nod
 	}
 }
 
-// inRole tells whether a bond is with those instances only that have a role.
+// needsRole reports whether a bond refers only to those instances of a promotable primary that have a certain role.
 func (p *run) inRole(b *Bond) bool {
 	insiders := p.insiders(b.Primary)
 	return b.PrimaryRole != status.RoleUnknown && len(insiders) > 0 && p.s.Resources[insiders[0]].Promotable
 }
 
-// besideRole is what a node is worth to a dependent of such instances. One that must be with them likes the node as much as they do.
+// roleScore returns the score of n for the dependent of such a bond. A mandatory dependent takes over the instances' scores.
 func (p *run) besideRole(b *Bond, n status.NodeID) (points int32) {
 	beside := p.beside(b, n)
 	if b.Score >= infinity && len(beside) == 0 {
@@ -106,7 +107,7 @@ func (p *run) besideRole(b *Bond, n status.NodeID) (points int32) {
 	return points
 }
 
-// beside are the instances at a node that have the role a bond is with.
+// instancesInRole returns the primary's instances on n that have the role which the bond asks for.
 func (p *run) beside(b *Bond, n status.NodeID) (out []status.ResID) {
 	for _, i := range p.insiders(b.Primary) {
 		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.Role[i] == b.PrimaryRole && p.matches(b, at, n) {
@@ -116,7 +117,7 @@ func (p *run) beside(b *Bond, n status.NodeID) (out []status.ResID) {
 	return out
 }
 
-// insiders are the instances whose roles count for a clone, or for a bundle.
+// roleInstances returns the instances of a clone, or those of the service inside a bundle.
 func (p *run) insiders(r status.ResID) []status.ResID {
 	if b := p.s.Resources[r].Bundle; b != nil && b.Member != status.NoRes {
 		r = b.Member
@@ -124,7 +125,7 @@ func (p *run) insiders(r status.ResID) []status.ResID {
 	return p.Instances[r]
 }
 
-// member is the first or last member of a group; anything else stands for itself.
+// member returns the first or last member of a group. For any other resource it returns r.
 func (p *run) member(r status.ResID, last bool) status.ResID {
 	rsc := &p.s.Resources[r]
 	switch {
@@ -136,13 +137,13 @@ func (p *run) member(r status.ResID, last bool) status.ResID {
 	return rsc.Children[0]
 }
 
-// speaker is whose wishes and whose place count for a collective: a group's first member's.
+// firstMember returns the member whose scores and node represent a group. For any other resource it returns r.
 func (p *run) speaker(r status.ResID) status.ResID { return p.member(r, false) }
 
-// nodeOf is where a unit is: a primitive, or a group by its first member.
+// nodeOf returns where a unit is: a primitive, or a group by its first member.
 func (p *run) nodeOf(r status.ResID) status.NodeID { return p.Node[p.speaker(r)] }
 
-// pairs tells whether each instance of the dependent looks at one instance of the primary only.
+// interleaved reports whether each instance of the dependent is paired with just one instance of the primary.
 func (p *run) pairs(b *Bond) bool {
 	dep, pri := &p.s.Resources[b.Dependent], &p.s.Resources[b.Primary]
 	if dep.Kind == model.Clone && pri.Kind == model.Clone {

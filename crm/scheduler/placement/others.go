@@ -2,12 +2,12 @@ package placement
 
 import "systole/crm/status"
 
-// Others are resources that share the cluster and are not in the status; crm/view/analyze plans with them for a few resources at a time.
-// Only they know how full the nodes are, so they make each choice that depends on it.
+// Others stands for resources that share the cluster but were left out of the status. Package crm/view/analyze uses it to
+// plan a few resources at a time. Only Others knows how full the nodes are, so it makes every choice that depends on load.
 type Others interface {
 	// Turn is called before each top-level resource is placed.
 	Turn(Turn)
-	// Choose returns the node that withRoom would find without others, or NoNode.
+	// Choose returns the node that a placement of the whole cluster would pick, or NoNode.
 	Choose(Choice) status.NodeID
 	// Count is called when a primitive gets a node (1), or gives it back (-1).
 	Count(r status.ResID, n status.NodeID, more int)
@@ -27,7 +27,6 @@ type Choice struct {
 	Alone, Together map[string]int
 }
 
-// choice is that of a primitive between some nodes.
 func (p *run) choice(r status.ResID, nodes []status.NodeID) Choice {
 	c := Choice{Nodes: nodes, Current: p.s.CurrentNode(r)}
 	for _, n := range nodes {
@@ -36,7 +35,7 @@ func (p *run) choice(r status.ResID, nodes []status.NodeID) Choice {
 	return c
 }
 
-// askForRoom lets the others find a node with room. Its table does not learn which nodes are full.
+// askForRoom lets Options.Others pick a node with enough capacity. Full nodes are not banned in the table of r.
 func (p *run) askForRoom(r status.ResID, need map[string]int) status.NodeID {
 	c := p.choice(r, p.candidates(r, func(n status.NodeID) bool { return p.open(p.tables[r], n) }))
 	c.Stays, c.Alone, c.Together = p.stays(r), p.s.Resources[r].Utilization, need

@@ -22,31 +22,31 @@ type Placement struct {
 	Role []status.Role
 	// Capacities are the utilization lines of the run, in order (crm_simulate -U).
 	Capacities []CapacityRecord
-	// Order are the top-level resources by priority and, where capacity counts, by how much each wants its place.
+	// Order lists the top-level resources by priority and, if utilization counts, by their node scores.
 	Order []status.ResID
-	// Compared are the nodes in the order in which that is compared; none unless capacity counts.
+	// Compared is the order in which nodes' scores were compared for Order. It is empty unless utilization counts.
 	Compared []status.NodeID
-	// Instances are, by ResID of a clone, its instances in the order in which they chose, for promotion or for a place.
+	// Instances lists, by ResID of a clone, its instances in the order in which they were placed or considered for promotion.
 	Instances [][]status.ResID
 	// Frozen is indexed by ResID: a lost ticket with loss-policy freeze makes it stay as it is, unmanaged and blocked.
 	Frozen []bool
 	// Fence are the nodes that a lost ticket with loss-policy fence wants fenced.
 	Fence []Fencing
-	// Discovery is by resource, nil for those that may be looked for everywhere.
+	// Discovery holds the resource-discovery settings. It has no entry for a resource that may be probed everywhere.
 	Discovery map[status.ResID]Discovery
 	// Bonds are the colocations, between the resources that their constraints name, in the order of the configuration.
 	Bonds []Bond
 	// RecheckBy is the next moment at which a rule may lead to another placement; zero if never.
 	RecheckBy time.Time
-	// Wishes are what made the scores, in order; none without Options.Notes.
+	// Wishes are the contributions to all scores, in order. They are recorded only with Options.Notes.
 	Wishes []Wish
 
 	s      *status.Status
-	tables []table // what each resource thinks of each node, so far
+	tables []table // by ResID: the resource's score on each node so far
 	scores []record
 }
 
-// Options say what a run is for.
+// Options control one call of [Place].
 type Options struct {
 	// Notes keeps the source of every score, for Explain.
 	Notes bool
@@ -55,17 +55,17 @@ type Options struct {
 	// Others stand for resources that share the cluster and are not in the status.
 	Others Others
 
-	pinned *Placement // what stays in that placement has infinite stickiness; may be nil
+	pinned *Placement // resources that keep their node in this placement get infinite stickiness; may be nil
 }
 
-// Wish is one thing that speaks for or against a node.
+// Wish is one contribution to a resource's score on a node.
 type Wish struct {
 	Resource status.ResID
 	Node     status.NodeID
 	Score    int32
 	// Source says what made it: a constraint's id, "stickiness", a failure…
 	Source string
-	// Reason is the same as a value.
+	// Reason is Source in a form for programs.
 	Reason Reason
 }
 
@@ -86,9 +86,9 @@ const (
 	stageBundle    = "pcmk__bundle_assign"
 )
 
-// ScoreRecord is one line of crm_simulate -s: what a stage made of a resource on a node.
+// ScoreRecord is one line of crm_simulate -s: the score of a resource on a node at one stage.
 type ScoreRecord struct {
-	// Stage is the field's name of the place, or [PromotionScore].
+	// Stage is Pacemaker's name for the stage, such as "pcmk__group_assign", or [PromotionScore].
 	Stage    string
 	Resource status.ResID
 	// Node is NoNode for an inactive instance's promotion score.
@@ -102,7 +102,7 @@ type record struct {
 	table table
 }
 
-// Scores are all that were considered, in the order in which they were (crm_simulate -s).
+// Scores returns all that were considered, in the order in which they were (crm_simulate -s).
 func (p *Placement) Scores() (out []ScoreRecord) {
 	for _, r := range p.scores {
 		if r.table == nil {
@@ -118,15 +118,15 @@ func (p *Placement) Scores() (out []ScoreRecord) {
 	return out
 }
 
-// Considered tells whether a resource could be on a node, wanted there or not: in an opt-in cluster only where a constraint says so.
+// Considered reports whether a resource has a score on a node at all. In an opt-in cluster, that takes a constraint.
 func (p *Placement) Considered(r status.ResID, n status.NodeID) bool { return p.tables[r][n] != absent }
 
-// Managed tells whether the cluster may start and stop a resource. Without a fence device it may touch nothing.
+// Managed reports whether the cluster may start and stop a resource. It is false for all if fencing is on but has no device.
 func (p *Placement) Managed(r status.ResID) bool {
 	return p.s.Resources[r].Managed && !p.Frozen[r] && !p.s.LacksFencing()
 }
 
-// Place decides about all resources.
+// Place chooses the node and role of every resource.
 func Place(s *status.Status, options Options) *Placement {
 	due := s.DueRetries()
 	if len(due) == 0 {
@@ -140,7 +140,7 @@ func Place(s *status.Status, options Options) *Placement {
 	return placeAll(s.WithOnly(t.allowed), options)
 }
 
-// Status is the one that was placed. It lacks the retries that would move something.
+// Status returns the status that was placed: the input, without those retries that would move a healthy resource.
 func (p *Placement) Status() *status.Status { return p.s }
 
 func placeAll(s *status.Status, options Options) *Placement {
@@ -160,7 +160,7 @@ func placeAll(s *status.Status, options Options) *Placement {
 	return p.Placement
 }
 
-// run is one run of Place. Every table is indexed by ResID or NodeID.
+// run is the working state of one placement. Every slice is indexed by ResID or NodeID.
 type run struct {
 	*Placement
 	options Options
@@ -172,20 +172,19 @@ type run struct {
 	load   []int32          // primitives placed on each node so far
 	free   []map[string]int // capacity left on each node
 
-	made            map[*model.Resource]status.ResID // what has become of the resources that constraints can name
-	obeyed, pulling [][]*Bond                        // the bonds that bear on a resource's choice as dependent and as primary, most important first
-	claims          []int32                          // what an instance has to say for being promoted; in the end with what all others say for its node
+	made            map[*model.Resource]status.ResID // finds the resource for a configuration entry
+	obeyed, pulling [][]*Bond                        // the colocations that affect a resource, most important first
+	claims          []int32                          // an instance's score for promotion; in the end it includes the dependents' preferences
 	ranks           []ranks                          // of the instances of a clone
 	enough          []bool                           // clones that have as many instances placed as they may
-	staying         bool                             // an instance tries to stay: among equal nodes its own is the best
+	staying         bool                             // set during tryStay: the current node wins ties
 	crowded         bool                             // no node has room for a resource and all that has to be with it
-	gathered        map[*Bond]*gathered              // while the instances of a clone choose
+	gathered        map[*Bond]*gathered              // set during placeInstances
 	promotedWishes  []Wish                           // locations for role Promoted
-	asked           []bool                           // primitives for which others have looked for room
+	asked           []bool                           // primitives whose node Options.Others has chosen
 	noPromotion     []bool                           // clones whose promotion needs a ticket that is lost
 }
 
-// state says how far a resource's placement is.
 type state uint8
 
 const (
@@ -213,17 +212,17 @@ func newRun(s *status.Status, options Options) *run {
 	return p
 }
 
-// usable tells whether a node can take resources. A guest need not be up yet: it will be by then.
+// usable reports whether a node can take resources. A guest need not be up yet: it will be by then.
 func usable(n *status.Node) bool {
 	return !closed(n) && !n.Unclean && (n.Online || n.Kind == status.Guest)
 }
 
-// closed tells of a node that is to take nothing, whatever its state.
+// refusesResources reports whether a node must get no resources, even if it is online.
 func closed(n *status.Node) bool {
 	return n.Shutdown || n.Pending || n.Standby || n.StandbyOnFail || n.Maintenance || n.Kind == status.Ping
 }
 
-// visit places a resource at its turn, or for a clone that waits for it. The field shows a bundle at every visit.
+// visit is like place, but records a bundle's scores again if it is already placed, as Pacemaker's output does.
 func (p *run) visit(r status.ResID) {
 	if p.state[r] == placed && p.s.Resources[r].Kind == model.Bundle {
 		p.recordBundle(r)
@@ -231,17 +230,17 @@ func (p *run) visit(r status.ResID) {
 	p.place(r)
 }
 
-// place decides about the outermost resource that holds r, unless that was begun before: members and instances are never placed
-// alone. Where colocations form a circle, it returns while the resource at which the circle closes has no place yet.
+// place places the top-level resource that contains r, unless that has begun already. Members and instances are never
+// placed alone. If colocations form a cycle, place can return before r has a node.
 func (p *run) place(r status.ResID) {
 	if r = p.outermost(r); p.state[r] == waiting {
 		defer func(was bool) { p.staying = was }(p.staying)
-		p.staying = false // that is about the container which waits for r
+		p.staying = false // the flag applies only to the instance that depends on r
 		p.settle(r)
 	}
 }
 
-// settle decides about a resource with all that is in it, if there is one and it was not decided about before.
+// settle places r and its descendants. It does nothing for NoRes, or if r is already placed.
 func (p *run) settle(r status.ResID) {
 	if r == status.NoRes || p.state[r] == placed {
 		return
@@ -285,7 +284,7 @@ func (p *run) record(stage string, r status.ResID) {
 	}
 }
 
-// add lets a wish count in a resource's table, and notes where it came from.
+// add adds points to a resource's score on a node, and records their source for Explain.
 func (p *run) add(r status.ResID, n status.NodeID, points int32, source Reason) {
 	p.tables[r][n] = sum(p.tables[r][n], points)
 	p.note(r, n, points, source)
@@ -297,7 +296,7 @@ func (p *run) note(r status.ResID, n status.NodeID, points int32, source Reason)
 	}
 }
 
-// table is what a resource thinks of each node. A node that is not in it can never be chosen.
+// table holds one resource's score for each node, indexed by NodeID. A node whose entry is absent can never be chosen.
 type table []int32
 
 const (

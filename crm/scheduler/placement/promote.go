@@ -9,7 +9,7 @@ import (
 	"systole/crm/status"
 )
 
-// preferPromotable lets instances stay where they can be promoted.
+// preferPromotable adds positive promotion scores to the instances' node scores, so that they run where they can be promoted.
 func (p *run) preferPromotable(k status.ResID) {
 	for _, i := range p.s.Resources[k].Children {
 		for n := range p.s.Nodes {
@@ -20,7 +20,8 @@ func (p *run) preferPromotable(k status.ResID) {
 	}
 }
 
-// promotionScore is what an agent said of an instance on a node; a group's is the sum of its members'.
+// agentScore returns the promotion score (master-NAME) that the agent has set for instance i of clone k on node n. A
+// group's score is the sum of its members'. ok is false if none applies.
 func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, ok bool) {
 	r := &p.s.Resources[i]
 	if r.Kind == model.Group {
@@ -45,7 +46,7 @@ func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, 
 	if !ok && !r.Unique { // it has no history yet
 		text, ok = said["master-"+r.BaseID]
 	}
-	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // it is another instance's, unless all are alike and none is here
+	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // then the score belongs to another instance, with the exception below
 	if !ok || elsewhere && (r.Unique || !p.s.Resources[k].Known.Has(n) || p.othersActive(k, i, n)) {
 		return 0, false
 	}
@@ -53,7 +54,7 @@ func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, 
 	return int32(v), err == nil
 }
 
-// ground is the cluster node on which a bundle's container is, for the node that it makes; any other node is its own ground.
+// hostNode returns the node that runs the container, if n is a bundle's guest node. For any other node it returns n.
 func (p *run) ground(n status.NodeID) status.NodeID {
 	if n != status.NoNode && p.s.Nodes[n].BundleOnly {
 		return p.Node[p.s.Resources[p.s.Nodes[n].Connection].Container]
@@ -70,7 +71,7 @@ func (p *run) othersActive(k, i status.ResID, n status.NodeID) bool {
 	return false
 }
 
-// eagerness is the priority with which an instance chooses its node.
+// instancePriority returns the priority for placing an instance: its own or its best promotion score, whichever is higher.
 func (p *run) eagerness(i status.ResID) int32 {
 	r := &p.s.Resources[i]
 	best := r.Priority
@@ -84,7 +85,8 @@ func (p *run) eagerness(i status.ResID) int32 {
 	return best
 }
 
-// promote chooses the instances to be promoted.
+// promote chooses which instances of clone k to promote, once all have nodes. It computes each instance's own promotion
+// score, adds the preferences of the resources that depend on the promoted role, and promotes the best up to promoted-max.
 func (p *run) promote(k status.ResID) {
 	named := p.outermost(k) // what constraints name
 	instances := p.Instances[k]
@@ -134,12 +136,12 @@ func (p *run) promote(k status.ResID) {
 	}
 }
 
-// stuckPromoted tells of an instance that stays promoted because nobody may demote it. It counts, whatever the state of its node.
+// stuckPromoted reports whether an instance is promoted and unmanaged. It counts against promoted-max on any node.
 func (p *run) stuckPromoted(i status.ResID) bool {
 	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return !p.Managed(r) && p.s.Resources[r].Role == status.RolePromoted })
 }
 
-// claimOf adds up an instance's own claim on the node it has.
+// ownPromotionScore adds up the agent's score, locations and colocations for promoting instance i on its node n.
 func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) int32 {
 	r := &p.s.Resources[i]
 	switch {
@@ -168,8 +170,8 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 	return points
 }
 
-// byClaim sorts instances: the highest claim first; of equals the one with the higher role now, so that the primary stays; then
-// the one whose own claim, without what others say for its node, is higher.
+// sortForPromotion sorts instances by promotion score, highest first. Ties go to the higher current role, so that the
+// promoted instance stays, and then to the higher score without the dependents' preferences (own).
 func (p *run) byClaim(k status.ResID, instances []status.ResID, own map[status.ResID]int32) {
 	priority := func(i status.ResID) int32 { return own[i] }
 	role := p.roleOf
@@ -179,7 +181,7 @@ func (p *run) byClaim(k status.ResID, instances []status.ResID, own map[status.R
 	})
 }
 
-// roleOf is the present role of an instance; that of a group is the highest of its members.
+// roleOf returns the present role of an instance; that of a group is the highest of its members.
 func (p *run) roleOf(i status.ResID) (role status.Role) {
 	for _, r := range p.parts(i) {
 		role = max(role, p.s.Resources[r].Role)
@@ -187,7 +189,7 @@ func (p *run) roleOf(i status.ResID) (role status.Role) {
 	return role
 }
 
-// promotable tells whether an instance may be promoted at all.
+// promotable reports whether an instance may be promoted at all.
 func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	r := &p.s.Resources[i]
 	already := p.roleOf(i) == status.RolePromoted
@@ -207,8 +209,8 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	})
 }
 
-// roleBond is what a colocation of the clone in a role means for an instance on a node. A blocked instance of the primary attracts nobody,
-// but is still avoided.
+// roleBond returns what a colocation of the clone's Promoted or Unpromoted role adds to the promotion score on n. A
+// blocked instance of the primary does not attract, but is still avoided.
 func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	meaning := func(near bool) int32 {
 		switch {
@@ -254,24 +256,24 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	return with(p.Node[p.member(b.Primary, b.Score >= infinity)])
 }
 
-// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
+// hasInstanceOn reports whether the primary of a bond has an instance on a node that is not blocked.
 func (p *run) partnered(b *Bond, n status.NodeID) bool {
 	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
 }
 
-// complete tells whether a node has as much of an instance as a bond asks for: a mandatory one needs all members of a cloned group.
+// instanceComplete reports whether enough of a cloned group is on n: all members for a mandatory bond, else the first.
 func (p *run) complete(b *Bond, n status.NodeID) bool {
 	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n })
 }
 
-// blocked tells whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
+// blocked reports whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
 func (p *run) blocked(i status.ResID) bool {
 	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return p.s.Resources[r].Blocked || p.Frozen[r] })
 }
 
-// findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there. One that
-// nobody may demote keeps its place, so that it still counts as promoted. One whose container has no place cannot start anyway;
-// for it, a partner on any node in its table will do.
+// requirePrimaryInstance unassigns instance i if b requires an instance of another clone on its node, and there is none.
+// An instance that may not be demoted keeps its node, so that it still counts as promoted. If the instance's container has
+// no node, it cannot start anyway, and an instance of the primary on any node in its table is enough.
 func (p *run) findPartner(i status.ResID, b *Bond) {
 	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) || p.stuckPromoted(i) {
 		return
@@ -286,7 +288,7 @@ func (p *run) findPartner(i status.ResID, b *Bond) {
 	}
 }
 
-// roles says for each resource in which role it will be.
+// roles fills in Placement.Role for every resource.
 func (p *run) roles() {
 	for i := len(p.s.Resources) - 1; i >= 0; i-- { // children come after their parents
 		r := &p.s.Resources[i]

@@ -9,27 +9,21 @@ import (
 	"systole/crm/status"
 )
 
-// pull is how the wishes of one resource bear on another that a bond ties to it.
+// propagation carries node scores along colocations, so that a primary is placed where its dependents can run too.
+// For example, if web is colocated with ip at INFINITY and has 100 on n1, ip gets 100 on n1. At half of INFINITY it gets 50.
 type pull struct {
 	*run
-	at status.ResID // what is pulled at
-	// soft is the pull at a clone's own table: it makes nodes less attractive, but forbids none.
-	soft bool
-	// back is the pull of what a resource depends on, instead of what depends on it. It places nothing, but says who goes first.
-	back bool
-	// loud pulls are not left out, even if they would leave no place.
-	loud bool
-	// nodes are those that are not banned yet. No pull changes anything for others, so the tables of a pull have a place for these only.
-	nodes []status.NodeID
-	// closed are the nodes whose score a soft pull would have made negative: it is at most 1, and later pulls leave it alone.
-	closed []bool
-	// next is room for what a table becomes, if the present pull counts.
-	next table
+	at     status.ResID    // the resource that receives the scores
+	soft   bool            // for a clone's own table: a node can become less attractive, but is never banned
+	back   bool            // follow bonds towards the primaries; used only to decide who is placed first
+	loud   bool            // apply the direct bond even if that leaves no allowed node
+	nodes  []status.NodeID // the nodes that are not banned yet; the slices below are indexed like this one
+	closed []bool          // soft only: the score would have become negative, and is now fixed at 1
+	next   table           // scratch space for the table after the current step
 }
 
-// on lets a partner's wishes bear on a table, and through the partner those of its own partners.
-//
-// In a circle, its own wishes come back to a resource as they were before.
+// apply adds to t the scores of the resource at the other end of b, and recursively those of the resources behind it. If
+// the bonds form a cycle, a resource gets its own scores back as they were before the call.
 func (k pull) on(t table, b *Bond) {
 	open := make(table, 0, len(t))
 	k.nodes = make([]status.NodeID, 0, len(t))
@@ -45,8 +39,8 @@ func (k pull) on(t table, b *Bond) {
 	}
 }
 
-// from adds the wishes at the far end of a bond. The factor is the product of the scores on the way, as parts of INFINITY. A pull
-// that would leave no place is left out, with all that comes through it.
+// walk does one step of apply. factor is the product of the bond scores along the path, each as a fraction of INFINITY. A
+// step that would leave no allowed node is skipped, together with everything behind it.
 func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []status.ResID) {
 	far, behind := b.Dependent, k.pulling
 	if k.back {
@@ -63,7 +57,7 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 		k.options.Others.Unsure()
 	}
 	next := k.wishesOf(d, near, b, factor)
-	left := false // whether a place is left
+	left := false // whether an allowed node remains
 	for i, was := range t {
 		if k.closed[i] {
 			next[i] = was
@@ -86,9 +80,9 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 	}
 }
 
-// wishesOf are the points that a partner gives each node for what it pulls at. With a negative colocation, a node that the partner
-// cannot use does not become attractive. There is one exception: a partner that accepts a single node pushes the other off it,
-// unless that has the higher stickiness, or the partner is blocked and could not go there.
+// weightedScores returns the scores of d, multiplied by factor, for the resource near. With a negative colocation, a node
+// that d cannot use does not become attractive. The exception: if d accepts only one node, it pushes near off that node,
+// unless near has the higher stickiness, or d is blocked and could not go there.
 func (k pull) wishesOf(d, near status.ResID, b *Bond, factor float32) table {
 	points := k.view(d, b)
 	if factor == 1 {
@@ -104,8 +98,8 @@ func (k pull) wishesOf(d, near status.ResID, b *Bond, factor float32) table {
 	return points
 }
 
-// sways tells whether a dependent has a say about where its primary goes. Without influence it has one only while nothing runs; a
-// bundle's connection, while its container does not run well.
+// influences reports whether the dependent of b affects where its primary, near, is placed. With influence=false it does
+// so only while the primary is inactive. A bundle's connection does so only while its container is not running properly.
 func (p *run) sways(near status.ResID, b *Bond) bool {
 	r := &p.s.Resources[near]
 	if r.ReplicaContainer && b.Implied && p.s.Resources[b.Dependent].RemoteConnection {
@@ -114,10 +108,10 @@ func (p *run) sways(near status.ResID, b *Bond) bool {
 	return b.Influence || !r.IsActive()
 }
 
-// view is how much the dependent likes each node for its primary: as much as the best usable node that matches it.
+// nodeScores returns the score of d for each node in k.nodes. With a node-attribute, it takes the best usable matching node.
 func (k pull) view(d status.ResID, b *Bond) table {
 	t, out := k.tables[d], k.next
-	up := k.s.Resources[d].Parent // a member other than the first adds what its group wishes
+	up := k.s.Resources[d].Parent // a member other than the first also adds its group's scores
 	adds := !b.Implied && b.Dependent == d && up != status.NoRes && k.speaker(up) != d && k.s.Resources[up].Kind == model.Group
 	own := func(n status.NodeID) int32 {
 		switch {
@@ -139,14 +133,14 @@ func (k pull) view(d status.ResID, b *Bond) table {
 	return out
 }
 
-// onlyPlace tells whether a dependent accepts exactly one node, usable or not.
+// onlyPlace reports whether a dependent accepts exactly one node, usable or not.
 func onlyPlace(t table) bool {
 	accepts := func(points int32) bool { return points >= 0 }
 	first := slices.IndexFunc(t, accepts)
 	return first >= 0 && !slices.ContainsFunc(t[first+1:], accepts)
 }
 
-// share is a part of a score: rounded, but never to nothing. Of the smallest parts the field keeps the sign of the factor only.
+// scale multiplies points by factor and rounds, but never to 0: a tiny result is 1 with the sign of factor, as in Pacemaker.
 func share(factor float32, points int32) int32 {
 	part := float64(factor * float32(points))
 	switch v := int32(part + math.Copysign(0.5, part)); {
@@ -158,7 +152,7 @@ func share(factor float32, points int32) int32 {
 	return 1
 }
 
-// matches tells whether two nodes are the same for a bond. NoNode is like a node without the attribute.
+// matches reports whether two nodes are the same for a bond. NoNode is like a node without the attribute.
 func (p *run) matches(b *Bond, a, n status.NodeID) bool {
 	if b.Attribute == "" {
 		return a == n
@@ -175,7 +169,7 @@ func (p *run) matches(b *Bond, a, n status.NodeID) bool {
 	return has == both && strings.EqualFold(x, y)
 }
 
-// explain notes what a pull did.
+// explain records the score changes of one step for [Placement.Explain].
 func (k pull) explain(before, after table, b *Bond) {
 	if !k.options.Notes {
 		return

@@ -7,22 +7,22 @@ import (
 	"systole/crm/status"
 )
 
-// ranks say which instances of a clone come first, when they choose their nodes and when claims for promotion are equal.
+// ranks decide the order of a clone's instances, for placement and for ties in the promotion score.
 type ranks map[status.ResID]traits
 
-// traits are what tells the instances of a clone apart: an instance with smaller ones comes first.
+// traits are the sort keys of an instance. Smaller values come first.
 type traits struct {
-	// activeOn is on how many nodes it is active; the rest counts for active instances only, but for forbidden.
+	// activeOn is the number of nodes on which it is active. Except for forbidden, the other keys compare only active instances.
 	activeOn int
-	// forbidden, unusable and outside tell of its node that it is banned there, that the node takes nothing (which does not count
-	// inside a bundle), and that it is not in the clone's table.
+	// These describe its current node: the instance is banned there; the node is unusable (ignored inside a bundle); the
+	// node is absent from the clone's table.
 	forbidden, unusable, outside bool
 	failed                       bool
-	// push is how much all that is colocated with the clone is against its node. Most speaks against one that is gone or leaves.
+	// push is the negated score that colocated resources give its node. It is highest for a node that is offline or
+	// shutting down.
 	push int32
 }
 
-// rank finds the traits of a clone's instances.
 func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 	all := ranks{}
 	var strengths table
@@ -41,8 +41,8 @@ func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 	return all
 }
 
-// compare puts instances into order, of equals the lowest number first. The order is not always consistent: inactive instances are all
-// equal, whatever else tells them apart. So it matters which are compared, and status.MergeSort says which.
+// compare orders two instances; on a tie, the lower number comes first. The order is not transitive, because inactive instances
+// tie whatever their other traits. Callers must sort with status.MergeSort, which fixes the pairs that are compared.
 func (r ranks) compare(i, j status.ResID, priority func(status.ResID) int32) int {
 	a, b := r[i], r[j]
 	bothActive := a.activeOn > 0 && b.activeOn > 0
@@ -59,7 +59,7 @@ func (r ranks) compare(i, j status.ResID, priority func(status.ResID) int32) int
 		cmp.Compare(a.push, b.push), cmp.Compare(i, j))
 }
 
-// strengths is how much all that is colocated with a clone pulls at each node.
+// colocationScores returns, for each node, the sum of the scores of everything that is colocated with clone k.
 func (p *run) strengths(k status.ResID) table {
 	t := make(table, len(p.s.Nodes))
 	for _, b := range p.pulling[k] {

@@ -7,7 +7,7 @@ import (
 
 // This file has the reasons for scores and refusals as values, so that no caller has to read their text.
 
-// Reason is what speaks for or against a node.
+// Reason is the source of a score or of a ban.
 type Reason struct {
 	Kind ReasonKind
 	// ID names the constraint or the ticket, for the kinds that have one.
@@ -19,7 +19,6 @@ type Reason struct {
 // ReasonKind tells apart the reasons that callers treat differently.
 type ReasonKind uint8
 
-// The kinds.
 const (
 	OtherReason ReasonKind = iota
 	ByLocation
@@ -53,7 +52,7 @@ var originKinds = [...]ReasonKind{
 
 func byHistory(w status.Want) Reason { return reason(originKinds[w.Origin], w.Reason) }
 
-// mustStop is why the status has decided that a resource stops.
+// mustStop returns the reason why the status has set a resource's next role to Stopped.
 func mustStop(r *status.Resource) Reason {
 	switch {
 	case effective.TargetRole(r.Meta) == status.RoleStopped:

@@ -7,14 +7,15 @@ import (
 	"systole/crm/status"
 )
 
-// This file keeps failure-retry from moving what works (crm/status/DESIGN.md, "Retries"). A lifted ban reaches other resources through
-// colocations, promotions, capacity and the balance. So each retry is tried on paper, and compared with the placement without any.
+// This file keeps failure-retry from moving healthy resources (crm/status/DESIGN.md, "Retries"). Lifting a ban affects
+// other resources through colocations, promotions, capacity and load. So each retry gets a trial placement, which is
+// compared with the placement without any retries.
 
 // trial collects the retries that do no harm.
 type trial struct {
 	s       *status.Status
 	options Options
-	without *Placement
+	without *Placement // the baseline: the placement without retries
 	allowed []status.Retry
 }
 
@@ -34,7 +35,7 @@ func tryRetries(s *status.Status, memory *status.Memory, due []status.Retry) tri
 	return t
 }
 
-// needless tells whether a failed primitive can run on another node, and its retry would let nothing more run.
+// needless reports whether a failed primitive can run on another node, and its retry would let nothing more run.
 func (t *trial) needless(x status.Retry) bool {
 	for i := range t.s.Resources {
 		r := &t.s.Resources[i]
@@ -46,7 +47,7 @@ func (t *trial) needless(x status.Retry) bool {
 	return with.countRunning() <= t.without.countRunning()
 }
 
-// runs tells whether a primitive is to run on some node.
+// runs reports whether a primitive is to run on some node.
 func (p *Placement) runs(r *status.Resource) bool {
 	return r.Kind == model.Primitive && p.Node[r.Index] != status.NoNode && p.Role[r.Index] > status.RoleStopped
 }
@@ -60,7 +61,7 @@ func (p *Placement) countRunning() (count int) {
 	return count
 }
 
-// lastChances are the refused retries for which no retry on another node can make up.
+// lastChances returns the refused retries of resources that have no other retry planned.
 func (t *trial) lastChances(due []status.Retry) []status.Retry {
 	rest := t.s.WithOnly(t.allowed)
 	return slices.DeleteFunc(slices.Clone(due), func(x status.Retry) bool {
@@ -99,7 +100,7 @@ func retriesOn(n status.NodeID, all []status.Retry) []status.Retry {
 	return slices.DeleteFunc(slices.Clone(all), func(x status.Retry) bool { return x.Node != n })
 }
 
-// harmless tells whether some retries move, stop or demote nothing that would otherwise stay.
+// harmless reports whether some retries move, stop or demote nothing that would otherwise stay.
 func (t *trial) harmless(retries []status.Retry) bool {
 	with := placeAll(t.s.WithOnly(retries), t.options)
 	for i := range t.s.Resources {
@@ -110,7 +111,7 @@ func (t *trial) harmless(retries []status.Retry) bool {
 	return true
 }
 
-// keeps tells whether a primitive that runs stays on its node, and is not demoted.
+// keeps reports whether a primitive that runs stays on its node, and is not demoted.
 func (p *Placement) keeps(r *status.Resource) bool {
 	if r.Kind != model.Primitive || len(r.Active) != 1 {
 		return false

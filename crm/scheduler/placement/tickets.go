@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// tickets applies the constraints whose ticket the site does not have, or has in standby.
+// tickets applies the rsc_ticket constraints whose ticket is not granted to this site, or is in standby.
 func (p *run) tickets() {
 	for _, c := range p.s.Config.Constraints {
 		t, ok := c.(*model.Ticket)
@@ -26,7 +26,7 @@ func (p *run) tickets() {
 	}
 }
 
-// lost applies a lost ticket to a resource and all that is in it. A ticket in standby is like one lost by something inactive.
+// applyLossPolicy applies loss-policy to a resource and its descendants. For a ticket in standby, they count as inactive.
 func (p *run) lost(r status.ResID, t *model.Ticket, role status.Role, standby bool) {
 	rsc := &p.s.Resources[r]
 	if len(rsc.Children) > 0 {

@@ -7,23 +7,23 @@ import (
 	"systole/crm/status"
 )
 
-// Turn is what decides when a top-level resource is placed.
+// Turn holds the sort keys that decide in which order the top-level resources are placed.
 type Turn struct {
 	Resource status.ResID
-	// Scores are how much it likes each node, and here its present one. They count only where capacity does.
+	// Scores are the resource's node scores, and here the score of its current node. They are set only if utilization counts.
 	Scores     []int32
 	here       int32
 	priority   int32
 	connection bool
 }
 
-// Compare tells which turn comes first: connections to remote nodes, since they decide which nodes are usable; then see byWish.
-// The nodes are [Placement.Compared]. Equal turns are in the order of the configuration.
+// Compare orders two turns. Connections to remote nodes come first, since they decide which nodes are usable; then byScore
+// applies. nodes must be [Placement.Compared]. Equal turns keep the order of the configuration.
 func (a *Turn) Compare(b *Turn, nodes []status.NodeID) int {
 	return cmp.Or(status.FalseFirst(b.connection, a.connection), a.byWish(b, nodes))
 }
 
-// byWish compares by priority, by how much they like their present node, and then the first node about which they differ.
+// byScore compares by priority, then by the score of the current node, then by the first node on which the scores differ.
 func (a *Turn) byWish(b *Turn, nodes []status.NodeID) int {
 	c := cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(b.here, a.here))
 	for i := 0; c == 0 && i < len(nodes); i++ {
@@ -32,7 +32,7 @@ func (a *Turn) byWish(b *Turn, nodes []status.NodeID) int {
 	return c
 }
 
-// turns are those of all top-level resources, in order.
+// turns returns the top-level resources in the order of placement.
 func (p *run) turns() []*Turn {
 	if p.packing() {
 		none := make(table, len(p.s.Nodes))
@@ -50,7 +50,7 @@ func (p *run) turns() []*Turn {
 	return all
 }
 
-// turn is that of one resource. What it depends on has a say in its scores.
+// turn computes the sort keys of r. Its scores include those of the resources that it depends on.
 func (p *run) turn(r status.ResID) *Turn {
 	t := &Turn{Resource: r, here: banned, priority: p.s.Resources[r].Priority, connection: p.s.Resources[r].RemoteConnection}
 	if !p.packing() {

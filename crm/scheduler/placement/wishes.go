@@ -11,8 +11,8 @@ import (
 	"systole/crm/status"
 )
 
-// wishes fills the tables with all that does not depend on where other resources go. Each rule adds its own wishes. firstScores
-// comes first, and tickets before stickiness, which does not hold what a ticket has frozen.
+// baseScores fills the tables with all scores that do not depend on where other resources are placed. firstScores must
+// come first. tickets must precede stickiness, which skips the resources that a lost ticket has frozen.
 func (p *run) wishes() {
 	p.firstScores()
 	p.contained()
@@ -26,8 +26,8 @@ func (p *run) wishes() {
 	p.remotes()
 }
 
-// firstScores lets every resource use every node there was when it was read, if the cluster is symmetric. What lives in a bundle's
-// containers is the bundle's.
+// firstScores creates the tables. In a symmetric cluster, a resource starts with a score on every node that existed when
+// the resource was read. A bundle's guest nodes are left to that bundle.
 func (p *run) firstScores() {
 	for i := range p.s.Resources {
 		r, t := &p.s.Resources[i], make(table, len(p.s.Nodes))
@@ -43,7 +43,7 @@ func (p *run) firstScores() {
 	}
 }
 
-// contained lets what a bundle holds run in its container only.
+// confineBundled allows a bundle's service to run only in its replica's container.
 func (p *run) contained() {
 	for i := range p.s.Resources {
 		b := p.s.Resources[i].Bundle
@@ -60,11 +60,10 @@ func (p *run) contained() {
 	}
 }
 
-// ownContainer is how much what a bundle holds likes the node its container makes, before the container has a place.
+// ownContainer is the score of a bundle's service on its container's guest node, until the container is placed.
 const ownContainer = 500
 
-// wish adds points for a node to a resource and to what chooses its node for it. A node that was not in a table enters it with a score
-// of its own.
+// addInherited adds points on node n to a resource and its choosers. If n is absent from a table, it starts at entry.
 func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source Reason) {
 	t := p.tables[r]
 	if t[n] == absent {
@@ -79,7 +78,7 @@ func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source 
 	}
 }
 
-// choosers are the parts that choose a node for a collective: of a bundle not what a container holds, nor the connection to it.
+// choosers returns the children that inherit the node scores of r. For a bundle, those are the containers and addresses.
 func (p *run) choosers(r status.ResID) []status.ResID {
 	rsc := &p.s.Resources[r]
 	if rsc.Kind != model.Bundle {
@@ -90,7 +89,7 @@ func (p *run) choosers(r status.ResID) []status.ResID {
 	})
 }
 
-// history adds what single operations in the past speak for and against; for how often a resource has failed see failures.
+// history adds the scores and bans that result from single past operations. Fail counts are handled by failures.
 func (p *run) history() {
 	for _, w := range p.s.Wants {
 		for n := range p.s.Nodes {
@@ -109,9 +108,9 @@ func (p *run) history() {
 	}
 }
 
-// stickiness gives what runs on one node its stickiness as points for that node. The members of a group add theirs up, since
-// they go together. An instance of a clone has 1 unless the configuration says otherwise (clone in status/make.go). Stickiness
-// also counts when one resource should make room for another (wishesOf in pull.go).
+// stickiness adds resource-stickiness to the score of the node on which a resource runs. The members of a group add theirs
+// up through their bonds. A clone instance has 1 by default (clone in status/make.go). Stickiness also counts when one
+// resource should make room for another ([propagation.weightedScores]).
 func (p *run) stickiness() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
@@ -212,7 +211,7 @@ func (p *run) banAll(r status.ResID, n status.NodeID, source Reason) {
 	}
 }
 
-// locks keep what a cleanly stopped node ran for that node.
+// shutdownLocks implements shutdown-lock: a resource that ran on a node that shut down cleanly is banned from all other nodes.
 func (p *run) locks() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
@@ -230,13 +229,13 @@ func (p *run) locks() {
 	}
 }
 
-// wentWell tells whether a node's shutdown is clean, so far: nothing had failed on it when it was gone.
+// cleanShutdown reports whether a node's shutdown is clean so far: it is online, or none of its resources had failed.
 func (p *run) wentWell(n *status.Node) bool {
 	return !n.Unclean && (n.Online || !slices.ContainsFunc(n.Active, func(r status.ResID) bool { return p.s.Resources[r].Failed }))
 }
 
-// remotes keep fence devices, connections and hosts of guests on cluster nodes, what a remote node contains on that node, and
-// everything else out of a bundle's containers.
+// remotes adds the bans that involve remote nodes. Fence devices, connections and guest machines run only on cluster
+// nodes. A resource inside a remote node stays there, and a bundle's containers take nothing from outside of bundles.
 func (p *run) remotes() {
 	for n := range p.s.Nodes {
 		node := &p.s.Nodes[n]
@@ -267,7 +266,7 @@ func (p *run) hostsGuest(r *status.Resource) bool {
 	return slices.ContainsFunc(r.Fillers, func(f status.ResID) bool { return p.s.Resources[f].RemoteConnection }) && !r.ReplicaContainer
 }
 
-// livesOn is the remote or guest node that a resource's container is, NoNode if it is none. The connection to a guest is outside of it.
+// livesOn returns the remote or guest node that is the container of r, or NoNode. A guest's connection runs outside of it.
 func (p *run) livesOn(r *status.Resource) status.NodeID {
 	if r.Container == status.NoRes || r.RemoteConnection {
 		return status.NoNode
