@@ -98,7 +98,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 		kind, ok := rights[p.Get("kind")]
 		found, err := r.selected(root, p)
 		if kind == write && !withXPath(p) {
-			found = slices.DeleteFunc(found, grants)
+			found = slices.DeleteFunc(found, assignsRoles)
 		}
 		if err != nil || !ok {
 			return nil, exit.Errorf(exit.InsufficientPriv, "user %s is denied access because one of their roles has an invalid permission (%q); root can correct it", r.user, p.ID())
@@ -133,7 +133,7 @@ func withXPath(p *cib.Element) bool { _, ok := p.Lookup("xpath"); return ok }
 
 // assignsRoles reports whether e assigns roles. Its id is the name of a user, group or role, so the right to write to the
 // id "x" must not let somebody change the roles of a user called x.
-func grants(e *cib.Element) bool {
+func assignsRoles(e *cib.Element) bool {
 	return slices.Contains([]string{"acl_target", "acl_group", "role"}, e.Name())
 }
 

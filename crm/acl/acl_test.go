@@ -37,7 +37,7 @@ func site(t testing.TB, permissions string) *cib.CIB {
 	return c
 }
 
-func look(t testing.TB, c *cib.CIB) *Sight {
+func viewOf(t testing.TB, c *cib.CIB) *Sight {
 	t.Helper()
 	s, err := Look(c, User{Name: "alice"}, time.Now(), nil)
 	if err != nil {
@@ -64,7 +64,7 @@ func TestShown(t *testing.T) {
 		{"an island has only ids around it", `<acl_permission id="p" kind="deny" reference="db"/><acl_permission id="q" kind="read" xpath="//nvpair[@name='user']"/>`, `joe <primitive id="db">`, "hunter2 Dummy target-role"},
 		{"deny, then write, then read", `<acl_permission id="p" kind="write" reference="db"/><acl_permission id="q" kind="deny" xpath="//primitive[@id='db']"/><acl_permission id="s" kind="read" xpath="//primitive"/>`, "web", "joe hunter2"},
 	} {
-		text := look(t, site(t, tt.permissions)).Shown().String()
+		text := viewOf(t, site(t, tt.permissions)).Shown().String()
 		for _, w := range strings.Fields(strings.ReplaceAll(strings.ReplaceAll(tt.there, `<primitive id="web" class="ocf"`, `class="ocf"`), `<primitive id="db">`, `id="db"`)) {
 			if !strings.Contains(text, w) {
 				t.Errorf("%s: %s is missing in\n%s", tt.name, w, text)
@@ -136,7 +136,7 @@ func TestChanges(t *testing.T) {
 		{"a new one of the hidden kind", writer, inside("web", "instance_attributes", pair("x", "passwd", "mine")), false},
 	} {
 		c := site(t, tt.permissions)
-		s := look(t, c)
+		s := viewOf(t, c)
 		shown, err := cib.FromRoot(s.Shown())
 		if err != nil {
 			t.Fatal(err)
@@ -334,7 +334,7 @@ func BenchmarkLook(b *testing.B) {
 				b.Fatal(err)
 			}
 			for b.Loop() {
-				s := look(b, c)
+				s := viewOf(b, c)
 				if _, err := s.Of(c.Root()); err != nil {
 					b.Fatal(err)
 				}
@@ -351,7 +351,7 @@ func FuzzChange(f *testing.F) {
 	f.Fuzz(func(t *testing.T, xpath, kind, doc string) {
 		c := site(t, readAll+noPass)
 		p := cib.New("acl_permission", "id", "fuzz", "kind", kind, "xpath", xpath)
-		s, err := rules{user: "alice", permissions: []*cib.Element{c.FindID("p1"), c.FindID("p2"), p}}.look(c.Root())
+		s, err := rules{user: "alice", permissions: []*cib.Element{c.FindID("p1"), c.FindID("p2"), p}}.view(c.Root())
 		if err != nil {
 			return
 		}
@@ -361,7 +361,7 @@ func FuzzChange(f *testing.F) {
 		}
 		after, err := s.Change(next)
 		if err != nil && strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("told: %v", err)
+			t.Errorf("revealed: %v", err)
 		}
 		hidden := !strings.Contains(s.Shown().String(), "hunter2")
 		if err == nil && hidden && !strings.Contains(after.String(), "hunter2") {

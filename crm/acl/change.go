@@ -16,13 +16,13 @@ func (s *Sight) Change(next *cib.Element) (*cib.Element, error) {
 	if err := s.May(after); err != nil {
 		return after, err
 	}
-	if blots(after.Child("configuration")) > blots(s.whole.Child("configuration")) { // a rollback to what [Sight.Of] has shown
+	if countRedacted(after.Child("configuration")) > countRedacted(s.whole.Child("configuration")) { // a rollback to what [Sight.Of] has shown
 		return after, exit.Errorf(exit.InsufficientPriv, "the change contains the placeholder %s, which stands for a value that user %s is not allowed to see; ask root to make the change", redact.Blotted, s.rules.user)
 	}
 	return after, nil
 }
 
-func blots(in *cib.Element) (n int) {
+func countRedacted(in *cib.Element) (n int) {
 	for e := range cib.All(in) {
 		for _, a := range e.Attrs() {
 			n += strings.Count(a.Value, redact.Blotted)
@@ -66,12 +66,12 @@ func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 	if next.Text() != shown.Text() {
 		out = out.WithText(next.Text())
 	}
-	partner := pairs(shown.Children(), next.Children())
+	matched := matchChildren(shown.Children(), next.Children())
 	stays := map[*cib.Element]bool{} // real children that are shown: true if still there
 	for _, c := range shown.Children() {
 		stays[s.real(c)] = false
 	}
-	for _, c := range partner {
+	for _, c := range matched {
 		stays[s.real(c)] = true
 	}
 	behind := map[*cib.Element][]*cib.Element{} // hidden ones, by the shown one they follow
@@ -85,7 +85,7 @@ func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 	}
 	children := slices.Clone(behind[nil])
 	for i, c := range next.Children() {
-		if was := partner[i]; was != nil {
+		if was := matched[i]; was != nil {
 			children = append(append(children, s.merge(was, c)), behind[s.real(was)]...)
 		} else {
 			children = append(children, c)
@@ -95,7 +95,7 @@ func (s *Sight) merge(shown, next *cib.Element) *cib.Element {
 }
 
 // matchChildren maps each index in after to the same element in before: by tag and id, and among equal ones by order.
-func pairs(before, after []*cib.Element) map[int]*cib.Element {
+func matchChildren(before, after []*cib.Element) map[int]*cib.Element {
 	type key struct{ tag, id string }
 	left := map[key][]*cib.Element{}
 	for _, e := range before {
@@ -135,9 +135,9 @@ func (s *Sight) written(after *cib.Element) (*Sight, error) {
 		return nil, err
 	}
 	next := &Sight{rules: s.rules, whole: after, marks: marks}
-	if e := s.forbidden(next, s.whole, after, s.here(s.whole, none), next.here(after, none)); e != nil {
+	if e := s.forbidden(next, s.whole, after, s.rightAt(s.whole, none), next.rightAt(after, none)); e != nil {
 		what := "this"
-		if id := e.ID(); id != "" && s.Blot(id) == id && (says(s.shown, id) || !says(s.whole, id)) {
+		if id := e.ID(); id != "" && s.Blot(id) == id && (hasValue(s.shown, id) || !hasValue(s.whole, id)) {
 			what = "<" + e.Name() + "> " + id
 		}
 		return nil, exit.Errorf(exit.InsufficientPriv, "user %s may not change %s: no role allows it", s.rules.user, what)
@@ -146,7 +146,7 @@ func (s *Sight) written(after *cib.Element) (*Sight, error) {
 }
 
 // hasValue reports whether any attribute in a document has the value.
-func says(root *cib.Element, value string) bool {
+func hasValue(root *cib.Element, value string) bool {
 	for e := range cib.All(root) {
 		if slices.ContainsFunc(e.AttrList(), func(a cib.Attr) bool { return a.Value == value }) {
 			return true
@@ -165,20 +165,20 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 	if !may && !cib.Equal(before.WithChildren(), after.WithChildren()) {
 		return before
 	}
-	partner := pairs(before.Children(), after.Children())
+	matched := matchChildren(before.Children(), after.Children())
 	kept := map[*cib.Element]bool{}
 	var order []*cib.Element
 	for i, c := range after.Children() {
-		old := partner[i]
+		old := matched[i]
 		if old == nil {
-			if !next.free(c, next.here(c, is)) || next.here(c, is) != write && len(c.Children()) == 0 {
+			if !next.mayAddOrRemove(c, next.rightAt(c, is)) || next.rightAt(c, is) != write && len(c.Children()) == 0 {
 				return c
 			}
 			continue
 		}
 		kept[old] = true
 		order = append(order, old)
-		if e := s.forbidden(next, old, c, s.here(old, was), next.here(c, is)); e != nil {
+		if e := s.forbidden(next, old, c, s.rightAt(old, was), next.rightAt(c, is)); e != nil {
 			return e
 		}
 	}
@@ -186,7 +186,7 @@ func (s *Sight) forbidden(next *Sight, before, after *cib.Element, was, is right
 	for _, c := range before.Children() {
 		if kept[c] {
 			stayed = append(stayed, c)
-		} else if !s.free(c, s.here(c, was)) {
+		} else if !s.mayAddOrRemove(c, s.rightAt(c, was)) {
 			return c
 		}
 	}
@@ -201,10 +201,10 @@ var containers = []string{"instance_attributes", "meta_attributes", "utilization
 
 // mayAddOrRemove reports whether e may be created or deleted with all its content. A bare container needs only the rights
 // to its content.
-func (s *Sight) free(e *cib.Element, here right) bool {
+func (s *Sight) mayAddOrRemove(e *cib.Element, here right) bool {
 	bare := slices.Contains(containers, e.Name()) && len(e.AttrList()) == 1 && e.ID() != "" && e.Text() == ""
 	if here != write && !bare || here == deny {
 		return false
 	}
-	return !slices.ContainsFunc(e.Children(), func(c *cib.Element) bool { return !s.free(c, s.here(c, here)) })
+	return !slices.ContainsFunc(e.Children(), func(c *cib.Element) bool { return !s.mayAddOrRemove(c, s.rightAt(c, here)) })
 }

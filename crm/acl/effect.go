@@ -22,7 +22,7 @@ func (s *Sight) mayCause(next *Sight) error {
 	if s.Writes() {
 		return nil
 	}
-	was, is := s.orders(), next.orders()
+	was, is := s.effects(), next.effects()
 	for _, key := range slices.SortedFunc(maps.Keys(differing(was.attributes, is.attributes)), nodeAttribute.compare) {
 		if !slices.Contains(modes, key.name) {
 			return s.needsAll(fmt.Sprintf("change attribute %s of node %s (this attribute acts as a command to the cluster)", key.name, key.node))
@@ -31,12 +31,12 @@ func (s *Sight) mayCause(next *Sight) error {
 			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s on node %s: this requires a role that grants write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
 		}
 	}
-	for _, p := range is.powers {
-		if !slices.Contains(was.powers, p) {
+	for _, p := range is.privileged {
+		if !slices.Contains(was.privileged, p) {
 			return s.needsAll(p.what)
 		}
 	}
-	if !onlyForgotten(s.whole, next.whole) {
+	if !onlyHistoryDeleted(s.whole, next.whole) {
 		return s.needsAll("change a node's state or operation history, because the cluster uses that data to decide whether to fence the node")
 	}
 	for e := range cib.All(next.whole) {
@@ -58,13 +58,13 @@ var commands = []string{"terminate", command.AttrTerminateBy, command.AttrTermin
 var modes = []string{"standby", "maintenance"}
 
 // effects are the parts of one document that make the cluster act.
-type orders struct {
+type effects struct {
 	*sets.Sets
 	marks map[*cib.Element]right
 	// attributes has all that decides the value of each attribute in commands and modes. Removing one is a command too.
 	attributes map[nodeAttribute]string
 	// privileged are the settings that need full rights to add or change. Removing them needs only write access.
-	powers []power
+	privileged []privilegedSetting
 }
 
 type nodeAttribute struct{ node, name string }
@@ -74,14 +74,14 @@ func (a nodeAttribute) compare(b nodeAttribute) int {
 }
 
 // privilegedSetting is something that only a user with all rights may set up or change.
-type power struct {
+type privilegedSetting struct {
 	what       string // completes "may not"
 	definition string
 }
 
-func (s *Sight) orders() *orders {
+func (s *Sight) effects() *effects {
 	configuration := s.whole.Child("configuration")
-	o := &orders{Sets: sets.NewSets(configuration), marks: s.marks, attributes: map[nodeAttribute]string{}}
+	o := &effects{Sets: sets.NewSets(configuration), marks: s.marks, attributes: map[nodeAttribute]string{}}
 	for n := range configuration.Child("nodes").Each("node") {
 		o.readAttributes(n, n, commands)
 	}
@@ -106,13 +106,13 @@ func (s *Sight) orders() *orders {
 }
 
 // readAttributes notes the attributes with these names among the sets that a node has in one place.
-func (o *orders) readAttributes(node, place *cib.Element, names []string) {
+func (o *effects) readAttributes(node, place *cib.Element, names []string) {
 	for set := range place.Each("instance_attributes") {
 		set, values := o.Resolve(set), map[string]string{}
 		o.Pairs(values, set)
 		for _, name := range names {
 			if value, ok := values[name]; ok {
-				when := o.spell("rule", set)
+				when := o.canonical("rule", set)
 				o.attributes[nodeAttribute{node.Get("uname"), name}] += fmt.Sprintf("%q", []string{node.Name(), node.ID(), set.Get("score"), when.text, value})
 			}
 		}
@@ -121,9 +121,9 @@ func (o *orders) readAttributes(node, place *cib.Element, names []string) {
 
 // readAlert notes an alert with one recipient if it runs a program, writes a file, or sends a secret that the user cannot read.
 // The attributes of a program are its environment, so they are as powerful as its path.
-func (o *orders) readAlert(alert, to *cib.Element) {
+func (o *effects) readAlert(alert, to *cib.Element) {
 	path, recipient := alert.Get("path"), to.Get("value")
-	settings := o.spell("instance_attributes", alert, to)
+	settings := o.canonical("instance_attributes", alert, to)
 	if recipient == redact.Reference {
 		recipient, settings.secret = recipient+to.ID(), true // the id names the secret
 	}
@@ -131,7 +131,7 @@ func (o *orders) readAlert(alert, to *cib.Element) {
 	switch {
 	case !slices.Contains([]string{"mail", "webhook", "snmp"}, path):
 		what += ", which runs a program or writes a file"
-		settings.text += o.spell("meta_attributes", alert, to).text
+		settings.text += o.canonical("meta_attributes", alert, to).text
 	case !settings.secret:
 		return
 	default:
@@ -140,28 +140,28 @@ func (o *orders) readAlert(alert, to *cib.Element) {
 			recipient = "" // the password goes to the server, not to the recipient
 		}
 	}
-	o.powers = append(o.powers, power{what, fmt.Sprintf("%q", []string{path, recipient, settings.text})})
+	o.privileged = append(o.privileged, privilegedSetting{what, fmt.Sprintf("%q", []string{path, recipient, settings.text})})
 }
 
 // readTicket notes a constraint that has nodes fenced when a ticket is lost, and the loss of that ticket. state may be nil.
-func (o *orders) readTicket(constraint, state *cib.Element) {
+func (o *effects) readTicket(constraint, state *cib.Element) {
 	if constraint.Get("loss-policy") != "fence" {
 		return
 	}
-	o.powers = append(o.powers, power{"set up or change constraint " + constraint.ID() + ", which can cause nodes to be fenced", constraint.String()})
+	o.privileged = append(o.privileged, privilegedSetting{"set up or change constraint " + constraint.ID() + ", which can cause nodes to be fenced", constraint.String()})
 	if state == nil || !cib.True(state.Get("granted")) || cib.True(state.Get("standby")) {
-		o.powers = append(o.powers, power{what: "revoke ticket " + constraint.Get("ticket") + ", whose loss causes nodes to be fenced"})
+		o.privileged = append(o.privileged, privilegedSetting{what: "revoke ticket " + constraint.Get("ticket") + ", whose loss causes nodes to be fenced"})
 	}
 }
 
 // canonicalForm is the content of some elements as comparable text: without ids, and with id-refs resolved.
-type spelling struct {
+type canonicalForm struct {
 	text   string
 	secret bool // a value in it is hidden from the user, or kept outside the CIB
 }
 
 // canonical returns the canonical form of the owners' children with this tag.
-func (o *orders) spell(tag string, owners ...*cib.Element) (out spelling) {
+func (o *effects) canonical(tag string, owners ...*cib.Element) (out canonicalForm) {
 	seen := map[*cib.Element]bool{} // id-refs may form a loop
 	var add func(e *cib.Element)
 	add = func(e *cib.Element) {
@@ -226,7 +226,7 @@ func rightIn(marks map[*cib.Element]right, tree, e *cib.Element, outer right) ri
 }
 
 // onlyHistoryDeleted reports whether the node states are unchanged, except for transient attributes and deleted history.
-func onlyForgotten(before, after *cib.Element) bool {
+func onlyHistoryDeleted(before, after *cib.Element) bool {
 	return slices.EqualFunc(slices.Collect(command.RecordsIn(before)), slices.Collect(command.RecordsIn(after)),
 		func(was, is command.NodeRecord) bool { return partOf(was.Element(), is.Element()) })
 }
@@ -238,9 +238,9 @@ func partOf(whole, part *cib.Element) bool {
 	if whole == nil || !cib.Equal(whole.WithChildren(), part.WithChildren()) {
 		return false
 	}
-	partner := pairs(whole.Children(), part.Children())
+	matched := matchChildren(whole.Children(), part.Children())
 	for i, c := range part.Children() {
-		if c.Name() != "transient_attributes" && !partOf(partner[i], c) {
+		if c.Name() != "transient_attributes" && !partOf(matched[i], c) {
 			return false
 		}
 	}

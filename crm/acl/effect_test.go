@@ -119,8 +119,8 @@ func TestDenySecrets(t *testing.T) {
 	if strings.Contains(text, "4711") || strings.Contains(text, "T0K3N") || !strings.Contains(text, "lrm://") || !strings.Contains(text, "ops@example.org") {
 		t.Errorf("shown:\n%s", text)
 	}
-	if said := s.Blot("wrong pin 4711"); said != "wrong pin (hidden)" {
-		t.Errorf("a message is shown as %q", said)
+	if message := s.Blot("wrong pin 4711"); message != "wrong pin (hidden)" {
+		t.Errorf("a message is shown as %q", message)
 	}
 	earlier, err := cib.Parse([]byte(strings.Replace(s.Whole().String(), `"north"`, `"room-4711"`, 1)))
 	if err == nil {

@@ -12,7 +12,7 @@ func Visit(c *cib.CIB, user string, ask redact.Marks) (*Sight, error) {
 	return rules{user: user, private: redact.Recorded(c.Root(), ask), permissions: []*cib.Element{
 		cib.New("acl_permission", "id", "visit", "kind", "read", "xpath", "/cib"),
 		cib.New("acl_permission", "id", "visit-secrets", "kind", "deny", "xpath", redact.XPath),
-	}}.look(c.Root())
+	}}.view(c.Root())
 }
 
 // ReadOnly reports whether the user may change nothing at all.

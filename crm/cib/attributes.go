@@ -5,20 +5,20 @@ import "slices"
 // attributes holds an element's tag, attributes and character data. It is immutable. A large CIB has millions of
 // attributes but few distinct layouts, so elements share their layout, and often the strings of their values.
 type attributes struct {
-	*kind
+	*layout
 	values []string // one for each name in attrs, followed by the character data if there is any
 }
 
 // layout is the part that similar elements share: the tag and the names of the attributes, in order.
-type kind struct {
+type layout struct {
 	name  string
 	attrs []string // the attribute names
 	text  bool     // there is character data
 }
 
 // attributesOf builds attributes from a list. It reuses the layout before, which may be nil, if that is the same.
-func attributesOf(before *kind, name string, list []Attr, text string) attributes {
-	a := attributes{&kind{name, make([]string, len(list)), text != ""}, make([]string, len(list), len(list)+1)}
+func attributesOf(before *layout, name string, list []Attr, text string) attributes {
+	a := attributes{&layout{name, make([]string, len(list)), text != ""}, make([]string, len(list), len(list)+1)}
 	for i := range list {
 		a.attrs[i], a.values[i] = list[i].Name, list[i].Value
 	}
@@ -26,26 +26,26 @@ func attributesOf(before *kind, name string, list []Attr, text string) attribute
 		a.values = append(a.values, text)
 	}
 	if before != nil && before.name == name && before.text == a.text && slices.Equal(before.attrs, a.attrs) {
-		a.kind = before
+		a.layout = before
 	}
 	return a
 }
 
 // attrPrefix is a node in the parser's trie of start tags. It stands for a tag and its first attribute names, such as
 // <nvpair id name. It remembers what followed the last time, so that plain.go can predict the next attribute.
-type series struct {
-	*kind
-	next  map[*word]*series // the prefixes with one more attribute, by that attribute's name
-	usual *series           // the entry of next that was used last
-	after *word             // the attribute name that leads to predicted
-	said  []byte            // the text of this prefix's last attribute when plain.go last read it, such as ` name="ip"`
-	value string            // the decoded value in lastText
+type attrPrefix struct {
+	*layout
+	next          map[*symbol]*attrPrefix // the prefixes with one more attribute, by that attribute's name
+	predicted     *attrPrefix             // the entry of next that was used last
+	predictedName *symbol                 // the attribute name that leads to predicted
+	lastText      []byte                  // the text of this prefix's last attribute when plain.go last read it, such as ` name="ip"`
+	lastValue     string                  // the decoded value in lastText
 }
 
 // with returns the prefix extended by one attribute, or nil if the attribute is a duplicate.
-func (s *series) with(name *word) *series {
-	if s.after == name {
-		return s.usual
+func (s *attrPrefix) with(name *symbol) *attrPrefix {
+	if s.predictedName == name {
+		return s.predicted
 	}
 	next := s.next[name]
 	switch {
@@ -54,11 +54,11 @@ func (s *series) with(name *word) *series {
 		return nil
 	default:
 		if s.next == nil {
-			s.next = make(map[*word]*series, 1)
+			s.next = make(map[*symbol]*attrPrefix, 1)
 		}
-		next = &series{kind: &kind{name: s.name, attrs: append(slices.Clip(s.attrs), name.text)}}
+		next = &attrPrefix{layout: &layout{name: s.name, attrs: append(slices.Clip(s.attrs), name.text)}}
 		s.next[name] = next
 	}
-	s.usual, s.after = next, name
+	s.predicted, s.predictedName = next, name
 	return next
 }

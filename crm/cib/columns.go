@@ -6,7 +6,7 @@ import "slices"
 // It is not safe for concurrent use.
 type Columns struct {
 	names  []string
-	kind   *kind
+	layout *layout
 	places []int // the position of each name in the cached layout, -1 if it is missing
 }
 
@@ -17,8 +17,8 @@ func NewColumns(names ...string) *Columns {
 
 // Equal reports whether e has these values, one for each name. A missing attribute equals "".
 func (c *Columns) Equal(e *Element, values ...string) bool {
-	if c.kind != e.kind {
-		c.kind = e.kind
+	if c.layout != e.layout {
+		c.layout = e.layout
 		for i, name := range c.names {
 			c.places[i] = slices.Index(e.attrs, name)
 		}

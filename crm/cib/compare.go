@@ -63,7 +63,7 @@ func (e *Element) key() [2]string { return [2]string{e.name, e.ID()} }
 
 // EqualAttrs reports whether two elements have the same attributes, in the same order too.
 func EqualAttrs(a, b *Element) bool {
-	return (a.kind == b.kind || slices.Equal(a.attrs, b.attrs)) && slices.Equal(a.values[:len(a.attrs)], b.values[:len(b.attrs)])
+	return (a.layout == b.layout || slices.Equal(a.attrs, b.attrs)) && slices.Equal(a.values[:len(a.attrs)], b.values[:len(b.attrs)])
 }
 
 // Equal reports whether two elements say the same: same tag, same text, same

@@ -145,7 +145,7 @@ func (e *Element) Without(name string) *Element {
 
 func (e *Element) withAttrs(list []Attr) *Element {
 	c := *e
-	c.attributes = attributesOf(e.kind, e.name, list, e.Text())
+	c.attributes = attributesOf(e.layout, e.name, list, e.Text())
 	return &c
 }
 
@@ -172,7 +172,7 @@ func (e *Element) WithText(text string) *Element {
 		text = strings.Trim(text, xmlSpace)
 	}
 	c := *e
-	c.attributes = attributesOf(e.kind, e.name, e.AttrList(), text)
+	c.attributes = attributesOf(e.layout, e.name, e.AttrList(), text)
 	return &c
 }
 

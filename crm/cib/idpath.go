@@ -84,7 +84,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 }
 
 // among returns the index of the step's element in kids, or -1. A step without an id prefers an element that has none.
-func (s pathStep) among(kids []*work) int {
+func (s pathStep) among(kids []*draftElement) int {
 	first, n := -1, 0
 	for i, k := range kids {
 		if k.e.name != s.name {

@@ -69,7 +69,7 @@ func isPrefix(short, long Path) bool {
 // "NAME++" or "NAME+=N" for the attribute NAME itself counts up what is there.
 func Merge(e, data *Element) *Element {
 	for _, a := range data.Attrs() {
-		e = e.With(a.Name, counted(e.Get(a.Name), a))
+		e = e.With(a.Name, increment(e.Get(a.Name), a))
 	}
 	if data.Text() != "" {
 		e = e.WithText(data.Text())
@@ -92,7 +92,7 @@ func Merge(e, data *Element) *Element {
 
 // increment returns the new value of an attribute whose old value is have, evaluating "NAME++" and "NAME+=N". An old value
 // that is not a number counts as 0, and the sum saturates like a score.
-func counted(have string, a Attr) string {
+func increment(have string, a Attr) string {
 	expr, ok := strings.CutPrefix(a.Value, a.Name)
 	if !ok {
 		return a.Value

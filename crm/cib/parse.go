@@ -52,7 +52,7 @@ func Parse(doc []byte, limits ...Limit) (*Element, error) {
 }
 
 func newParser(size int, limits []Limit) *parser {
-	p := &parser{maxBytes: DefaultMaxBytes, maxDepth: DefaultMaxDepth, line: 1, words: make(map[string]*word, 64), tag: &word{}, room: min(size, textSlab)}
+	p := &parser{maxBytes: DefaultMaxBytes, maxDepth: DefaultMaxDepth, line: 1, symbols: make(map[string]*symbol, 64), tag: &symbol{}, room: min(size, textSlab)}
 	for _, l := range limits {
 		l(p)
 	}
@@ -88,11 +88,11 @@ type parser struct {
 	line               int
 	maxBytes, maxDepth int
 
-	root  *Element
-	open  []frame
-	kids  []*Element       // children of all open elements, innermost last
-	words map[string]*word // the interned names
-	tag   *word            // the name of the last start tag that the fast path read
+	root    *Element
+	open    []frame
+	kids    []*Element         // children of all open elements, innermost last
+	symbols map[string]*symbol // the interned names
+	tag     *symbol            // the name of the last start tag that the fast path read
 
 	slab        int // the size of the last element slab
 	elementSlab []Element
@@ -184,7 +184,7 @@ func (p *parser) startTag(data []byte) error {
 	if len(p.open) >= p.maxDepth {
 		return p.errorf("elements nest deeper than %d", p.maxDepth)
 	}
-	s, line := p.intern(name).alone, p.line
+	s, line := p.intern(name).noAttrs, p.line
 	for {
 		kind, data := p.lex.Next()
 		switch kind {
@@ -204,7 +204,7 @@ func (p *parser) startTag(data []byte) error {
 }
 
 // begin adds the element whose start tag has been read.
-func (p *parser) begin(s *series, line int, closed bool) {
+func (p *parser) begin(s *attrPrefix, line int, closed bool) {
 	e := p.newElement(p.takeAttrs(s), line)
 	if p.root == nil {
 		p.root = e
@@ -217,7 +217,7 @@ func (p *parser) begin(s *series, line int, closed bool) {
 }
 
 // attribute reads one attribute, and returns s extended by it.
-func (p *parser) attribute(s *series, data []byte) (*series, error) {
+func (p *parser) attribute(s *attrPrefix, data []byte) (*attrPrefix, error) {
 	name, quoted := p.lex.Text(), p.lex.AttrVal()
 	p.line += bytes.Count(data, newline) // the lexer has already made blanks of line ends inside the value
 	if !isName(name) {
@@ -343,7 +343,7 @@ func (p *parser) unescape(raw []byte) (string, error) {
 	}
 	amp := bytes.IndexByte(raw, '&')
 	if amp < 0 {
-		return frozen(raw), nil
+		return unsafeString(raw), nil
 	}
 	out := make([]byte, 0, len(raw))
 	for amp >= 0 {
@@ -365,7 +365,7 @@ func (p *parser) unescape(raw []byte) (string, error) {
 }
 
 // unsafeString returns part of the document as a string without copying. It is valid only until the end of the current tag.
-func frozen(part []byte) string { return unsafe.String(unsafe.SliceData(part), len(part)) }
+func unsafeString(part []byte) string { return unsafe.String(unsafe.SliceData(part), len(part)) }
 
 func entity(name string) (rune, bool) {
 	switch name {
@@ -469,9 +469,9 @@ func (p *parser) addValue(value string) {
 }
 
 // takeAttrs returns the attributes of the tag that has been read; the next one's values come after theirs.
-func (p *parser) takeAttrs(s *series) attributes {
+func (p *parser) takeAttrs(s *attrPrefix) attributes {
 	n := len(p.values)
-	a := attributes{s.kind, p.values[:n:n]}
+	a := attributes{s.layout, p.values[:n:n]}
 	p.values = p.values[n:]
 	return a
 }
@@ -491,19 +491,19 @@ func (p *parser) newChildren(kids []*Element) []*Element {
 }
 
 // symbol is an interned tag or attribute name.
-type word struct {
-	text  string
-	alone *series // the root of the trie for tags of this name
-	next  *word   // the start tag that followed this one the last time
+type symbol struct {
+	text    string
+	noAttrs *attrPrefix // the root of the trie for tags of this name
+	next    *symbol     // the start tag that followed this one the last time
 }
 
-func (p *parser) intern(name []byte) *word {
-	if w, ok := p.words[string(name)]; ok {
+func (p *parser) intern(name []byte) *symbol {
+	if w, ok := p.symbols[string(name)]; ok {
 		return w
 	}
-	w := &word{text: string(name)}
-	w.alone = &series{kind: &kind{name: w.text}}
-	p.words[w.text] = w
+	w := &symbol{text: string(name)}
+	w.noAttrs = &attrPrefix{layout: &layout{name: w.text}}
+	p.symbols[w.text] = w
 	return w
 }
 

@@ -159,12 +159,12 @@ func parseChange(e *Element) (Change, error) {
 // is not there is not an error; any other path that leads nowhere is, and carries
 // [exit.Error] as cibadmin does for a patch that does not fit.
 func (p Patch) Apply(root *Element) (*Element, error) {
-	w := &work{e: root}
-	top := &work{kids: []*work{w}, open: true}
+	w := &draftElement{e: root}
+	top := &draftElement{kids: []*draftElement{w}, open: true}
 	var inserts []insert
 	for _, c := range p.Changes {
 		if c.Kind == ChangeCreate && c.Path == "/" {
-			top.kids[0] = &work{e: c.Element}
+			top.kids[0] = &draftElement{e: c.Element}
 			continue
 		}
 		in, err := top.perform(c)
@@ -181,24 +181,24 @@ func (p Patch) Apply(root *Element) (*Element, error) {
 }
 
 // draftElement is a mutable element while a patch is applied. Its children are expanded (open) only along the patch's paths.
-type work struct {
+type draftElement struct {
 	e    *Element
-	kids []*work
+	kids []*draftElement
 	open bool
 }
 
-func (w *work) children() []*work {
+func (w *draftElement) children() []*draftElement {
 	if !w.open {
 		w.open = true
-		w.kids = make([]*work, len(w.e.children))
+		w.kids = make([]*draftElement, len(w.e.children))
 		for i, c := range w.e.children {
-			w.kids[i] = &work{e: c}
+			w.kids[i] = &draftElement{e: c}
 		}
 	}
 	return w.kids
 }
 
-func (w *work) element() *Element {
+func (w *draftElement) element() *Element {
 	if !w.open {
 		return w.e
 	}
@@ -211,11 +211,11 @@ func (w *work) element() *Element {
 
 // insert is a child waiting to be put at its final position.
 type insert struct {
-	parent, child *work
+	parent, child *draftElement
 	position      int
 }
 
-func (w *work) perform(c Change) ([]insert, error) {
+func (w *draftElement) perform(c Change) ([]insert, error) {
 	comment := -1
 	if c.Kind == ChangeDelete {
 		comment = c.Position
@@ -230,7 +230,7 @@ func (w *work) perform(c Change) ([]insert, error) {
 	target := parent.children()[i]
 	switch c.Kind {
 	case ChangeCreate:
-		return []insert{{target, &work{e: c.Element}, c.Position}}, nil
+		return []insert{{target, &draftElement{e: c.Element}, c.Position}}, nil
 	case ChangeDelete:
 		parent.kids = slices.Delete(parent.kids, i, i+1)
 	case ChangeMove:
@@ -263,18 +263,18 @@ func (c Change) modified(e *Element) *Element {
 // placeAll takes out what moves, then puts everything in, parent by parent,
 // lowest final position first; what has none goes last.
 func placeAll(inserts []insert) {
-	byParent := make(map[*work][]insert)
+	byParent := make(map[*draftElement][]insert)
 	for _, in := range inserts {
 		byParent[in.parent] = append(byParent[in.parent], in)
 	}
 	for parent, list := range byParent {
-		moving := make(map[*work]bool, len(list))
+		moving := make(map[*draftElement]bool, len(list))
 		for _, in := range list {
 			moving[in.child] = true
 		}
 		slices.SortStableFunc(list, byPosition)
-		stay := slices.DeleteFunc(slices.Clone(parent.children()), func(k *work) bool { return moving[k] })
-		kids := make([]*work, 0, len(stay)+len(list))
+		stay := slices.DeleteFunc(slices.Clone(parent.children()), func(k *draftElement) bool { return moving[k] })
+		kids := make([]*draftElement, 0, len(stay)+len(list))
 		for _, in := range list {
 			for in.position >= 0 && len(kids) < in.position && len(stay) > 0 {
 				kids, stay = append(kids, stay[0]), stay[1:]
@@ -296,7 +296,7 @@ func byPosition(a, b insert) int {
 // find resolves an id path: the parent and the target's place among its
 // children. A step is tag, tag[@id='…'] or tag[n]. A last step "comment" is the
 // comment at that position, unless the position is -1.
-func (w *work) find(path string, comment int) (parent *work, i int, err error) {
+func (w *draftElement) find(path string, comment int) (parent *draftElement, i int, err error) {
 	at := w
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {

@@ -93,7 +93,7 @@ func (p *parser) plainTag(doc []byte, at int) int {
 		return notPlain
 	}
 	p.tag.next, p.tag = tag, tag
-	at, attrs := p.plainAttributes(doc, at, tag.alone)
+	at, attrs := p.plainAttributes(doc, at, tag.noAttrs)
 	if attrs == nil {
 		p.values = p.values[:0]
 		return notPlain
@@ -133,11 +133,11 @@ func (p *parser) plainComment(doc []byte, at int) int {
 
 // plainAttributes reads the attributes of a start tag, and appends their values to p.values. It returns the offset of the
 // closing ">" or "/>", and s extended by the attributes' names; that is nil if something is not plain.
-func (p *parser) plainAttributes(doc []byte, at int, s *series) (int, *series) {
+func (p *parser) plainAttributes(doc []byte, at int, s *attrPrefix) (int, *attrPrefix) {
 	for {
-		if next := s.usual; next != nil && next.said != nil && bytes.HasPrefix(doc[at:], next.said) {
-			p.addValue(next.value) // name and value are the same as the last time
-			s, at = next, at+len(next.said)
+		if next := s.predicted; next != nil && next.lastText != nil && bytes.HasPrefix(doc[at:], next.lastText) {
+			p.addValue(next.lastValue) // name and value are the same as the last time
+			s, at = next, at+len(next.lastText)
 			continue
 		}
 		switch {
@@ -148,7 +148,7 @@ func (p *parser) plainAttributes(doc []byte, at int, s *series) (int, *series) {
 		case doc[at] != ' ':
 			return at, nil
 		}
-		name, equals := p.plainName(doc, at+1, s.after)
+		name, equals := p.plainName(doc, at+1, s.predictedName)
 		if name == nil || equals+1 >= len(doc) || doc[equals] != '=' || doc[equals+1] != '"' {
 			return at, nil
 		}
@@ -159,9 +159,9 @@ func (p *parser) plainAttributes(doc []byte, at int, s *series) (int, *series) {
 		if quote == notPlain {
 			return at, nil
 		}
-		s.value = p.keep(value)
-		s.said = append(s.said[:0], doc[at:quote+1]...)
-		p.addValue(s.value)
+		s.lastValue = p.keep(value)
+		s.lastText = append(s.lastText[:0], doc[at:quote+1]...)
+		p.addValue(s.lastValue)
 		at = quote + 1
 	}
 }
@@ -173,7 +173,7 @@ func (p *parser) plainValue(doc []byte, from int) (string, int) {
 		return "", notPlain
 	}
 	if doc[special] == '"' {
-		return frozen(doc[from:special]), special
+		return unsafeString(doc[from:special]), special
 	}
 	rest := bytes.IndexByte(doc[special:], '"')
 	if rest < 0 || bytes.ContainsAny(doc[special:special+rest], "<\t\n\r") {
@@ -204,7 +204,7 @@ func indexSpecial(doc []byte, at int) int {
 }
 
 // plainName reads a name, trying the predicted one (which may be nil) first. It returns nil if there is no name, and the end offset.
-func (p *parser) plainName(doc []byte, from int, predicted *word) (*word, int) {
+func (p *parser) plainName(doc []byte, from int, predicted *symbol) (*symbol, int) {
 	if predicted != nil {
 		if end := from + len(predicted.text); end < len(doc) && !asciiName[doc[end]&0x7f] && string(doc[from:end]) == predicted.text {
 			return predicted, end
@@ -215,7 +215,7 @@ func (p *parser) plainName(doc []byte, from int, predicted *word) (*word, int) {
 		end++
 	}
 	name := doc[from:end]
-	if known := p.words[string(name)]; known != nil || !isName(name) {
+	if known := p.symbols[string(name)]; known != nil || !isName(name) {
 		return known, end
 	}
 	return p.intern(name), end

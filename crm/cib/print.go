@@ -7,7 +7,7 @@ import (
 
 // chunkSize is roughly how many bytes of a large document are written at a time. A growing buffer would copy the whole
 // document in one step that cannot be preempted, and a garbage collection that waits for it would stall the whole program.
-const piece = 32 << 10
+const chunkSize = 32 << 10
 
 // String returns the element as XML, indented, without a final line end.
 func (e *Element) String() string {
@@ -35,7 +35,7 @@ func (e *Element) WriteTo(w io.Writer) (written int64, err error) {
 
 // appendIndented appends e at the given depth. Unless take is nil, it passes each full chunk to take and reuses b.
 func (e *Element) appendIndented(b []byte, depth int, take func([]byte)) []byte {
-	if take != nil && len(b) >= piece {
+	if take != nil && len(b) >= chunkSize {
 		take(b)
 		b = b[:0]
 	}

@@ -20,7 +20,7 @@ func TestLargeDocumentIsWrittenInPieces(t *testing.T) {
 	if n, err := e.WriteTo(&w); err != nil || n != int64(len(want)) || strings.Join(w, "") != want {
 		t.Errorf("WriteTo: %d bytes, error %v; want the %d of AppendXML", n, err, len(want))
 	}
-	if slices.ContainsFunc(w, func(s string) bool { return len(s) > 2*piece }) {
+	if slices.ContainsFunc(w, func(s string) bool { return len(s) > 2*chunkSize }) {
 		t.Errorf("%d bytes in only %d pieces", len(want), len(w))
 	}
 	if e.String()+"\n" != want {

@@ -30,7 +30,7 @@ func (v *validator) sections() {
 // semantics checks what the table in vocabulary.go cannot express: which attributes and children an element needs together.
 func (v *validator) semantics(conf *Element) {
 	for at, e := range Walk(conf) {
-		if check := shapes[e.name]; check != nil {
+		if check := tagChecks[e.name]; check != nil {
 			check(v, at, e)
 		}
 	}
@@ -41,7 +41,7 @@ func (v *validator) semantics(conf *Element) {
 }
 
 // tagChecks has the semantic check for each tag.
-var shapes = map[string]func(v *validator, at Path, e *Element){
+var tagChecks = map[string]func(v *validator, at Path, e *Element){
 	"primitive": func(v *validator, at Path, e *Element) {
 		v.agent(at, e)
 		v.operations(at, e)

@@ -26,9 +26,9 @@ func (u *upgrader) settings(conf *Element) *Element {
 				u.lose("the attribute \"requires\" is no longer supported in op_defaults; set it in rsc_defaults instead")
 			}
 		case e.name == "rsc_defaults":
-			e = u.isolation(u.intolerance(e))
+			e = u.isolation(u.infiniteFailureStickiness(e))
 		case IsResource(e.name) || e.name == "template" || e.name == "master_slave":
-			e = u.isolation(u.intolerance(u.requirement(e)))
+			e = u.isolation(u.infiniteFailureStickiness(u.moveRequires(e)))
 		}
 		return []*Element{e}
 	})
@@ -123,7 +123,7 @@ func (u *upgrader) opMeta(op *Element) *Element {
 }
 
 // moveRequires moves "requires" from the start operation, or else the promote, to the resource. On others it had no effect.
-func (u *upgrader) requirement(e *Element) *Element {
+func (u *upgrader) moveRequires(e *Element) *Element {
 	found := map[string][]*Element{} // by operation
 	i := e.IndexFunc(func(c *Element) bool { return c.name == "operations" })
 	if i < 0 {
@@ -148,7 +148,7 @@ func (u *upgrader) requirement(e *Element) *Element {
 
 // infiniteFailureStickiness converts a failure stickiness of -INFINITY, the only value that Pacemaker 1 still obeyed, to
 // migration-threshold=1. Other values are dropped.
-func (u *upgrader) intolerance(e *Element) *Element {
+func (u *upgrader) infiniteFailureStickiness(e *Element) *Element {
 	e, sets := takePairs(e, namedMeta("resource-failure-stickiness", "resource_failure_stickiness"))
 	for i, set := range sets {
 		sets[i] = rewrite(set, func(pair *Element) []*Element {
@@ -169,8 +169,8 @@ func (u *upgrader) intolerance(e *Element) *Element {
 // isolation gives a resource with the obsolete isolation settings target-role=Stopped, or it would run outside its container.
 func (u *upgrader) isolation(e *Element) *Element {
 	e, sets := takePairs(e, namedMeta("isolation", "isolation-wrapper", "isolation-host", "isolation-instance"))
-	said := e.WithChildren(sets...)
-	if on, _ := valueIn(said, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
+	settings := e.WithChildren(sets...)
+	if on, _ := valueIn(settings, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
 		return e
 	}
 	u.lose("Systole does not support the isolation setting of %s, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker", describe(e))

@@ -27,14 +27,14 @@ func (u *upgrader) translate(next *Element, from schema) *Element {
 }
 
 // newID returns an unused id: base itself, or base with a number appended.
-func (u *upgrader) newID(wish string) string {
-	wish = CleanID(wish)
-	id, n := wish, u.tried[wish]
+func (u *upgrader) newID(base string) string {
+	base = CleanID(base)
+	id, n := base, u.tried[base]
 	for u.taken()[id] {
 		n++
-		id = fmt.Sprintf("%s-%d", wish, n)
+		id = fmt.Sprintf("%s-%d", base, n)
 	}
-	u.taken()[id], u.tried[wish] = true, n
+	u.taken()[id], u.tried[base] = true, n
 	return id
 }
 
@@ -73,9 +73,9 @@ func (u *upgrader) master(e *Element) []*Element {
 }
 
 func (e *Element) renamed(name string) *Element {
-	c, k := *e, *e.kind
+	c, k := *e, *e.layout
 	k.name = name
-	c.kind = &k
+	c.layout = &k
 	return &c
 }
 

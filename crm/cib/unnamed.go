@@ -47,10 +47,10 @@ func checkTarget(data *Element, candidates []*Element, located bool) error {
 	target := like[0]
 	if data.ID() == "" {
 		name := data.Get("name")
-		rival := slices.ContainsFunc(like[1:], func(e *Element) bool { return name == "" || e.Get("name") == name })
+		ambiguous := slices.ContainsFunc(like[1:], func(e *Element) bool { return name == "" || e.Get("name") == name })
 		// That a cluster has only one node or one constraint does not show that this one is meant.
 		arbitrary := !located && name == "" && target.ID() != "" && len(data.attrs) > 0
-		if rival || arbitrary || name != "" && name != target.Get("name") {
+		if ambiguous || arbitrary || name != "" && name != target.Get("name") {
 			return exit.Errorf(exit.NoSuch, "the given <%s> has no id, so it is unclear which element to change; add the id of the element, or select one element with --xpath", data.name)
 		}
 	}

@@ -35,7 +35,7 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	}
 	next, first := root, from == schemaAncient || from == schemaNone
 	if first {
-		next = u.former(next)
+		next = u.fromHeartbeat(next)
 	}
 	if from != schemaCurrent {
 		next = u.configuration(next, u.optionSets)
@@ -44,10 +44,10 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	}
 	next = u.translate(next, from)
 	if from != schemaCurrent {
-		next = u.configuration(next, u.tidy)
+		next = u.configuration(next, u.normalize)
 	}
 	if first {
-		next = u.identify(u.head(next))
+		next = u.fixIDs(u.rootElement(next))
 	}
 	return next, Notes{u.notes, u.lost, u.programs}, nil
 }

@@ -221,7 +221,7 @@ func (n *navigator) toChild(i int) bool {
 }
 
 // toSibling moves to child i of the parent. The parent's text, if any, is at -1.
-func (n *navigator) toBrother(i int) bool {
+func (n *navigator) toSibling(i int) bool {
 	if n.attr != noAttr || len(n.stack) == 1 {
 		return false
 	}
@@ -242,10 +242,10 @@ func (n *navigator) MoveToFirst() bool {
 	if n.attr != noAttr || n.onText || len(n.stack) == 1 {
 		return false
 	}
-	if n.toBrother(-1) {
+	if n.toSibling(-1) {
 		return true
 	}
-	return n.stack[len(n.stack)-1].i > 0 && n.toBrother(0)
+	return n.stack[len(n.stack)-1].i > 0 && n.toSibling(0)
 }
 
 func (n *navigator) MoveToNext() bool {
@@ -253,7 +253,7 @@ func (n *navigator) MoveToNext() bool {
 	if n.onText {
 		return n.toChild(0)
 	}
-	return n.toBrother(n.stack[len(n.stack)-1].i + 1)
+	return n.toSibling(n.stack[len(n.stack)-1].i + 1)
 }
 
 func (n *navigator) MoveToPrevious() bool {
@@ -261,7 +261,7 @@ func (n *navigator) MoveToPrevious() bool {
 	if n.onText {
 		return false
 	}
-	return n.toBrother(n.stack[len(n.stack)-1].i - 1)
+	return n.toSibling(n.stack[len(n.stack)-1].i - 1)
 }
 
 func (n *navigator) MoveTo(other xpath.NodeNavigator) bool {

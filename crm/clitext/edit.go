@@ -109,7 +109,7 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	switch {
 	case m == nil || m.Name() != "primitive":
 		return fmt.Errorf("there is no primitive %q; define it first", id)
-	case in != nil && in.ID() == group && standsAt(g.elem, id, where, member):
+	case in != nil && in.ID() == group && isAt(g.elem, id, where, member):
 		return nil
 	case in != nil:
 		return fmt.Errorf("%s is already in %s %s; remove it from there first", id, in.Name(), in.ID())
@@ -133,8 +133,8 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	return nil
 }
 
-// standsAt reports whether a member of a group is directly after or before another one; without where, any place will do.
-func standsAt(group *cib.Element, id, where, other string) bool {
+// isAt reports whether a member of a group is directly after or before another one; without where, any place will do.
+func isAt(group *cib.Element, id, where, other string) bool {
 	var ids []string
 	for m := range group.Each("primitive") {
 		ids = append(ids, m.ID())
@@ -163,7 +163,7 @@ func (d *Draft) RemoveFromGroup(group, id string) error {
 	}
 	d.put(g.kind, g.at, g.elem.WithChildren(children...))
 	for _, container := range slices.DeleteFunc([]*cib.Element{g.elem, g.in}, func(e *cib.Element) bool { return e == nil }) {
-		d.Notes = append(d.Notes, disinherited(container, []string{id})...)
+		d.Notes = append(d.Notes, lostInheritance(container, []string{id})...)
 		for _, o := range d.objects() {
 			if o.kind.section != "resources" && refersTo(o.elem, container.ID()) && !refersTo(o.elem, id) {
 				d.Notes = append(d.Notes, fmt.Sprintf("%s %s no longer applies to %s", o.kind.keyword, o.id(), id))

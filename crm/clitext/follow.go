@@ -93,7 +93,7 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 
 // lostInheritance returns notes on the settings that members no longer inherit from their container: those that kept them
 // stopped or unmanaged, and parameters.
-func disinherited(container *cib.Element, members []string) (notes []string) {
+func lostInheritance(container *cib.Element, members []string) (notes []string) {
 	verb := "inherit"
 	if len(members) == 1 {
 		verb = "inherits"
@@ -175,22 +175,22 @@ func listing(e *cib.Element, id string, members []string) *cib.Element {
 func withoutCloneRoles(e *cib.Element, id string) *cib.Element {
 	for name, role := range map[string]string{"rsc": "rsc-role", "with-rsc": "with-rsc-role", "first": "first-action", "then": "then-action"} {
 		if e.Get(name) == id {
-			e = started(e, role)
+			e = withoutPromotion(e, role)
 		}
 	}
 	if e.Get("rsc") == id {
-		e = started(e, "role")
+		e = withoutPromotion(e, "role")
 	}
 	for i, c := range e.Children() {
 		if c.Name() == "rule" && e.Get("rsc") == id || c.Name() == "resource_set" && len(c.Children()) == 1 && refersTo(c, id) {
-			e = e.ReplaceChild(i, started(started(c, "role"), "action"))
+			e = e.ReplaceChild(i, withoutPromotion(withoutPromotion(c, "role"), "action"))
 		}
 	}
 	return e
 }
 
 // withoutPromotion maps the actions promote and demote in an attribute to start and stop, and removes a clone's role.
-func started(e *cib.Element, attr string) *cib.Element {
+func withoutPromotion(e *cib.Element, attr string) *cib.Element {
 	switch e.Get(attr) {
 	case "promote":
 		return e.With(attr, "start")

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestLookingMakesNothing: a text asks for each of its ids, so finding one among many may not cost memory.
-func TestLookingMakesNothing(t *testing.T) {
+// TestFindDoesNotAllocate: a text asks for each of its ids, so finding one among many may not cost memory.
+func TestFindDoesNotAllocate(t *testing.T) {
 	var text strings.Builder
 	for i := range 40 {
 		fmt.Fprintf(&text, "primitive r%d Dummy\n", i)

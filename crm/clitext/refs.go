@@ -96,7 +96,7 @@ func (d *Draft) remove(o object, heirs ...string) (notes []string) {
 		}
 	}
 	if len(heirs) > 0 {
-		notes = append(d.followOutOfContainer(o.elem, heirs), disinherited(o.elem, heirs)...)
+		notes = append(d.followOutOfContainer(o.elem, heirs), lostInheritance(o.elem, heirs)...)
 	}
 	if o.kind.section == "resources" || o.kind.section == "acls" {
 		notes = append(notes, d.forget(o.id())...)

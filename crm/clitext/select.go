@@ -99,14 +99,14 @@ func (d *Draft) matcher(term string, base *Draft) (func(object) bool, error) {
 
 // named returns the objects with this id, in document order. There may be two, a node and a resource.
 func (d *Draft) named(id string) (found []object) {
-	look := func(b *branch) bool {
+	collect := func(b *branch) bool {
 		if o := b.object(); o.id() == id {
 			found = append(found, o)
 		}
 		return true
 	}
 	if d.tree.several[id] {
-		d.tree.root.each(look)
+		d.tree.root.each(collect)
 		return found
 	}
 	other := d.tree.find(d.tree.root, id)
@@ -114,9 +114,9 @@ func (d *Draft) named(id string) (found []object) {
 		switch {
 		case s == nil:
 		case s.elem.Name() == "nodes":
-			s.each(look)
+			s.each(collect)
 		case other != nil && (other == s || other.section == s.elem.Name()):
-			look(other)
+			collect(other)
 		}
 	}
 	return found

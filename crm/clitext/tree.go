@@ -17,7 +17,7 @@ type tree struct {
 	// several holds the ids that more than one object has had. They are searched for in document order, not in byID.
 	several map[string]bool
 	// lastOwner is the object in which part last found an id. It is tried first, since references tend to go to one object.
-	lender *branch
+	lastOwner *branch
 }
 
 // branch is a node of the tree: an object, or the configuration, a section or a container.
@@ -164,8 +164,8 @@ func (t *tree) forget(b *branch) {
 	if id := b.id(); t.byID[id] == b {
 		delete(t.byID, id)
 	}
-	if t.lender == b {
-		t.lender = nil
+	if t.lastOwner == b {
+		t.lastOwner = nil
 	}
 	for _, p := range b.parts {
 		if p != nil {
@@ -216,15 +216,15 @@ func (t *tree) part(id string) *cib.Element {
 	if b := t.find(t.root, id); b != nil {
 		return b.element()
 	}
-	if t.lender != nil {
-		if e := cib.FindID(t.lender.element(), id); e != nil {
+	if t.lastOwner != nil {
+		if e := cib.FindID(t.lastOwner.element(), id); e != nil {
 			return e
 		}
 	}
 	var found *cib.Element
 	t.root.each(func(b *branch) bool {
 		if found = cib.FindID(b.element(), id); found != nil {
-			t.lender = b
+			t.lastOwner = b
 		}
 		return found == nil
 	})

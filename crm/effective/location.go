@@ -16,7 +16,7 @@ import (
 func (v *View) Named(name string) []*model.Resource {
 	if v.named == nil {
 		v.named = map[string][]*model.Resource{}
-		v.name(v.Config.Resources, nil)
+		v.indexNames(v.Config.Resources, nil)
 	}
 	if found := v.named[name]; found != nil {
 		return found
@@ -29,7 +29,7 @@ func (v *View) Named(name string) []*model.Resource {
 }
 
 // indexNames fills v.named: each id and template maps to its resource, or to the clone or bundle around that.
-func (v *View) name(list []*model.Resource, around *model.Resource) {
+func (v *View) indexNames(list []*model.Resource, around *model.Resource) {
 	for _, r := range list {
 		meant := cmp.Or(around, r)
 		for _, name := range [...]string{r.ID, r.Template} {
@@ -40,7 +40,7 @@ func (v *View) name(list []*model.Resource, around *model.Resource) {
 		if r.Kind == model.Group {
 			meant = around
 		}
-		v.name(r.Members, meant)
+		v.indexNames(r.Members, meant)
 	}
 }
 

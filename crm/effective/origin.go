@@ -27,9 +27,9 @@ func (v *View) Origin(owner *cib.Element, tag, name string, on Attributes) (set,
 				continue
 			}
 			for _, pair := range set.Children() {
-				said := map[string]string{}
-				v.Pairs(said, set.WithChildren(pair))
-				if _, ok := said[name]; ok {
+				values := map[string]string{}
+				v.Pairs(values, set.WithChildren(pair))
+				if _, ok := values[name]; ok {
 					return set, pair
 				}
 			}
@@ -43,9 +43,9 @@ func (v *View) Possible(tiers ...[]*cib.Element) map[string][]string {
 	possible, settled := map[string][]string{}, map[string]bool{}
 	for _, sets := range tiers {
 		for _, set := range v.Ranked(sets) {
-			said := map[string]string{}
-			v.Pairs(said, set)
-			for name, value := range said {
+			values := map[string]string{}
+			v.Pairs(values, set)
+			for name, value := range values {
 				if !settled[name] && !slices.Contains(possible[name], value) {
 					possible[name] = append(possible[name], value)
 				}

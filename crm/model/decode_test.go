@@ -69,8 +69,8 @@ func TestResources(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
-		if told := strings.Join(conf.Problems, "; "); told != c.problem {
-			t.Errorf("%s: the problems are %q, want %q", c.name, told, c.problem)
+		if got := strings.Join(conf.Problems, "; "); got != c.problem {
+			t.Errorf("%s: the problems are %q, want %q", c.name, got, c.problem)
 		}
 	}
 }

@@ -61,7 +61,7 @@ var operationAttributes = []resources.Parameter{
 	text("interval-origin", "", "Point in time from which the intervals of a recurring operation are counted"),
 	text("name", "", "The action: start, stop, monitor and so on"),
 	text("on-fail", "", "What to do when the operation fails: ignore, block, stop, restart (the default), demote, fence (the default for stop when fencing is enabled), standby or restart-container"),
-	kept(truth("record-pending", "true", "Whether the operation appears in the cluster status while it is running"), "starts, promotions and migrations are always shown as pending while they run, and other operations never are."),
+	ignored(truth("record-pending", "true", "Whether the operation appears in the cluster status while it is running"), "starts, promotions and migrations are always shown as pending while they run, and other operations never are."),
 	text("role", "", "Run the operation only in this role: Started, Stopped, Promoted or Unpromoted"),
 	span("start-delay", "0", "How long to wait before running the operation"),
 	span("timeout", "20s", "Timeout of the operation"),

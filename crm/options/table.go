@@ -29,7 +29,7 @@ func long(p resources.Parameter, text string) resources.Parameter {
 }
 
 // ignored marks an option that is accepted for compatibility but has no effect. instead explains why.
-func kept(p resources.Parameter, instead string) resources.Parameter {
+func ignored(p resources.Parameter, instead string) resources.Parameter {
 	return long(p, "Accepted for compatibility, but has no effect: "+instead)
 }
 
@@ -66,13 +66,13 @@ var (
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
 		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. This limit rises by one action per second for as long as no action finishes. When the DC's own load is above the threshold, all nodes run fewer concurrent actions."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
-		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a fenced node has lost its lease (its permission to run resources), so no-quorum-policy determines what it does."),
-		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the DC is the Raft leader, and the election timeout is derived from detect-within in systole.conf."),
+		ignored(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a fenced node has lost its lease (its permission to run resources), so no-quorum-policy determines what it does."),
+		ignored(span("election-timeout", "2min", "Timeout for electing a DC"), "the DC is the Raft leader, and the election timeout is derived from detect-within in systole.conf."),
 		long(span("shutdown-escalation", "20min", "How long a node waits at shutdown for the cluster to move its resources away. After this time, the node stops the resources itself"),
 			"If you set this to more than 20min, also raise TimeoutStopSec in systoled.service."),
-		kept(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node joins with its first heartbeat."),
-		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
-		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "the cluster does not wait for further events; a new event aborts the transition in progress."),
+		ignored(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node joins with its first heartbeat."),
+		ignored(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
+		ignored(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "the cluster does not wait for further events; a new event aborts the transition in progress."),
 		long(span("ride-out", "6s", "How long a node may be silent, beyond detect-within, before it is fenced and its resources are stopped"),
 			"A node that returns in time carries on. Virtual IPs, directors and other resources without data still move after detect-within if they may "+
 				"move without fencing. 0 treats every silent node as lost after detect-within."),
@@ -114,10 +114,10 @@ var (
 		truth("stop-all-resources", "false", "Whether all resources are kept stopped"),
 		truth("stop-orphan-resources", "true", "Whether resources removed from the configuration are stopped"),
 		truth("stop-orphan-actions", "true", "Whether the cluster cancels recurring operations that have been removed from the configuration"),
-		kept(truth("remove-after-stop", "false", "Whether the history of a stopped resource is deleted"), "the history stays until crm resource cleanup or refresh deletes it."),
-		kept(number("pe-error-series-max", "-1", "Number of scheduler inputs with errors to keep; -1 keeps all"), inputsElsewhere),
-		kept(number("pe-warn-series-max", "5000", "Number of scheduler inputs with warnings to keep"), inputsElsewhere),
-		kept(number("pe-input-series-max", "4000", "Number of ordinary scheduler inputs to keep"), inputsElsewhere),
+		ignored(truth("remove-after-stop", "false", "Whether the history of a stopped resource is deleted"), "the history stays until crm resource cleanup or refresh deletes it."),
+		ignored(number("pe-error-series-max", "-1", "Number of scheduler inputs with errors to keep; -1 keeps all"), inputsElsewhere),
+		ignored(number("pe-warn-series-max", "5000", "Number of scheduler inputs with warnings to keep"), inputsElsewhere),
+		ignored(number("pe-input-series-max", "4000", "Number of ordinary scheduler inputs to keep"), inputsElsewhere),
 		choice("node-health-strategy", "none", "How node attributes whose names begin with #health affect placement", "none", "migrate-on-red", "only-green", "progressive", "custom"),
 		number("node-health-base", "0", "The base health score of every node"),
 		number("node-health-green", "0", "The score of a health attribute that is green"),
@@ -131,7 +131,7 @@ var (
 	manager = []resources.Parameter{
 		long(truth("enable-acl", "false", "Whether access control lists limit what users may see and change"),
 			"If true, every user except root and hacluster needs a role in the acls section. Root and hacluster always have full access."),
-		kept(number("cluster-ipc-limit", "500", "Maximum number of messages queued for a slow client"), "a slow client skips events, but always receives the latest one."),
+		ignored(number("cluster-ipc-limit", "500", "Maximum number of messages queued for a slow client"), "a slow client skips events, but always receives the latest one."),
 	}
 	fencer = []resources.Parameter{
 		text("pcmk_host_argument", "port", "Name of the agent parameter that specifies the node to fence; \"none\" means that no such parameter is passed"),

@@ -67,7 +67,7 @@ func embedded(text string) (found []span) {
 	}
 	for _, match := range regexp.MustCompile(`(?i)`+strings.Join(patterns, "|")).FindAllStringSubmatchIndex(text, -1) {
 		for i := 2; i < len(match); i += 2 {
-			if from, to := match[i], match[i+1]; from >= 0 && plain(text[from:to]) {
+			if from, to := match[i], match[i+1]; from >= 0 && isLiteral(text[from:to]) {
 				found = append(found, span{from, to})
 			}
 		}

@@ -47,11 +47,11 @@ func Value(name, value string) string {
 
 // isSecret counts all of a value that has a password inside, because the end of the password is only a guess.
 func isSecret(name, value string) bool {
-	return plain(value) && (Named(name) || embedded(value) != nil)
+	return isLiteral(value) && (Named(name) || embedded(value) != nil)
 }
 
 // isLiteral reports whether a value is set, and is not a [Reference].
-func plain(value string) bool { return value != "" && !strings.HasPrefix(value, Reference) }
+func isLiteral(value string) bool { return value != "" && !strings.HasPrefix(value, Reference) }
 
 // Secrets are the elements of one document whose attribute "value" is secret.
 type Secrets map[*cib.Element]bool
@@ -81,7 +81,7 @@ type finder struct {
 }
 
 func (f finder) add(e *cib.Element) {
-	if plain(e.Get("value")) {
+	if isLiteral(e.Get("value")) {
 		f.found[e] = true
 	}
 }

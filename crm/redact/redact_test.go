@@ -74,9 +74,9 @@ func TestBlotter(t *testing.T) {
 // The real shell writes the value, as an agent does that traces its commands.
 func TestBlotterKnowsTheShell(t *testing.T) {
 	for _, v := range []string{"it's 4711", `47$11 & (a|b), "c"; \d*`, "4711{x}[y]<z>!?^`#~=%+@:/"} {
-		said, err := exec.Command("bash", "-xc", `printf '%q\n' "$1"`, "-", v).CombinedOutput()
-		if got := Blotter(v).Replace(string(said)); err != nil || strings.Count(got, Blotted) != 2 || strings.Contains(got, "47") {
-			t.Errorf("%s became %s (%v)", said, got, err)
+		output, err := exec.Command("bash", "-xc", `printf '%q\n' "$1"`, "-", v).CombinedOutput()
+		if got := Blotter(v).Replace(string(output)); err != nil || strings.Count(got, Blotted) != 2 || strings.Contains(got, "47") {
+			t.Errorf("%s became %s (%v)", output, got, err)
 		}
 	}
 	if got := Blotter("a b&c").Replace("?pw=a+b%26c /a%20b&c"); got != "?pw=(hidden) /(hidden)" {
@@ -85,8 +85,8 @@ func TestBlotterKnowsTheShell(t *testing.T) {
 }
 
 func TestResult(t *testing.T) {
-	const said, want = "joe, hunter2, 4711, lrm://", "joe, (hidden), (hidden), lrm://"
-	got := Result(resources.Result{Reason: said, Output: said}, Among(map[string]string{"user": "joe", "password": "hunter2", "pin": "4711", "token": Reference}, []string{"pin"}))
+	const output, want = "joe, hunter2, 4711, lrm://", "joe, (hidden), (hidden), lrm://"
+	got := Result(resources.Result{Reason: output, Output: output}, Among(map[string]string{"user": "joe", "password": "hunter2", "pin": "4711", "token": Reference}, []string{"pin"}))
 	if got.Reason != want || got.Output != want {
 		t.Errorf("%+v, want %s", got, want)
 	}
@@ -141,7 +141,7 @@ func TestValuesWithoutPasswords(t *testing.T) {
 func FuzzText(f *testing.F) {
 	f.Add(`a=1,password="b c" x://d:e@f`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if masked := Text(text); masked != text && Value("x", text) != Masked && plain(text) {
+		if masked := Text(text); masked != text && Value("x", text) != Masked && isLiteral(text) {
 			t.Errorf("%q has a password, but is no secret value", text)
 		}
 	})

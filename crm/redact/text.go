@@ -89,7 +89,7 @@ func credential(v string) string {
 // Among returns the secret values among an agent's parameters. private are the parameters that the agent marks.
 func Among(params map[string]string, private []string) (values []string) {
 	for name, value := range params {
-		if isSecret(name, value) || plain(value) && slices.Contains(private, name) {
+		if isSecret(name, value) || isLiteral(value) && slices.Contains(private, name) {
 			values = append(values, value)
 		}
 	}

@@ -47,7 +47,7 @@ type ExecuteOptions struct {
 // Execute simulates a transition. Every action succeeds at once unless o.Fail lists it, and leaves the same history in the
 // CIB as it would in a real cluster.
 func Execute(root *cib.Element, g *transition.Graph, o ExecuteOptions) Execution {
-	w := newWorld(root, o.At)
+	w := newMutableCIB(root, o.At)
 	w.keepGuests = o.KeepGuests
 	run := transition.NewRun(g)
 	names := w.historyNames()
@@ -88,7 +88,7 @@ func waiting(g *transition.Graph, steps []Step) (actions []*transition.Action) {
 // historyNames are the resource names in any node's history.
 type historyNames map[string]bool
 
-func (w *world) historyNames() historyNames {
+func (w *mutableCIB) historyNames() historyNames {
 	names := historyNames{}
 	for _, s := range w.states {
 		for id := range s.index {
@@ -108,7 +108,7 @@ func (h historyNames) of(a *transition.Action) string {
 	return a.Resource.LongID
 }
 
-func (w *world) perform(a *transition.Action, name string, fail []OpSpec) Step {
+func (w *mutableCIB) perform(a *transition.Action, name string, fail []OpSpec) Step {
 	switch {
 	case a.Kind == transition.KindResource:
 		return w.operate(a, name, fail)
@@ -126,7 +126,7 @@ func (w *world) perform(a *transition.Action, name string, fail []OpSpec) Step {
 
 // operate simulates an agent's operation. It records the result under name if the node's history has that, else under the
 // graph's.
-func (w *world) operate(a *transition.Action, name string, fail []OpSpec) Step {
+func (w *mutableCIB) operate(a *transition.Action, name string, fail []OpSpec) Step {
 	step := Step{Action: a, Resource: name}
 	s := w.node(a.Node, a.NodeID)
 	if s == nil || a.Resource == nil {
@@ -163,7 +163,7 @@ func (w *world) operate(a *transition.Action, name string, fail []OpSpec) Step {
 	if a.Task == string(resources.ActionMigrateTo) || a.Task == string(resources.ActionMigrateFrom) {
 		o.source, o.dest = a.Meta("migrate_source"), a.Meta("migrate_target")
 	}
-	if f, ok := asked(fail, a); ok {
+	if f, ok := requestedFailure(fail, a); ok {
 		o.rc, o.reason = f.RC, "User-injected result"
 		step.Failed, step.RC = true, f.RC
 		step.Notes = w.countFailure(s, id, a.Task, a.Interval(), f.RC)
@@ -173,7 +173,7 @@ func (w *world) operate(a *transition.Action, name string, fail []OpSpec) Step {
 }
 
 // requestedFailure finds the failure that was requested for an action. The resource's instance number is optional.
-func asked(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
+func requestedFailure(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
 	for _, f := range fail {
 		if f.Task == a.Task && f.Interval == a.Interval() && f.Node == a.Node && f.RC != a.TargetRC() &&
 			(f.Resource == a.Resource.ID || f.Resource == a.Resource.LongID) {
@@ -184,7 +184,7 @@ func asked(fail []OpSpec, a *transition.Action) (OpSpec, bool) {
 }
 
 // fence takes a node down, or (action "on") records that it may take part again.
-func (w *world) fence(a *transition.Action) {
+func (w *mutableCIB) fence(a *transition.Action) {
 	s := w.node(a.Node, a.NodeID)
 	if s == nil {
 		return
@@ -199,7 +199,7 @@ func (w *world) fence(a *transition.Action) {
 	s.set("in_ccm", "false", "crmd", "offline", "join", "down", "expected", "down", "crm-debug-origin", origin)
 }
 
-func (w *world) clearFailures(a *transition.Action) {
+func (w *mutableCIB) clearFailures(a *transition.Action) {
 	s := w.byName[a.Node]
 	if s == nil || a.Resource == nil {
 		return

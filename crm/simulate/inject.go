@@ -47,7 +47,7 @@ type Note struct {
 // Inject returns the CIB as it would be after the events. Its errors name the bad node, ticket or operation, and carry an
 // exit status.
 func Inject(root *cib.Element, changes []Change, at time.Time) (*cib.Element, []Note, error) {
-	w := newWorld(root, at)
+	w := newMutableCIB(root, at)
 	var notes []Note
 	for _, c := range changes {
 		more, err := w.inject(c)
@@ -59,7 +59,7 @@ func Inject(root *cib.Element, changes []Change, at time.Time) (*cib.Element, []
 	return w.finish(), notes, nil
 }
 
-func (w *world) inject(c Change) ([]Note, error) {
+func (w *mutableCIB) inject(c Change) ([]Note, error) {
 	switch c.Kind {
 	case Quorum:
 		w.root = w.root.With("have-quorum", c.Value)
@@ -78,7 +78,7 @@ func (w *world) inject(c Change) ([]Note, error) {
 func modifyCluster(name, value string) *cib.Element { return cib.New("cluster_info", name, value) }
 
 // setProperty sets a cluster option in the first property set.
-func (w *world) setProperty(name, value string) {
+func (w *mutableCIB) setProperty(name, value string) {
 	conf := cmp.Or(w.root.Child("configuration"), cib.New("configuration"))
 	section := cmp.Or(conf.Child("crm_config"), cib.New("crm_config"))
 	set := cmp.Or(section.Child("cluster_property_set"), cib.New("cluster_property_set", "id", "cib-bootstrap-options"))
@@ -95,7 +95,7 @@ func (w *world) setProperty(name, value string) {
 	w.root = withChild(w.root, withChild(conf, withChild(section, set.WithChildren(pairs...))))
 }
 
-func (w *world) changeNode(c Change) ([]Note, error) {
+func (w *mutableCIB) changeNode(c Change) ([]Note, error) {
 	words := map[ChangeKind][2]string{
 		NodeUp:   {"Bringing node " + c.Value + " online", "Online"},
 		NodeDown: {"Taking node " + c.Value + " offline", "Offline"},
@@ -118,7 +118,7 @@ func (w *world) changeNode(c Change) ([]Note, error) {
 	return []Note{{words[0], cib.New("modify_node", "action", words[1], "node", c.Value)}}, nil
 }
 
-func (w *world) changeTicket(c Change) []Note {
+func (w *mutableCIB) changeTicket(c Change) []Note {
 	how := map[ChangeKind]struct{ text, action, attr, value string }{
 		TicketGrant:    {"Granting ticket " + c.Value, "Granting", "granted", "true"},
 		TicketRevoke:   {"Revoking ticket " + c.Value, "Revoking", "granted", "false"},
@@ -151,7 +151,7 @@ func (w *world) changeTicket(c Change) []Note {
 	return []Note{{how.text, cib.New("modify_ticket", "action", how.action, "ticket", c.Value)}}
 }
 
-func (w *world) injectOperation(text string) ([]Note, error) {
+func (w *mutableCIB) injectOperation(text string) ([]Note, error) {
 	notes := []Note{{"Injecting " + text + " into the configuration", cib.New("inject_spec", "spec", text)}}
 	spec, err := ParseOpSpec(text)
 	if err != nil {
@@ -201,7 +201,7 @@ func baseName(id string) string {
 
 // countFailure raises a fail count, as the cluster does for an unexpected result. A probe
 // that finds nothing is no failure.
-func (w *world) countFailure(s *nodeState, rsc, task string, interval time.Duration, rc resources.Code) []Note {
+func (w *mutableCIB) countFailure(s *nodeState, rsc, task string, interval time.Duration, rc resources.Code) []Note {
 	if rc == resources.OK || rc == resources.NotRunning && interval == 0 {
 		return nil
 	}

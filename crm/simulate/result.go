@@ -28,7 +28,7 @@ type outcome struct {
 // record writes a result as the cluster's own executors would: the newest one-shot
 // operation under RSC_last_0, migrations, notifications and recurring operations under their
 // own names, failures under RSC_last_failure_0.
-func (w *world) record(s *nodeState, o outcome) {
+func (w *mutableCIB) record(s *nodeState, o outcome) {
 	if o.rc == resources.OK && (o.task == string(resources.ActionReload) || o.task == string(resources.ActionReloadAgent)) {
 		o.task = string(resources.ActionStart) // a reload leaves what a start leaves
 	}

@@ -13,7 +13,7 @@ import (
 const origin = "crm_simulate"
 
 // mutableCIB is a CIB under simulation. Its node states are unpacked, so that thousands of results need no copies of the whole.
-type world struct {
+type mutableCIB struct {
 	root    *cib.Element
 	states  []*nodeState
 	byName  map[string]*nodeState
@@ -33,8 +33,8 @@ type nodeState struct {
 	untouched bool // nothing of the history was changed: element may be used as it is
 }
 
-func newWorld(root *cib.Element, now time.Time) *world {
-	w := &world{root: root, byName: map[string]*nodeState{}, now: now, feature: cib.CurrentFeatureSet}
+func newMutableCIB(root *cib.Element, now time.Time) *mutableCIB {
+	w := &mutableCIB{root: root, byName: map[string]*nodeState{}, now: now, feature: cib.CurrentFeatureSet}
 	if st := root.Child("status"); st != nil {
 		for _, e := range st.Children() {
 			if e.Name() == "node_state" {
@@ -60,7 +60,7 @@ func newNodeState(e *cib.Element) *nodeState {
 	return s
 }
 
-func (w *world) add(s *nodeState) {
+func (w *mutableCIB) add(s *nodeState) {
 	w.states = append(w.states, s)
 	if name := s.element.Get("uname"); name != "" {
 		w.byName[name] = s
@@ -75,7 +75,7 @@ func (w *world) add(s *nodeState) {
 func (s *nodeState) name() string { return cmp.Or(s.element.Get("uname"), s.element.ID()) }
 
 // node returns a node's state, and creates it if necessary. An empty id means the configured one; nil means an unknown node.
-func (w *world) node(name, id string) *nodeState {
+func (w *mutableCIB) node(name, id string) *nodeState {
 	if s := w.byName[name]; s != nil {
 		return s
 	}
@@ -92,7 +92,7 @@ func (w *world) node(name, id string) *nodeState {
 }
 
 // configured finds a nodes/node entry by one of its attributes.
-func (w *world) configured(attr, value string) *cib.Element {
+func (w *mutableCIB) configured(attr, value string) *cib.Element {
 	for n := range w.root.Path("configuration", "nodes").Each("node") {
 		if n.Get(attr) == value {
 			return n
@@ -102,7 +102,7 @@ func (w *world) configured(attr, value string) *cib.Element {
 }
 
 // finish puts the CIB together again.
-func (w *world) finish() *cib.Element {
+func (w *mutableCIB) finish() *cib.Element {
 	children := make([]*cib.Element, 0, len(w.states)+len(w.rest))
 	for _, s := range w.states {
 		children = append(children, s.finish())
@@ -228,4 +228,4 @@ func idText(name string) string {
 	return string(b)
 }
 
-func (w *world) seconds() string { return strconv.FormatInt(w.now.Unix(), 10) }
+func (w *mutableCIB) seconds() string { return strconv.FormatInt(w.now.Unix(), 10) }

@@ -11,7 +11,7 @@ import (
 // Such an entry is recognized without parsing its operations, because it needs nothing but a mark that the state is known.
 
 // absent returns the configured resource if its history e holds only a probe with "not running". Otherwise it returns NoRes.
-func (h *historian) absent(e *cib.Element) ResID {
+func (h *historyReader) absent(e *cib.Element) ResID {
 	ops := e.Children()
 	if len(ops) != 1 || !h.result.Equal(ops[0], "monitor", "0", "7", "0") || ops[0].ID() == "" || strings.HasSuffix(ops[0].ID(), "_last_failure_0") {
 		return NoRes

@@ -24,7 +24,7 @@ const (
 
 // bundle expands a bundle into its implied resources: a clone of the bundled primitive and, for each replica, a container,
 // an address (with ip-range-start) and a connection into the container.
-func (m *maker) bundle(id ResID) {
+func (m *builder) bundle(id ResID) {
 	c := m.Resources[id].Config
 	spec := c.Bundle
 	b := &BundleState{PerHost: max(effective.Limit(spec.ReplicasPerHost, 1), 1), PromotedMax: effective.Limit(spec.PromotedMax, 0), Image: spec.Image, Member: NoRes}
@@ -70,7 +70,7 @@ func bundledClone(bundle *model.Resource, replicas int, b *BundleState) *model.R
 	}
 }
 
-func (m *maker) replica(bundle ResID, i int, addresses []string, controlled bool) Replica {
+func (m *builder) replica(bundle ResID, i int, addresses []string, controlled bool) Replica {
 	c := m.Resources[bundle].Config
 	spec, b := c.Bundle, m.Resources[bundle].Bundle
 	name := c.ID + "-" + strconv.Itoa(i)
@@ -235,7 +235,7 @@ func addressRange(first string, count int) []string {
 }
 
 // guestConnection returns the connection to the guest node that a resource says it is, nil for none.
-func (m *maker) guestConnection(r *model.Resource) *model.Resource {
+func (m *builder) guestConnection(r *model.Resource) *model.Resource {
 	own := effective.Guest(r)
 	name := own["remote-node"]
 	if name == "" {

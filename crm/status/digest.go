@@ -62,19 +62,19 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 	}
 
 	d := Digests{All: DigestOf(params)}
-	then, recorded := op.Lookup("op-digest")
+	oldDigest, recorded := op.Lookup("op-digest")
 	restart, reloads := op.Lookup("op-restart-digest")
-	forcing, listedThen := op.Lookup("op-force-restart")
+	restartParams, hasList := op.Lookup("op-force-restart")
 	switch {
 	case slices.Contains(ev.s.Expired, op): // a recurring operation reports a lasting failure only if it is scheduled again
 		d.Change = NeedRestart
 	case !recorded:
 		d.Change = Unknown
 	case isDemotionWithParams(meta.Config): // the digest includes the demote's own parameters, so it proves nothing
-	case reloads && listedThen && restart != DigestOf(only(params, forcing, true)):
+	case reloads && hasList && restart != DigestOf(only(params, restartParams, true)):
 		d.Change = NeedRestart
-	case then == d.All:
-	case ms == 0 && (len(own) > 0 || reloads && !listedThen && restart != d.All): // without a list, every parameter needs a restart
+	case oldDigest == d.All:
+	case ms == 0 && (len(own) > 0 || reloads && !hasList && restart != d.All): // without a list, every parameter needs a restart
 		d.Change = NeedRestart
 	default:
 		d.Change = Changed

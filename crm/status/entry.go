@@ -63,7 +63,7 @@ func (e *entry) hidesRecoveryFrom(failed *entry) bool {
 
 // expectedAbsence reports whether the result is "not installed" and was not recorded as a failure. That is normal for a
 // probe, since not every node has every program.
-func (e *entry) ordinary() bool {
+func (e *entry) expectedAbsence() bool {
 	return e.code == resources.ErrInstalled && e.status == resources.StatusDone && !strings.HasSuffix(e.op.ID(), "_last_failure_0")
 }
 
@@ -121,18 +121,18 @@ func operations(entries []entry) (ops []*cib.Element) {
 
 // SinceStart returns the state-relevant operations since the node last started the resource; none if it has stopped it since.
 func SinceStart(resource *cib.Element) []*cib.Element {
-	return operations(sinceStart(remembered(resource)))
+	return operations(sinceStart(stateEntries(resource)))
 }
 
 // stateOps are the operations whose results reveal a resource's state.
-var telling = map[resources.Action]bool{
+var stateOps = map[resources.Action]bool{
 	resources.ActionStart: true, resources.ActionStop: true, resources.ActionMonitor: true, resources.ActionPromote: true,
 	resources.ActionDemote: true, resources.ActionMigrateTo: true, resources.ActionMigrateFrom: true, "asyncmon": true,
 }
 
 // stateEntries returns the valid stateOps of an lrm_resource, oldest first.
-func remembered(resource *cib.Element) []entry {
-	return sorted(resource, func(e entry) bool { return !telling[e.task] || !e.valid() })
+func stateEntries(resource *cib.Element) []entry {
+	return sorted(resource, func(e entry) bool { return !stateOps[e.task] || !e.valid() })
 }
 
 func sinceStart(entries []entry) []entry {

@@ -40,9 +40,9 @@ func (ev *Evaluator) History(n NodeID, name string) *cib.Element {
 
 // RuleHolds evaluates a location rule for a resource on a node. The submatches are the groups of a resource pattern.
 func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches []string) bool {
-	var known *ruling
+	var known *cachedRule
 	if ev.Memory != nil && submatches == nil {
-		if known = ev.Memory.ruling(rule); known.known[n] {
+		if known = ev.Memory.ruleCache(rule); known.known[n] {
 			return known.holds[n]
 		}
 	}

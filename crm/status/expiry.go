@@ -9,7 +9,7 @@ import (
 
 // expireFailures asks to clear the fail count of r on n once failure-timeout has passed. Only the first old entry is
 // checked for on-fail=block. If another entry has blocked the resource, the request is made but has no effect.
-func (h *historian) expireFailures(r ResID, n NodeID, entries []entry) {
+func (h *historyReader) expireFailures(r ResID, n NodeID, entries []entry) {
 	rsc := &h.Resources[r]
 	i := slices.IndexFunc(entries, func(e entry) bool { return h.old(rsc, &e) })
 	if i < 0 {
@@ -24,12 +24,12 @@ func (h *historian) expireFailures(r ResID, n NodeID, entries []entry) {
 }
 
 // old reports whether an entry last changed at least failure-timeout ago.
-func (h *historian) old(rsc *Resource, e *entry) bool {
+func (h *historyReader) old(rsc *Resource, e *entry) bool {
 	return rsc.FailureTimeout > 0 && e.changed > 0 && h.Now.Unix() >= e.changed+int64(WholeSeconds(rsc.FailureTimeout).Seconds())
 }
 
 // expired reports whether a failed operation is past its failure-timeout, and is to be ignored.
-func (h *historian) expired(r ResID, n NodeID, e *entry) bool {
+func (h *historyReader) expired(r ResID, n NodeID, e *entry) bool {
 	rsc := &h.Resources[r]
 	if !h.old(rsc, e) || e.status == resources.StatusNotInstalled || h.ev.blocks(r, n, e.op) {
 		return false
@@ -45,7 +45,7 @@ func (h *historian) expired(r ResID, n NodeID, e *entry) bool {
 }
 
 // clearIfReconfigured asks to clear a failed start or monitor if the resource's parameters have changed since.
-func (h *historian) outdated(r ResID, n NodeID, e *entry) {
+func (h *historyReader) clearIfReconfigured(r ResID, n NodeID, e *entry) {
 	if e.task != resources.ActionStart && e.task != resources.ActionMonitor || !strings.HasSuffix(e.op.ID(), "_last_failure_0") {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 
 // historyReader replays each node's operation history (the lrm section). For every resource it derives a [replayState],
 // and from that where the resource is active and how to react to its failures.
-type historian struct {
-	*maker
+type historyReader struct {
+	*builder
 	lent []ResID // clone instances that are tentatively assigned to the node being read
 	late []Want  // stops of replicas, which come after everything else
 	// Columns for absent (absent.go), which recognizes probes that found nothing running.
@@ -19,12 +19,12 @@ type historian struct {
 
 // histories reads every node's history. A remote node's counts only when its connection is known to be up from the history of
 // others, so those go first.
-func (m *maker) histories() {
-	h := &historian{maker: m,
+func (m *builder) histories() {
+	h := &historyReader{builder: m,
 		result: cib.NewColumns("operation", "interval", "rc-code", "op-status"), agent: cib.NewColumns("class", "provider", "type", "shutdown-lock")}
 	states := slices.Collect(m.Source.Child("status").Each("node_state"))
 	if !h.Options.Fencing { // online nodes get the first choice of a clone's instances
-		slices.SortStableFunc(states, func(a, b *cib.Element) int { return FalseFirst(h.away(a), h.away(b)) })
+		slices.SortStableFunc(states, func(a, b *cib.Element) int { return FalseFirst(h.isOffline(a), h.isOffline(b)) })
 	}
 	for again := true; again; {
 		again = false
@@ -44,7 +44,7 @@ func (m *maker) histories() {
 		switch n := &h.Nodes[i]; {
 		case !n.IsRemote():
 		case n.State == nil:
-			h.reached(n)
+			h.deriveRemoteState(n)
 			n.Unseen = n.Kind == Remote && n.Connection != NoRes
 			n.Unclean = n.Unclean || n.Unseen && h.Options.StartupFencing
 		case !n.Unpacked: // its transient attributes count as little as its history
@@ -56,7 +56,7 @@ func (m *maker) histories() {
 
 // unread returns the node of a node_state entry, or nil if its history has been read already. A remote node may become
 // known only when another node's history mentions its connection.
-func (h *historian) unread(e *cib.Element) *Node {
+func (h *historyReader) unread(e *cib.Element) *Node {
 	n := h.stateOf(e)
 	if n == nil || n.Unpacked {
 		return nil
@@ -72,21 +72,21 @@ func (h *historian) unread(e *cib.Element) *Node {
 }
 
 // readable reports whether a node's history counts already.
-func (h *historian) readable(n *Node) bool {
+func (h *historyReader) readable(n *Node) bool {
 	if n.IsRemote() {
-		return h.reached(n)
+		return h.deriveRemoteState(n)
 	}
 	return h.Options.Fencing || n.Online || n.Unproven || h.Options.ShutdownLock
 }
 
 // isOffline reports whether a node_state entry belongs to an offline cluster node.
-func (h *historian) away(e *cib.Element) bool {
+func (h *historyReader) isOffline(e *cib.Element) bool {
 	n := h.stateOf(e)
 	return n != nil && !n.IsRemote() && !n.Online
 }
 
 // node reads one node's history.
-func (h *historian) node(n NodeID) {
+func (h *historyReader) node(n NodeID) {
 	state := h.Nodes[n].State
 	h.Nodes[n].Unpacked = true
 	h.lent = h.lent[:0]
@@ -103,7 +103,7 @@ func (h *historian) node(n NodeID) {
 		if r := h.absent(e); r != NoRes {
 			absent[i] = r
 			if failed[e.ID()] == nil { // none that could have expired
-				h.know(r, n)
+				h.markKnown(r, n)
 				h.Resources[r].HistoryID = ""
 				continue
 			}
@@ -114,17 +114,17 @@ func (h *historian) node(n NodeID) {
 }
 
 // resourceOn replays e, the history of one resource on node n, and records the result in the status.
-func (h *historian) resourceOn(n NodeID, e *cib.Element) {
-	entries, r := h.ev.remembered(e), h.find(n, e)
+func (h *historyReader) resourceOn(n NodeID, e *cib.Element) {
+	entries, r := h.ev.stateEntries(e), h.find(n, e)
 	h.expireFailures(r, n, entries)
 	hidden, managed := h.Nodes[n].Unclean, h.Resources[r].Managed
-	var b belief
+	var b replayState
 	firstWant := len(h.Wants)
 	for i := range entries {
-		h.read(r, n, &b, &entries[i], entries[i+1:])
+		h.replay(r, n, &b, &entries[i], entries[i+1:])
 	}
 	if b.role != RoleUnknown {
-		h.know(r, n)
+		h.markKnown(r, n)
 	}
 	if rsc := &h.Resources[r]; b.role > RoleStopped || rsc.BaseID == e.ID() { // an old entry may be named web:3, and that number now be another instance's
 		rsc.HistoryID = ""
@@ -143,19 +143,19 @@ func (h *historian) resourceOn(n NodeID, e *cib.Element) {
 	h.noteRetry(r, n, &b, firstWant)
 	h.react(r, n, &b, hidden)
 	if b.role > RoleStopped && managed && !h.Nodes[n].Online && !h.Nodes[n].Pending {
-		h.lose(r, n)
+		h.activeOnLostNode(r, n)
 		if h.guestOf(&h.Nodes[n]) != NoRes { // it goes down with the guest
 			h.Resources[r].Failed, h.Resources[r].StopIfFailed = true, true
 		}
 	}
 	if lock := e.Get("shutdown-lock"); lock != "" && h.Options.ShutdownLock {
 		if since, _ := strconv.ParseInt(lock, 10, 64); since > 0 {
-			h.held = append(h.held, hold{r, n, since})
+			h.shutdownLocks = append(h.shutdownLocks, shutdownLock{r, n, since})
 		}
 	}
 }
 
-func (m *maker) want(w Want) {
+func (m *builder) want(w Want) {
 	if w.Node != NoNode {
 		w.NodeScore = m.Nodes[w.Node].Score
 	}
@@ -163,12 +163,12 @@ func (m *maker) want(w Want) {
 }
 
 // ban keeps a resource from a node, or from all without one.
-func (m *maker) ban(r ResID, n NodeID, origin BanOrigin, why string) {
+func (m *builder) ban(r ResID, n NodeID, origin BanOrigin, why string) {
 	m.want(Want{Kind: WantScore, Res: r, Node: n, Score: banned, Origin: origin, Reason: why})
 }
 
 // markKnown records that the state of a resource, and so of its ancestors, is known on a node.
-func (h *historian) know(r ResID, n NodeID) {
+func (h *historyReader) markKnown(r ResID, n NodeID) {
 	for p := r; p != NoRes; p = h.Resources[p].Parent {
 		h.Resources[p].Known = h.Resources[p].Known.with(n)
 	}

@@ -9,13 +9,13 @@ import (
 
 // This file finds the resource that a node's history is about. For a clone, that says which node has web:0 and which has web:1.
 //
-// The configuration creates all instances, numbered from 0 (clone in make.go). Each run works out again which node has
+// The configuration creates all instances, numbered from 0 (clone in build.go). Each run works out again which node has
 // which number. The history of a globally unique clone names the instance. That of an anonymous clone says only "web", and
 // instanceOn gives the node the lowest free instance. An inactive instance gets its node from the scheduler
 // (placeInstances in scheduler/placement/clones.go), usually the lowest number first.
 
 // find returns the resource to which a history entry on a node belongs. If none is configured, it creates an orphan.
-func (h *historian) find(node NodeID, entry *cib.Element) ResID {
+func (h *historyReader) find(node NodeID, entry *cib.Element) ResID {
 	base := BaseName(entry.ID())
 	for i, name := range []string{entry.ID(), base, base + ":0"} { // it may have been a clone, or be one now
 		r, known := h.names.resources[name]
@@ -43,7 +43,7 @@ func (s *Status) Whole(r ResID) ResID {
 // instanceOn returns the instance of an anonymous clone for a history on node n: the one that is already there, or else
 // the lowest free one. It stays free if the node turns out not to run it. If all are taken, or an offline node must not
 // use one up, it creates an extra instance as an orphan, which will be stopped.
-func (h *historian) instanceOn(n NodeID, member ResID) ResID {
+func (h *historyReader) instanceOn(n NodeID, member ResID) ResID {
 	clone := h.Whole(member)
 	base := h.Resources[member].BaseID
 	if bundle := h.Resources[clone].Parent; bundle != NoRes && h.Resources[bundle].Bundle != nil { // each node of a bundle is made for one replica
@@ -91,7 +91,7 @@ func (h *historian) instanceOn(n NodeID, member ResID) ResID {
 }
 
 // orphan creates a resource for a history entry that is no longer in the configuration.
-func (h *historian) orphan(entry *cib.Element) ResID {
+func (h *historyReader) orphan(entry *cib.Element) ResID {
 	container := entry.Get("container")
 	id := h.resource(implied(entry.ID(), entry.Get("class"), entry.Get("provider"), entry.Get("type"),
 		pairs("meta_attributes", entry.ID()+"-meta_attributes", "container", container)), NoRes, "")

@@ -15,10 +15,10 @@ import (
 )
 
 // condition is a value in the decision tables nodeRules and migrationRules. The zero value, anyValue, matches everything.
-type word uint8
+type condition uint8
 
 const (
-	whatever word = iota
+	anyValue condition = iota
 	never
 	no
 	yes
@@ -28,17 +28,17 @@ const (
 	unknown
 )
 
-func (w word) fits(told word) bool { return w == whatever || w == told }
+func (w condition) fits(actual condition) bool { return w == anyValue || w == actual }
 
 // nodeRule is one row of the table that derives a cluster node's state from its node_state entry, if fencing is enabled.
-type beliefRow struct {
-	member, controller, expected, join word // the conditions
-	online, pending, unclean           bool // the resulting state
+type nodeRule struct {
+	member, controller, expected, join condition // the conditions
+	online, pending, unclean           bool      // the resulting state
 	why                                string
 }
 
 // nodeRules are tried from the top, and the first match wins. Some row always matches.
-var beliefs = []beliefRow{
+var nodeRules = []nodeRule{
 	{member: never, unclean: true, why: peerUnseen},
 	{member: no, join: refused, unclean: true, why: peerRefused},
 	{member: yes, join: refused, online: true, unclean: true, why: peerRefused},
@@ -54,17 +54,17 @@ var beliefs = []beliefRow{
 
 const banned = int32(score.MinusInfinity)
 
-var joinWords = map[string]word{"member": joined, "pending": joining, "down": joining, "banned": refused}
+var joinWords = map[string]condition{"member": joined, "pending": joining, "down": joining, "banned": refused}
 
 // presence is the membership information in a node_state entry.
-type testimony struct {
-	member, controller, expected, join word
+type presence struct {
+	member, controller, expected, join condition
 	since                              time.Time // when it became a member; zero if unknown
 }
 
-func readTestimony(e *cib.Element) testimony {
+func readPresence(e *cib.Element) presence {
 	p := model.ReadPresence(e)
-	t := testimony{member: never, since: p.Since, controller: yesNo(p.Online),
+	t := presence{member: never, since: p.Since, controller: yesNo(p.Online),
 		expected: yesNo(p.Expected), join: cmp.Or(joinWords[e.Get("join")], unknown)}
 	if p.MemberKnown {
 		t.member = yesNo(p.Member)
@@ -72,12 +72,12 @@ func readTestimony(e *cib.Element) testimony {
 	return t
 }
 
-func (row *beliefRow) fits(t testimony) bool {
+func (row *nodeRule) fits(t presence) bool {
 	return row.member.fits(t.member) && row.controller.fits(t.controller) && row.expected.fits(t.expected) && row.join.fits(t.join)
 }
 
 // membership reads which cluster nodes can be used. Remote ones follow when their connections are known.
-func (m *maker) membership() {
+func (m *builder) membership() {
 	for e := range m.Source.Child("status").Each("node_state") {
 		if n := m.stateOf(e); n != nil && n.State == nil {
 			n.State = e
@@ -92,13 +92,13 @@ func (m *maker) membership() {
 			n.Unseen, n.Unclean = true, n.Kind != Ping && m.Options.StartupFencing && !m.idleWitness(n)
 			n.Standby, n.Maintenance = false, false // these are modes of a node that the cluster has seen
 		case n.Kind == Member:
-			m.judge(n, readTestimony(n.State))
+			m.deriveState(n, readPresence(n.State))
 		}
 	}
 }
 
 // stateOf returns the node that an entry speaks of: by id first, whose letters may be of either case, then by name.
-func (m *maker) stateOf(e *cib.Element) *Node {
+func (m *builder) stateOf(e *cib.Element) *Node {
 	if n, ok := m.names.nodeIDs[strings.ToLower(e.ID())]; ok {
 		return &m.Nodes[n]
 	}
@@ -109,7 +109,7 @@ func (m *maker) stateOf(e *cib.Element) *Node {
 }
 
 // deriveState decides whether a cluster node is online, pending, shutting down or unclean.
-func (m *maker) judge(n *Node, t testimony) {
+func (m *builder) deriveState(n *Node, t presence) {
 	asked := n.Attributes["shutdown"]
 	n.Shutdown = asked != "" && asked != "0"
 	n.Expected = t.expected == yes && !n.Shutdown
@@ -134,7 +134,7 @@ func (m *maker) judge(n *Node, t testimony) {
 	case n.Shutdown:
 		n.Online = t.controller == yes
 	default:
-		m.believe(n, t)
+		m.applyNodeRules(n, t)
 	}
 	n.Standby = n.Standby || n.Pending
 	if m.Options.NoQuorum == NoQuorumFence && !m.Quorum && n.usable() {
@@ -146,22 +146,22 @@ func (m *maker) judge(n *Node, t testimony) {
 }
 
 // idleWitness reports whether a node needs no fencing when it is lost.
-func (m *maker) idleWitness(n *Node) bool {
+func (m *builder) idleWitness(n *Node) bool {
 	return n.DiscoveryOff && command.IsIdleWitness(m.Source, n.Name)
 }
 
-func (m *maker) believe(n *Node, t testimony) {
-	row := beliefs[slices.IndexFunc(beliefs, func(row beliefRow) bool { return row.fits(t) })]
+func (m *builder) applyNodeRules(n *Node, t presence) {
+	row := nodeRules[slices.IndexFunc(nodeRules, func(row nodeRule) bool { return row.fits(t) })]
 	n.Online, n.Pending = row.online, row.pending
 	if row.unclean {
 		m.fence(n, row.why)
 	} else if row.pending && t.controller == no {
-		m.patience(n, t)
+		m.checkPendingTimeout(n, t)
 	}
 }
 
 // checkPendingTimeout fences a node whose controller has not joined within node-pending-timeout of its becoming a member.
-func (m *maker) patience(n *Node, t testimony) {
+func (m *builder) checkPendingTimeout(n *Node, t presence) {
 	limit := WholeSeconds(m.Options.Span("node-pending-timeout"))
 	if limit == 0 || t.since.IsZero() {
 		return
@@ -176,13 +176,13 @@ func (m *maker) patience(n *Node, t testimony) {
 }
 
 // fence makes a node unclean: nothing that it may run is taken over before it was fenced.
-func (m *maker) fence(n *Node, why string) {
+func (m *builder) fence(n *Node, why string) {
 	m.want(Want{Kind: WantFence, Res: NoRes, Node: n.Index, Reason: why})
 	n.Unclean, n.UncleanReason = true, cmp.Or(n.UncleanReason, why)
 }
 
 // attributes reads those of a node, and what they say about its state.
-func (m *maker) attributes(n *Node) {
+func (m *builder) attributes(n *Node) {
 	n.IsDC = n.ID != "" && n.ID == m.Source.Get("dc-uuid")
 	if n.IsDC {
 		m.DC = n.Index
@@ -199,7 +199,7 @@ func (m *maker) attributes(n *Node) {
 }
 
 // describeNode reads a node's attributes and capacity from the configuration and from its entry in the status, which may be nil.
-func (m *maker) describeNode(n *Node, state *cib.Element) {
+func (m *builder) describeNode(n *Node, state *cib.Element) {
 	kind := cmp.Or(map[NodeKind]string{Remote: "remote", Guest: "container"}[n.Kind], "cluster")
 	own, amount := m.ev.Describe(effective.Node{ID: n.ID, Name: n.Name, Kind: kind, State: state}, m.Options.All["cluster-name"])
 	n.Attributes, n.Utilization = own, amounts(amount)

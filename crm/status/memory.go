@@ -18,25 +18,25 @@ type Memory struct {
 	now           time.Time           // what is known holds from then on
 	attributes    []map[string]string // of the nodes
 
-	steady      []bool                   // nodes whose attributes are still the same
-	last, known map[*cib.Element]*remark // by lrm_resource: the entries of the previous run, and of this one
-	rules       map[*cib.Element]*ruling
+	steady      []bool                          // nodes whose attributes are still the same
+	last, known map[*cib.Element]*cachedHistory // by lrm_resource: the entries of the previous run, and of this one
+	rules       map[*cib.Element]*cachedRule
 }
 
 // cachedRule holds, by node, the result of a location rule that depends only on node attributes.
-type ruling struct{ known, holds []bool }
+type cachedRule struct{ known, holds []bool }
 
 // cachedHistory is the parsed form of one lrm_resource.
-type remark struct {
+type cachedHistory struct {
 	entries []entry
 	agrees  bool // see Agrees; false if nobody asked
 }
 
 // begin starts a run. It drops what the last run did not use, and everything if the configuration changed or the clock went back.
 func (m *Memory) begin(root *cib.Element, now time.Time) {
-	m.last, m.known = m.known, map[*cib.Element]*remark{}
+	m.last, m.known = m.known, map[*cib.Element]*cachedHistory{}
 	if c := root.Child("configuration"); m.configuration != c || now.Before(m.now) {
-		m.configuration, m.last, m.attributes, m.rules = c, nil, nil, map[*cib.Element]*ruling{}
+		m.configuration, m.last, m.attributes, m.rules = c, nil, nil, map[*cib.Element]*cachedRule{}
 	}
 	m.now = now
 }
@@ -60,24 +60,24 @@ func (m *Memory) end(s *Status) {
 }
 
 // ruleCache returns the cache entry of a rule, which the caller may update.
-func (m *Memory) ruling(rule *cib.Element) *ruling {
+func (m *Memory) ruleCache(rule *cib.Element) *cachedRule {
 	r := m.rules[rule]
 	if r == nil {
-		r = &ruling{make([]bool, len(m.steady)), make([]bool, len(m.steady))}
+		r = &cachedRule{make([]bool, len(m.steady)), make([]bool, len(m.steady))}
 		m.rules[rule] = r
 	}
 	return r
 }
 
 // of returns the cache entry of an lrm_resource, and parses the element if necessary.
-func (m *Memory) of(resource *cib.Element) *remark {
+func (m *Memory) of(resource *cib.Element) *cachedHistory {
 	r := m.known[resource]
 	if r == nil {
-		r = &remark{}
+		r = &cachedHistory{}
 		if was := m.last[resource]; was != nil {
 			r.entries = was.entries
 		} else {
-			r.entries = remembered(resource)
+			r.entries = stateEntries(resource)
 		}
 		m.known[resource] = r
 	}
@@ -85,9 +85,9 @@ func (m *Memory) of(resource *cib.Element) *remark {
 }
 
 // stateEntries is the cached form of the function of the same name. The caller may modify the result.
-func (ev *Evaluator) remembered(resource *cib.Element) []entry {
+func (ev *Evaluator) stateEntries(resource *cib.Element) []entry {
 	if ev.Memory == nil {
-		return remembered(resource)
+		return stateEntries(resource)
 	}
 	return slices.Clone(ev.Memory.of(resource).entries)
 }
@@ -95,7 +95,7 @@ func (ev *Evaluator) remembered(resource *cib.Element) []entry {
 // Agrees reports whether a resource runs on a node with its present parameters, and only with operations that are configured.
 func (ev *Evaluator) Agrees(r ResID, n NodeID, history *cib.Element) bool {
 	if ev.Memory == nil {
-		return ev.agrees(r, n, remembered(history))
+		return ev.agrees(r, n, stateEntries(history))
 	}
 	known := ev.Memory.of(history)
 	if was := ev.Memory.last[history]; was != nil && was.agrees && ev.Memory.steady[n] && len(ev.s.Expired) == 0 {

@@ -11,12 +11,12 @@ import (
 // migrate_from on the target, and stop on the source. It is judged when the migrate_to is replayed, from both nodes' histories.
 
 // migrationRule is one row of the decision table: six conditions, then the conclusions.
-type traceRow struct {
-	sent    word // migrate_to succeeded
-	arrived word // migrate_from succeeded; never if there is none
-	left    word // whether the source has started, stopped or sent it since
+type migrationRule struct {
+	sent    condition // migrate_to succeeded
+	arrived condition // migrate_from succeeded; never if there is none
+	left    condition // whether the source has started, stopped or sent it since
 	// These describe the target: it is online; it has a history of the resource; it has run a later operation on it.
-	online, known, news word
+	online, known, newer condition
 
 	source, target Role // the role on each node; RoleUnknown leaves that to the node's own history
 	unfinished     bool // the migration can go on
@@ -25,30 +25,30 @@ type traceRow struct {
 }
 
 // migrationRules are tried from the top, and the first match wins.
-var traces = []traceRow{
-	{left: yes, news: yes},
+var migrationRules = []migrationRule{
+	{left: yes, newer: yes},
 	{sent: yes, arrived: yes, left: yes},
 	{sent: yes, arrived: yes, source: RoleStopped, dangling: true},
-	{arrived: no, news: yes, source: RoleStarted, failed: true},
+	{arrived: no, newer: yes, source: RoleStarted, failed: true},
 	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // what may be on a target that is gone, its own history tells
 	{arrived: no, online: no},
 	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
-	{sent: yes, arrived: never, left: no, news: yes, source: RoleStarted, failed: true},
+	{sent: yes, arrived: never, left: no, newer: yes, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: no, source: RoleStarted, failed: true},
-	{sent: yes, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted, unfinished: true},
-	{sent: yes, arrived: never, left: yes, online: yes, known: yes, news: no, target: RoleStarted, unfinished: true},
-	{sent: no, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted},
-	{sent: no, arrived: never, left: yes, online: yes, known: yes, news: no, target: RoleStopped}, // it may be there, and has to be started anyway
+	{sent: yes, arrived: never, left: no, online: yes, known: yes, newer: no, source: RoleStarted, target: RoleStarted, unfinished: true},
+	{sent: yes, arrived: never, left: yes, online: yes, known: yes, newer: no, target: RoleStarted, unfinished: true},
+	{sent: no, arrived: never, left: no, online: yes, known: yes, newer: no, source: RoleStarted, target: RoleStarted},
+	{sent: no, arrived: never, left: yes, online: yes, known: yes, newer: no, target: RoleStopped}, // it may be there, and has to be started anyway
 	{left: no, source: RoleStarted},
 	{},
 }
 
-func (row *traceRow) fits(t traceRow) bool {
+func (row *migrationRule) fits(t migrationRule) bool {
 	return row.sent.fits(t.sent) && row.arrived.fits(t.arrived) && row.left.fits(t.left) &&
-		row.online.fits(t.online) && row.known.fits(t.known) && row.news.fits(t.news)
+		row.online.fits(t.online) && row.known.fits(t.known) && row.newer.fits(t.newer)
 }
 
-func yesNo(b bool) word {
+func yesNo(b bool) condition {
 	if b {
 		return yes
 	}
@@ -56,25 +56,25 @@ func yesNo(b bool) word {
 }
 
 // supersedesMigration lists the operations that make an earlier migration irrelevant. A promote overwrites the start's record.
-var moves = map[resources.Action]bool{
+var supersedesMigration = map[resources.Action]bool{
 	resources.ActionPromote: true, resources.ActionDemote: true,
 	resources.ActionStart: true, resources.ActionStop: true, resources.ActionMigrateTo: true, resources.ActionMigrateFrom: true,
 }
 
 // migrated reads the first half of a migration, on its source; later are the entries that follow it there.
-func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []entry) {
+func (h *historyReader) migrated(r ResID, n NodeID, b *replayState, e *entry, later []entry) {
 	target, named := h.names.nodes[e.op.Get("migrate_target")]
 	if !named || e.op.Get("migrate_source") != h.Nodes[n].Name {
 		return
 	}
 	t := h.arrival(r, target, e)
-	t.sent, t.left, t.online = h.wentWell(r, e), no, yesNo(h.Nodes[target].Online)
+	t.sent, t.left, t.online = h.migrationSucceeded(r, e), no, yesNo(h.Nodes[target].Online)
 	for i := range later {
-		if moves[later[i].task] {
+		if supersedesMigration[later[i].task] {
 			t.left = yes
 		}
 	}
-	row := traces[slices.IndexFunc(traces, func(row traceRow) bool { return row.fits(t) })]
+	row := migrationRules[slices.IndexFunc(migrationRules, func(row migrationRule) bool { return row.fits(t) })]
 	rsc := &h.Resources[r]
 	switch row.source {
 	case RoleStopped:
@@ -91,7 +91,7 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 	if row.dangling {
 		rsc.Dangling = append([]NodeID{n}, rsc.Dangling...)
 		if rsc.Managed && !h.Nodes[n].Online && !h.Nodes[n].Pending { // nobody could confirm that stop
-			h.lose(r, n)
+			h.activeOnLostNode(r, n)
 		}
 	}
 	if row.failed {
@@ -99,16 +99,16 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 	}
 }
 
-// wentWell tells whether a half of a migration has succeeded, or counts as a success because of on-fail=ignore.
-func (h *historian) wentWell(r ResID, e *entry) word {
+// migrationSucceeded tells whether a half of a migration has succeeded, or counts as a success because of on-fail=ignore.
+func (h *historyReader) migrationSucceeded(r ResID, e *entry) condition {
 	ignored := h.ev.OpMeta(r, string(e.task), 0, false).OnFail == OnFailIgnore && e.status != resources.StatusNotInstalled
 	return yesNo(ignored || e.status == resources.StatusDone && e.code == resources.OK)
 }
 
 // arrival derives the conditions arrived, known and newer from the target's history.
-func (h *historian) arrival(r ResID, target NodeID, e *entry) traceRow {
-	t := traceRow{arrived: never, known: no, news: no}
-	entries := remembered(h.ev.History(target, e.resource))
+func (h *historyReader) arrival(r ResID, target NodeID, e *entry) migrationRule {
+	t := migrationRule{arrived: never, known: no, newer: no}
+	entries := stateEntries(h.ev.History(target, e.resource))
 	for i := range entries {
 		x := &entries[i]
 		if x.running() {
@@ -117,10 +117,10 @@ func (h *historian) arrival(r ResID, target NodeID, e *entry) traceRow {
 		t.known = yes
 		switch {
 		case x.task == resources.ActionMigrateFrom && x.op.Get("migrate_source") == e.op.Get("migrate_source") && !x.before(e):
-			t.arrived, t.news = h.wentWell(r, x), no
-		case !moves[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning):
+			t.arrived, t.newer = h.migrationSucceeded(r, x), no
+		case !supersedesMigration[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning):
 		case t.arrived != never || e.before(x) || !x.before(e) && x.compare(e, false) > 0: // the clocks count last, because they may disagree
-			t.news = yes
+			t.newer = yes
 		}
 	}
 	return t

@@ -7,7 +7,7 @@ import (
 )
 
 // multipleActive applies the multiple-active policy to each primitive that is active on more than one node.
-func (m *maker) severalPlaces() {
+func (m *builder) multipleActive() {
 	for i := range m.Resources {
 		r := &m.Resources[i]
 		if r.Kind != model.Primitive || !r.Managed || m.Places(r) < 2 {
@@ -36,7 +36,7 @@ func (s *Status) Places(r *Resource) (count int) {
 }
 
 // block leaves a resource alone, and with it all of its group or bundle if that says so, too.
-func (m *maker) block(r ResID) {
+func (m *builder) block(r ResID) {
 	m.Resources[r].Blocked, m.Resources[r].Managed = true, false
 	if p := m.Resources[r].Parent; p != NoRes && m.Resources[p].Kind != model.Clone && m.Resources[p].MultipleActive == BlockMultiple {
 		for _, member := range m.Resources[p].Children {
@@ -46,15 +46,15 @@ func (m *maker) block(r ResID) {
 }
 
 // shutdownLock reserves resource r for node n, which shut down cleanly at the Unix time since.
-type hold struct {
+type shutdownLock struct {
 	r     ResID
 	n     NodeID
 	since int64
 }
 
 // applyShutdownLocks sets Resource.Locked until shutdown-lock-limit has passed. An active resource is never locked.
-func (m *maker) locks() {
-	for _, held := range m.held {
+func (m *builder) applyShutdownLocks() {
+	for _, held := range m.shutdownLocks {
 		r := &m.Resources[held.r]
 		if r.IsActive() || !m.Lockable(r) {
 			continue

@@ -4,24 +4,24 @@ import "systole/crm/score"
 
 // react applies the on-fail reaction for the unresolved failures of r on n. hidden means that the node was already
 // unclean; the reaction is then skipped.
-func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
+func (h *historyReader) react(r ResID, n NodeID, b *replayState, wasUnclean bool) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
-	due := b.due
-	if hidden {
-		due = OnFailIgnore
+	onFail := b.onFail
+	if wasUnclean {
+		onFail = OnFailIgnore
 	}
-	if m := b.ceiling; m.next != RoleUnknown && rsc.NextRole != RoleStopped && b.role > RoleStopped { // once stopped, the instance may be another node's
+	if m := b.roleLimit; m.next != RoleUnknown && rsc.NextRole != RoleStopped && b.role > RoleStopped { // once stopped, the instance may be another node's
 		rsc.NextRole, rsc.NextRoleReason = m.next, m.why
 	}
-	c := consequences[due]
-	if b.role > RoleStopped || c.outlasts {
+	c := consequences[onFail]
+	if b.role > RoleStopped || c.outlastsStop {
 		rsc.Failed = rsc.Failed || c.failed
 		rsc.StopIfFailed = rsc.StopIfFailed || c.needStop
 	}
 	if c.blocked {
 		rsc.Blocked, rsc.Managed = true, false
 	}
-	switch due {
+	switch onFail {
 	case OnFailBan:
 		h.ban(r, n, FailedOperation, "failed here with on-fail=migrate")
 	case OnFailStop:
@@ -63,7 +63,7 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 }
 
 // activate notes that a resource is active on a node, and with it what it is in.
-func (h *historian) activate(r ResID, n NodeID, role Role) {
+func (h *historyReader) activate(r ResID, n NodeID, role Role) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
 	rsc.Role = max(rsc.Role, role) // what is promoted on one of several nodes has to be demoted
 	if rsc.ActiveOn(n) {
@@ -81,7 +81,7 @@ func (h *historian) activate(r ResID, n NodeID, role Role) {
 }
 
 // activeOnLostNode handles a resource that is recorded as active on an offline node: the node must be fenced.
-func (h *historian) lose(r ResID, n NodeID) {
+func (h *historyReader) activeOnLostNode(r ResID, n NodeID) {
 	node := &h.Nodes[n]
 	if node.Maintenance || !h.Options.Fencing && h.guestOf(node) == NoRes || node.UncleanReason != "" {
 		return
@@ -95,7 +95,7 @@ func (h *historian) lose(r ResID, n NodeID) {
 }
 
 // reset requests the fencing of a node. For a guest it restarts the container instead, unless the guest is in maintenance.
-func (h *historian) reset(n NodeID, why string) {
+func (h *historyReader) reset(n NodeID, why string) {
 	node := &h.Nodes[n]
 	guest := h.guestOf(node)
 	if guest != NoRes && node.Maintenance {

@@ -3,7 +3,7 @@ package status
 import "slices"
 
 // deriveRemoteState sets the state of a remote or guest node from its connection. It reports whether its history can be read yet.
-func (h *historian) reached(n *Node) bool {
+func (h *historyReader) deriveRemoteState(n *Node) bool {
 	if n.Connection == NoRes {
 		return false
 	}

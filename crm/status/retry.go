@@ -36,11 +36,11 @@ const (
 	retried                    // it runs again
 )
 
-func stageOf(b *belief) retryStage {
+func stageOf(b *replayState) retryStage {
 	switch {
-	case b.due == OnFailRestart:
+	case b.onFail == OnFailRestart:
 		return stopping
-	case b.due != OnFailIgnore:
+	case b.onFail != OnFailIgnore:
 		return held
 	case b.role > RoleStopped:
 		return retried
@@ -115,7 +115,7 @@ func (s *Status) pauses(x retry) bool { return x.stage == pausing && s.planned(x
 
 func (s *Status) planned(x retry) bool {
 	rsc := &s.Resources[x.res]
-	wanted := rsc.Managed && !rsc.Orphan && rsc.cap() != RoleStopped
+	wanted := rsc.Managed && !rsc.Orphan && rsc.roleLimit() != RoleStopped
 	waits := x.stage == stopping || x.stage == pausing
 	return waits && wanted && s.Nodes[x.node].keepsResources() && !s.servedElsewhere(x)
 }
@@ -140,7 +140,7 @@ func (s *Status) servedElsewhere(x retry) bool {
 }
 
 // noteRetry remembers a ban by failures. The wants from firstWant on come from this resource's history on the node.
-func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
+func (h *historyReader) noteRetry(r ResID, n NodeID, b *replayState, firstWant int) {
 	rsc := &h.Resources[r]
 	if rsc.FailureRetry <= 0 || b.failed == nil || rsc.FenceDevice || rsc.RemoteConnection || h.Bundled(r) {
 		return
@@ -192,7 +192,7 @@ func (ev *Evaluator) TimesFailed(r ResID, n NodeID, task resources.Action) int32
 }
 
 // liftBans drops the bans by exit codes whose pause is over, and asks for a recheck at the end of the other pauses.
-func (m *maker) liftBans() {
+func (m *builder) liftBans() {
 	for at, x := range slices.Backward(m.retries) {
 		switch {
 		case m.lifted(x):

@@ -178,7 +178,7 @@ func (s *Status) Foremost(r ResID) NodeID {
 
 // IsDisabled reports whether target-role keeps a resource from running, or a promotable instance from being promoted.
 func (s *Status) IsDisabled(r ResID) bool {
-	return s.Resources[r].cap() != RoleUnknown
+	return s.Resources[r].roleLimit() != RoleUnknown
 }
 
 // CanFence reports whether a node can be fenced: it is a guest whose container's nodes can, or fencing is enabled, some

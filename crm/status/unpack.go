@@ -11,7 +11,7 @@ import (
 )
 
 // newestFeatureSet is the highest crm_feature_set that can be read. The contents of a newer CIB are ignored.
-const understood = "3.20.5"
+const newestFeatureSet = "3.20.5"
 
 // Unpack reads a cib element at a moment. It never fails: what cannot be understood is left out and named in Problems. The
 // element and the result share structure, and neither is ever modified.
@@ -22,7 +22,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	s := &Status{Source: root, Config: &model.Config{Source: root}, Now: now, DC: NoNode, names: names{
 		nodes: map[string]NodeID{}, nodeIDs: map[string]NodeID{}, resources: map[string]ResID{},
 	}}
-	if CompareNames(root.Get("crm_feature_set"), understood) > 0 {
+	if CompareNames(root.Get("crm_feature_set"), newestFeatureSet) > 0 {
 		s.Options = readOptions(cib.New("cib"), now)
 		s.Problems = append(s.Problems, "the CIB was written by a newer release (feature set "+root.Get("crm_feature_set")+"), so its contents are ignored")
 		return s
@@ -37,7 +37,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 		s.Options.NoQuorum = NoQuorumStop
 	}
 
-	m := &maker{Status: s, ev: s.Evaluator()}
+	m := &builder{Status: s, ev: s.Evaluator()}
 	if m.ev.Memory = known; known != nil {
 		known.begin(root, now)
 		defer known.end(s)
@@ -47,15 +47,15 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	m.membership()
 	m.histories()
 	m.liftBans()
-	m.severalPlaces()
-	m.locks()
+	m.multipleActive()
+	m.applyShutdownLocks()
 	m.count()
 	s.RecheckBy = m.ev.RecheckBy
 	return s
 }
 
 // tickets reads the state of this site's tickets.
-func (m *maker) tickets() {
+func (m *builder) tickets() {
 	for e := range m.Source.Path("status", "tickets").Each("ticket_state") {
 		t := Ticket{ID: e.ID(), Granted: cib.True(e.Get("granted")), Standby: cib.True(e.Get("standby")),
 			LastGranted: e.Get("last-granted"), Attributes: map[string]string{}}
@@ -70,7 +70,7 @@ func (m *maker) tickets() {
 }
 
 // count computes the totals and node priorities, and sorts Roots and NodesByName.
-func (m *maker) count() {
+func (m *builder) count() {
 	for i := range m.Resources {
 		r := &m.Resources[i]
 		if r.Kind != model.Primitive || r.Orphan && !r.IsActive() {

@@ -127,8 +127,8 @@ func decide(root *cib.Element, at time.Time) (*status.Status, *actions.Result) {
 	return s, actions.Make(actions.Input{Status: s, Placement: placement.Place(s, placement.Options{}), Sanitized: true})
 }
 
-// told are the lines of the summary.
-func told(r *actions.Result) (out []string) {
+// summaryLines returns the lines of the summary.
+func summaryLines(r *actions.Result) (out []string) {
 	for _, c := range r.Plan.Changes {
 		line := c.Verb + " " + c.Subject
 		if c.Detail != "" {

@@ -50,16 +50,16 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 			m[meta+"call_id"] = p.callID(r, s)
 		}
 	}
-	op := p.ev.OpMeta(r.Index, task, s.interval, s.told.when != "")
+	op := p.ev.OpMeta(r.Index, task, s.interval, s.notice.when != "")
 	for k, v := range op.Values {
 		m[meta+strings.ReplaceAll(k, "-", "_")] = v
 	}
-	p.cloneFacts(r, s, m)
-	if t := s.told; t.when != "" {
+	p.addCloneMeta(r, s, m)
+	if t := s.notice; t.when != "" {
 		m[meta+"notify_type"], m[meta+"notify_key_type"] = strings.TrimPrefix(t.when, "confirmed-"), t.when
 		m[meta+"notify_operation"], m[meta+"notify_key_operation"] = t.operation, t.key
 	}
-	if s.verb == tell || s.verb <= demote && r.Kind == model.Primitive {
+	if s.verb == notify || s.verb <= demote && r.Kind == model.Primitive {
 		maps.Copy(m, p.notifyLists(r))
 	}
 	if r.Kind == model.Primitive {
@@ -74,7 +74,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 		m["addr"] = p.hostOf(r.Container, s.verb.down())
 	}
 	add("pcmk_external_ip", r.ExternalIP)
-	if s.node != status.NoNode && p.s.Nodes[s.node].Kind == status.Guest && s.verb != cancel && s.verb != forget {
+	if s.node != status.NoNode && p.s.Nodes[s.node].Kind == status.Guest && s.verb != cancel && s.verb != deleteHistory {
 		m[meta+"physical_host"] = p.hostOf(p.s.Resources[p.s.Nodes[s.node].Connection].Container, s.verb.down())
 		add(meta+"container_attribute_target", r.Meta["container-attribute-target"])
 	}
@@ -89,8 +89,8 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 		if want := expected[effective.ParseRole(op.Values["role"])]; want != resources.OK {
 			m[meta+"op_target_rc"] = strconv.Itoa(int(want))
 		}
-	case leave, arrive:
-		if _, set := m[meta+"record_pending"]; !set && s.verb == leave && !r.RemoteConnection {
+	case migrateTo, migrateFrom:
+		if _, set := m[meta+"record_pending"]; !set && s.verb == migrateTo && !r.RemoteConnection {
 			m[meta+"record_pending"] = "true"
 		}
 		m[meta+"migrate_source"] = p.s.Nodes[p.moves[r.Index].from].Name
@@ -119,7 +119,7 @@ func (p *planner) callID(r *status.Resource, s *step) string {
 }
 
 // addCloneMeta adds the variables that describe an instance's clone to m.
-func (p *planner) cloneFacts(r *status.Resource, s *step, m map[string]string) {
+func (p *planner) addCloneMeta(r *status.Resource, s *step, m map[string]string) {
 	c := p.cloneOf(r.Index)
 	if c == nil {
 		return

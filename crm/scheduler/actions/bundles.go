@@ -24,17 +24,17 @@ func (p *planner) bundle(r *status.Resource) {
 		p.resource(&p.s.Resources[m])
 		for _, v := range [...]verb{start, stop} {
 			p.relate(p.at(r.Index, v), p.at(m, v), waits)
-			e := waits | completes
+			e := waits | pullsAlways
 			if len(p.members(side{r.Index, v, none})) == 0 {
 				e = waits // no container does it
 			}
-			p.relate(p.last(side{m, v, none}, false)[0], p.at(r.Index, v.end()), e)
+			p.relate(p.lastSteps(side{m, v, none}, false)[0], p.at(r.Index, v.end()), e)
 		}
-		p.relate(p.at(r.Index, stop), p.at(m, stop), calls) // so that what is ordered after the bundle stops before the service does
+		p.relate(p.at(r.Index, stop), p.at(m, stop), pullsBack) // so that what is ordered after the bundle stops before the service does
 		if p.s.Resources[m].Promotable {
 			p.relate(p.at(r.Index, stopped), p.at(r.Index, start), waits)
 			p.milestones(r, []status.ResID{m}, promote, demote)
-			p.inTurn(r)
+			p.orderRoleChanges(r)
 		}
 	}
 	for _, c := range r.Bundle.Replicas {
@@ -50,10 +50,10 @@ func (p *planner) bundle(r *status.Resource) {
 			}
 		}
 		if c.IP != status.NoRes && p.at(c.Container, start) != none {
-			p.missing(c.IP, start, false) // an address without a place keeps its container down
+			p.placeholder(c.IP, start, false) // an address without a place keeps its container down
 		}
 		p.relateAll(p.all(c.IP, start), p.all(c.Container, start), waits|gates) // an address that restarts leaves its container running
-		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), waits|sticks)
+		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), waits|gatesIfStuck)
 		e := waits
 		if !p.s.Resources[c.Container].IsActive() {
 			e |= gates
@@ -63,9 +63,9 @@ func (p *planner) bundle(r *status.Resource) {
 }
 
 // addUnplacedStarts creates an impossible start for a container that has no node, so that nothing starts inside it.
-func (p *planner) unplaced(c *status.Replica) {
+func (p *planner) addUnplacedStarts(c *status.Replica) {
 	if x := p.at(c.Container, start); x == none || p.steps[x].node == status.NoNode {
-		x := p.missing(c.Container, start, false)
+		x := p.placeholder(c.Container, start, false)
 		p.relateAll([]id{x}, p.all(c.Remote, start), waits|gates)
 		if !p.s.Resources[c.Container].IsActive() {
 			p.relateAll([]id{x}, p.all(c.Remote, probe), waits|gates)
@@ -76,12 +76,12 @@ func (p *planner) unplaced(c *status.Replica) {
 		}
 	}
 	if c.Member != status.NoRes {
-		p.ask(c.Container, probe)
+		p.ensurePlaceholder(c.Container, probe)
 	}
 }
 
 // orderInside makes inner, which runs in outer or needs it, start after outer and stop before it.
-func (p *planner) inside(outer, inner status.ResID, e effects) {
+func (p *planner) orderInside(outer, inner status.ResID, e effects) {
 	if outer == status.NoRes {
 		return
 	}
@@ -91,16 +91,16 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 	for _, x := range p.all(inner, stop) {
 		for _, y := range p.all(outer, stop) {
 			if !slices.Contains(p.s.Resources[outer].Dangling, p.steps[y].node) { // that stop only ends an old migration
-				p.precede(x, y, waits|calls)
+				p.precede(x, y, waits|pullsBack)
 			}
-			p.relate(x, y, breaks) // it migrates live only together with the other
+			p.relate(x, y, cancelsMigration) // it migrates live only together with the other
 		}
 	}
 }
 
 // forcesBundleStart reports whether a bundle's start milestone belongs in the graph even if no container starts. It does
 // if the service inside starts, and either was inactive or the bundle is ordered after another group, clone or bundle.
-func (p *planner) opens(r *status.Resource) bool {
+func (p *planner) forcesBundleStart(r *status.Resource) bool {
 	m := r.Bundle.Member
 	return m != status.NoRes && p.happens(p.at(m, start)) && (p.followsCollective(r) || slices.ContainsFunc(r.Bundle.Replicas, func(c status.Replica) bool {
 		return p.anyNeeded(c.Member, start) && !p.s.Resources[c.Member].IsActive()
@@ -112,18 +112,18 @@ func (p *planner) followsCollective(r *status.Resource) bool {
 	begin := p.at(r.Index, start)
 	return slices.ContainsFunc(p.relations, func(w relation) bool {
 		first := &p.steps[w.first]
-		return w.second == begin && w.effects&waits != 0 && first.res != r.Index && (first.verb >= running && first.verb <= demoted || first.told.when != "")
+		return w.second == begin && w.effects&waits != 0 && first.res != r.Index && (first.verb >= running && first.verb <= demoted || first.notice.when != "")
 	})
 }
 
 // orderAfterContainer makes r start after its container and stop before it.
-func (p *planner) containers(r *status.Resource) {
+func (p *planner) orderAfterContainer(r *status.Resource) {
 	e := waits | gates
 	if g := r.Parent; g == status.NoRes || p.s.Resources[g].Kind != model.Group {
 		e |= pulls // the members of a group follow one another
 	}
 	if c := r.Container; c != status.NoRes && p.s.Resources[c].Blocked {
-		p.missing(c, start, false) // so nothing starts in it
+		p.placeholder(c, start, false) // so nothing starts in it
 	}
-	p.inside(r.Container, r.Index, e)
+	p.orderInside(r.Container, r.Index, e)
 }

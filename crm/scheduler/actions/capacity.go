@@ -8,46 +8,46 @@ import (
 
 // addLoadStopped creates a load_stopped milestone for each node if utilization counts. It marks the moment when the
 // resources that leave the node have freed its capacity.
-func (p *planner) rooms() {
+func (p *planner) addLoadStopped() {
 	uses := func(r status.Resource) bool { return len(r.Utilization) > 0 }
 	if p.s.Options.Placement == "" || p.s.Options.Placement == "default" || !slices.ContainsFunc(p.s.Resources, uses) {
 		return
 	}
-	p.room = slices.Repeat([]id{none}, len(p.s.Nodes))
+	p.loadStopped = slices.Repeat([]id{none}, len(p.s.Nodes))
 	// The nodes of the first resource with a utilization come first, which decides the steps' numbers.
 	for _, top := range p.s.Roots {
 		parts := p.primitives(&p.s.Resources[top])
 		if i := slices.IndexFunc(parts, func(r status.ResID) bool { return uses(p.s.Resources[r]) }); i >= 0 {
 			for _, n := range p.s.Resources[parts[i]].Active {
-				p.makeRoom(n)
+				p.ensureLoadStopped(n)
 			}
 			break
 		}
 	}
 	for _, n := range p.s.NodesByName {
-		p.makeRoom(n)
+		p.ensureLoadStopped(n)
 	}
 }
 
-func (p *planner) makeRoom(n status.NodeID) {
-	if p.room[n] == none {
+func (p *planner) ensureLoadStopped(n status.NodeID) {
+	if p.loadStopped[n] == none {
 		name := "load_stopped_" + p.s.Nodes[n].Name
-		p.room[n] = p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: n, pseudo: true, needed: true})
+		p.loadStopped[n] = p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: n, pseudo: true, needed: true})
 	}
 }
 
 // capacity makes a resource with a utilization stop before its old node's load_stopped, and start after that of its new node.
 func (p *planner) capacity(r *status.Resource) {
-	if p.room == nil || len(r.Utilization) == 0 {
+	if p.loadStopped == nil || len(r.Utilization) == 0 {
 		return
 	}
 	for _, x := range p.all(r.Index, stop) {
 		if r.ActiveOn(p.steps[x].node) {
-			p.relate(x, p.room[p.steps[x].node], waits)
+			p.relate(x, p.loadStopped[p.steps[x].node], waits)
 		}
 	}
 	if n := p.node[r.Index]; n != status.NoNode {
-		p.relate(p.room[n], p.find(r.Index, start, n), waits)
-		p.relate(p.room[n], p.moves[r.Index].leave, waits|courtesy) // live migrations would wait for one another
+		p.relate(p.loadStopped[n], p.find(r.Index, start, n), waits)
+		p.relate(p.loadStopped[n], p.moves[r.Index].migrateTo, waits|bestEffort) // live migrations would wait for one another
 	}
 }

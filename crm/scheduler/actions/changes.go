@@ -12,7 +12,7 @@ import (
 
 // checkDefinitions compares what each node runs with the configuration. Changed parameters cause a restart or a reload, a
 // changed agent causes a restart with a fresh history, and a changed recurring operation is scheduled again.
-func (p *planner) changes() {
+func (p *planner) checkDefinitions() {
 	named := map[string][]*status.Resource{}
 	for i := range p.s.Resources {
 		if r := &p.s.Resources[i]; r.Kind == model.Primitive {
@@ -30,36 +30,36 @@ func (p *planner) changes() {
 				continue
 			}
 			for _, r := range named[history[i].ID()] {
-				p.changed(r, n, history[i])
+				p.checkResource(r, n, history[i])
 			}
 		}
 	}
 }
 
-func (p *planner) changed(r *status.Resource, n status.NodeID, entry *cib.Element) {
+func (p *planner) checkResource(r *status.Resource, n status.NodeID, entry *cib.Element) {
 	if r.Orphan {
 		if r.Parent == status.NoRes && !r.Failed { // the history of a failed one stays until it has stopped
-			p.steps[p.get(r.Index, forget, n)].needed = r.Managed
+			p.steps[p.ensure(r.Index, deleteHistory, n)].needed = r.Managed
 		}
 		return
 	}
 	if r.Managed && otherAgent(r, entry) {
 		if r.ActiveOn(n) {
-			p.need(p.get(r.Index, stop, n), "")
+			p.need(p.ensure(r.Index, stop, n), "")
 		}
-		x := p.get(r.Index, forget, n)
+		x := p.ensure(r.Index, deleteHistory, n)
 		p.steps[x].needed, p.steps[x].impossible = true, p.willBeFenced(n)
-		p.switchOnAgain(r, n, deviceChanged)
+		p.unfenceAgain(r, n, deviceChanged)
 	}
 	if !r.ActiveOn(n) || p.willBeFenced(n) || p.ev.Agrees(r.Index, n, entry) {
 		return
 	}
 	for _, op := range status.SinceStart(entry) {
-		p.compare(r, n, op)
+		p.checkOperation(r, n, op)
 	}
 }
 
-func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) {
+func (p *planner) checkOperation(r *status.Resource, n status.NodeID, op *cib.Element) {
 	ms, _ := effective.Millis(op.Get("interval") + "ms")
 	place := p.node[r.Index]
 	task := op.Get("operation")
@@ -74,7 +74,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 			return
 		}
 		if count, _ := p.ev.FailCount(r.Index, n, false, false, nil); count > 0 && place == n && r.Managed {
-			p.need(p.get(r.Index, clearFailures, n), "the operation is defined anew")
+			p.need(p.ensure(r.Index, clearFailures, n), "the operation is defined anew")
 		}
 		return
 	}
@@ -86,19 +86,19 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 	case change == status.Unchanged:
 	case change == status.Changed && canReload && !r.StartPending:
 		if r.Managed && !r.Failed && place == n {
-			x := p.get(r.Index, reload, n)
+			x := p.ensure(r.Index, reload, n)
 			p.steps[x].cause.text = definitionChanged
 			p.reloads = append(p.reloads, x)
-			p.switchOnAgain(r, n, parametersChanged+" (reload)")
+			p.unfenceAgain(r, n, parametersChanged+" (reload)")
 		}
 	default:
-		x, reason := p.get(r.Index, start, place), definitionChanged
+		x, reason := p.ensure(r.Index, start, place), definitionChanged
 		if !r.NeedsQuorum && !r.NeedsFencing {
 			reason = "" // Pacemaker gives no reason for requires=nothing
 		}
 		if r.Managed {
 			p.need(x, reason)
-			p.switchOnAgain(r, n, parametersChanged)
+			p.unfenceAgain(r, n, parametersChanged)
 		}
 		p.steps[x].impossible = p.steps[x].impossible || place == status.NoNode || r.Blocked
 	}
@@ -125,8 +125,8 @@ func (p *planner) forgetFailures() {
 			continue
 		}
 		for _, n := range p.s.NodesByName {
-			if count, _ := p.ev.FailCount(r, n, false, false, nil); count > 0 && answers(&p.s.Nodes[n]) {
-				p.need(p.get(r, clearFailures, n), "it is orphaned")
+			if count, _ := p.ev.FailCount(r, n, false, false, nil); count > 0 && responsive(&p.s.Nodes[n]) {
+				p.need(p.ensure(r, clearFailures, n), "it is orphaned")
 			}
 		}
 	}

@@ -17,30 +17,30 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 		if (v == start || v == stop) && r.Kind != model.Bundle || v == demote && r.Kind != model.Group {
 			p.relate(begin, end, waits)
 		}
-		one := r.Kind != model.Group
+		anyPart := r.Kind != model.Group
 		members, spared := int32(0), false
 		for _, c := range parts {
-			p.relateAll([]id{begin}, p.all(c, v), waits|calls)
-			ends := p.last(side{c, v, none}, false)
-			if part := &p.s.Resources[c]; !one && v.down() && !part.Managed && (!part.Blocked || v == demote) {
+			p.relateAll([]id{begin}, p.all(c, v), waits|pullsBack)
+			ends := p.lastSteps(side{c, v, none}, false)
+			if part := &p.s.Resources[c]; !anyPart && v.down() && !part.Managed && (!part.Blocked || v == demote) {
 				spared = spared || len(ends) > 0
 				continue // the group has stopped when the others have, if there are any
 			}
 			if len(ends) > 0 || v.up() {
 				members++
 			}
-			p.relateAll(ends, []id{end}, waits|completes|counts)
-			if one {
+			p.relateAll(ends, []id{end}, waits|pullsAlways|counts)
+			if anyPart {
 				p.relateAll(p.members(side{c, v, none}), []id{begin}, counts)
 			}
 			if v == stop {
-				p.relateAll(p.looks(c), []id{end}, waits|courtesy)
+				p.relateAll(p.probesBeforeStop(c), []id{end}, waits|bestEffort)
 			}
 		}
 		if p.steps[end].atLeast = members; spared {
 			p.steps[end].atLeast = max(members, 1)
 		}
-		if one {
+		if anyPart {
 			p.steps[begin].atLeast, p.steps[end].atLeast = 1, 1
 		}
 	}
@@ -55,35 +55,35 @@ func verbsOf(r *status.Resource) []verb {
 }
 
 // orderGroup makes the members of a group start in their listed order, and stop in reverse.
-func (p *planner) chain(r *status.Resource) {
-	if r.Kind != model.Group || !p.follows(r) {
+func (p *planner) orderGroup(r *status.Resource) {
+	if r.Kind != model.Group || !p.isOrdered(r) {
 		return
 	}
 	for i, c := range r.Children[1:] {
 		b := r.Children[i]
 		if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
-			p.missing(b, start, false) // so what is behind it stops
+			p.placeholder(b, start, false) // so what is behind it stops
 		}
 		for _, v := range verbsOf(r) {
 			for _, x := range p.all(b, v) {
 				if v.up() {
-					p.precede(x, p.missing(c, v, false), waits|pulls|gates)
+					p.precede(x, p.placeholder(c, v, false), waits|pulls|gates)
 					continue
 				}
 				for _, y := range p.all(c, v) {
-					p.precede(y, x, waits|calls|sticks|breaks)
+					p.precede(y, x, waits|pullsBack|gatesIfStuck|cancelsMigration)
 				}
 			}
 		}
-		for _, x := range p.looks(c) {
+		for _, x := range p.probesBeforeStop(c) {
 			if y := p.at(b, stop); y != none && (p.cloneOf(b) == nil || p.steps[x].node == p.steps[y].node) {
-				p.relate(x, y, waits|courtesy)
+				p.relate(x, y, waits|bestEffort)
 			}
 		}
 		if p.s.Resources[b].IsActive() {
 			continue
 		}
-		p.relateAll(p.all(c, stop), []id{p.at(b, start)}, waits|sticks|breaks)
+		p.relateAll(p.all(c, stop), []id{p.at(b, start)}, waits|gatesIfStuck|cancelsMigration)
 		for _, earlier := range slices.Backward(r.Children[:i]) { // the stops keep their order across members that are down
 			if p.s.Resources[earlier].IsActive() {
 				p.relateAll(p.all(c, stop), p.all(earlier, stop), waits)
@@ -96,23 +96,23 @@ func (p *planner) chain(r *status.Resource) {
 // clone creates a clone's milestones and notifications. All stops come before all starts.
 func (p *planner) clone(r *status.Resource) {
 	p.milestones(r, r.Children, start, stop)
-	p.announce(r, start, stop)
+	p.addRounds(r, start, stop)
 	p.relate(p.at(r.Index, stopped), p.at(r.Index, start), waits)
 	if r.Promotable {
 		p.milestones(r, r.Children, promote)
-		p.announce(r, promote)
+		p.addRounds(r, promote)
 		p.milestones(r, r.Children, demote)
-		p.announce(r, demote)
-		p.inTurn(r)
+		p.addRounds(r, demote)
+		p.orderRoleChanges(r)
 	}
-	p.notifications(r)
+	p.orderRounds(r)
 	if r.Clone.Ordered {
-		p.ordered(r)
+		p.orderInstances(r)
 	}
 }
 
 // orderRoleChanges puts a promotable resource's demotions first, and its promotions last.
-func (p *planner) inTurn(r *status.Resource) {
+func (p *planner) orderRoleChanges(r *status.Resource) {
 	for _, v := range [...]verb{stop, start, promote} {
 		p.relate(p.at(r.Index, demoted), p.at(r.Index, v), waits)
 	}
@@ -121,27 +121,27 @@ func (p *planner) inTurn(r *status.Resource) {
 	promotions := slices.DeleteFunc(p.members(side{r.Index, promote, none}), func(x id) bool { return p.s.Resources[p.steps[x].res].Role == status.RolePromoted })
 	for _, x := range p.members(side{r.Index, demote, none}) {
 		if s := &p.steps[x]; p.s.Resources[s.res].Managed && !p.willBeFenced(s.node) {
-			p.relateAll([]id{x}, promotions, holds)
-			p.relate(x, p.find(s.res, stop, s.node), holds)
+			p.relateAll([]id{x}, promotions, gatesIfNeeded)
+			p.relate(x, p.find(s.res, stop, s.node), gatesIfNeeded)
 		}
 	}
 }
 
 // orderInstances implements ordered=true: instances start in the order of their numbers, and stop in reverse.
-func (p *planner) ordered(r *status.Resource) {
+func (p *planner) orderInstances(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
 		var before []id
 		for _, c := range r.Children {
 			now := p.all(c, v)
 			if v == stop {
-				p.relateAll(p.looks(c), before, waits|courtesy)
+				p.relateAll(p.probesBeforeStop(c), before, waits|bestEffort)
 			}
 			for _, x := range slices.Backward(before) {
 				for _, y := range now {
 					if v.up() {
-						p.relate(p.ends(x), y, waits)
+						p.relate(p.endOf(x), y, waits)
 					} else {
-						p.relate(p.ends(y), x, waits)
+						p.relate(p.endOf(y), x, waits)
 					}
 				}
 				if v == promote || v == demote {
@@ -154,7 +154,7 @@ func (p *planner) ordered(r *status.Resource) {
 }
 
 // endOf returns the closing milestone for a pseudo-action, and x itself for a real action.
-func (p *planner) ends(x id) id {
+func (p *planner) endOf(x id) id {
 	if s := &p.steps[x]; s.pseudo {
 		return p.at(s.res, s.verb.end())
 	}
@@ -162,7 +162,7 @@ func (p *planner) ends(x id) id {
 }
 
 // isOrdered reports whether a group's members start one after the other.
-func (p *planner) follows(r *status.Resource) bool {
+func (p *planner) isOrdered(r *status.Resource) bool {
 	ordered, given := r.Meta["ordered"]
 	return !given || cib.True(ordered)
 }

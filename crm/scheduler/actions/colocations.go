@@ -28,7 +28,7 @@ func (p *planner) colocations() {
 		if b.DependentRole == status.RolePromoted {
 			do = promote
 		}
-		ends := p.last(side{b.Primary, with, none}, false)
+		ends := p.lastSteps(side{b.Primary, with, none}, false)
 		switch p.s.Resources[b.Primary].Kind { // one member that can is enough
 		case model.Group:
 			ends = p.heads(side{b.Primary, with, none})
@@ -39,22 +39,22 @@ func (p *planner) colocations() {
 		if d := p.s.Resources[b.Dependent].Bundle; d != nil && do == start && d.Member != status.NoRes {
 			kept = append(kept, p.members(side{d.Member, start, none})...)
 		}
-		p.relateAll(ends, kept, keeps)
+		p.relateAll(ends, kept, gatesColocated)
 	}
 }
 
 // entersRole and leavesRole give the verb by which a resource takes a role, and gives it up.
 var (
-	comes = map[status.Role]verb{status.RolePromoted: promote, status.RoleUnpromoted: demote}
-	goes  = map[status.Role]verb{status.RolePromoted: demote, status.RoleUnpromoted: promote, status.RoleUnknown: stop, status.RoleStarted: stop}
+	entersRole = map[status.Role]verb{status.RolePromoted: promote, status.RoleUnpromoted: demote}
+	leavesRole = map[status.Role]verb{status.RolePromoted: demote, status.RoleUnpromoted: promote, status.RoleUnknown: stop, status.RoleStarted: stop}
 )
 
 // apart lets a take role as only when b has left role bs, or is known not to be on the node.
 func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs status.Role) {
 	if p.s.Resources[a].Kind != model.Primitive || p.s.Resources[b].Kind != model.Primitive {
-		p.relateAll(p.last(side{b, goes[bs], none}, false), p.all(a, comes[as]), waits|hinders)
+		p.relateAll(p.lastSteps(side{b, leavesRole[bs], none}, false), p.all(a, entersRole[as]), waits|mayCancelMigration)
 		if bs == status.RoleUnpromoted { // a stop ends that role, too
-			p.relateAll(p.last(side{b, stop, none}, false), p.all(a, comes[as]), waits|courtesy)
+			p.relateAll(p.lastSteps(side{b, stop, none}, false), p.all(a, entersRole[as]), waits|bestEffort)
 		}
 		if as == status.RolePromoted {
 			for _, c := range p.primitives(&p.s.Resources[b]) {
@@ -64,9 +64,9 @@ func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs statu
 		return
 	}
 	for _, x := range p.all(a, start) {
-		for _, y := range p.of[b] {
+		for _, y := range p.stepsOf[b] {
 			if s := &p.steps[y]; (s.verb == stop || s.verb == probe) && s.node == p.steps[x].node {
-				p.relate(y, x, waits|hinders)
+				p.relate(y, x, waits|mayCancelMigration)
 			}
 		}
 	}

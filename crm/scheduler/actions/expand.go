@@ -14,9 +14,9 @@ func (p *planner) applyOrders() {
 	for _, o := range p.orders {
 		switch {
 		case o.first.res == status.NoRes:
-			p.carry([]id{o.first.step}, o.second, o.effects)
+			p.relateToSide([]id{o.first.step}, o.second, o.effects)
 		case o.second.res == status.NoRes:
-			p.counted(o.first, o.second.step, o.effects)
+			p.countTowards(o.first, o.second.step, o.effects)
 		case p.comesTooLate(o):
 		default:
 			p.link(o.first, o.second, o.effects, o.mirror)
@@ -29,7 +29,7 @@ func (p *planner) applyOrders() {
 func (p *planner) comesTooLate(o order) bool {
 	first, second := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
 	betweenStops := o.first.verb == stop && o.second.verb == stop
-	if !betweenStops || o.effects&mild == 0 || !first.Supplements() || second.Kind != model.Primitive {
+	if !betweenStops || o.effects&optionalOrder == 0 || !first.Supplements() || second.Kind != model.Primitive {
 		return false
 	}
 	survives := func(n status.NodeID) bool { return !p.willBeFenced(n) }
@@ -37,96 +37,96 @@ func (p *planner) comesTooLate(o order) bool {
 }
 
 // countTowards makes milestone m count the step of a resource, or that of each instance of a clone.
-func (p *planner) counted(a side, m id, e effects) {
+func (p *planner) countTowards(a side, m id, e effects) {
 	if r := &p.s.Resources[a.res]; r.Kind == model.Clone {
 		for _, c := range r.Children {
-			p.counted(side{c, a.verb, none}, m, e)
+			p.countTowards(side{c, a.verb, none}, m, e)
 		}
 		return
 	}
-	p.relateAll(p.last(a, true), []id{m}, e)
+	p.relateAll(p.lastSteps(a, true), []id{m}, e)
 }
 
 // link relates the steps of side a to those of side b. mirror is true for the reverse (stop) half of a symmetrical order.
 func (p *planner) link(a, b side, e effects, mirror bool) {
-	one, other := &p.s.Resources[a.res], &p.s.Resources[b.res]
-	ends, first, order := p.last(a, true), p.all(b.res, b.verb), e&mild|waits
-	if mirror && (other.Kind == model.Primitive || e&breaks == 0) {
+	firstRes, secondRes := &p.s.Resources[a.res], &p.s.Resources[b.res]
+	ends, first, order := p.lastSteps(a, true), p.all(b.res, b.verb), e&optionalOrder|waits
+	if mirror && (secondRes.Kind == model.Primitive || e&cancelsMigration == 0) {
 		order |= unlessLive
 	}
 	for _, x := range ends {
 		for _, y := range first {
-			if p.within(x, y) || p.within(y, x) {
+			if p.runsInGuestOf(x, y) || p.runsInGuestOf(y, x) {
 				continue // an order between a container and what lives in it would be a circle, or says what holds anyway
 			}
 			p.precede(x, y, order)
 		}
 	}
 	if a.verb == stop && p.cloneOf(a.res) == nil {
-		p.relateAll(p.looks(a.res), first, waits|courtesy) // a probe may find it running, and then it stops first
+		p.relateAll(p.probesBeforeStop(a.res), first, waits|bestEffort) // a probe may find it running, and then it stops first
 	}
-	dependent, primary := other, one
+	dependent, primary := secondRes, firstRes
 	if mirror {
-		dependent, primary = one, other
+		dependent, primary = firstRes, secondRes
 	}
-	early := p.early(one)
-	if many(one) && many(other) && interleaves(dependent) && !(early && a.verb.down()) {
-		firsts := p.copies(one, a.verb, !early)
-		for _, j := range p.copies(other, b.verb, false) {
-			if i := p.partner(j.at, firsts); i != status.NoRes {
-				p.link(side{i, a.verb, none}, side{j.res, b.verb, none}, e&^sticks, mirror)
+	early := p.isNotifyingBundle(firstRes)
+	if isCloneOrBundle(firstRes) && isCloneOrBundle(secondRes) && interleaves(dependent) && !(early && a.verb.down()) {
+		firsts := p.instances(firstRes, a.verb, !early)
+		for _, j := range p.instances(secondRes, b.verb, false) {
+			if i := p.instanceOn(j.at, firsts); i != status.NoRes {
+				p.link(side{i, a.verb, none}, side{j.res, b.verb, none}, e&^gatesIfStuck, mirror)
 			}
 		}
 		if b.verb == start && !mirror && e&pulls != 0 {
-			p.spare(p.copies(one, a.verb, true), a.verb, p.copies(other, start, false))
+			p.linkUnplaced(p.instances(firstRes, a.verb, true), a.verb, p.instances(secondRes, start, false))
 		}
 		return
 	}
 	if mirror {
-		if one.Kind == model.Primitive && other.Kind == model.Primitive {
-			p.relateAll(ends, first, e&sticks)
+		if firstRes.Kind == model.Primitive && secondRes.Kind == model.Primitive {
+			p.relateAll(ends, first, e&gatesIfStuck)
 		}
-		if e&breaks != 0 && (one.Managed || one.Kind != model.Primitive) {
-			p.carry(ends, b, holds) // it goes on using what it depends on
+		if e&cancelsMigration != 0 && (firstRes.Managed || firstRes.Kind != model.Primitive) {
+			p.relateToSide(ends, b, gatesIfNeeded) // it goes on using what it depends on
 		}
 		switch {
 		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
 		case primary.Kind == model.Primitive || b.verb == demote:
-			p.relateAll(ends, first, e&breaks)
-		case e&breaks != 0: // a part that stops for good does so when the migration is over
-			p.relateAll(ends, first, hinders)
+			p.relateAll(ends, first, e&cancelsMigration)
+		case e&cancelsMigration != 0: // a part that stops for good does so when the migration is over
+			p.relateAll(ends, first, mayCancelMigration)
 		}
 		return
 	}
-	if one.Kind != model.Clone || many(other) {
-		p.carry(ends, b, e&^waits)
+	if firstRes.Kind != model.Clone || isCloneOrBundle(secondRes) {
+		p.relateToSide(ends, b, e&^waits)
 		return
 	}
-	p.carry(ends, b, e&^waits&^pulls)
+	p.relateToSide(ends, b, e&^waits&^pulls)
 	// An instance that starts or restarts elsewhere does not disturb what depends on the clone.
-	p.beside(p.members(a), p.heads(b), e&pulls, ends)
+	p.relateOnSameNode(p.members(a), p.heads(b), e&pulls, ends)
 }
 
 // relateOnSameNode relates those firsts and seconds that share a node. blame[0] is named as the cause in the summary.
-func (p *planner) beside(firsts, seconds []id, e effects, told []id) {
+func (p *planner) relateOnSameNode(firsts, seconds []id, e effects, blame []id) {
 	for _, x := range firsts {
 		for _, y := range seconds {
 			if p.steps[x].node == p.steps[y].node && p.steps[x].node != status.NoNode {
-				p.relations = append(p.relations, relation{x, y, e, told[0], y})
+				p.relations = append(p.relations, relation{x, y, e, blame[0], y})
 			}
 		}
 	}
 }
 
 // linkUnplaced orders each unplaced instance in seconds after the instance in firsts whose node sorts first.
-func (p *planner) spare(firsts []copied, do verb, seconds []copied) {
+func (p *planner) linkUnplaced(firsts []instance, do verb, seconds []instance) {
 	for _, i := range seconds {
 		if i.at != status.NoNode || p.s.Resources[i.res].Kind != model.Primitive {
 			continue
 		}
 		for _, n := range p.s.NodesByName {
-			if j := p.partner(n, firsts); j != status.NoRes {
-				p.relateAll(p.last(side{j, do, none}, false), []id{p.missing(i.res, start, false)}, waits|pulls|gates)
+			if j := p.instanceOn(n, firsts); j != status.NoRes {
+				p.relateAll(p.lastSteps(side{j, do, none}, false), []id{p.placeholder(i.res, start, false)}, waits|pulls|gates)
 				break
 			}
 		}
@@ -134,7 +134,7 @@ func (p *planner) spare(firsts []copied, do verb, seconds []copied) {
 }
 
 // runsInGuestOf reports whether step x happens on a guest node whose container is the resource of step y.
-func (p *planner) within(x, y id) bool {
+func (p *planner) runsInGuestOf(x, y id) bool {
 	n := p.steps[x].node
 	if n == status.NoNode || p.s.Nodes[n].Kind != status.Guest {
 		return false
@@ -143,7 +143,7 @@ func (p *planner) within(x, y id) bool {
 }
 
 // relateToSide relates the steps in ends to the steps of side b and, for a collective, to those of its members.
-func (p *planner) carry(ends []id, b side, e effects) {
+func (p *planner) relateToSide(ends []id, b side, e effects) {
 	for _, x := range ends {
 		p.relateAll([]id{x}, p.all(b.res, b.verb), e)
 		r := &p.s.Resources[b.res]
@@ -166,23 +166,23 @@ func (p *planner) carry(ends []id, b side, e effects) {
 	}
 }
 
-func many(r *status.Resource) bool { return r.Kind == model.Clone || r.Kind == model.Bundle }
+func isCloneOrBundle(r *status.Resource) bool { return r.Kind == model.Clone || r.Kind == model.Bundle }
 
 // interleaves reports whether each instance of a clone or bundle depends only on the instance on its own node.
 func interleaves(r *status.Resource) bool { return cib.True(r.Meta["interleave"]) }
 
 // instance is an instance of a clone or bundle, with the cluster node on which it starts or stops.
-type copied struct {
+type instance struct {
 	res status.ResID
 	at  status.NodeID
 }
 
 // instances returns the instances of a clone, or one resource for each replica of a bundle. That is the service for a
 // promotion or demotion, and on the first side of an order unless it stops. Otherwise it is the container.
-func (p *planner) copies(r *status.Resource, v verb, first bool) (out []copied) {
+func (p *planner) instances(r *status.Resource, v verb, first bool) (out []instance) {
 	if r.Kind == model.Clone {
 		for _, c := range r.Children {
-			out = append(out, copied{c, p.where(c, v)})
+			out = append(out, instance{c, p.nodeFor(c, v)})
 		}
 		return out
 	}
@@ -191,13 +191,13 @@ func (p *planner) copies(r *status.Resource, v verb, first bool) (out []copied) 
 		if c.Member != status.NoRes && (v == promote || v == demote || first && v != stop) {
 			i = c.Member
 		}
-		out = append(out, copied{i, p.where(c.Container, v)})
+		out = append(out, instance{i, p.nodeFor(c.Container, v)})
 	}
 	return out
 }
 
 // instanceOn returns the instance on a node, or NoRes.
-func (p *planner) partner(n status.NodeID, of []copied) status.ResID {
+func (p *planner) instanceOn(n status.NodeID, of []instance) status.ResID {
 	for _, c := range of {
 		if c.at == n && n != status.NoNode {
 			return c.res
@@ -207,9 +207,9 @@ func (p *planner) partner(n status.NodeID, of []copied) status.ResID {
 }
 
 // nodeFor returns the node on which an instance carries out v: the planned one to start or promote, else the current one.
-func (p *planner) where(r status.ResID, v verb) status.NodeID {
+func (p *planner) nodeFor(r status.ResID, v verb) status.NodeID {
 	for _, c := range p.s.Resources[r].Children {
-		if n := p.where(c, v); n != status.NoNode {
+		if n := p.nodeFor(c, v); n != status.NoNode {
 			return n
 		}
 	}
@@ -224,12 +224,12 @@ func (p *planner) where(r status.ResID, v verb) status.NodeID {
 
 // lastSteps returns the steps that complete side a. A resource that is already stopped has none. If wanted is set, a start
 // or promotion that does not exist is created as an impossible step.
-func (p *planner) last(a side, wanted bool) []id {
+func (p *planner) lastSteps(a side, wanted bool) []id {
 	if p.s.Resources[a.res].Kind != model.Primitive {
 		if t, ok := p.rounds[a]; ok {
 			return []id{t.postDone}
 		}
-		if p.early(&p.s.Resources[a.res]) {
+		if p.isNotifyingBundle(&p.s.Resources[a.res]) {
 			return p.all(a.res, a.verb)
 		}
 		if ends := p.all(a.res, a.verb.end()); len(ends) > 0 || !a.verb.up() {
@@ -237,20 +237,20 @@ func (p *planner) last(a side, wanted bool) []id {
 		}
 	}
 	if a.verb.up() && wanted {
-		return []id{p.missing(a.res, a.verb, true)}
+		return []id{p.placeholder(a.res, a.verb, true)}
 	}
 	return p.all(a.res, a.verb)
 }
 
 // isNotifyingBundle reports whether r is a bundle whose service has notify=true. As in Pacemaker, what is ordered after it
 // waits only for its opening milestone, because a bundle has no milestone for the end of the notifications.
-func (p *planner) early(r *status.Resource) bool {
+func (p *planner) isNotifyingBundle(r *status.Resource) bool {
 	return r.Bundle != nil && r.Bundle.Member != status.NoRes && p.s.Resources[r.Bundle.Member].Notify
 }
 
 // heads is like members, but returns only the first member's steps when an ordered group starts or is promoted.
 func (p *planner) heads(b side) []id {
-	if r := &p.s.Resources[b.res]; r.Kind == model.Group && b.verb.up() && len(r.Children) > 0 && p.follows(r) {
+	if r := &p.s.Resources[b.res]; r.Kind == model.Group && b.verb.up() && len(r.Children) > 0 && p.isOrdered(r) {
 		return p.members(side{r.Children[0], b.verb, none})
 	}
 	return p.members(b)

@@ -32,17 +32,17 @@ func (p *planner) fenceAction(n status.NodeID) string {
 func (p *planner) fenceConnections() {
 	for _, n := range p.s.NodesByName {
 		if node := &p.s.Nodes[n]; node.Kind == status.Remote && p.willBeFenced(n) && (node.Unclean || p.s.Resources[node.Connection].Failed) {
-			p.fence(n, p.fates[n].reason)
+			p.fence(n, p.nodePlans[n].reason)
 		}
 	}
 }
 
 // fenceAndShutDown schedules the fencing of unclean nodes and the shutdown of those that asked for it. The DC comes last,
 // because losing the DC ends the transition. Fencings are serialized unless concurrent-fencing is set.
-func (p *planner) leavers() {
+func (p *planner) fenceAndShutDown() {
 	var fencings, leaving []id
 	for _, n := range p.s.NodesByName { // their place in the summary is behind the others
-		if p.fates[n].reason == activeBehindLost {
+		if p.nodePlans[n].reason == activeBehindLost {
 			p.fence(n, activeBehindLost)
 		}
 	}
@@ -50,7 +50,7 @@ func (p *planner) leavers() {
 		node := &p.s.Nodes[n]
 		switch {
 		case p.willBeFenced(n):
-			x := p.fence(n, p.fates[n].reason)
+			x := p.fence(n, p.nodePlans[n].reason)
 			p.steps[x].needed = true
 			fencings = append(fencings, x)
 			if node.Kind == status.Guest {
@@ -61,8 +61,8 @@ func (p *planner) leavers() {
 					p.relate(y, x, waits)
 				}
 			}
-		case p.fates[n].outcome == unfenceable:
-			s := &p.steps[p.fence(n, p.fates[n].reason)]
+		case p.nodePlans[n].outcome == unfenceable:
+			s := &p.steps[p.fence(n, p.nodePlans[n].reason)]
 			s.needed, s.impossible = true, true
 		case node.Shutdown && node.Online && !node.IsRemote():
 			x := p.new(step{verb: shutdown, res: status.NoRes, node: n, key: "do_shutdown-" + node.Name, needed: true})
@@ -91,22 +91,22 @@ func (p *planner) leavers() {
 
 // afterFencing orders the steps of r relative to fencings and shutdowns. A stop on a fenced node becomes a pseudo-action.
 func (p *planner) afterFencing(r *status.Resource) {
-	for _, x := range p.of[r.Index] {
+	for _, x := range p.stepsOf[r.Index] {
 		s := &p.steps[x]
 		if s.node == status.NoNode {
 			continue
 		}
-		gone := p.fences[s.node]
+		fencing := p.fences[s.node]
 		switch s.verb {
 		case stop, demote:
 			if p.willBeFenced(s.node) {
 				s.pseudo = true
 				if r.NeedsFencing || p.s.Nodes[s.node].Kind == status.Guest {
 					if p.cloneOf(r.Index) == nil || !p.s.Bundled(r.Index) {
-						p.relate(gone, x, waits)
+						p.relate(fencing, x, waits)
 					}
 					if whole := p.s.Top(r.Index); whole != r.Index {
-						p.relate(gone, p.at(whole, stop), waits)
+						p.relate(fencing, p.at(whole, stop), waits)
 					}
 				}
 			}
@@ -120,7 +120,7 @@ func (p *planner) afterFencing(r *status.Resource) {
 					}
 				}
 			}
-		case start, promote, leave:
+		case start, promote, migrateTo:
 			for _, y := range p.fenced {
 				if r.NeedsFencing || r.NeedsQuorum && p.maybeOn(r, &p.s.Nodes[p.steps[y].node]) {
 					p.relate(y, x, waits)
@@ -142,7 +142,7 @@ func (p *planner) fencingDelay(s *step) string {
 	if delay <= 0 || s.verb != fence || p.s.Nodes[s.node].Kind != status.Member {
 		return ""
 	}
-	here, all, top, low := 0, 0, p.s.Nodes[s.node].Priority, p.s.Nodes[s.node].Priority
+	online, all, top, low := 0, 0, p.s.Nodes[s.node].Priority, p.s.Nodes[s.node].Priority
 	for i := range p.s.Nodes {
 		n := &p.s.Nodes[i]
 		if n.Kind != status.Member {
@@ -150,11 +150,11 @@ func (p *planner) fencingDelay(s *step) string {
 		}
 		all++
 		if n.Online && !n.Unclean {
-			here++
+			online++
 		}
 		top, low = max(top, n.Priority), min(low, n.Priority)
 	}
-	if 2*here > all || top == low || p.s.Nodes[s.node].Priority < top {
+	if 2*online > all || top == low || p.s.Nodes[s.node].Priority < top {
 		return ""
 	}
 	return strconv.Itoa(int(delay.Seconds()))

@@ -63,7 +63,7 @@ func earliest(moments ...time.Time) (first time.Time) {
 func (p *planner) graphOrder() []id {
 	out := make([]id, 0, len(p.steps))
 	own := func(r status.ResID) {
-		for _, x := range slices.Backward(p.of[r]) {
+		for _, x := range slices.Backward(p.stepsOf[r]) {
 			out = append(out, x)
 		}
 	}
@@ -109,7 +109,7 @@ func (p *planner) priority(x id) int {
 		return 0
 	}
 	r := &p.s.Resources[s.res]
-	if many(r) && s.verb >= running && s.verb <= demoted || strings.HasSuffix(s.told.when, "post") || s.verb == promote && p.leads(r) {
+	if isCloneOrBundle(r) && s.verb >= running && s.verb <= demoted || strings.HasSuffix(s.notice.when, "post") || s.verb == promote && p.leads(r) {
 		return transition.Infinity
 	}
 	return int(r.Priority)
@@ -138,7 +138,7 @@ func (p *planner) graphAction(x id) *transition.Action {
 	if r != nil && r.HistoryID != "" {
 		a.Key, a.InternalKey = strings.Replace(s.key, r.ID+"_", r.HistoryID+"_", 1), s.key
 	}
-	if t := s.told; t.when != "" && r.Kind == model.Primitive && (!s.pseudo || p.cloneOf(r.Index) != nil) {
+	if t := s.notice; t.when != "" && r.Kind == model.Primitive && (!s.pseudo || p.cloneOf(r.Index) != nil) {
 		a.Key = r.HistoryName() + "_" + t.when + "_notify_" + t.operation + "_0"
 		if s.task == "notified" {
 			a.Key = r.HistoryName() + "_notified_0"
@@ -155,7 +155,7 @@ func (p *planner) graphAction(x id) *transition.Action {
 		node := &p.s.Nodes[s.node]
 		a.Node, a.NodeID = node.Name, node.ID
 		if node.Connection != status.NoRes && s.verb != fence && s.verb != unfence {
-			early := s.verb.down() || s.verb == cancel || s.verb == leave || s.verb == arrive
+			early := s.verb.down() || s.verb == cancel || s.verb == migrateTo || s.verb == migrateFrom
 			a.Router = p.hostOf(node.Connection, early && p.s.Resources[node.Connection].PartialTarget == status.NoNode)
 		}
 	}

@@ -16,19 +16,19 @@ func (p *planner) history() {
 					continue
 				}
 			}
-			x := p.get(w.Res, stop, w.Node)
+			x := p.ensure(w.Res, stop, w.Node)
 			p.need(x, w.Reason)
 			p.steps[x].impossible = p.outOfReach(w.Node) || !p.s.Resources[w.Res].Managed
 		case status.WantDemote:
-			p.need(p.get(w.Res, demote, w.Node), w.Reason)
+			p.need(p.ensure(w.Res, demote, w.Node), w.Reason)
 		case status.WantRecurring:
 			p.operation(w.Res, w.Node, w.Task, w.IntervalMillis)
 		case status.WantClear:
-			x := p.get(w.Res, clearFailures, w.Node)
+			x := p.ensure(w.Res, clearFailures, w.Node)
 			if p.s.Resources[w.Res].Managed {
 				p.need(x, w.Reason)
 				if n, ok := p.s.Node(p.s.Resources[w.Res].ID); ok && n.Kind == status.Remote && p.willBeFenced(n.Index) {
-					p.relate(p.fence(n.Index, p.fates[n.Index].reason), x, waits)
+					p.relate(p.fence(n.Index, p.nodePlans[n.Index].reason), x, waits)
 				}
 			}
 		case status.WantForget:
@@ -50,7 +50,7 @@ func (p *planner) need(x id, reason string) {
 
 // operation returns the step of a recurring operation on a node, and creates it if necessary.
 func (p *planner) operation(r status.ResID, n status.NodeID, task string, interval uint32) id {
-	if x := p.running(r, n, task, interval); x != none {
+	if x := p.findRecurring(r, n, task, interval); x != none {
 		return x
 	}
 	return p.new(step{verb: recurring, task: task, interval: interval, res: r, node: n})

@@ -12,7 +12,7 @@ import (
 
 // unproven reports whether a node is lost, will not be fenced, and nothing proves that it has stopped.
 func (p *planner) unproven(n status.NodeID) bool {
-	return p.s.Nodes[n].Unproven && !p.willBeFenced(n) || p.fates[n].outcome == unfenceable
+	return p.s.Nodes[n].Unproven && !p.willBeFenced(n) || p.nodePlans[n].outcome == unfenceable
 }
 
 // awaitProof keeps a start or promotion from happening while the resource may still run, or be promoted, on a lost node.
@@ -25,7 +25,7 @@ func (p *planner) awaitProof(r *status.Resource, s *step) {
 	for _, n := range p.s.NodesByName {
 		switch {
 		case !p.unproven(n) || n == s.node:
-		case s.verb == start && (r.ActiveOn(n) || !r.Known.Has(n) && p.probed(r, &p.s.Nodes[n])): // it was active there, or nobody knows
+		case s.verb == start && (r.ActiveOn(n) || !r.Known.Has(n) && p.needsProbe(r, &p.s.Nodes[n])): // it was active there, or nobody knows
 			s.impossible, s.cause.text = true, r.ID+" may be active on lost node "+p.s.Nodes[n].Name
 			return
 		case s.verb == promote && c != nil && r.Role != status.RolePromoted && p.mayBePromoted(c, n):
@@ -43,7 +43,7 @@ func (p *planner) mayBePromoted(c *status.Resource, n status.NodeID) bool {
 		if r.ActiveOn(n) && (r.Role == status.RolePromoted || r.PendingNode == n && r.PendingTask == "promote") {
 			return true
 		}
-		known, fits = known || r.Known.Has(n), fits || p.home(r) == n
+		known, fits = known || r.Known.Has(n), fits || p.replicaNode(r) == n
 	}
 	return fits && !known
 }

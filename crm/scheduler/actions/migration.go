@@ -9,14 +9,14 @@ import (
 // planMigration decides whether a resource that moves does so live.
 func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 	m := &p.moves[r.Index]
-	*m = move{leave: none, arrive: none}
+	*m = move{migrateTo: none, migrateFrom: none}
 	if place == status.NoNode || !r.AllowMigrate || !r.Managed || r.Failed || r.StartPending || len(r.Active) == 0 {
 		return
 	}
 	m.from = p.s.CurrentNode(r.Index)
 	half := r.PartialTarget != status.NoNode && r.PartialTarget == place && r.PartialSource == m.from
 	if m.from == place || len(r.Active) > 2 || len(r.Active) == 2 && !half || r.PartialTarget != status.NoNode && !half ||
-		!answers(&p.s.Nodes[m.from]) || !answers(&p.s.Nodes[place]) || p.willBeFenced(m.from) || p.willBeFenced(place) {
+		!responsive(&p.s.Nodes[m.from]) || !responsive(&p.s.Nodes[place]) || p.willBeFenced(m.from) || p.willBeFenced(place) {
 		return
 	}
 	// Where another copy is, stopping that would stop what has just arrived.
@@ -31,17 +31,17 @@ func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 func (p *planner) migrate(r *status.Resource, place status.NodeID) {
 	m := &p.moves[r.Index]
 	if r.PartialTarget != place {
-		m.leave = p.get(r.Index, leave, m.from)
-		p.steps[m.leave].needed, p.steps[m.leave].impossible = true, m.broken
+		m.migrateTo = p.ensure(r.Index, migrateTo, m.from)
+		p.steps[m.migrateTo].needed, p.steps[m.migrateTo].impossible = true, m.broken
 	}
-	m.arrive = p.get(r.Index, arrive, place)
-	p.steps[m.arrive].needed, p.steps[m.arrive].impossible = true, m.broken
+	m.migrateFrom = p.ensure(r.Index, migrateFrom, place)
+	p.steps[m.migrateFrom].needed, p.steps[m.migrateFrom].impossible = true, m.broken
 	for _, f := range append([]status.ResID{r.Index}, r.Fillers...) {
-		p.relateAll(p.all(f, probe), []id{m.leave}, waits)
+		p.relateAll(p.all(f, probe), []id{m.migrateTo}, waits)
 	}
-	p.relate(m.leave, m.arrive, waits)
-	p.relateAll([]id{m.arrive}, p.all(r.Index, stop), waits)
-	p.relate(m.arrive, p.find(r.Index, start, place), waits)
+	p.relate(m.migrateTo, m.migrateFrom, waits)
+	p.relateAll([]id{m.migrateFrom}, p.all(r.Index, stop), waits)
+	p.relate(m.migrateFrom, p.find(r.Index, start, place), waits)
 }
 
 // precede is like relate, but if a live migration replaces the second step, the migration also waits for the first.
@@ -56,17 +56,17 @@ func (p *planner) precede(first, second id, e effects) {
 		return
 	}
 	var yields effects
-	if e&mild != 0 { // an optional order never turns a migration into stop and start
-		yields = courtesy | mild
+	if e&optionalOrder != 0 { // an optional order never turns a migration into stop and start
+		yields = bestEffort | optionalOrder
 	}
 	p.relate(first, second, e|yields)
-	begins := to.leave
+	begins := to.migrateTo
 	if begins == none {
-		begins = to.arrive
+		begins = to.migrateFrom
 	}
 	p.relate(first, begins, waits|unlessLive|yields)
 	if a.verb == start && from.live {
-		p.relate(from.arrive, begins, waits|yields)
+		p.relate(from.migrateFrom, begins, waits|yields)
 	}
 }
 
@@ -76,10 +76,10 @@ func (v *solver) interrupt(replaced, from id) {
 		return
 	}
 	r := v.steps[replaced].res
-	v.moves[r].broken, v.news = true, true
-	for _, x := range v.of[r] {
+	v.moves[r].broken, v.changed = true, true
+	for _, x := range v.stepsOf[r] {
 		switch s := &v.steps[x]; s.verb {
-		case leave, arrive:
+		case migrateTo, migrateFrom:
 			v.mark(x, impossible, none)
 		case stop:
 			if s.cause.text == "" && from != none {

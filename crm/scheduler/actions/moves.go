@@ -9,10 +9,10 @@ import (
 
 // move records whether a primitive changes its node by live migration.
 type move struct {
-	live          bool          // a live migration is planned
-	broken        bool          // it was cancelled in favour of a stop and a start
-	from          status.NodeID // the source node, if live
-	leave, arrive id            // migrate_to and migrate_from; none for a half that is already done
+	live                   bool          // a live migration is planned
+	broken                 bool          // it was cancelled in favour of a stop and a start
+	from                   status.NodeID // the source node, if live
+	migrateTo, migrateFrom id            // migrate_to and migrate_from; none for a half that is already done
 }
 
 // resource creates the steps of a resource: first those of its members, then its own milestones.
@@ -42,17 +42,17 @@ func (p *planner) primitive(r *status.Resource) {
 		place = status.NoNode
 	}
 	p.planMigration(r, place)
-	here := p.settled(r, place)
+	settled := p.settled(r, place)
 	role := p.in.Role[r.Index]
-	changesRole := here && (role == status.RolePromoted || role == status.RoleUnpromoted) && !(r.Failed && r.StopIfFailed) && !p.anyNeeded(r.Index, stop)
+	changesRole := settled && (role == status.RolePromoted || role == status.RoleUnpromoted) && !(r.Failed && r.StopIfFailed) && !p.anyNeeded(r.Index, stop)
 	if place != status.NoNode && (r.StartPending || changesRole) {
-		p.get(r.Index, start, place)
+		p.ensure(r.Index, start, place)
 	}
-	p.goDown(r, place, here)
+	p.addStops(r, place, settled)
 	if place != status.NoNode {
-		p.comeUp(r, place, here)
+		p.addStart(r, place, settled)
 	}
-	p.cleanUp(r)
+	p.orderCleanup(r)
 	p.recurring(r)
 	if p.moves[r.Index].live {
 		p.migrate(r, place)
@@ -68,7 +68,7 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if r.PartialTarget != status.NoNode && (r.PartialTarget != place || !r.ActiveOn(r.PartialSource) || p.s.Nodes[r.PartialSource].Unclean) {
 		return false // a live migration broke off: neither node has the whole of it
 	}
-	if p.miscast(r) {
+	if p.hasStaleRole(r) {
 		return false
 	}
 	places := p.s.Places(r)
@@ -76,57 +76,57 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 }
 
 // hasStaleRole reports whether a resource is promoted or unpromoted but no longer promotable. Only a stop ends that role.
-func (p *planner) miscast(r *status.Resource) bool {
+func (p *planner) hasStaleRole(r *status.Resource) bool {
 	return r.Role > status.RoleStarted && !p.s.Resources[p.s.Top(r.Index)].Promotable
 }
 
 // roleStopped reports whether a resource does not run, even if the history lists it as active on some node.
-func asleep(r *status.Resource) bool { return r.Role <= status.RoleStopped }
+func roleStopped(r *status.Resource) bool { return r.Role <= status.RoleStopped }
 
 // addStops creates the stops and demotions wherever r is active. place is its planned node; here means that it is only there.
-func (p *planner) goDown(r *status.Resource, place status.NodeID, here bool) {
+func (p *planner) addStops(r *status.Resource, place status.NodeID, settled bool) {
 	several := len(r.Active) > 1
 	nodes := append(slices.Clone(r.Dangling), r.Active...)
 	for _, n := range nodes {
 		if r.Role == status.RolePromoted {
-			p.down(r, demote, n, p.in.Role[r.Index] != status.RolePromoted || !here)
+			p.down(r, demote, n, p.in.Role[r.Index] != status.RolePromoted || !settled)
 		}
 	}
 	for _, n := range nodes {
-		spared := n == place && (p.moves[r.Index].live || goesOn(r))
-		if n == place && (spared && several || asleep(r)) && p.find(r.Index, stop, n) == none {
+		spared := n == place && (p.moves[r.Index].live || keepsExpected(r))
+		if n == place && (spared && several || roleStopped(r)) && p.find(r.Index, stop, n) == none {
 			continue // it stays there, and only the others stop
 		}
-		x := p.down(r, stop, n, !here && !spared || !r.ActiveOn(n) || r.Failed && r.StopIfFailed)
+		x := p.down(r, stop, n, !settled && !spared || !r.ActiveOn(n) || r.Failed && r.StopIfFailed)
 		if place == status.NoNode && p.steps[x].needed {
 			p.need(x, noNode)
-		} else if n != place && several && goesOn(r) {
+		} else if n != place && several && keepsExpected(r) {
 			p.need(x, severalTimes)
 		}
 	}
-	p.relateAll(p.all(r.Index, demote), p.all(r.Index, stop), waits|calls)
+	p.relateAll(p.all(r.Index, demote), p.all(r.Index, stop), waits|pullsBack)
 }
 
 // keepsExpected reports whether multiple-active=stop_unexpected lets a resource keep running on its planned node while the
 // other copies stop. That excludes a half-migrated resource, which is complete on neither node.
-func goesOn(r *status.Resource) bool {
+func keepsExpected(r *status.Resource) bool {
 	return r.MultipleActive == status.StopUnexpected && r.PartialTarget == status.NoNode
 }
 
 // addStart creates the start of r on place, and its promotion if it is to be promoted.
-func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
-	up := p.get(r.Index, start, place)
+func (p *planner) addStart(r *status.Resource, place status.NodeID, settled bool) {
+	startStep := p.ensure(r.Index, start, place)
 	if r.FenceDevice || r.NeedsUnfencing {
-		p.switchOn(place)
+		p.ensureUnfence(place)
 	}
-	s := &p.steps[up]
+	s := &p.steps[startStep]
 	denied := place != p.node[r.Index]
-	s.needed = s.needed || r.Managed && (!here || asleep(r) || denied || p.stops(r))
-	if (goesOn(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
+	s.needed = s.needed || r.Managed && (!settled || roleStopped(r) || denied || p.stops(r))
+	if (keepsExpected(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
 		s.pseudo = true // it goes on; what depends on it restarts
 	}
-	s.underway = here && r.StartPending && r.PendingNode == place && r.Managed // a start that was pending on a lost node does not count
-	p.possible(r, s)
+	s.underway = settled && r.StartPending && r.PendingNode == place && r.Managed // a start that was pending on a lost node does not count
+	p.checkPossible(r, s)
 	s.impossible = s.impossible || denied
 	// A running resource must stop before it can start. So a start that is needed, or impossible, makes the stop needed.
 	// That is how an order stops its second resource. The effects are explained in relations.go.
@@ -134,41 +134,41 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 		n := p.steps[x].node
 		switch {
 		case !r.ActiveOn(n):
-			p.relate(x, up, waits|calls)
+			p.relate(x, startStep, waits|pullsBack)
 		case n == place && (s.pseudo || p.moves[r.Index].live):
 		case !r.Managed:
-			p.relate(x, up, waits|pulls|sticks)
-		case r.StartPending || asleep(r):
-			p.relate(x, up, waits|pulls|sticks|forces)
+			p.relate(x, startStep, waits|pulls|gatesIfStuck)
+		case r.StartPending || roleStopped(r):
+			p.relate(x, startStep, waits|pulls|gatesIfStuck|pullsBackIfImpossible)
 		default:
-			p.relate(x, up, waits|pulls|sticks|forces|calls)
+			p.relate(x, startStep, waits|pulls|gatesIfStuck|pullsBackIfImpossible|pullsBack)
 		}
 	}
 	if p.in.Role[r.Index] == status.RolePromoted && !s.impossible {
-		again := p.get(r.Index, promote, place)
-		p.steps[again].needed = p.steps[again].needed || r.Managed && (r.Role != status.RolePromoted || !here)
-		p.possible(r, &p.steps[again])
-		p.relate(up, again, waits|pulls)
+		promoteStep := p.ensure(r.Index, promote, place)
+		p.steps[promoteStep].needed = p.steps[promoteStep].needed || r.Managed && (r.Role != status.RolePromoted || !settled)
+		p.checkPossible(r, &p.steps[promoteStep])
+		p.relate(startStep, promoteStep, waits|pulls)
 		if r.Managed { // otherwise it stays promoted, whatever becomes of the things it depends on
-			p.relate(up, again, gates)
+			p.relate(startStep, promoteStep, gates)
 		}
-		p.relateAll(p.all(r.Index, demote), []id{again}, waits|pulls)
+		p.relateAll(p.all(r.Index, demote), []id{promoteStep}, waits|pulls)
 	}
 }
 
 // orderCleanup orders the clearing of failures, the deletion of history and cancellations relative to stop and start.
-func (p *planner) cleanUp(r *status.Resource) {
+func (p *planner) orderCleanup(r *status.Resource) {
 	if r.Orphan {
 		p.relateAll(p.all(r.Index, clearFailures), p.all(r.Index, stop), waits)
 	}
 	if r.RemoteConnection {
 		p.relateAll(p.all(r.Index, clearFailures), []id{p.at(r.Index, start)}, waits)
 	}
-	p.relateAll(p.all(r.Index, stop), p.all(r.Index, forget), waits)
-	for _, x := range p.all(r.Index, forget) {
-		p.relate(p.find(r.Index, stop, p.steps[x].node), x, sticks) // keep the only record of a resource that cannot be stopped
+	p.relateAll(p.all(r.Index, stop), p.all(r.Index, deleteHistory), waits)
+	for _, x := range p.all(r.Index, deleteHistory) {
+		p.relate(p.find(r.Index, stop, p.steps[x].node), x, gatesIfStuck) // keep the only record of a resource that cannot be stopped
 	}
-	p.relateAll(p.all(r.Index, forget), []id{p.at(r.Index, start)}, waits)
+	p.relateAll(p.all(r.Index, deleteHistory), []id{p.at(r.Index, start)}, waits)
 	for _, x := range p.all(r.Index, cancel) {
 		p.relate(p.find(r.Index, stop, p.steps[x].node), x, waits)
 	}
@@ -176,7 +176,7 @@ func (p *planner) cleanUp(r *status.Resource) {
 
 // down creates a stop or demotion on n, and decides whether it is needed and possible.
 func (p *planner) down(r *status.Resource, v verb, n status.NodeID, wanted bool) id {
-	x := p.get(r.Index, v, n)
+	x := p.ensure(r.Index, v, n)
 	s := &p.steps[x]
 	s.needed = (s.needed || wanted) && (r.Managed || p.node[r.Index] == status.NoNode)
 	s.impossible = s.impossible || !r.Managed || p.outOfReach(n) || p.s.Nodes[n].Maintenance && !p.willBeFenced(n)
@@ -198,14 +198,14 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 		host := p.s.CurrentNode(p.s.Resources[node.Connection].Container)
 		return p.unproven(n) || host != status.NoNode && p.outOfReach(host)
 	}
-	return !answers(node)
+	return !responsive(node)
 }
 
 // responsive reports whether a node can execute actions.
-func answers(node *status.Node) bool { return node.Online && !node.Unclean && !node.Pending }
+func responsive(node *status.Node) bool { return node.Online && !node.Unclean && !node.Pending }
 
 // checkPossible marks a start or promotion as impossible if a lost node, clone-max, the node's state or quorum forbids it.
-func (p *planner) possible(r *status.Resource, s *step) {
+func (p *planner) checkPossible(r *status.Resource, s *step) {
 	p.awaitProof(r, s)
 	p.awaitRoom(r, s)
 	switch node := &p.s.Nodes[s.node]; {
@@ -229,7 +229,7 @@ func (p *planner) possible(r *status.Resource, s *step) {
 // placeholder returns the start or promotion of r. If r has none, it creates an impossible one without a node, so that
 // dependent steps become impossible too, and links it to the parent's milestones. named means that an order constraint
 // names r: the step then follows the parent's opening milestone, and a start becomes needed if the resource stops.
-func (p *planner) missing(r status.ResID, v verb, named bool) id {
+func (p *planner) placeholder(r status.ResID, v verb, named bool) id {
 	if x := p.at(r, v); x != none {
 		if up := p.s.Resources[r].Parent; named && up != status.NoRes && p.steps[x].node == status.NoNode && p.s.Resources[up].Kind == model.Clone {
 			p.relate(p.at(up, v), x, waits)
@@ -243,41 +243,41 @@ func (p *planner) missing(r status.ResID, v verb, named bool) id {
 	}
 	p.relateAll(p.all(r, stop), []id{x}, e)
 	if up := p.s.Resources[r].Parent; up != status.NoRes {
-		e := calls
+		e := pullsBack
 		if k := p.s.Resources[up].Kind; k == model.Bundle || k == model.Clone && named {
 			e |= waits
 		}
 		p.relate(p.at(up, v), x, e)
-		p.relate(x, p.at(up, v.end()), waits|completes)
+		p.relate(x, p.at(up, v.end()), waits|pullsAlways)
 	}
 	return x
 }
 
 // addMemberPlaceholders gives each member of a collective the start, promote and demote that it lacks, as impossible steps.
-func (p *planner) unnamed(r *status.Resource) {
+func (p *planner) addMemberPlaceholders(r *status.Resource) {
 	for _, c := range r.Children {
-		p.unnamed(&p.s.Resources[c])
+		p.addMemberPlaceholders(&p.s.Resources[c])
 	}
 	if r.Kind == model.Bundle {
 		for i := range r.Bundle.Replicas {
-			p.unplaced(&r.Bundle.Replicas[i])
+			p.addUnplacedStarts(&r.Bundle.Replicas[i])
 		}
 	}
 	for _, c := range p.children(r) {
-		p.ask(c, start)
+		p.ensurePlaceholder(c, start)
 	}
 	if r.Promotable {
 		for _, c := range p.children(r) {
-			p.ask(c, promote)
+			p.ensurePlaceholder(c, promote)
 			if !p.s.Resources[c].IsActive() {
-				p.ask(c, demote)
+				p.ensurePlaceholder(c, demote)
 			}
 		}
 	}
 }
 
 // addGroupPromotions makes the promotions of a group needed if only some of its members are demoted.
-func (p *planner) unnamedPromotions(r *status.Resource) {
+func (p *planner) addGroupPromotions(r *status.Resource) {
 	demoted := func(c status.ResID) bool { return p.anyNeeded(c, demote) }
 	rest := slices.DeleteFunc(slices.Clone(r.Children), demoted)
 	if r.Kind != model.Group || len(rest) == 0 || len(rest) == len(r.Children) {
@@ -290,22 +290,22 @@ func (p *planner) unnamedPromotions(r *status.Resource) {
 		x := p.at(c, promote)
 		p.relate(before, x, waits)
 		p.relate(first, x, waits|pulls)
-		p.relate(x, last, waits|completes)
+		p.relate(x, last, waits|pullsAlways)
 		before = x
 	}
 }
 
 // addHostPlaceholders adds the impossible probes of containers, and starts of connections to fenced nodes, that are
 // missing. It also orders each start without a node after the resource's stops.
-func (p *planner) unnamedHosts() {
+func (p *planner) addHostPlaceholders() {
 	for i := range p.s.Resources {
 		if r := &p.s.Resources[i]; r.Container != status.NoRes && !p.s.Bundled(r.Index) {
-			p.ask(r.Container, probe)
+			p.ensurePlaceholder(r.Container, probe)
 		}
 	}
 	for i := range p.s.Nodes {
 		if node := &p.s.Nodes[i]; node.Connection != status.NoRes && p.willBeFenced(node.Index) {
-			p.ask(node.Connection, start)
+			p.ensurePlaceholder(node.Connection, start)
 		}
 	}
 	for i := range p.steps {
@@ -315,7 +315,7 @@ func (p *planner) unnamedHosts() {
 	}
 }
 
-func (p *planner) ask(r status.ResID, v verb) {
+func (p *planner) ensurePlaceholder(r status.ResID, v verb) {
 	if p.s.Resources[r].Kind == model.Primitive && p.at(r, v) == none {
 		p.new(step{verb: v, res: r, node: p.node[r], impossible: true})
 	}

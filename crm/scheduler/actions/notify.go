@@ -14,22 +14,22 @@ var notifyOrder = [...]verb{demote, stop, start, promote}
 type round struct{ pre, preDone, post, postDone id }
 
 // addRounds creates a round of notifications for each of the verbs, if the clone has notify=true.
-func (p *planner) announce(r *status.Resource, verbs ...verb) {
+func (p *planner) addRounds(r *status.Resource, verbs ...verb) {
 	if !r.Notify {
 		return
 	}
 	for _, v := range verbs {
 		begin, end := p.at(r.Index, v), p.at(r.Index, v.end())
-		word := func(when string, key verb, task string) id {
+		newMilestone := func(when string, key verb, task string) id {
 			return p.new(step{verb: milestone, task: task, key: r.ID + "_" + when + "_notify_" + tasks[key] + "_0", res: r.Index,
-				node: status.NoNode, pseudo: true, atLeast: 1, told: notice{when, tasks[v], tasks[key]}})
+				node: status.NoNode, pseudo: true, atLeast: 1, notice: notice{when, tasks[v], tasks[key]}})
 		}
-		t := round{word("pre", v, "notify"), word("confirmed-pre", v, "notified"), word("post", v.end(), "notify"), word("confirmed-post", v.end(), "notified")}
-		p.relate(t.pre, t.preDone, waits|calls)
-		p.relate(t.preDone, begin, waits|calls)
+		t := round{newMilestone("pre", v, "notify"), newMilestone("confirmed-pre", v, "notified"), newMilestone("post", v.end(), "notify"), newMilestone("confirmed-post", v.end(), "notified")}
+		p.relate(t.pre, t.preDone, waits|pullsBack)
+		p.relate(t.preDone, begin, waits|pullsBack)
 		p.relate(t.preDone, t.post, waits)
-		p.relate(end, t.post, waits|completes)
-		p.relate(t.post, t.postDone, waits|completes)
+		p.relate(end, t.post, waits|pullsAlways)
+		p.relate(t.post, t.postDone, waits|pullsAlways)
 		p.relate(begin, t.pre, counts)
 		p.relate(begin, t.preDone, counts)
 		p.relate(end, t.post, counts)
@@ -38,7 +38,7 @@ func (p *planner) announce(r *status.Resource, verbs ...verb) {
 	}
 }
 
-func (p *planner) notifications(r *status.Resource) {
+func (p *planner) orderRounds(r *status.Resource) {
 	var before []id
 	for _, v := range notifyOrder {
 		if t, ok := p.rounds[side{r.Index, v, none}]; ok {
@@ -51,7 +51,7 @@ func (p *planner) notifications(r *status.Resource) {
 // notifyInstances creates the notify actions of each round. "pre" goes to the active instances, except those that stop
 // before a start. "post" goes to those that are still active, or after a start to their new nodes. Both notifications of a
 // promotion go only to the new nodes.
-func (p *planner) tell(r *status.Resource) {
+func (p *planner) notifyInstances(r *status.Resource) {
 	for _, v := range [...]verb{start, stop, promote, demote} {
 		t, ok := p.rounds[side{r.Index, v, none}]
 		if !ok || v != stop && !slices.ContainsFunc(p.members(side{r.Index, v, none}), p.happens) {
@@ -76,12 +76,12 @@ func (p *planner) tell(r *status.Resource) {
 			}
 			for _, n := range before {
 				if v != start || !p.willStop(c, n) {
-					p.inform(rsc, n, "pre", v, t)
+					p.addNotify(rsc, n, "pre", v, t)
 				}
 			}
 			for _, n := range after {
 				if v != stop || !p.willStop(c, n) {
-					p.inform(rsc, n, "post", v, t)
+					p.addNotify(rsc, n, "post", v, t)
 				}
 			}
 		}
@@ -89,45 +89,45 @@ func (p *planner) tell(r *status.Resource) {
 }
 
 // notifyOfFencing notifies the other instances of a clone when an instance's node is fenced, as if that instance had stopped.
-func (p *planner) tellOfFencing() {
+func (p *planner) notifyOfFencing() {
 	for _, fencing := range p.fenced {
 		n := p.steps[fencing].node
 		for _, i := range p.s.Nodes[n].Active {
 			switch r, c := &p.s.Resources[i], p.cloneOf(i); {
 			case !p.willStop(i, n):
 			case c != nil && c.Notify:
-				p.tellOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
+				p.notifyOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
 			case c == nil && r.Notify: // such as the container of a bundle with notify=true, which has no siblings
-				p.tellOfLoss(r, fencing, nil, round{})
+				p.notifyOfLoss(r, fencing, nil, round{})
 			}
 		}
 	}
 }
 
-func (p *planner) tellOfLoss(r *status.Resource, fencing id, members []status.ResID, t round) {
-	word := func(when, task string) id {
+func (p *planner) notifyOfLoss(r *status.Resource, fencing id, members []status.ResID, t round) {
+	newMilestone := func(when, task string) id {
 		key := r.ID + "_" + when + "_notify_stonith_0"
 		if x := p.keyed(r.Index, key, status.NoNode); x != none {
 			return x
 		}
 		return p.new(step{verb: milestone, task: task, key: key, res: r.Index, node: status.NoNode, pseudo: true, needed: true,
-			told: notice{when, "stop", "stonith"}})
+			notice: notice{when, "stop", "stonith"}})
 	}
-	post, told := word("post", "notify"), word("confirmed-post", "notified")
+	post, confirmed := newMilestone("post", "notify"), newMilestone("confirmed-post", "notified")
 	p.relate(fencing, post, waits)
-	p.relate(post, told, waits)
+	p.relate(post, confirmed, waits)
 	for _, c := range members {
 		rsc := &p.s.Resources[c]
 		for _, m := range rsc.Active {
 			if p.willBeFenced(m) || p.willStop(c, m) {
 				continue
 			}
-			if x := p.inform(rsc, m, "post", stop, t); x != none {
-				p.steps[x].told.key = "stonith"
+			if x := p.addNotify(rsc, m, "post", stop, t); x != none {
+				p.steps[x].notice.key = "stonith"
 				p.relate(post, x, waits)
-				p.relate(x, told, waits)
+				p.relate(x, confirmed, waits)
 			}
-			p.relateAll([]id{told}, p.all(c, recurring), waits)
+			p.relateAll([]id{confirmed}, p.all(c, recurring), waits)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (p *planner) happens(x id) bool {
 }
 
 // addNotify returns the "pre" or "post" notify action for one instance on n, or none if that instance is not notified.
-func (p *planner) inform(r *status.Resource, n status.NodeID, when string, v verb, t round) id {
+func (p *planner) addNotify(r *status.Resource, n status.NodeID, when string, v verb, t round) id {
 	begin, end, about := t.pre, t.preDone, notice{when, tasks[v], tasks[v]}
 	if when == "post" {
 		begin, end, about.key = t.post, t.postDone, tasks[v.end()]
@@ -161,7 +161,7 @@ func (p *planner) inform(r *status.Resource, n status.NodeID, when string, v ver
 	if away && when == "post" || node.Kind == status.Guest && !r.ActiveOn(n) && p.node[p.s.Resources[node.Connection].Container] == status.NoNode {
 		return none
 	}
-	x := p.new(step{verb: tell, key: key, res: r.Index, node: n, told: about, needed: first.needed, impossible: away})
+	x := p.new(step{verb: notify, key: key, res: r.Index, node: n, notice: about, needed: first.needed, impossible: away})
 	p.relate(begin, x, waits)
 	p.relate(x, end, waits)
 	return x

@@ -27,7 +27,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 		add := func(list string, n status.NodeID) {
 			lists[list] = append(lists[list], entry{rsc.ID, p.s.NameOf(n)})
 		}
-		for _, x := range p.of[i] {
+		for _, x := range p.stepsOf[i] {
 			if s := &p.steps[x]; s.needed && (!s.impossible || s.verb == stop && p.s.Nodes[s.node].Kind != status.Guest) && s.verb <= demote {
 				add(tasks[s.verb], s.node)
 			}
@@ -54,9 +54,9 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 			names, nodes = append(names, e.name), append(nodes, e.node)
 		}
 		for _, key := range [...]string{list, cmp.Or(older[list], list)} {
-			m[meta+"notify_"+key+"_resource"] = blank(names)
+			m[meta+"notify_"+key+"_resource"] = joinList(names)
 			if list != "inactive" {
-				m[meta+"notify_"+key+"_uname"] = blank(nodes)
+				m[meta+"notify_"+key+"_uname"] = joinList(nodes)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
 		all = append(all, node.Name)
-		known := p.discovered(c.Index, n) || node.Kind == status.Member && p.willBeFenced(n)
+		known := p.discoverable(c.Index, n) || node.Kind == status.Member && p.willBeFenced(n)
 		if c.Parent != status.NoRes { // of what is inside bundles, only its own counts
 			known = !node.BundleOnly || p.s.Resources[node.Connection].Parent == c.Parent
 		}
@@ -77,9 +77,9 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 		}
 		hosts = append(hosts, host)
 	}
-	m[meta+"notify_all_uname"], m[meta+"notify_available_uname"] = blank(all), blank(usable)
+	m[meta+"notify_all_uname"], m[meta+"notify_available_uname"] = joinList(all), joinList(usable)
 	if r.Meta["container-attribute-target"] == "host" {
-		m[meta+"notify_all_hosts"] = blank(hosts)
+		m[meta+"notify_all_hosts"] = joinList(hosts)
 	}
 	p.lists[c.Index] = m
 	return m
@@ -89,7 +89,7 @@ func (p *planner) notifyLists(r *status.Resource) map[string]string {
 var older = map[string]string{"promoted": "master", "unpromoted": "slave"}
 
 // joinList joins a list with spaces. An empty list becomes one space, which agents expect.
-func blank(list []string) string {
+func joinList(list []string) string {
 	if len(list) == 0 {
 		return " "
 	}

@@ -31,7 +31,7 @@ type side struct {
 func (s side) undone() side { return side{s.res, s.verb.opposite(), none} }
 
 // actionSet is a list of resources that all carry out the same verb.
-type team struct {
+type actionSet struct {
 	members []status.ResID
 	do      verb
 }
@@ -54,8 +54,8 @@ type order struct {
 //
 // The backward half alone stops nothing. It orders b's stop before a's, and keeps a up if b is blocked and both are primitives.
 var orderEffects = [...]struct{ forward, oneway, backward effects }{
-	mandatory: {forward: waits | pulls | gates, oneway: waits | spares, backward: waits | sticks | breaks},
-	optional:  {forward: waits | mild, oneway: waits | mild, backward: waits | mild},
+	mandatory: {forward: waits | pulls | gates, oneway: waits | gatesWeakly, backward: waits | gatesIfStuck | cancelsMigration},
+	optional:  {forward: waits | optionalOrder, oneway: waits | optionalOrder, backward: waits | optionalOrder},
 	serialize: {forward: waits, oneway: waits},
 }
 
@@ -71,13 +71,13 @@ func (p *planner) readOrders() {
 			p.orderSets(o, k, mirrored)
 			continue
 		}
-		first := team{p.named(o.First), verbOf(o.FirstAction, start)}
-		p.pairs(first, team{p.named(o.Then), verbOf(o.ThenAction, first.do)}, k, mirrored, o)
+		first := actionSet{p.named(o.First), verbOf(o.FirstAction, start)}
+		p.addOrders(first, actionSet{p.named(o.Then), verbOf(o.ThenAction, first.do)}, k, mirrored, o)
 	}
 }
 
 // addOrders orders each of firsts before each of seconds, and adds the reverse order if mirrored is set.
-func (p *planner) pairs(firsts, seconds team, k kind, mirrored bool, o *model.Order) {
+func (p *planner) addOrders(firsts, seconds actionSet, k kind, mirrored bool, o *model.Order) {
 	e := orderEffects[k]
 	for _, a := range firsts.members {
 		for _, b := range seconds.members {
@@ -85,7 +85,7 @@ func (p *planner) pairs(firsts, seconds team, k kind, mirrored bool, o *model.Or
 			switch n := p.minimum(a, o); {
 			case a == b:
 			case n > 0 && x.verb == start && k != serialize:
-				p.any("clone-one-or-more:"+o.ID, n, team{[]status.ResID{a}, start}, team{[]status.ResID{b}, y.verb}, k, mirrored)
+				p.addOneOrMore("clone-one-or-more:"+o.ID, n, actionSet{[]status.ResID{a}, start}, actionSet{[]status.ResID{b}, y.verb}, k, mirrored)
 			case !mirrored || k == serialize:
 				p.orders = append(p.orders, order{x, y, e.oneway, false})
 			default:
@@ -112,10 +112,10 @@ func (p *planner) minimum(a status.ResID, o *model.Order) int32 {
 
 // orderSets puts the members of each set into their order, and each set behind the one before it.
 func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
-	var before team
+	var before actionSet
 	for i := range o.Sets {
 		set := &o.Sets[i]
-		now := team{do: verbOf(set.Action, start)}
+		now := actionSet{do: verbOf(set.Action, start)}
 		for _, name := range set.Members {
 			now.members = append(now.members, p.named(name)...)
 		}
@@ -129,7 +129,7 @@ func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
 				after = after[:min(1, len(after))]
 			}
 			if set.Sequential == "" || cib.True(set.Sequential) {
-				p.pairs(team{now.members[j : j+1], now.do}, team{after, now.do}, inner, mirrored, o)
+				p.addOrders(actionSet{now.members[j : j+1], now.do}, actionSet{after, now.do}, inner, mirrored, o)
 			}
 		}
 		if i > 0 {
@@ -141,9 +141,9 @@ func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
 				seconds.members = seconds.members[:min(1, len(seconds.members))]
 			}
 			if last.RequireAll != "" && !cib.True(last.RequireAll) {
-				p.any("one-or-more:"+last.ID, 1, firsts, seconds, k, mirrored)
+				p.addOneOrMore("one-or-more:"+last.ID, 1, firsts, seconds, k, mirrored)
 			} else {
-				p.pairs(firsts, seconds, k, mirrored, o)
+				p.addOrders(firsts, seconds, k, mirrored, o)
 			}
 		}
 		before = now
@@ -151,7 +151,7 @@ func (p *planner) orderSets(o *model.Order, k kind, mirrored bool) {
 }
 
 // addOneOrMore makes seconds wait, through a milestone, until any "needed" of firsts have acted.
-func (p *planner) any(name string, needed int32, firsts, seconds team, k kind, mirrored bool) {
+func (p *planner) addOneOrMore(name string, needed int32, firsts, seconds actionSet, k kind, mirrored bool) {
 	x := p.new(step{verb: milestone, task: name, key: name, res: status.NoRes, node: status.NoNode, pseudo: true, atLeast: needed})
 	m := side{status.NoRes, milestone, x}
 	for _, a := range firsts.members {
@@ -192,7 +192,7 @@ func (p *planner) named(name string) []status.ResID {
 // whole returns the clone or bundle a resource is part of, or itself.
 func (p *planner) whole(r status.ResID) status.ResID {
 	for x := r; x != status.NoRes; x = p.s.Resources[x].Parent {
-		if many(&p.s.Resources[x]) {
+		if isCloneOrBundle(&p.s.Resources[x]) {
 			r = x
 		}
 	}

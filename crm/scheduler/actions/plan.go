@@ -89,16 +89,16 @@ type planner struct {
 	node []status.NodeID
 
 	steps     []step
-	of        [][]id // the steps of each resource
+	stepsOf   [][]id // the steps of each resource
 	relations []relation
-	moves     []move // by resource
-	fences    []id   // by node
-	fates     []fate // by node
+	moves     []move     // by resource
+	fences    []id       // by node
+	nodePlans []nodePlan // by node
 	// fenced and leaving are the fencings and shutdowns that will happen.
 	fenced, leaving []id
 	reloads         []id                               // candidates for reload-agent, decided after solve
-	on              []id                               // by node: its unfencing step
-	room            []id                               // by node: its load_stopped step; nil if utilization does not count
+	unfences        []id                               // by node: its unfencing step
+	loadStopped     []id                               // by node: its load_stopped step; nil if utilization does not count
 	lists           map[status.ResID]map[string]string // what notified agents read, by clone
 	rounds          map[side]round
 	orders          []order
@@ -125,13 +125,13 @@ func Make(in Input) *Result {
 	in.freeze()
 	p := newPlanner(in)
 	// Read the inputs: nodes to fence, operations that the history calls for, orders, and changed definitions.
-	p.decideFates()
+	p.decideFencing()
 	p.history()
 	p.readOrders()
-	p.settlePartners()
-	p.rooms()
+	p.unplaceUnpaired()
+	p.addLoadStopped()
 	p.unfencing()
-	p.changes()
+	p.checkDefinitions()
 	p.probes()
 	p.forgetFailures()
 	p.fenceConnections()
@@ -139,28 +139,28 @@ func Make(in Input) *Result {
 	for _, r := range in.Order {
 		p.resource(&p.s.Resources[r])
 	}
-	p.leavers()
+	p.fenceAndShutDown()
 	// Relate the steps to each other, and solve which are needed and which impossible.
 	p.each(p.afterFencing)
 	p.each(p.throughConnections)
-	p.tellOfFencing()
-	p.each(p.chain)
+	p.notifyOfFencing()
+	p.each(p.orderGroup)
 	p.applyOrders()
 	p.colocations()
-	p.each(p.containers)
+	p.each(p.orderAfterContainer)
 	p.each(p.afterUnfencing)
 	p.each(p.afterProbes)
 	for _, r := range in.Order {
-		p.unnamed(&p.s.Resources[r])
+		p.addMemberPlaceholders(&p.s.Resources[r])
 	}
-	p.each(p.unnamedPromotions)
-	p.unnamedHosts()
+	p.each(p.addGroupPromotions)
+	p.addHostPlaceholders()
 	p.solve()
 	// Add what depends on the solution.
 	p.reload()
 	p.waitForProbes()
 	p.each(p.waitWithoutMilestone)
-	p.each(p.tell)
+	p.each(p.notifyInstances)
 	return p.write()
 }
 
@@ -168,9 +168,9 @@ func newPlanner(in Input) *planner {
 	s := in.Status
 	p := &planner{in: in, s: s, ev: s.Evaluator(), node: slices.Clone(in.Node),
 		lists: map[status.ResID]map[string]string{}, rounds: map[side]round{},
-		of: make([][]id, len(s.Resources)), moves: make([]move, len(s.Resources)),
+		stepsOf: make([][]id, len(s.Resources)), moves: make([]move, len(s.Resources)),
 		steps: make([]step, 0, 4*len(s.Resources)), relations: make([]relation, 0, 16*len(s.Resources)), // as a rule
-		fences: slices.Repeat([]id{none}, len(s.Nodes)), on: slices.Repeat([]id{none}, len(s.Nodes))}
+		fences: slices.Repeat([]id{none}, len(s.Nodes)), unfences: slices.Repeat([]id{none}, len(s.Nodes))}
 	p.ev.BundleHost, p.ev.Memory = p.bundleHost, in.Memory
 	return p
 }

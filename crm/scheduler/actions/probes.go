@@ -27,31 +27,31 @@ func (p *planner) probe(r *status.Resource, node *status.Node) {
 	switch {
 	case r.Kind == model.Clone && !r.Unique:
 		if len(r.Children) > 0 {
-			p.probe(&p.s.Resources[p.asked(r, node.Index)], node)
+			p.probe(&p.s.Resources[p.instanceToProbe(r, node.Index)], node)
 		}
 	case r.Kind != model.Primitive:
 		for _, c := range r.Children {
 			p.probe(&p.s.Resources[c], node)
 		}
-	case !p.known(r, node.Index) && p.probed(r, node):
+	case !p.known(r, node.Index) && p.needsProbe(r, node):
 		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: node.Pending || p.willBeFenced(node.Index) && p.node[node.Connection] == status.NoNode})
-		p.switchOn(node.Index)
+		p.ensureUnfence(node.Index)
 	}
 }
 
 // unprobed reports whether anything is still to be probed on a node.
 func (p *planner) unprobed(node *status.Node) bool {
 	return p.s.Options.Probes && !node.DiscoveryOff && slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool {
-		return r.Kind == model.Primitive && !p.known(&r, node.Index) && p.probed(&r, node)
+		return r.Kind == model.Primitive && !p.known(&r, node.Index) && p.needsProbe(&r, node)
 	})
 }
 
 // needsProbe reports whether a resource could be on a node at all, so that a probe there makes sense.
-func (p *planner) probed(r *status.Resource, node *status.Node) bool {
+func (p *planner) needsProbe(r *status.Resource, node *status.Node) bool {
 	if r.Orphan {
 		return false // all that is known of it is its history
 	}
-	if home := p.home(r); home != status.NoNode || node.BundleOnly {
+	if home := p.replicaNode(r); home != status.NoNode || node.BundleOnly {
 		return home == node.Index
 	}
 	needsMember := r.FenceDevice || r.RemoteConnection
@@ -61,11 +61,11 @@ func (p *planner) probed(r *status.Resource, node *status.Node) bool {
 	case r.Container != status.NoRes:
 		return r.RemoteConnection // constraints speak of the container; all else is wherever that is
 	}
-	return p.discovered(r.Index, node.Index)
+	return p.discoverable(r.Index, node.Index)
 }
 
 // discoverable reports whether resource-discovery allows a probe of r on n.
-func (p *planner) discovered(r status.ResID, n status.NodeID) bool {
+func (p *planner) discoverable(r status.ResID, n status.NodeID) bool {
 	for ; r != status.NoRes; r = p.s.Resources[r].Parent {
 		if !p.in.Discovery[r].Allows(n) {
 			return false
@@ -75,7 +75,7 @@ func (p *planner) discovered(r status.ResID, n status.NodeID) bool {
 }
 
 // replicaNode returns the guest node to which a bundle's service is confined, or NoNode for other resources.
-func (p *planner) home(r *status.Resource) status.NodeID {
+func (p *planner) replicaNode(r *status.Resource) status.NodeID {
 	if b := p.s.Resources[p.s.Top(r.Index)].Parent; b != status.NoRes {
 		for _, c := range p.s.Resources[b].Bundle.Replicas {
 			if c.Member == r.Index {
@@ -96,14 +96,14 @@ func (p *planner) guestStays(node *status.Node) bool {
 }
 
 // instanceToProbe returns the instance that is probed on n for a whole anonymous clone: the one that is or will be there.
-func (p *planner) asked(r *status.Resource, n status.NodeID) status.ResID {
+func (p *planner) instanceToProbe(r *status.Resource, n status.NodeID) status.ResID {
 	for _, c := range r.Children { // a group of which something is known there
 		if slices.ContainsFunc(p.s.Resources[c].Children, func(m status.ResID) bool { return p.s.Resources[m].Known.Has(n) }) {
 			return c
 		}
 	}
 	for _, c := range r.Children {
-		if p.home(&p.s.Resources[c]) == n || p.where(c, start) == n || p.where(c, stop) == n {
+		if p.replicaNode(&p.s.Resources[c]) == n || p.nodeFor(c, start) == n || p.nodeFor(c, stop) == n {
 			return c
 		}
 	}
@@ -140,7 +140,7 @@ func (p *planner) afterGuests(r *status.Resource) {
 	}
 	for _, x := range p.all(r.Index, start) {
 		for i := range p.s.Nodes {
-			if node := &p.s.Nodes[i]; node.Kind == status.Guest && node.Index != p.steps[x].node && !p.guestStays(node) && !p.known(r, node.Index) && p.probed(r, node) {
+			if node := &p.s.Nodes[i]; node.Kind == status.Guest && node.Index != p.steps[x].node && !p.guestStays(node) && !p.known(r, node.Index) && p.needsProbe(r, node) {
 				p.relateAll(p.all(p.s.Resources[node.Connection].Container, stop), []id{x}, waits|unlessLive)
 			}
 		}

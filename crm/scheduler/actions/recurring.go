@@ -30,7 +30,7 @@ func (p *planner) recurring(r *status.Resource) {
 	for i := range r.Config.Ops {
 		op := &r.Config.Ops[i]
 		ms, ok := effective.Millis(op.Interval)
-		if !ok || ms <= 0 || slices.Contains(tasks[:running], op.Name) || twice(r.Config, i) {
+		if !ok || ms <= 0 || slices.Contains(tasks[:running], op.Name) || isDuplicateOp(r.Config, i) {
 			continue
 		}
 		meta := p.ev.OpMeta(r.Index, op.Name, uint32(ms), false)
@@ -39,7 +39,7 @@ func (p *planner) recurring(r *status.Resource) {
 		}
 		switch on := effective.ParseRole(meta.Values["role"]); {
 		case on == status.RoleStopped:
-			p.watchAbsence(r, op.Name, uint32(ms), place)
+			p.monitorStopped(r, op.Name, uint32(ms), place)
 		case place == status.NoNode:
 		case on == role || on == status.RoleUnknown && role != status.RolePromoted:
 			p.recur(r, op.Name, uint32(ms), place)
@@ -51,7 +51,7 @@ func (p *planner) recurring(r *status.Resource) {
 
 // endBefore ends an operation that is for another role before the role changes.
 func (p *planner) endBefore(r *status.Resource, task string, interval uint32, n status.NodeID) {
-	x := p.running(r.Index, n, task, interval)
+	x := p.findRecurring(r.Index, n, task, interval)
 	if x == none || p.stops(r) {
 		return
 	}
@@ -65,7 +65,7 @@ func (p *planner) endBefore(r *status.Resource, task string, interval uint32, n 
 }
 
 func (p *planner) recur(r *status.Resource, task string, interval uint32, n status.NodeID) {
-	there := p.running(r.Index, n, task, interval) != none
+	there := p.findRecurring(r.Index, n, task, interval) != none
 	x := p.operation(r.Index, n, task, interval)
 	s := &p.steps[x]
 	s.needed, s.impossible = s.needed || !there, s.impossible || !p.usable(&p.s.Nodes[n])
@@ -74,39 +74,39 @@ func (p *planner) recur(r *status.Resource, task string, interval uint32, n stat
 		p.relate(p.find(r.Index, promote, n), x, waits|gates)
 	}
 	if p.in.Role[r.Index] != status.RolePromoted {
-		p.relateAll(p.all(r.Index, demote), []id{x}, waits|holds)
+		p.relateAll(p.all(r.Index, demote), []id{x}, waits|gatesIfNeeded)
 	}
 }
 
 // monitorStopped schedules an operation for role Stopped on every node except the resource's planned one.
-func (p *planner) watchAbsence(r *status.Resource, task string, interval uint32, place status.NodeID) {
+func (p *planner) monitorStopped(r *status.Resource, task string, interval uint32, place status.NodeID) {
 	if p.s.Whole(r.Index) != r.Index {
 		return
 	}
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
 		if n == place {
-			if x := p.running(r.Index, n, task, interval); x != none {
+			if x := p.findRecurring(r.Index, n, task, interval); x != none {
 				p.relate(p.cancel(r, n, task, interval, ""), p.find(r.Index, start, n), waits)
 			}
 			continue
 		}
-		there := p.running(r.Index, n, task, interval) != none
+		there := p.findRecurring(r.Index, n, task, interval) != none
 		x := p.operation(r.Index, n, task, interval)
 		p.steps[x].needed = !there || p.willStop(r.Index, n)
-		p.steps[x].impossible = !answers(node)
+		p.steps[x].impossible = !responsive(node)
 		p.relate(p.find(r.Index, stop, n), x, waits)
 		p.relate(p.find(r.Index, probe, n), x, waits)
 	}
 }
 
 // findRecurring returns the step of a recurring operation on a node, or none.
-func (p *planner) running(r status.ResID, n status.NodeID, task string, interval uint32) id {
+func (p *planner) findRecurring(r status.ResID, n status.NodeID, task string, interval uint32) id {
 	return p.keyed(r, transition.OpKey(p.s.Resources[r].ID, task, time.Duration(interval)*time.Millisecond), n)
 }
 
 // isDuplicateOp reports whether operation i shares its name and interval with another, so that results would be ambiguous.
-func twice(c *model.Resource, i int) bool {
+func isDuplicateOp(c *model.Resource, i int) bool {
 	ms, _ := effective.Millis(c.Ops[i].Interval)
 	for j := range c.Ops {
 		if other, _ := effective.Millis(c.Ops[j].Interval); j != i && other == ms && c.Ops[j].Name == c.Ops[i].Name {

@@ -41,7 +41,7 @@ func TestReferenceSummaries(t *testing.T) {
 			t.Fatalf("%s: %v", f[0], err)
 		}
 		_, r := decide(root, moment(t, root, strings.TrimPrefix(f[3], "-t|")))
-		got, want := told(r), summary(read("summary", f[0]+".summary"))
+		got, want := summaryLines(r), summary(read("summary", f[0]+".summary"))
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
@@ -75,7 +75,7 @@ func moment(t *testing.T, root *cib.Element, given string) time.Time {
 
 var quoted = regexp.MustCompile(` '(.*)'$`)
 
-// summary are the lines of crm_simulate's transition summary, as [told] writes them.
+// summary are the lines of crm_simulate's transition summary, as [summaryLines] writes them.
 func summary(text string) (out []string) {
 	_, text, _ = strings.Cut(text, "Transition Summary:\n")
 	for line := range strings.Lines(text) {

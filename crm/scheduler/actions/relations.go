@@ -5,37 +5,37 @@ package actions
 type effects uint32
 
 const (
-	waits       effects = 1 << iota // the second comes after the first, if both happen
-	pulls                           // if the first is needed, so is the second, unless a live migration replaces the first
-	completes                       // like pulls, even if a live migration replaces the first
-	gates                           // if the first is impossible, so is the second
-	spares                          // like gates, unless the second's goal is already reached; see [solver.weakGate]
-	holds                           // like gates, but only if both are needed and the second's node is not fenced
-	calls                           // if the second is needed, so is the first
-	forces                          // if the second is impossible, the first is needed
-	sticks                          // if the first, a stop, is impossible, so is a needed second; see [solver.stuck]
-	keeps                           // like gates, with a colocation as the reason
-	breaks                          // a second that is needed and not live cancels the first's live migration
-	hinders                         // like cancelsMigration, but only to break a cycle; see [solver.breakCycles]
-	counts                          // the second is a milestone that counts how many of its firsts are possible
-	unlessMoved                     // limits waits: not if a live migration replaces the second
-	unlessLive                      // limits waits: not if a live migration replaces only the first
-	mild                            // marks an optional order, which does not wait for the stop of a whole bundle
-	courtesy                        // limits waits: dropped if it closes a cycle
+	waits                 effects = 1 << iota // the second comes after the first, if both happen
+	pulls                                     // if the first is needed, so is the second, unless a live migration replaces the first
+	pullsAlways                               // like pulls, even if a live migration replaces the first
+	gates                                     // if the first is impossible, so is the second
+	gatesWeakly                               // like gates, unless the second's goal is already reached; see [solver.weakGate]
+	gatesIfNeeded                             // like gates, but only if both are needed and the second's node is not fenced
+	pullsBack                                 // if the second is needed, so is the first
+	pullsBackIfImpossible                     // if the second is impossible, the first is needed
+	gatesIfStuck                              // if the first, a stop, is impossible, so is a needed second; see [solver.stuck]
+	gatesColocated                            // like gates, with a colocation as the reason
+	cancelsMigration                          // a second that is needed and not live cancels the first's live migration
+	mayCancelMigration                        // like cancelsMigration, but only to break a cycle; see [solver.breakCycles]
+	counts                                    // the second is a milestone that counts how many of its firsts are possible
+	unlessMoved                               // limits waits: not if a live migration replaces the second
+	unlessLive                                // limits waits: not if a live migration replaces only the first
+	optionalOrder                             // marks an optional order, which does not wait for the stop of a whole bundle
+	bestEffort                                // limits waits: dropped if it closes a cycle
 )
 
 // forwardEffects propagate from the first step to the second, and backwardEffects from the second to the first.
 const (
-	ahead = pulls | completes | gates | spares | holds | sticks | keeps | counts
-	back  = calls | forces | breaks
+	forwardEffects  = pulls | pullsAlways | gates | gatesWeakly | gatesIfNeeded | gatesIfStuck | gatesColocated | counts
+	backwardEffects = pullsBack | pullsBackIfImpossible | cancelsMigration
 )
 
 // relation is an edge between two steps in the solver's dependency graph.
 type relation struct {
 	first, second id
 	effects       effects
-	told          id // the step that the summary names as the cause; none means first
-	asker         id // the step whose evaluation applies this relation; usually second
+	blame         id // the step that the summary names as the cause; none means first
+	owner         id // the step whose evaluation applies this relation; usually second
 }
 
 func (p *planner) relate(first, second id, e effects) { p.relateFor(second, first, second, e) }
@@ -50,16 +50,16 @@ func (p *planner) relateAll(firsts, seconds []id, e effects) {
 }
 
 // relateFor is like relate, but the solver applies the relation when it evaluates owner. It ignores steps that are none.
-func (p *planner) relateFor(asker, first, second id, e effects) {
-	if asker != none && first != none && second != none && first != second {
-		p.relations = append(p.relations, relation{first, second, e, none, asker})
+func (p *planner) relateFor(owner, first, second id, e effects) {
+	if owner != none && first != none && second != none && first != second {
+		p.relations = append(p.relations, relation{first, second, e, none, owner})
 	}
 }
 
 // source returns the step that the summary names as the cause.
 func (r *relation) source() id {
-	if r.told != none {
-		return r.told
+	if r.blame != none {
+		return r.blame
 	}
 	return r.first
 }

@@ -69,10 +69,10 @@ func TestRules(t *testing.T) {
 	} {
 		t.Run(c.rule, func(t *testing.T) {
 			s, r := decide(cluster(t, c.world), now)
-			got := told(r)
+			got := summaryLines(r)
 			slices.Sort(got)
-			if text := strings.Join(got, "\n"); text != c.told {
-				t.Errorf("summary:\n%s\nwant:\n%s", text, c.told)
+			if text := strings.Join(got, "\n"); text != c.summary {
+				t.Errorf("summary:\n%s\nwant:\n%s", text, c.summary)
 			}
 			for _, names := range c.chains {
 				if err := chain(s, r, strings.Fields(names)...); err != nil {

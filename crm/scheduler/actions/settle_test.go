@@ -28,7 +28,7 @@ func draw(t *rapid.T) string {
 		for _, r := range rsc {
 			b.WriteString(pick(r+" on "+n, "", "", r+" ", r+"! "))
 		}
-		b.WriteString(pick("news on "+n, "", "new a d"))
+		b.WriteString(pick("unprobed on "+n, "", "new a d"))
 	}
 	b.WriteString("\nproperty stonith-enabled=true\nprimitive device stonith:fence_ipmilan\n")
 	for _, r := range rsc {
@@ -66,7 +66,7 @@ func TestPropSettles(t *testing.T) {
 		for range 8 {
 			_, r := decide(root, at)
 			at = at.Add(time.Minute)
-			last = told(r)
+			last = summaryLines(r)
 			if !slices.ContainsFunc(r.Plan.Actions, real) {
 				for _, c := range r.Plan.Changes {
 					if !c.Blocked || c.Reason == "" {

@@ -22,7 +22,7 @@ const (
 type solver struct {
 	*planner
 	before, after [][]*relation // by step: the relations that it owns, and those whose source it is
-	news          bool          // a fact has become true in this pass
+	changed       bool          // a fact has become true in this pass
 	late          bool          // the previous pass changed nothing, so the rules of last resort apply
 }
 
@@ -31,8 +31,8 @@ func (p *planner) solve() {
 	v.before, v.after = make([][]*relation, len(p.steps)), make([][]*relation, len(p.steps))
 	for i := range p.relations {
 		r := &p.relations[i]
-		if r.effects&(ahead|back) != 0 {
-			v.before[r.asker] = append(v.before[r.asker], r)
+		if r.effects&(forwardEffects|backwardEffects) != 0 {
+			v.before[r.owner] = append(v.before[r.owner], r)
 			v.after[r.source()] = append(v.after[r.source()], r)
 		}
 		if r.effects&counts != 0 {
@@ -42,47 +42,47 @@ func (p *planner) solve() {
 	for i := range p.steps {
 		s := &p.steps[i]
 		if s.impossible {
-			v.bar(id(i))
+			v.markImpossible(id(i))
 		}
 	}
 	for i := range p.relations {
-		if r := &p.relations[i]; r.effects&gates != 0 && v.strands(r) {
+		if r := &p.relations[i]; r.effects&gates != 0 && v.waitsInVain(r) {
 			v.mark(r.second, impossible, r.source())
 			v.steps[r.second].awaits = v.steps[r.first].res
 		}
 	}
 	for i := range p.steps {
 		for _, r := range v.before[i] {
-			if p.steps[i].needed && r.effects&calls != 0 && p.steps[r.first].pseudo {
+			if p.steps[i].needed && r.effects&pullsBack != 0 && p.steps[r.first].pseudo {
 				v.mark(r.first, needed, r.second) // the milestone that comes before a step in its collective
 			}
 		}
 	}
-	for v.news = true; v.news || !v.late; {
-		v.late = !v.news
-		v.news = false
+	for v.changed = true; v.changed || !v.late; {
+		v.late = !v.changed
+		v.changed = false
 		for x := len(p.steps) - 1; x >= 0; x-- {
-			v.ask(id(x))
+			v.evaluate(id(x))
 		}
-		if v.late && !v.news {
-			v.breakCircles()
+		if v.late && !v.changed {
+			v.breakCycles()
 		}
 	}
 }
 
 // evaluate applies the relations that step x owns, and continues with every step that has changed.
-func (v *solver) ask(x id) {
+func (v *solver) evaluate(x id) {
 	was := v.facts(x)
 	for _, r := range slices.Backward(v.before[x]) {
 		first, second := v.facts(r.first), v.facts(r.second)
 		v.backward(r)
 		if v.facts(r.first) != first && !v.steps[r.first].pseudo {
-			v.follow(r.first)
-			v.ask(r.first)
+			v.propagate(r.first)
+			v.evaluate(r.first)
 		}
 		v.forward(r)
 		if r.second != x && v.facts(r.second) != second {
-			v.ask(r.second)
+			v.evaluate(r.second)
 		}
 	}
 	s := &v.steps[x]
@@ -90,18 +90,18 @@ func (v *solver) ask(x id) {
 		v.mark(x, impossible, none)
 	}
 	if s.impossible && !s.pseudo && (!was.impossible || s.node == status.NoNode) {
-		v.keepPartners(x)
+		v.blockColocated(x)
 	}
 	if v.facts(x) != was {
-		v.follow(x)
+		v.propagate(x)
 	}
 }
 
 // propagate evaluates the successors of x that can still change.
-func (v *solver) follow(x id) {
+func (v *solver) propagate(x id) {
 	for _, r := range slices.Backward(v.after[x]) {
-		if r.effects&ahead != 0 && v.facts(r.second) != (facts{true, true}) {
-			v.ask(r.asker)
+		if r.effects&forwardEffects != 0 && v.facts(r.second) != (facts{true, true}) {
+			v.evaluate(r.owner)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (v *solver) facts(x id) facts { return facts{v.steps[x].needed, v.steps[x].
 
 // waitsInVain reports whether r orders the start of an inactive resource after that of a failed, unmanaged one, which will
 // never start. A blocked resource is excluded, because it has no start to wait for.
-func (p *planner) strands(r *relation) bool {
+func (p *planner) waitsInVain(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
 	if first.verb != start || second.verb != start || first.res == status.NoRes || second.res == status.NoRes || second.pseudo {
 		return false
@@ -127,19 +127,19 @@ func (v *solver) mark(n id, f fact, from id) {
 	v.explain(s, f, from)
 	switch {
 	case f == needed && !s.needed:
-		s.needed, v.news = true, true
+		s.needed, v.changed = true, true
 	case f == impossible && !s.impossible:
 		if from != none {
 			s.awaits = v.steps[from].awaits
 		}
-		v.bar(n)
+		v.markImpossible(n)
 	}
 }
 
 // markImpossible makes a step impossible, and lowers the count of each milestone that counts it.
-func (v *solver) bar(n id) {
+func (v *solver) markImpossible(n id) {
 	s := &v.steps[n]
-	s.impossible, v.news = true, true
+	s.impossible, v.changed = true, true
 	v.interrupt(n, none) // nor can it arrive there
 	for _, r := range v.after[n] {
 		if r.effects&counts != 0 {
@@ -150,28 +150,28 @@ func (v *solver) bar(n id) {
 
 // blockColocated blocks the steps that are colocated with the impossible start or promotion n, or with a collective that n makes
 // impossible. Clone instances are blocked in a late pass instead, so that an equivalent order is reported as their cause.
-func (v *solver) keepPartners(n id) {
+func (v *solver) blockColocated(n id) {
 	if s := &v.steps[n]; s.verb.up() {
-		v.keepWith(n, v.partner(s))
+		v.blockColocatedWith(n, v.reportedName(s))
 	}
 }
 
 // blockColocatedWith is the recursive part of blockColocated. name is the resource to report as the cause.
-func (v *solver) keepWith(n id, name string) {
+func (v *solver) blockColocatedWith(n id, name string) {
 	for _, r := range v.after[n] {
 		second := &v.steps[r.second]
 		switch {
-		case r.effects&keeps != 0 && !second.impossible && (v.cloneOf(second.res) == nil || v.s.Bundled(second.res)):
-			v.keepDown(r.second, name)
-			v.keepPartners(r.second)
-		case r.effects&(counts|completes) != 0 && second.pseudo && second.possible < second.atLeast && !v.steps[n].pseudo:
-			v.keepWith(r.second, name)
+		case r.effects&gatesColocated != 0 && !second.impossible && (v.cloneOf(second.res) == nil || v.s.Bundled(second.res)):
+			v.blockByColocation(r.second, name)
+			v.blockColocated(r.second)
+		case r.effects&(counts|pullsAlways) != 0 && second.pseudo && second.possible < second.atLeast && !v.steps[n].pseudo:
+			v.blockColocatedWith(r.second, name)
 		}
 	}
 }
 
 // reportedName returns the resource to name in "colocation with": the step's group or clone, unless the step has no node.
-func (v *solver) partner(s *step) string {
+func (v *solver) reportedName(s *step) string {
 	r := &v.s.Resources[s.res]
 	for s.node != status.NoNode && r.Parent != status.NoRes && v.s.Resources[r.Parent].Bundle == nil {
 		r = &v.s.Resources[r.Parent]
@@ -182,7 +182,7 @@ func (v *solver) partner(s *step) string {
 // forward carries what is known of the first step to the second.
 func (v *solver) forward(r *relation) {
 	first := &v.steps[r.first]
-	if first.needed && (r.effects&completes != 0 || r.effects&pulls != 0 && !v.live(first)) && !v.pointless(&v.steps[r.second]) {
+	if first.needed && (r.effects&pullsAlways != 0 || r.effects&pulls != 0 && !v.live(first)) && !v.skipPromotion(&v.steps[r.second]) {
 		v.mark(r.second, needed, r.source())
 	}
 	if !first.impossible {
@@ -191,8 +191,8 @@ func (v *solver) forward(r *relation) {
 	if second := &v.steps[r.second]; r.effects&counts != 0 && second.possible < second.atLeast {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&keeps != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order bars a milestone, but not what runs behind it
-		v.keepDown(r.second, v.partner(first))
+	if r.effects&gatesColocated != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order bars a milestone, but not what runs behind it
+		v.blockByColocation(r.second, v.reportedName(first))
 	}
 	if r.effects&gates != 0 {
 		if first.needed {
@@ -200,23 +200,23 @@ func (v *solver) forward(r *relation) {
 		}
 		v.mark(r.second, impossible, r.source())
 		if !first.pseudo {
-			v.keepPartners(r.second)
+			v.blockColocated(r.second)
 		}
 	}
-	if r.effects&sticks != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
+	if r.effects&gatesIfStuck != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if second := &v.steps[r.second]; r.effects&holds != 0 && first.needed && second.needed && !v.willBeFenced(second.node) {
+	if second := &v.steps[r.second]; r.effects&gatesIfNeeded != 0 && first.needed && second.needed && !v.willBeFenced(second.node) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&spares != 0 && (first.needed || first.verb != demoted) { // a clone that is left alone has nothing to demote
+	if r.effects&gatesWeakly != 0 && (first.needed || first.verb != demoted) { // a clone that is left alone has nothing to demote
 		v.weakGate(r)
 	}
 }
 
 // skipPromotion reports whether s is a promotion that must not become needed: its resource is unmanaged or cannot start.
 // That is known only in a late pass, so all promotions are skipped until then.
-func (v *solver) pointless(s *step) bool {
+func (v *solver) skipPromotion(s *step) bool {
 	if s.verb != promote || s.pseudo {
 		return false
 	}
@@ -227,23 +227,23 @@ func (v *solver) pointless(s *step) bool {
 // backward carries what is known of the second to the first.
 func (v *solver) backward(r *relation) {
 	second := &v.steps[r.second]
-	if r.effects&calls != 0 && second.needed {
+	if r.effects&pullsBack != 0 && second.needed {
 		v.mark(r.first, needed, r.second)
 	}
-	if r.effects&forces != 0 && second.impossible {
+	if r.effects&pullsBackIfImpossible != 0 && second.impossible {
 		v.mark(r.first, needed, r.second)
 	}
-	if r.effects&breaks != 0 && second.needed && !v.live(second) {
-		told := r.told
-		if told == none {
-			told = r.second
+	if r.effects&cancelsMigration != 0 && second.needed && !v.live(second) {
+		blame := r.blame
+		if blame == none {
+			blame = r.second
 		}
-		v.interrupt(r.first, told)
+		v.interrupt(r.first, blame)
 	}
 }
 
 // blockByColocation makes x impossible, with the colocated resource that cannot start as the reason.
-func (v *solver) keepDown(x id, with string) {
+func (v *solver) blockByColocation(x id, with string) {
 	if s := &v.steps[x]; s.cause.text == "" && !s.impossible && s.cause.from == none {
 		s.cause.text = togetherWith + with
 		s.cause.with = with
@@ -287,8 +287,8 @@ var causes = [...]string{needed: "required ", impossible: "unrunnable ", interru
 
 // explain records why f becomes true of s. The first reason from another resource wins; the resource's own steps give no text.
 func (v *solver) explain(s *step, f fact, from id) {
-	news := f == needed && !s.needed || f == impossible && (!s.impossible || s.cause.from != none)
-	if from == none || s.cause.text != "" || !news {
+	isNew := f == needed && !s.needed || f == impossible && (!s.impossible || s.cause.from != none)
+	if from == none || s.cause.text != "" || !isNew {
 		return
 	}
 	s.cause.from = from

@@ -24,16 +24,16 @@ const (
 	stopped
 	promoted
 	demoted
-	leave  // first half of a live migration, on the old node
-	arrive // second half, on the new one
+	migrateTo   // first half of a live migration, on the old node
+	migrateFrom // second half, on the new one
 	probe
 	recurring
 	cancel
 	reload
 	clearFailures
-	forget // deletes the resource's history on the node
-	unlock // the same, to end a shutdown lock
-	tell   // notifies one instance of what happens to the others
+	deleteHistory // deletes the resource's history on the node
+	unlock        // the same, to end a shutdown lock
+	notify        // notifies one instance of what happens to the others
 	fence
 	unfence
 	shutdown
@@ -42,9 +42,9 @@ const (
 
 var tasks = [...]string{start: "start", stop: "stop", promote: "promote", demote: "demote",
 	running: "running", stopped: "stopped", promoted: "promoted", demoted: "demoted",
-	leave: "migrate_to", arrive: "migrate_from", probe: "monitor", recurring: "monitor",
-	cancel: transition.TaskCancel, reload: "reload-agent", clearFailures: transition.TaskClearFailCount, forget: transition.TaskDelete, unlock: "lrm_delete",
-	tell: "notify", fence: transition.TaskFence, unfence: transition.TaskFence, shutdown: transition.TaskShutdown}
+	migrateTo: "migrate_to", migrateFrom: "migrate_from", probe: "monitor", recurring: "monitor",
+	cancel: transition.TaskCancel, reload: "reload-agent", clearFailures: transition.TaskClearFailCount, deleteHistory: transition.TaskDelete, unlock: "lrm_delete",
+	notify: "notify", fence: transition.TaskFence, unfence: transition.TaskFence, shutdown: transition.TaskShutdown}
 
 // end returns the milestone that closes the verb: running for start, stopped for stop, and so on.
 func (v verb) end() verb { return v + running }
@@ -71,14 +71,14 @@ type step struct {
 	underway          bool         // it is repeated although nothing needs it, because its result is unknown
 	pseudo            bool         // runs nothing: only others wait for it
 	atLeast, possible int32        // for a milestone: how many counted steps must be possible, and how many are
-	told              notice       // the notification that the step belongs to, if any
+	notice            notice       // the notification that the step belongs to, if any
 	awaits            status.ResID // the failed, unmanaged resource that blocks the step, or NoRes
 	cause             cause        // why it first became needed or impossible
 }
 
 // down reports whether the step belongs to a stop or demotion, or notifies of one.
 func (s *step) down() bool {
-	return s.verb.down() || s.told.operation == tasks[stop] || s.told.operation == tasks[demote]
+	return s.verb.down() || s.notice.operation == tasks[stop] || s.notice.operation == tasks[demote]
 }
 
 // notice identifies a notification. when is "pre", "post", "confirmed-pre" or "confirmed-post". operation is the task,
@@ -104,14 +104,14 @@ func (p *planner) new(s step) id {
 	s.cause.from, s.awaits = none, status.NoRes
 	p.steps = append(p.steps, s)
 	if s.res != status.NoRes {
-		p.of[s.res] = append(p.of[s.res], n)
+		p.stepsOf[s.res] = append(p.stepsOf[s.res], n)
 	}
 	return n
 }
 
 // find returns a resource's step on a node (NoNode: on any), none without one.
 func (p *planner) find(r status.ResID, v verb, n status.NodeID) id {
-	for _, x := range p.of[r] {
+	for _, x := range p.stepsOf[r] {
 		if s := &p.steps[x]; s.verb == v && (n == status.NoNode || s.node == n) {
 			return x
 		}
@@ -124,7 +124,7 @@ func (p *planner) at(r status.ResID, v verb) id { return p.find(r, v, status.NoN
 
 // keyed returns a resource's step with a key on a node, none without one.
 func (p *planner) keyed(r status.ResID, key string, n status.NodeID) id {
-	for _, x := range p.of[r] {
+	for _, x := range p.stepsOf[r] {
 		if s := &p.steps[x]; s.key == key && s.node == n {
 			return x
 		}
@@ -133,7 +133,7 @@ func (p *planner) keyed(r status.ResID, key string, n status.NodeID) id {
 }
 
 // ensure returns a resource's step on a node, and creates it if necessary.
-func (p *planner) get(r status.ResID, v verb, n status.NodeID) id {
+func (p *planner) ensure(r status.ResID, v verb, n status.NodeID) id {
 	if x := p.find(r, v, n); x != none {
 		return x
 	}
@@ -145,7 +145,7 @@ func (p *planner) all(r status.ResID, v verb) (out []id) {
 	if r == status.NoRes {
 		return nil
 	}
-	for _, x := range p.of[r] {
+	for _, x := range p.stepsOf[r] {
 		if p.steps[x].verb == v {
 			out = append(out, x)
 		}

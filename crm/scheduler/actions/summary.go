@@ -24,18 +24,18 @@ func (p *planner) summary() (out []Change) {
 			Reason: s.cause.text, Blocked: s.impossible, To: node.Name, FenceAction: p.fenceAction(s.node)})
 	}
 	for _, n := range slices.Backward(p.s.NodesByName) {
-		if x := p.on[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {
+		if x := p.unfences[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {
 			out = append(out, Change{Verb: "Fence (on)", Subject: p.s.Nodes[n].Name, Resource: status.NoRes, Reason: p.steps[x].cause.text,
 				To: p.s.Nodes[n].Name, FenceAction: "on"})
 		}
 	}
 	for _, r := range p.in.Order {
-		out = p.tellChange(&p.s.Resources[r], out)
+		out = p.appendChanges(&p.s.Resources[r], out)
 	}
 	return out
 }
 
-func (p *planner) tellChange(r *status.Resource, out []Change) []Change {
+func (p *planner) appendChanges(r *status.Resource, out []Change) []Change {
 	switch r.Kind {
 	case model.Primitive:
 		return p.primitiveChange(r, out)
@@ -43,14 +43,14 @@ func (p *planner) tellChange(r *status.Resource, out []Change) []Change {
 		for _, c := range r.Bundle.Replicas {
 			for _, x := range [...]status.ResID{c.IP, c.Container, c.Remote, c.Member} {
 				if x != status.NoRes {
-					out = p.tellChange(&p.s.Resources[x], out)
+					out = p.appendChanges(&p.s.Resources[x], out)
 				}
 			}
 		}
 		return out
 	}
 	for _, c := range p.children(r) {
-		out = p.tellChange(&p.s.Resources[c], out)
+		out = p.appendChanges(&p.s.Resources[c], out)
 	}
 	return out
 }
@@ -71,82 +71,82 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		}
 		return &missingStep
 	}
-	up, raise := at(start, status.NoNode), at(promote, status.NoNode)
+	startStep, promoteStep := at(start, status.NoNode), at(promote, status.NoNode)
 	add := func(verb, detail string, s *step, why cause) {
 		out = append(out, Change{Verb: verb, Subject: r.ID, Resource: r.Index, Detail: detail, Reason: why.text, Blocked: s.impossible,
 			From: p.s.NameOf(from), To: p.s.NameOf(place), Unplaced: why.text == noNode, With: why.with})
 	}
-	was, will := p.label(r, r.Role), p.label(r, role)
+	oldRole, newRole := p.label(r, r.Role), p.label(r, role)
 	if r.Promotable && r.Parent != status.NoRes && p.onlyStarted(r) {
-		was = r.Role.String()
+		oldRole = r.Role.String()
 	}
 	if from == status.NoNode {
 		switch {
 		case place == status.NoNode:
 		case role == status.RolePromoted:
-			add("Promote", "Stopped -> Promoted "+p.s.Nodes[place].Name, raise, raise.cause)
-		case len(r.Dangling) > 0 && !up.impossible: // it stops first on the node that it has migrated from
-			add("Restart", p.s.Nodes[place].Name, up, up.cause)
+			add("Promote", "Stopped -> Promoted "+p.s.Nodes[place].Name, promoteStep, promoteStep.cause)
+		case len(r.Dangling) > 0 && !startStep.impossible: // it stops first on the node that it has migrated from
+			add("Restart", p.s.Nodes[place].Name, startStep, startStep.cause)
 		default:
-			add("Start", p.s.Nodes[place].Name, up, up.cause)
-			if up.awaits != status.NoRes && !p.containerDown(r, place) {
-				out[len(out)-1].Awaits = p.s.Resources[up.awaits].ID
+			add("Start", p.s.Nodes[place].Name, startStep, startStep.cause)
+			if startStep.awaits != status.NoRes && !p.containerDown(r, place) {
+				out[len(out)-1].Awaits = p.s.Resources[startStep.awaits].ID
 			}
 		}
 		return out
 	}
-	if place == status.NoNode || up.impossible && up.needed {
+	if place == status.NoNode || startStep.impossible && startStep.needed {
 		if place == status.NoNode {
-			was = strings.TrimPrefix(was, status.RoleStarted.String())
+			oldRole = strings.TrimPrefix(oldRole, status.RoleStarted.String())
 		}
 		nodes := r.Active
 		if place != status.NoNode && at(stop, from).needed {
 			nodes = []status.NodeID{from} // the format has one line for a resource that has a place and cannot start there
 		}
 		for _, n := range nodes {
-			if down := at(stop, n); down.needed {
-				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
+			if stopStep := at(stop, n); stopStep.needed {
+				add("Stop", spaced(oldRole, p.s.Nodes[n].Name), stopStep, p.whyStopped(stopStep, startStep, place != status.NoNode))
 				out[len(out)-1].From = p.s.Nodes[n].Name
 				out[len(out)-1].To = ""
 			}
 		}
 		return out
 	}
-	down := at(stop, from)
-	here, there := p.s.Nodes[from].Name, p.s.Nodes[place].Name
-	detail := there
+	stopStep := at(stop, from)
+	source, target := p.s.Nodes[from].Name, p.s.Nodes[place].Name
+	detail := target
 	switch {
-	case from != place && was != will:
-		detail = spaced(was, here) + " -> " + spaced(will, there)
+	case from != place && oldRole != newRole:
+		detail = spaced(oldRole, source) + " -> " + spaced(newRole, target)
 	case from != place:
-		detail = here + " -> " + spaced(there, will)
-	case was != will:
-		detail = was + " -> " + will + " " + there
-	case down.needed || raise.needed || at(reload, place).needed:
-		detail = spaced(will, there)
+		detail = source + " -> " + spaced(target, newRole)
+	case oldRole != newRole:
+		detail = oldRole + " -> " + newRole + " " + target
+	case stopStep.needed || promoteStep.needed || at(reload, place).needed:
+		detail = spaced(newRole, target)
 	}
-	lowered := at(demote, from)
+	demoteStep := at(demote, from)
 	switch {
 	case from != place && live:
-		add("Migrate", detail, up, up.cause)
-	case down.needed && r.Failed && (r.StopIfFailed || role == status.RolePromoted):
-		add("Recover", detail, up, cause{})
-	case down.needed && from != place:
-		add("Move", detail, up, down.cause)
-	case down.needed:
-		add("Restart", detail, up, up.cause)
+		add("Migrate", detail, startStep, startStep.cause)
+	case stopStep.needed && r.Failed && (r.StopIfFailed || role == status.RolePromoted):
+		add("Recover", detail, startStep, cause{})
+	case stopStep.needed && from != place:
+		add("Move", detail, startStep, stopStep.cause)
+	case stopStep.needed:
+		add("Restart", detail, startStep, startStep.cause)
 	case at(reload, place).needed:
 		add("Reload", detail, at(reload, place), cause{})
-	case lowered.needed && raise.needed && role == status.RolePromoted:
-		add("Re-promote", detail, raise, raise.cause)
-	case raise.needed && role == status.RolePromoted && r.Role != status.RolePromoted:
-		add("Promote", detail, raise, raise.cause)
-	case lowered.needed:
-		add("Demote", detail, lowered, lowered.cause)
-	case up.needed && r.Failed:
-		add("Recover", detail, up, cause{text: severalTimes})
-	case up.needed:
-		add("Restart", detail, up, cause{})
+	case demoteStep.needed && promoteStep.needed && role == status.RolePromoted:
+		add("Re-promote", detail, promoteStep, promoteStep.cause)
+	case promoteStep.needed && role == status.RolePromoted && r.Role != status.RolePromoted:
+		add("Promote", detail, promoteStep, promoteStep.cause)
+	case demoteStep.needed:
+		add("Demote", detail, demoteStep, demoteStep.cause)
+	case startStep.needed && r.Failed:
+		add("Recover", detail, startStep, cause{text: severalTimes})
+	case startStep.needed:
+		add("Restart", detail, startStep, cause{})
 	}
 	return out
 }
@@ -192,7 +192,7 @@ var missingStep = step{node: status.NoNode, awaits: status.NoRes}
 // label returns the role as the summary prints it: "" for a resource that is not promotable.
 func (p *planner) label(r *status.Resource, role status.Role) string {
 	switch {
-	case p.miscast(r):
+	case p.hasStaleRole(r):
 		return role.String()
 	case !p.s.Resources[p.s.Top(r.Index)].Promotable:
 		return ""

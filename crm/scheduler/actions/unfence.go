@@ -16,22 +16,22 @@ import (
 func (p *planner) unfencing() {
 	if slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.NeedsUnfencing }) {
 		for _, n := range p.s.NodesByName {
-			p.switchOn(n)
+			p.ensureUnfence(n)
 		}
 	}
 }
 
-func (p *planner) switchOn(n status.NodeID) {
-	if node := &p.s.Nodes[n]; p.s.Unfencing && p.on[n] == none {
-		p.on[n] = p.new(step{verb: unfence, res: status.NoRes, node: n, key: "stonith-" + node.Name + "-on"})
+func (p *planner) ensureUnfence(n status.NodeID) {
+	if node := &p.s.Nodes[n]; p.s.Unfencing && p.unfences[n] == none {
+		p.unfences[n] = p.new(step{verb: unfence, res: status.NoRes, node: n, key: "stonith-" + node.Name + "-on"})
 	}
 }
 
 // unfenceAgain unfences a node again if r, whose definition has changed, is a device that provides unfencing.
-func (p *planner) switchOnAgain(r *status.Resource, n status.NodeID, reason string) {
+func (p *planner) unfenceAgain(r *status.Resource, n status.NodeID, reason string) {
 	if p.s.Unfencing && r.FenceDevice && r.Meta["provides"] == "unfencing" {
-		p.switchOn(n)
-		p.need(p.on[n], reason)
+		p.ensureUnfence(n)
+		p.need(p.unfences[n], reason)
 	}
 }
 
@@ -40,12 +40,12 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 	if !r.FenceDevice && !r.NeedsUnfencing {
 		return
 	}
-	for _, x := range p.of[r.Index] {
+	for _, x := range p.stepsOf[r.Index] {
 		s := &p.steps[x]
-		if s.node == status.NoNode || p.on[s.node] == none || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
+		if s.node == status.NoNode || p.unfences[s.node] == none || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
 			continue
 		}
-		on := p.on[s.node]
+		on := p.unfences[s.node]
 		if since := p.s.Nodes[s.node].Attributes[transition.AttrUnfenced]; since == "" || since == "0" {
 			o := &p.steps[on]
 			o.needed, o.cause.text = o.needed || s.needed, cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)

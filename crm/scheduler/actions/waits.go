@@ -18,8 +18,8 @@ func (p *planner) waitForProbes() {
 	starts := map[id][]id{} // what starts after a start; what starts through a connection does not depend on it otherwise
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
-		if upward(first) && upward(second) && !p.s.Resources[first.res].RemoteConnection &&
-			(r.effects&(pulls|completes|gates) != 0 || first.res == second.res) {
+		if belongsToStart(first) && belongsToStart(second) && !p.s.Resources[first.res].RemoteConnection &&
+			(r.effects&(pulls|pullsAlways|gates) != 0 || first.res == second.res) {
 			starts[r.first] = append(starts[r.first], r.second)
 		}
 	}
@@ -54,9 +54,9 @@ func (p *planner) waitForProbes() {
 	p.relations = append(p.relations, more...)
 }
 
-// upward reports whether a step is a start, or a milestone of starts.
-func upward(s *step) bool {
-	return s.verb == start || s.verb == running || s.told.operation == "start"
+// belongsToStart reports whether a step is a start, or a milestone of starts.
+func belongsToStart(s *step) bool {
+	return s.verb == start || s.verb == running || s.notice.operation == "start"
 }
 
 // waitWithoutMilestone orders a clone's instances directly after its probes if the clone's start milestone, which normally

@@ -14,7 +14,7 @@ import (
 func (p *planner) write() *Result {
 	plan := &Plan{Actions: make([]Action, len(p.steps))}
 	for i := range p.s.Resources {
-		if r := &p.s.Resources[i]; r.Kind == model.Bundle && p.opens(r) {
+		if r := &p.s.Resources[i]; r.Kind == model.Bundle && p.forcesBundleStart(r) {
 			s := &p.steps[p.at(r.Index, start)]
 			s.underway, s.impossible = true, false
 		}
@@ -27,15 +27,15 @@ func (p *planner) write() *Result {
 			Optional: !s.needed, Runnable: !s.impossible, Pseudo: s.pseudo, InGraph: (s.needed || s.underway) && !s.impossible,
 			Reason: s.cause.text, Cause: transition.ActionID(s.cause.from + 1)}
 	}
-	p.untangle()
+	p.dropWeakCycles()
 	edges := make([][]edge, len(p.steps))
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
-		if r.effects&waits == 0 || !p.drawn(r.first) || !p.drawn(r.second) || second.impossible && slices.Contains(p.room, r.first) ||
-			second.impossible && second.verb == recurring && first.told.when != "" && first.told.operation != "demote" {
+		if r.effects&waits == 0 || !p.drawn(r.first) || !p.drawn(r.second) || second.impossible && slices.Contains(p.loadStopped, r.first) ||
+			second.impossible && second.verb == recurring && first.notice.when != "" && first.notice.operation != "demote" {
 			continue
 		}
-		solid := p.binds(&r)
+		solid := p.enforced(&r)
 		if solid {
 			plan.Actions[r.second].Before = append(plan.Actions[r.second].Before, transition.ActionID(r.first+1))
 		}
@@ -98,8 +98,8 @@ func (p *planner) drawnName(s *step) string {
 	switch {
 	case s.verb == cancel:
 		key = "Cancel " + key
-	case s.verb == tell && r.HistoryID != "":
-		key = r.HistoryName() + "_" + s.told.when + "_notify_" + s.told.key + "_0"
+	case s.verb == notify && r.HistoryID != "":
+		key = r.HistoryName() + "_" + s.notice.when + "_notify_" + s.notice.key + "_0"
 	}
 	if node == "" && !s.pseudo {
 		node = "<none>"

@@ -43,17 +43,17 @@ const (
 )
 
 // connectionScore is the colocation score between a bundle's connection and its container.
-const connectionPull = 10_000
+const connectionScore = 10_000
 
 // buildBonds turns constraints, groups and bundles into bonds. No later stage reads a colocation constraint.
-func (p *run) translate() {
+func (p *run) buildBonds() {
 	for _, c := range p.s.Config.Constraints {
 		if c, ok := c.(*model.Colocation); ok && p.ev.InEffect(c.Source) {
-			p.constraint(c)
+			p.addColocation(c)
 		}
 	}
 	for i := range p.s.Resources {
-		p.implied(&p.s.Resources[i])
+		p.addImpliedBonds(&p.s.Resources[i])
 	}
 	asDependent, asPrimary := make([][]*Bond, len(p.s.Resources)), make([][]*Bond, len(p.s.Resources)) // by the resource that they name
 	for i := range p.Bonds {
@@ -63,12 +63,12 @@ func (p *run) translate() {
 		asPrimary[b.Primary] = append(asPrimary[b.Primary], b)
 	}
 	for i := range p.s.Resources {
-		p.obeyed = append(p.obeyed, p.sorted(p.bearing(status.ResID(i), asDependent, true), func(b *Bond) status.ResID { return b.Primary }))
-		p.pulling = append(p.pulling, p.sorted(p.bearing(status.ResID(i), asPrimary, false), func(b *Bond) status.ResID { return b.Dependent }))
+		p.asDependent = append(p.asDependent, p.sortBonds(p.effectiveBonds(status.ResID(i), asDependent, true), func(b *Bond) status.ResID { return b.Primary }))
+		p.asPrimary = append(p.asPrimary, p.sortBonds(p.effectiveBonds(status.ResID(i), asPrimary, false), func(b *Bond) status.ResID { return b.Dependent }))
 	}
 }
 
-func (p *run) constraint(c *model.Colocation) {
+func (p *run) addColocation(c *model.Colocation) {
 	points, sets := int32(score.ParseOr(c.Score, 0)), slices.Clone(c.Sets)
 	for i, set := range sets { // in a set, a tag or template is as if its resources were listed
 		sets[i].Members = nil
@@ -83,15 +83,15 @@ func (p *run) constraint(c *model.Colocation) {
 		sets = []model.Set{{Members: []string{c.Dependent}, Role: c.DependentRole}, {Members: []string{c.Primary}, Role: c.PrimaryRole}}
 	}
 	for i, set := range sets {
-		p.setBonds(c, set, points)
+		p.bindWithinSet(c, set, points)
 		if i > 0 { // the previous set (its first member) depends on this set (its last member)
-			p.bind(c, edge(sets[i-1], 0), edge(set, len(set.Members)-1), points)
+			p.bind(c, representatives(sets[i-1], 0), representatives(set, len(set.Members)-1), points)
 		}
 	}
 }
 
 // representatives narrows a sequential set to the member at index i. An unordered set keeps all its members.
-func edge(set model.Set, i int) model.Set {
+func representatives(set model.Set, i int) model.Set {
 	if len(set.Members) > 0 && sequential(set) {
 		set.Members = set.Members[i : i+1]
 	}
@@ -99,12 +99,12 @@ func edge(set model.Set, i int) model.Set {
 }
 
 func sequential(set model.Set) bool {
-	yes, said := cib.ParseBool(set.Sequential)
-	return yes || !said
+	yes, isSet := cib.ParseBool(set.Sequential)
+	return yes || !isSet
 }
 
 // bindWithinSet colocates each member of a set with the previous one or, for a negative score, apart from all earlier ones.
-func (p *run) setBonds(c *model.Colocation, set model.Set, points int32) {
+func (p *run) bindWithinSet(c *model.Colocation, set model.Set, points int32) {
 	if !sequential(set) {
 		return
 	}
@@ -119,9 +119,9 @@ func (p *run) setBonds(c *model.Colocation, set model.Set, points int32) {
 		before := set
 		before.Members = set.Members[:i]
 		if points >= 0 {
-			before = edge(set, i-1)
+			before = representatives(set, i-1)
 		}
-		p.bind(c, edge(set, i), before, points)
+		p.bind(c, representatives(set, i), before, points)
 	}
 }
 
@@ -132,20 +132,20 @@ func (p *run) bind(c *model.Colocation, dependents, primaries model.Set, points 
 	}
 	for _, d := range p.subjects("", dependents) {
 		influence := p.s.Resources[d.r].Critical
-		if v, said := cib.ParseBool(c.Influence); said {
+		if v, isSet := cib.ParseBool(c.Influence); isSet {
 			influence = v
 		}
 		for _, to := range p.subjects("", primaries) {
 			if d.r != to.r {
 				p.Bonds = append(p.Bonds, Bond{ID: c.ID, Dependent: d.r, Primary: to.r, Score: points, Attribute: c.NodeAttribute,
-					DependentRole: limit(d.role), PrimaryRole: limit(to.role), Influence: influence})
+					DependentRole: roleFilter(d.role), PrimaryRole: roleFilter(to.role), Influence: influence})
 			}
 		}
 	}
 }
 
 // roleFilter parses the role to which a constraint is limited. It returns RoleUnknown (any role) for Started.
-func limit(role string) status.Role {
+func roleFilter(role string) status.Role {
 	if r := effective.ParseRole(role); r > status.RoleStarted {
 		return r
 	}
@@ -153,30 +153,30 @@ func limit(role string) status.Role {
 }
 
 // addImpliedBonds colocates a resource with its container, the members of a group, and the parts of a bundle's replicas.
-func (p *run) implied(r *status.Resource) {
+func (p *run) addImpliedBonds(r *status.Resource) {
 	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
 		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
-			p.imply(containerBond, r.Index, c, infinity, true)
+			p.addImpliedBond(containerBond, r.Index, c, infinity, true)
 		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
 			p.add(c, here, infinity, reason(OtherReason, p.s.Resources[c].ID+" contains "+r.ID+", which the cluster is not allowed to move"))
 		}
 	}
 	switch r.Kind {
 	case model.Group:
-		for i := 1; i < len(r.Children) && together(r); i++ {
+		for i := 1; i < len(r.Children) && isColocatedGroup(r); i++ {
 			m := r.Children[i]
-			p.imply(groupBond, m, r.Children[i-1], infinity, p.s.Resources[m].Critical)
+			p.addImpliedBond(groupBond, m, r.Children[i-1], infinity, p.s.Resources[m].Critical)
 		}
 	case model.Bundle:
 		for _, rep := range r.Bundle.Replicas {
-			p.imply(containerBond, rep.IP, rep.Container, infinity, true)
-			p.imply(containerBond, rep.Remote, rep.Container, connectionPull, false)
+			p.addImpliedBond(containerBond, rep.IP, rep.Container, infinity, true)
+			p.addImpliedBond(containerBond, rep.Remote, rep.Container, connectionScore, false)
 		}
 	}
 }
 
 // isColocatedGroup reports whether r is a group whose members share a node.
-func together(r *status.Resource) bool {
+func isColocatedGroup(r *status.Resource) bool {
 	if r.Kind != model.Group {
 		return false
 	}
@@ -184,24 +184,24 @@ func together(r *status.Resource) bool {
 	return !set || cib.True(value)
 }
 
-func (p *run) imply(why string, dependent, primary status.ResID, points int32, influence bool) {
+func (p *run) addImpliedBond(why string, dependent, primary status.ResID, points int32, influence bool) {
 	if dependent != status.NoRes {
 		p.Bonds = append(p.Bonds, Bond{ID: why, Dependent: dependent, Primary: primary, Score: points, Influence: influence, Implied: true})
 	}
 }
 
 // resolveName returns the resources to which a name in a constraint refers.
-func (p *run) meant(name string) (out []status.ResID) {
-	if p.made == nil {
-		p.made = map[*model.Resource]status.ResID{}
+func (p *run) resolveName(name string) (out []status.ResID) {
+	if p.byConfig == nil {
+		p.byConfig = map[*model.Resource]status.ResID{}
 		for i := range p.s.Resources {
 			if r := &p.s.Resources[i]; !r.Orphan && !r.Internal && r.Instance == "" {
-				p.made[r.Config] = r.Index
+				p.byConfig[r.Config] = r.Index
 			}
 		}
 	}
 	for _, c := range p.ev.Named(name) {
-		if r, ok := p.made[c]; ok {
+		if r, ok := p.byConfig[c]; ok {
 			out = append(out, r)
 		}
 	}
@@ -211,17 +211,17 @@ func (p *run) meant(name string) (out []status.ResID) {
 // effectiveBonds returns the bonds that affect r as a dependent, or else as a primary: those that name r, and those that
 // it inherits from its group, clone or bundle. A group's first member acts as the dependent for the whole group, and its
 // last member as the primary.
-func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
-	own, up := slices.Clone(named[r]), p.s.Resources[r].Parent
-	if up == status.NoRes {
+func (p *run) effectiveBonds(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
+	own, parent := slices.Clone(named[r]), p.s.Resources[r].Parent
+	if parent == status.NoRes {
 		return own
 	}
-	above := p.bearing(up, named, dependent)
-	switch members := p.s.Resources[up].Children; {
-	case p.s.Resources[up].Kind == model.Clone || p.s.Resources[r].ReplicaContainer:
+	above := p.effectiveBonds(parent, named, dependent)
+	switch members := p.s.Resources[parent].Children; {
+	case p.s.Resources[parent].Kind == model.Clone || p.s.Resources[r].ReplicaContainer:
 		return append(own, above...)
-	case p.s.Resources[up].Kind == model.Bundle:
-	case r == p.member(up, !dependent):
+	case p.s.Resources[parent].Kind == model.Bundle:
+	case r == p.member(parent, !dependent):
 		own = append(own, above...)
 		for _, m := range members {
 			for _, b := range named[m] {
@@ -239,9 +239,9 @@ func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
 
 // sortBonds sorts bonds by the importance of the resource at their other end, highest priority first. [run.choose]
 // additionally applies the mandatory bonds before the optional ones.
-func (p *run) sorted(bonds []*Bond, partner func(*Bond) status.ResID) []*Bond {
+func (p *run) sortBonds(bonds []*Bond, otherEnd func(*Bond) status.ResID) []*Bond {
 	slices.SortFunc(bonds, func(a, b *Bond) int {
-		x, y := &p.s.Resources[partner(a)], &p.s.Resources[partner(b)]
+		x, y := &p.s.Resources[otherEnd(a)], &p.s.Resources[otherEnd(b)]
 		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(y.Kind, x.Kind), status.FalseFirst(y.Promotable, x.Promotable),
 			strings.Compare(x.ID, y.ID), cmp.Compare(b.number, a.number))
 	})

@@ -10,15 +10,15 @@ func (p *run) bundle(r status.ResID) {
 	for _, rep := range b.Replicas {
 		containers = append(containers, rep.Container)
 	}
-	p.match(r, containers, len(containers), b.PerHost)
+	p.placeInstances(r, containers, len(containers), b.PerHost)
 	for _, rep := range b.Replicas {
 		p.settle(rep.IP)
 		if rep.Remote != status.NoRes {
-			p.connect(rep)
+			p.pinConnection(rep)
 			p.settle(rep.Remote)
 		}
 		if rep.Member != status.NoRes {
-			p.fill(b.Member, rep)
+			p.placeInContainer(b.Member, rep)
 			p.usable[rep.Node] = p.Node[rep.Container] != status.NoNode && !p.s.Nodes[rep.Node].Standby
 		}
 	}
@@ -37,7 +37,7 @@ func (p *run) recordBundle(r status.ResID) {
 }
 
 // pinConnection applies to a container on a remote node: its connection must run where that node's connection runs.
-func (p *run) connect(rep status.Replica) {
+func (p *run) pinConnection(rep status.Replica) {
 	at := p.Node[rep.Container]
 	if at == status.NoNode || p.s.Nodes[at].Connection == status.NoRes {
 		return
@@ -51,7 +51,7 @@ func (p *run) connect(rep status.Replica) {
 }
 
 // placeInContainer places a replica's service on the guest node that its container provides, and nowhere else.
-func (p *run) fill(member status.ResID, rep status.Replica) {
+func (p *run) placeInContainer(member status.ResID, rep status.Replica) {
 	for n := range p.s.Nodes {
 		switch v := &p.tables[member][n]; {
 		case *v == absent:

@@ -25,18 +25,18 @@ type CapacityRecord struct {
 }
 
 // usesUtilization reports whether the placement-strategy takes node capacity into account.
-func (p *run) packing() bool {
+func (p *run) usesUtilization() bool {
 	return p.s.Options.Placement != "default" && p.s.Options.Placement != ""
 }
 
-// capacities records what each node has left.
-func (p *run) capacities(what string) {
+// recordCapacities records what each node has left.
+func (p *run) recordCapacities(what string) {
 	for _, n := range p.s.NodesByName {
-		p.Capacities = append(p.Capacities, CapacityRecord{what, status.NoRes, n, listed(p.free[n])})
+		p.Capacities = append(p.Capacities, CapacityRecord{what, status.NoRes, n, sortedCapacities(p.free[n])})
 	}
 }
 
-func listed(values map[string]int) []Capacity {
+func sortedCapacities(values map[string]int) []Capacity {
 	var out []Capacity
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		out = append(out, Capacity{name, values[name]})
@@ -45,9 +45,9 @@ func listed(values map[string]int) []Capacity {
 }
 
 // consumeCapacity subtracts the utilization of r from the free capacity of n.
-func (p *run) take(r status.ResID, n status.NodeID) {
+func (p *run) consumeCapacity(r status.ResID, n status.NodeID) {
 	need := p.s.Resources[r].Utilization
-	p.Capacities = append(p.Capacities, CapacityRecord{"pcmk__assign_resource", r, n, listed(need)})
+	p.Capacities = append(p.Capacities, CapacityRecord{"pcmk__assign_resource", r, n, sortedCapacities(need)})
 	for name, v := range need {
 		if _, has := p.free[n][name]; !has {
 			v = 0 // there is none to take from
@@ -57,7 +57,7 @@ func (p *run) take(r status.ResID, n status.NodeID) {
 }
 
 // compareFree is positive if node a has more free capacity than b in most kinds of utilization.
-func (p *run) freer(a, b status.NodeID) int {
+func (p *run) compareFree(a, b status.NodeID) int {
 	lead, kinds := 0, maps.Clone(p.free[a])
 	maps.Copy(kinds, p.free[b])
 	for name := range kinds {
@@ -77,11 +77,11 @@ func (p *run) fits(need map[string]int, n status.NodeID) bool {
 
 // withRoom returns the best node that has room for a primitive, NoNode if there is none.
 func (p *run) withRoom(r status.ResID) status.NodeID {
-	if !p.packing() {
+	if !p.usesUtilization() {
 		return p.best(r)
 	}
 	need := map[string]int{}
-	for _, o := range p.together(r) {
+	for _, o := range p.colocatedWith(r) {
 		for name, v := range p.s.Resources[o].Utilization {
 			need[name] += v
 		}
@@ -89,15 +89,15 @@ func (p *run) withRoom(r status.ResID) status.NodeID {
 	if p.options.Others != nil && len(need) > 0 {
 		return p.askForRoom(r, need)
 	}
-	p.makeRoom(r, need)
+	p.banFullNodes(r, need)
 	defer func() { p.crowded = false }()
 	return p.best(r)
 }
 
 // banFullNodes bans r from the nodes that cannot hold need, the utilization of r and everything colocated with it. If no
 // node can hold that much, it bans only the nodes that cannot hold r alone.
-func (p *run) makeRoom(r status.ResID, need map[string]int) {
-	p.crowded = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.open(p.tables[r], n) && p.fits(need, n) })
+func (p *run) banFullNodes(r status.ResID, need map[string]int) {
+	p.crowded = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.allows(p.tables[r], n) && p.fits(need, n) })
 	if p.crowded {
 		need = p.s.Resources[r].Utilization
 	}
@@ -110,7 +110,7 @@ func (p *run) makeRoom(r status.ResID, need map[string]int) {
 
 // colocatedWith returns r and all unplaced resources that must share its node: whole groups, but only one instance of a
 // clone or bundle. It leaves out the other dependents of such a clone, because they can use another instance.
-func (p *run) together(r status.ResID) []status.ResID {
+func (p *run) colocatedWith(r status.ResID) []status.ResID {
 	all := []status.ResID{r}
 	for i := 0; i < len(all); i++ {
 		put := func(o status.ResID) {
@@ -125,12 +125,12 @@ func (p *run) together(r status.ResID) []status.ResID {
 				all = append(all, o)
 			}
 		}
-		for _, b := range p.obeyed[all[i]] {
+		for _, b := range p.asDependent[all[i]] {
 			if b.Score >= infinity && b.DependentRole == status.RoleUnknown {
 				put(b.Primary)
 			}
 		}
-		for _, b := range p.pulling[all[i]] {
+		for _, b := range p.asPrimary[all[i]] {
 			onTheWay := b.Primary != p.outermost(r) && p.s.Resources[b.Primary].Kind == model.Clone && p.s.Resources[b.Dependent].Kind != model.Clone
 			if b.Score >= infinity && b.DependentRole == status.RoleUnknown && !onTheWay {
 				put(b.Dependent)

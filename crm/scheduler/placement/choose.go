@@ -12,15 +12,15 @@ import (
 // adds the node preferences of the resources that depend on r. The node with the best score then wins.
 func (p *run) choose(r status.ResID) {
 	for _, mandatory := range []bool{true, false} {
-		for _, b := range p.obeyed[r] {
+		for _, b := range p.asDependent[r] {
 			if b.mandatory() == mandatory {
 				p.place(b.Primary)
-				p.obey(r, b)
+				p.applyColocation(r, b)
 			}
 		}
-		for _, b := range p.pulling[r] {
+		for _, b := range p.asPrimary[r] {
 			if b.mandatory() == mandatory {
-				p.pullOnce(r, p.tables[r], b)
+				p.applyDependent(r, p.tables[r], b)
 			}
 		}
 	}
@@ -31,12 +31,12 @@ func (p *run) choose(r status.ResID) {
 	p.record(stagePrimitive, r)
 	switch {
 	case !p.Managed(r):
-		p.put(r, p.s.CurrentNode(r))
+		p.assign(r, p.s.CurrentNode(r))
 		p.chosen[r] = 0 // it had no choice
 	case p.s.Options.StopAll:
-		p.put(r, status.NoNode)
+		p.assign(r, status.NoNode)
 	default:
-		p.put(r, p.withRoom(r))
+		p.assign(r, p.withRoom(r))
 	}
 }
 
@@ -49,20 +49,20 @@ func (p *run) banEverywhere(r status.ResID, source Reason) {
 }
 
 // assign records the node of a primitive (or NoNode), and updates the node's load and free capacity.
-func (p *run) put(r status.ResID, n status.NodeID) {
+func (p *run) assign(r status.ResID, n status.NodeID) {
 	p.state[r] = placed
 	p.Node[r] = n
 	if n != status.NoNode {
 		p.chosen[r] = p.tables[r][n]
-		p.count(r, n, 1)
-		p.take(r, n)
+		p.addLoad(r, n, 1)
+		p.consumeCapacity(r, n)
 	}
 	if p.s.Resources[r].RemoteConnection {
-		p.connected(r, n != status.NoNode)
+		p.updateRemoteNode(r, n != status.NoNode)
 	}
 }
 
-func (p *run) count(r status.ResID, n status.NodeID, more int) {
+func (p *run) addLoad(r status.ResID, n status.NodeID, more int) {
 	p.load[n] += int32(more)
 	if p.options.Others != nil {
 		p.options.Others.Count(r, n, more)
@@ -71,13 +71,13 @@ func (p *run) count(r status.ResID, n status.NodeID, more int) {
 
 // updateRemoteNode marks the node behind connection r as usable or not, for the resources that are placed later. A node
 // that is unclean only because its connection is down counts as usable. A failed, unmanaged guest does not.
-func (p *run) connected(r status.ResID, placed bool) {
+func (p *run) updateRemoteNode(r status.ResID, placed bool) {
 	if c := p.s.Resources[r].Container; c != status.NoRes && p.s.Resources[c].Failed && !p.Managed(c) {
 		placed = false
 	}
 	for i := range p.s.Nodes {
 		if n := &p.s.Nodes[i]; n.Connection == r && !n.BundleOnly {
-			p.usable[i] = placed && !closed(n) && (!n.Unclean || p.s.Resources[r].Role == status.RoleStopped)
+			p.usable[i] = placed && !refusesResources(n) && (!n.Unclean || p.s.Resources[r].Role == status.RoleStopped)
 		}
 	}
 }
@@ -85,9 +85,9 @@ func (p *run) connected(r status.ResID, placed bool) {
 // best returns the preferred node for a primitive, or NoNode if no node can take it.
 func (p *run) best(r status.ResID) status.NodeID {
 	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.stays(r)
-	n := p.favourite(r, func(n status.NodeID) bool { return p.open(t, n) && (!stays || n == current || t[n] > t[current]) })
+	n := p.bestOf(r, func(n status.NodeID) bool { return p.allows(t, n) && (!stays || n == current || t[n] > t[current]) })
 	if n == status.NoNode && p.s.HaveRemotes { // fall back on a guest node, which may still come up
-		if n = p.favourite(r, func(status.NodeID) bool { return true }); n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
+		if n = p.bestOf(r, func(status.NodeID) bool { return true }); n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
 			n = status.NoNode
 		}
 	}
@@ -97,20 +97,20 @@ func (p *run) best(r status.ResID) status.NodeID {
 // stays reports whether a primitive keeps its current node on equal scores, whatever the load and even without stickiness.
 func (p *run) stays(r status.ResID) bool {
 	t, current := p.tables[r], p.s.CurrentNode(r)
-	return current != status.NoNode && p.open(t, current) && (p.staying || t[current] > 0 && !p.numbered(r))
+	return current != status.NoNode && p.allows(t, current) && (p.staying || t[current] > 0 && !p.isUniqueInstance(r))
 }
 
 // bestOf returns the best node that candidate accepts, or NoNode. If Options.Others is set, it breaks ties in the score.
-func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) status.NodeID {
+func (p *run) bestOf(r status.ResID, candidate func(status.NodeID) bool) status.NodeID {
 	t, current, nodes := p.tables[r], p.s.CurrentNode(r), p.candidates(r, candidate)
 	if len(nodes) == 0 {
 		return status.NoNode
 	}
-	best := slices.MinFunc(nodes, func(a, b status.NodeID) int { return p.prefer(t, current, a, b) })
+	best := slices.MinFunc(nodes, func(a, b status.NodeID) int { return p.compareNodes(t, current, a, b) })
 	if p.options.Others == nil {
 		return best
 	}
-	equal := slices.DeleteFunc(nodes, func(n status.NodeID) bool { return p.worth(t, n) != p.worth(t, best) })
+	equal := slices.DeleteFunc(nodes, func(n status.NodeID) bool { return p.effectiveScore(t, n) != p.effectiveScore(t, best) })
 	if len(equal) == 1 {
 		return best
 	}
@@ -118,28 +118,28 @@ func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) stat
 }
 
 // candidates returns the nodes in a primitive's table that the filter accepts.
-func (p *run) candidates(r status.ResID, such func(status.NodeID) bool) (nodes []status.NodeID) {
+func (p *run) candidates(r status.ResID, filter func(status.NodeID) bool) (nodes []status.NodeID) {
 	for n, points := range p.tables[r] {
-		if points != absent && such(status.NodeID(n)) {
+		if points != absent && filter(status.NodeID(n)) {
 			nodes = append(nodes, status.NodeID(n))
 		}
 	}
 	return nodes
 }
 
-func (p *run) numbered(r status.ResID) bool {
+func (p *run) isUniqueInstance(r status.ResID) bool {
 	return p.s.Resources[r].Instance != "" && p.s.Resources[r].Unique
 }
 
 // allows reports whether node n is usable and has no negative score in t.
-func (p *run) open(t table, n status.NodeID) bool { return p.usable[n] && t[n] >= 0 }
+func (p *run) allows(t table, n status.NodeID) bool { return p.usable[n] && t[n] >= 0 }
 
-// prefer compares two nodes: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
-func (p *run) prefer(t table, current, a, b status.NodeID) int {
+// compareNodes compares two nodes: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
+func (p *run) compareNodes(t table, current, a, b status.NodeID) int {
 	strategy := p.s.Options.Placement
-	c := cmp.Compare(p.worth(t, b), p.worth(t, a))
+	c := cmp.Compare(p.effectiveScore(t, b), p.effectiveScore(t, a))
 	if c == 0 && (strategy == "balanced" || p.crowded) {
-		c = p.freer(b, a)
+		c = p.compareFree(b, a)
 	}
 	if c == 0 && strategy != "minimal" {
 		c = cmp.Or(cmp.Compare(p.load[a], p.load[b]), status.FalseFirst(b == current, a == current))
@@ -151,16 +151,16 @@ func (p *run) prefer(t table, current, a, b status.NodeID) int {
 }
 
 // effectiveScore returns the score of n in t, or -INFINITY if the node is unusable or absent.
-func (p *run) worth(t table, n status.NodeID) int32 {
+func (p *run) effectiveScore(t table, n status.NodeID) int32 {
 	if !p.usable[n] || t[n] == absent {
 		return banned
 	}
 	return t[n]
 }
 
-func (p *run) openings(t table) (count int) {
+func (p *run) countAllowed(t table) (count int) {
 	for n := range t {
-		if p.open(t, status.NodeID(n)) {
+		if p.allows(t, status.NodeID(n)) {
 			count++
 		}
 	}

@@ -12,14 +12,14 @@ func (p *run) clone(k status.ResID) {
 	if rsc.Promotable {
 		p.preferPromotable(k)
 	}
-	for _, b := range p.obeyed[k] {
+	for _, b := range p.asDependent[k] {
 		p.visit(b.Primary)
 	}
-	for _, b := range p.pulling[k] {
-		pull{run: p, at: k, soft: true}.on(p.tables[k], b)
+	for _, b := range p.asPrimary[k] {
+		propagation{run: p, at: k, soft: true}.apply(p.tables[k], b)
 	}
 	p.recordAll(stageClone, k)
-	p.match(k, slices.Clone(rsc.Children), rsc.Clone.Max, rsc.Clone.NodeMax)
+	p.placeInstances(k, slices.Clone(rsc.Children), rsc.Clone.Max, rsc.Clone.NodeMax)
 	if rsc.Promotable {
 		p.promote(k)
 	}
@@ -42,13 +42,13 @@ func (p *run) recordAll(stage string, r status.ResID) {
 
 // placeInstances places the instances of clone k, or the containers of bundle k: at most total, and perNode on each node.
 // It first keeps running instances on their nodes, up to a fair share for each node, and then places the rest.
-func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int) {
-	p.gathered = map[*Bond]*gathered{}
-	defer func() { p.gathered = nil }()
-	m := &matcher{run: p, clone: k, total: total, perNode: perNode, taken: make([]int, len(p.s.Nodes))}
-	fair := max(1, total/max(1, p.openings(p.tables[k]))) // instances that each node deserves
+func (p *run) placeInstances(k status.ResID, instances []status.ResID, total, perNode int) {
+	p.contributions = map[*Bond]*contribution{}
+	defer func() { p.contributions = nil }()
+	m := &instancePlacer{run: p, clone: k, total: total, perNode: perNode, taken: make([]int, len(p.s.Nodes))}
+	fair := max(1, total/max(1, p.countAllowed(p.tables[k]))) // instances that each node deserves
 	p.ranks[k] = p.rank(k, instances)
-	status.MergeSort(instances, func(a, b status.ResID) int { return p.ranks[k].compare(a, b, p.eagerness) })
+	status.MergeSort(instances, func(a, b status.ResID) int { return p.ranks[k].compare(a, b, p.instancePriority) })
 	p.Instances[k] = instances
 	for _, i := range instances {
 		for _, r := range p.parts(i) {
@@ -66,7 +66,7 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 	}
 	for _, i := range instances {
 		if !p.done(i) && m.mayStay(i) && m.taken[p.s.CurrentNode(i)] < fair {
-			m.stay(i, p.s.CurrentNode(i))
+			m.tryStay(i, p.s.CurrentNode(i))
 		}
 	}
 	for _, i := range instances {
@@ -99,7 +99,7 @@ func (p *run) parts(i status.ResID) []status.ResID {
 func (p *run) done(i status.ResID) bool { return p.state[i] == placed }
 
 // instancePlacer holds the state of one call of placeInstances.
-type matcher struct {
+type instancePlacer struct {
 	*run
 	clone          status.ResID
 	total, perNode int
@@ -108,7 +108,7 @@ type matcher struct {
 	occupied       []status.NodeID // where a blocked instance may still be active, even if it gets no place
 }
 
-func (m *matcher) count(i status.ResID) {
+func (m *instancePlacer) count(i status.ResID) {
 	if n := m.nodeOf(i); n != status.NoNode {
 		m.taken[n]++
 		m.placed++
@@ -116,19 +116,19 @@ func (m *matcher) count(i status.ResID) {
 }
 
 // mayStay reports whether an instance runs well on a node that can still have it.
-func (m *matcher) mayStay(i status.ResID) bool {
+func (m *instancePlacer) mayStay(i status.ResID) bool {
 	r, home := &m.s.Resources[i], m.s.CurrentNode(i)
-	return home != status.NoNode && !r.Failed && !r.Orphan && m.open(m.tables[m.clone], home) && m.open(m.tables[i], home)
+	return home != status.NoNode && !r.Failed && !r.Orphan && m.allows(m.tables[m.clone], home) && m.allows(m.tables[i], home)
 }
 
 // tryStay keeps an instance on its current node, unless better nodes have room for all instances that are still to be
 // placed. It places the instance on trial. If another node wins, it undoes that, excludes the node and tries again.
-func (m *matcher) stay(i status.ResID, home status.NodeID) {
-	var passed []status.NodeID
+func (m *instancePlacer) tryStay(i status.ResID, home status.NodeID) {
+	var excluded []status.NodeID
 	for left := m.total - m.placed; left > 0; {
-		undo := m.remember(i)
+		undo := m.checkpoint(i)
 		m.staying = true
-		m.attempt(i, passed)
+		m.attempt(i, excluded)
 		m.staying = false
 		n := m.nodeOf(i)
 		if n == home {
@@ -142,17 +142,17 @@ func (m *matcher) stay(i status.ResID, home status.NodeID) {
 			}
 			return
 		}
-		passed = append(passed, n)
+		excluded = append(excluded, n)
 		left -= m.perNode - m.taken[n]
 	}
 }
 
 // attempt places an instance on a node that has room for one more and is not excluded.
-func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
+func (m *instancePlacer) attempt(i status.ResID, excluded []status.NodeID) {
 	for n := range m.s.Nodes {
 		n := status.NodeID(n)
-		if m.s.Resources[i].Orphan || !m.open(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(passed, n) ||
-			slices.Contains(m.occupied, n) && !m.blocked(i) && !m.keeps(i, n) {
+		if m.s.Resources[i].Orphan || !m.allows(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(excluded, n) ||
+			slices.Contains(m.occupied, n) && !m.blocked(i) && !m.runsUniqueOn(i, n) {
 			for _, r := range m.parts(i) {
 				m.add(r, n, banned, reason(NoRoomForInstance, "the node cannot take another instance"))
 			}
@@ -163,24 +163,24 @@ func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 
 // runsUniqueOn reports whether i is a unique instance that already runs on n. It may share n with a blocked instance,
 // which an anonymous instance may not.
-func (m *matcher) keeps(i status.ResID, n status.NodeID) bool {
-	return m.numbered(i) && m.s.Resources[i].ActiveOn(n)
+func (m *instancePlacer) runsUniqueOn(i status.ResID, n status.NodeID) bool {
+	return m.isUniqueInstance(i) && m.s.Resources[i].ActiveOn(n)
 }
 
 // leaveOut gives a surplus instance no node. An unmanaged instance stays where it is.
-func (m *matcher) leaveOut(i status.ResID) {
+func (m *instancePlacer) leaveOut(i status.ResID) {
 	for _, r := range m.parts(i) {
 		m.banEverywhere(r, reason(NoInstanceLeft, "all instances are in use"))
 		n := status.NoNode
 		if !m.Managed(r) {
 			n = m.s.CurrentNode(r)
 		}
-		m.put(r, n)
+		m.assign(r, n)
 	}
 }
 
 // checkpoint returns a function that undoes everything that placing instance i changes.
-func (p *run) remember(i status.ResID) (undo func()) {
+func (p *run) checkpoint(i status.ResID) (undo func()) {
 	before := map[status.ResID]table{}
 	for _, r := range p.parts(i) {
 		before[r] = slices.Clone(p.tables[r])
@@ -189,16 +189,16 @@ func (p *run) remember(i status.ResID) (undo func()) {
 	return func() {
 		for r, t := range before {
 			p.tables[r] = t
-			p.leave(r)
+			p.unassign(r)
 		}
 		p.Wishes = p.Wishes[:notes]
 	}
 }
 
 // unassign reverses [run.assign].
-func (p *run) leave(r status.ResID) {
+func (p *run) unassign(r status.ResID) {
 	if n := p.Node[r]; n != status.NoNode {
-		p.count(r, n, -1)
+		p.addLoad(r, n, -1)
 		for name, v := range p.s.Resources[r].Utilization {
 			p.free[n][name] += v
 		}

@@ -10,7 +10,7 @@ import (
 
 // suspendedDrill reports whether l belongs to a drill and must be ignored, because a target node of the drill is unusable.
 // Maintenance counts as unusable: the survivor of a pair plans as if its peer were online and in maintenance.
-func (p *run) lapsed(l *model.Location) bool {
+func (p *run) suspendedDrill(l *model.Location) bool {
 	if !strings.HasPrefix(l.ID, model.DrillPrefix) {
 		return false
 	}

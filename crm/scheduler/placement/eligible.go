@@ -20,9 +20,9 @@ type Eligibility struct {
 func Eligible(s *status.Status) Eligibility {
 	p := newRun(s, Options{})
 	p.firstScores()
-	p.contained()
+	p.confineBundled()
 	p.locations()
-	p.translate()
+	p.buildBonds()
 	e := Eligibility{Bonds: p.Bonds, run: p}
 	for n := range s.Nodes {
 		for e.narrow(status.NodeID(n)) {
@@ -60,7 +60,7 @@ func (e Eligibility) narrow(n status.NodeID) (changed bool) {
 // AllowsAs is Allows for a resource in a role.
 func (e Eligibility) AllowsAs(r status.ResID, role status.Role, n status.NodeID) bool {
 	forbids := func(w Wish) bool { return w.Resource == r && w.Node == n && w.Score <= banned }
-	if role == status.RolePromoted && slices.ContainsFunc(e.run.promotedWishes, forbids) {
+	if role == status.RolePromoted && slices.ContainsFunc(e.run.promotedLocations, forbids) {
 		return false
 	}
 	return e.Allows(r, n)

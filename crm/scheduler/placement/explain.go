@@ -65,7 +65,7 @@ func (p *Placement) why(r status.ResID, nodes []NodeExplanation) string {
 	case s.Options.StopAll:
 		return "all resources must stop (stop-all-resources)"
 	case at != status.NoNode:
-		return chosen(s.Nodes[at].Name, nodes)
+		return whyChosen(s.Nodes[at].Name, nodes)
 	}
 	var all []string
 	for _, n := range nodes {
@@ -81,7 +81,7 @@ func (p *Placement) why(r status.ResID, nodes []NodeExplanation) string {
 	return "no node can run it: " + strings.Join(all, "; ")
 }
 
-func chosen(name string, nodes []NodeExplanation) string {
+func whyChosen(name string, nodes []NodeExplanation) string {
 	best := nodes[slices.IndexFunc(nodes, func(n NodeExplanation) bool { return n.Node == name })].Score
 	why := name + " has the highest score, " + score.Score(best).String()
 	for _, n := range nodes {

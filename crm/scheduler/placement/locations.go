@@ -15,7 +15,7 @@ import (
 func (p *run) locations() {
 	p.Discovery = map[status.ResID]Discovery{}
 	for _, c := range p.s.Config.Constraints {
-		if l, ok := c.(*model.Location); ok && p.ev.InEffect(l.Source) && !p.lapsed(l) {
+		if l, ok := c.(*model.Location); ok && p.ev.InEffect(l.Source) && !p.suspendedDrill(l) {
 			p.location(l)
 		}
 	}
@@ -44,13 +44,13 @@ type Discovery map[status.NodeID]string
 func (d Discovery) Allows(n status.NodeID) bool { return cmp.Or(d[n], d[status.NoNode]) != "never" }
 
 func (p *run) location(l *model.Location) {
-	how := strings.ToLower(l.Discovery)
-	special := how != "" && how != "always"
+	discovery := strings.ToLower(l.Discovery)
+	special := discovery != "" && discovery != "always"
 	for _, t := range p.located(l) {
 		if special && p.Discovery[t.r] == nil {
 			p.Discovery[t.r] = Discovery{}
 		}
-		if how == "exclusive" {
+		if discovery == "exclusive" {
 			p.Discovery[t.r][status.NoNode] = "never"
 		}
 		for i := range p.s.Nodes {
@@ -58,12 +58,12 @@ func (p *run) location(l *model.Location) {
 			holds := func(rule *cib.Element) bool { return p.ev.RuleHolds(rule, t.r, n, t.matches) }
 			p.ev.Points(l, effective.Subject{Role: t.role, Matches: t.matches}, node.Name, node.Attributes, holds, func(points score.Score, role status.Role) {
 				if role == status.RolePromoted {
-					p.promotedWishes = append(p.promotedWishes, Wish{Resource: t.r, Node: n, Score: int32(points)})
+					p.promotedLocations = append(p.promotedLocations, Wish{Resource: t.r, Node: n, Score: int32(points)})
 					return
 				}
-				p.wish(t.r, n, int32(points), node.ConfigScore, byConstraint(ByLocation, l.ID))
+				p.addInherited(t.r, n, int32(points), node.ConfigScore, byConstraint(ByLocation, l.ID))
 				if special {
-					p.Discovery[t.r][n] = how
+					p.Discovery[t.r][n] = discovery
 				}
 			})
 		}
@@ -82,7 +82,7 @@ type target struct {
 func (p *run) subjects(role string, sets ...model.Set) (out []target) {
 	for _, set := range sets {
 		for _, m := range set.Members {
-			for _, r := range p.meant(m) {
+			for _, r := range p.resolveName(m) {
 				out = append(out, target{r: r, role: cmp.Or(set.Role, role)})
 			}
 		}

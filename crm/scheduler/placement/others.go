@@ -30,14 +30,14 @@ type Choice struct {
 func (p *run) choice(r status.ResID, nodes []status.NodeID) Choice {
 	c := Choice{Nodes: nodes, Current: p.s.CurrentNode(r)}
 	for _, n := range nodes {
-		c.Scores = append(c.Scores, p.worth(p.tables[r], n))
+		c.Scores = append(c.Scores, p.effectiveScore(p.tables[r], n))
 	}
 	return c
 }
 
 // askForRoom lets Options.Others pick a node with enough capacity. Full nodes are not banned in the table of r.
 func (p *run) askForRoom(r status.ResID, need map[string]int) status.NodeID {
-	c := p.choice(r, p.candidates(r, func(n status.NodeID) bool { return p.open(p.tables[r], n) }))
+	c := p.choice(r, p.candidates(r, func(n status.NodeID) bool { return p.allows(p.tables[r], n) }))
 	c.Stays, c.Alone, c.Together = p.stays(r), p.s.Resources[r].Utilization, need
 	p.asked[r] = true
 	return p.options.Others.Choose(c)

@@ -145,16 +145,16 @@ func (p *Placement) Status() *status.Status { return p.s }
 
 func placeAll(s *status.Status, options Options) *Placement {
 	p := newRun(s, options)
-	p.wishes()
-	p.translate()
-	p.capacities("Original")
+	p.baseScores()
+	p.buildBonds()
+	p.recordCapacities("Original")
 	for _, t := range p.turns() {
 		if options.Others != nil {
 			options.Others.Turn(*t)
 		}
 		p.visit(t.Resource)
 	}
-	p.capacities("Remaining")
+	p.recordCapacities("Remaining")
 	p.roles()
 	p.RecheckBy = p.ev.RecheckBy
 	return p.Placement
@@ -172,17 +172,17 @@ type run struct {
 	load   []int32          // primitives placed on each node so far
 	free   []map[string]int // capacity left on each node
 
-	made            map[*model.Resource]status.ResID // finds the resource for a configuration entry
-	obeyed, pulling [][]*Bond                        // the colocations that affect a resource, most important first
-	claims          []int32                          // an instance's score for promotion; in the end it includes the dependents' preferences
-	ranks           []ranks                          // of the instances of a clone
-	enough          []bool                           // clones that have as many instances placed as they may
-	staying         bool                             // set during tryStay: the current node wins ties
-	crowded         bool                             // no node has room for a resource and all that has to be with it
-	gathered        map[*Bond]*gathered              // set during placeInstances
-	promotedWishes  []Wish                           // locations for role Promoted
-	asked           []bool                           // primitives whose node Options.Others has chosen
-	noPromotion     []bool                           // clones whose promotion needs a ticket that is lost
+	byConfig               map[*model.Resource]status.ResID // finds the resource for a configuration entry
+	asDependent, asPrimary [][]*Bond                        // the colocations that affect a resource, most important first
+	promotionScores        []int32                          // an instance's score for promotion; in the end it includes the dependents' preferences
+	ranks                  []ranks                          // of the instances of a clone
+	enough                 []bool                           // clones that have as many instances placed as they may
+	staying                bool                             // set during tryStay: the current node wins ties
+	crowded                bool                             // no node has room for a resource and all that has to be with it
+	contributions          map[*Bond]*contribution          // set during placeInstances
+	promotedLocations      []Wish                           // locations for role Promoted
+	asked                  []bool                           // primitives whose node Options.Others has chosen
+	noPromotion            []bool                           // clones whose promotion needs a ticket that is lost
 }
 
 type state uint8
@@ -201,7 +201,7 @@ func newRun(s *status.Status, options Options) *run {
 			Instances: make([][]status.ResID, n), s: s, tables: make([]table, n),
 		},
 		options: options, ev: s.Evaluator(), state: make([]state, n), chosen: make([]int32, n), load: make([]int32, len(s.Nodes)),
-		claims: make([]int32, n), ranks: make([]ranks, n), enough: make([]bool, n), noPromotion: make([]bool, n), asked: make([]bool, n),
+		promotionScores: make([]int32, n), ranks: make([]ranks, n), enough: make([]bool, n), noPromotion: make([]bool, n), asked: make([]bool, n),
 	}
 	p.ev.Memory = options.Memory
 	for i := range s.Nodes {
@@ -214,11 +214,11 @@ func newRun(s *status.Status, options Options) *run {
 
 // usable reports whether a node can take resources. A guest need not be up yet: it will be by then.
 func usable(n *status.Node) bool {
-	return !closed(n) && !n.Unclean && (n.Online || n.Kind == status.Guest)
+	return !refusesResources(n) && !n.Unclean && (n.Online || n.Kind == status.Guest)
 }
 
 // refusesResources reports whether a node must get no resources, even if it is online.
-func closed(n *status.Node) bool {
+func refusesResources(n *status.Node) bool {
 	return n.Shutdown || n.Pending || n.Standby || n.StandbyOnFail || n.Maintenance || n.Kind == status.Ping
 }
 

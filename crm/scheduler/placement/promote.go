@@ -13,7 +13,7 @@ import (
 func (p *run) preferPromotable(k status.ResID) {
 	for _, i := range p.s.Resources[k].Children {
 		for n := range p.s.Nodes {
-			if v, ok := p.promotionScore(k, i, status.NodeID(n)); ok && v > 0 && p.usable[n] {
+			if v, ok := p.agentScore(k, i, status.NodeID(n)); ok && v > 0 && p.usable[n] {
 				p.add(i, status.NodeID(n), v, reason(ByPromotionScore, "promotion score"))
 			}
 		}
@@ -22,11 +22,11 @@ func (p *run) preferPromotable(k status.ResID) {
 
 // agentScore returns the promotion score (master-NAME) that the agent has set for instance i of clone k on node n. A
 // group's score is the sum of its members'. ok is false if none applies.
-func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, ok bool) {
+func (p *run) agentScore(k, i status.ResID, n status.NodeID) (points int32, ok bool) {
 	r := &p.s.Resources[i]
 	if r.Kind == model.Group {
 		for _, m := range r.Children {
-			if v, said := p.promotionScore(k, m, n); said {
+			if v, isSet := p.agentScore(k, m, n); isSet {
 				points, ok = sum(points, v), true
 			}
 		}
@@ -37,14 +37,14 @@ func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, 
 	}
 	from := n // whose attribute it is
 	if p.s.Nodes[n].BundleOnly && p.s.Resources[p.outermost(i)].Meta["container-attribute-target"] == "host" {
-		if from = p.ground(n); from == status.NoNode {
+		if from = p.hostNode(n); from == status.NoNode {
 			return 0, false
 		}
 	}
-	said := p.s.Nodes[from].Attributes
-	text, ok := said["master-"+r.HistoryName()]
+	isSet := p.s.Nodes[from].Attributes
+	text, ok := isSet["master-"+r.HistoryName()]
 	if !ok && !r.Unique { // it has no history yet
-		text, ok = said["master-"+r.BaseID]
+		text, ok = isSet["master-"+r.BaseID]
 	}
 	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // then the score belongs to another instance, with the exception below
 	if !ok || elsewhere && (r.Unique || !p.s.Resources[k].Known.Has(n) || p.othersActive(k, i, n)) {
@@ -55,7 +55,7 @@ func (p *run) promotionScore(k, i status.ResID, n status.NodeID) (points int32, 
 }
 
 // hostNode returns the node that runs the container, if n is a bundle's guest node. For any other node it returns n.
-func (p *run) ground(n status.NodeID) status.NodeID {
+func (p *run) hostNode(n status.NodeID) status.NodeID {
 	if n != status.NoNode && p.s.Nodes[n].BundleOnly {
 		return p.Node[p.s.Resources[p.s.Nodes[n].Connection].Container]
 	}
@@ -64,7 +64,7 @@ func (p *run) ground(n status.NodeID) status.NodeID {
 
 func (p *run) othersActive(k, i status.ResID, n status.NodeID) bool {
 	for _, o := range p.s.Resources[k].Children {
-		if o != i && !slices.Contains(p.s.Resources[o].Children, i) && p.s.Resources[p.speaker(o)].ActiveOn(n) {
+		if o != i && !slices.Contains(p.s.Resources[o].Children, i) && p.s.Resources[p.firstMember(o)].ActiveOn(n) {
 			return true
 		}
 	}
@@ -72,12 +72,12 @@ func (p *run) othersActive(k, i status.ResID, n status.NodeID) bool {
 }
 
 // instancePriority returns the priority for placing an instance: its own or its best promotion score, whichever is higher.
-func (p *run) eagerness(i status.ResID) int32 {
+func (p *run) instancePriority(i status.ResID) int32 {
 	r := &p.s.Resources[i]
 	best := r.Priority
 	if k := r.Parent; k != status.NoRes && p.s.Resources[k].Promotable {
 		for n := range p.s.Nodes {
-			if v, ok := p.promotionScore(k, i, status.NodeID(n)); ok && p.usable[n] {
+			if v, ok := p.agentScore(k, i, status.NodeID(n)); ok && p.usable[n] {
 				best = max(best, v)
 			}
 		}
@@ -91,37 +91,37 @@ func (p *run) promote(k status.ResID) {
 	named := p.outermost(k) // what constraints name
 	instances := p.Instances[k]
 	for _, i := range instances {
-		for _, b := range p.obeyed[named] {
-			p.findPartner(i, b)
+		for _, b := range p.asDependent[named] {
+			p.requirePrimaryInstance(i, b)
 		}
 		n := p.nodeOf(i)
-		if p.claims[i] = p.claimOf(k, i, n, named); p.claims[i] >= 0 {
-			p.tables[k][n] = sum(p.tables[k][n], p.claims[i])
+		if p.promotionScores[i] = p.ownPromotionScore(k, i, n, named); p.promotionScores[i] >= 0 {
+			p.tables[k][n] = sum(p.tables[k][n], p.promotionScores[i])
 		}
 	}
 	totals := slices.Repeat(table{absent}, len(p.s.Nodes)) // what goes with a bundle sees the nodes that the containers are on
 	for n, points := range p.tables[k] {
-		if at := p.ground(status.NodeID(n)); at != status.NoNode {
+		if at := p.hostNode(status.NodeID(n)); at != status.NoNode {
 			totals[at] = max(totals[at], points)
 		}
 	}
-	for _, b := range p.pulling[named] {
+	for _, b := range p.asPrimary[named] {
 		if b.PrimaryRole == status.RolePromoted {
-			pull{run: p, at: named, soft: true}.on(totals, b)
+			propagation{run: p, at: named, soft: true}.apply(totals, b)
 		}
 	}
 	own := map[status.ResID]int32{}
 	for _, i := range instances {
-		own[i] = p.claims[i]
-		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.Managed(i) && !p.stuckPromoted(i) {
-			p.claims[i] = totals[at]
+		own[i] = p.promotionScores[i]
+		if at := p.hostNode(p.nodeOf(i)); at != status.NoNode && p.promotionScores[i] >= 0 && p.Managed(i) && !p.stuckPromoted(i) {
+			p.promotionScores[i] = totals[at]
 		}
 	}
-	p.byClaim(k, instances, own)
+	p.sortForPromotion(k, instances, own)
 	promoted, there := 0, make([]int, len(p.s.Nodes))
 	for _, i := range instances {
 		n := p.nodeOf(i)
-		p.scores = append(p.scores, record{ScoreRecord: ScoreRecord{PromotionScore, i, n, p.claims[i]}})
+		p.scores = append(p.scores, record{ScoreRecord: ScoreRecord{PromotionScore, i, n, p.promotionScores[i]}})
 		if n == status.NoNode {
 			continue
 		}
@@ -142,7 +142,7 @@ func (p *run) stuckPromoted(i status.ResID) bool {
 }
 
 // ownPromotionScore adds up the agent's score, locations and colocations for promoting instance i on its node n.
-func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) int32 {
+func (p *run) ownPromotionScore(k, i status.ResID, n status.NodeID, named status.ResID) int32 {
 	r := &p.s.Resources[i]
 	switch {
 	case n == status.NoNode:
@@ -152,17 +152,17 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 	case !p.Managed(i) && r.Role == status.RoleUnpromoted, r.NextRole == status.RoleStopped, r.NextRole == status.RoleUnpromoted:
 		return banned
 	}
-	points, said := p.promotionScore(k, i, n)
-	if !said {
+	points, isSet := p.agentScore(k, i, n)
+	if !isSet {
 		points = -1
 	}
-	for _, w := range p.promotedWishes {
+	for _, w := range p.promotedLocations {
 		if w.Node == n && w.Resource == named {
 			points = sum(points, w.Score)
 		}
 	}
-	for _, b := range p.obeyed[named] {
-		points = sum(points, p.roleBond(b, p.ground(n)))
+	for _, b := range p.asDependent[named] {
+		points = sum(points, p.roleBond(b, p.hostNode(n)))
 	}
 	if p.noPromotion[k] && points >= 0 {
 		return banned
@@ -172,11 +172,11 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 
 // sortForPromotion sorts instances by promotion score, highest first. Ties go to the higher current role, so that the
 // promoted instance stays, and then to the higher score without the dependents' preferences (own).
-func (p *run) byClaim(k status.ResID, instances []status.ResID, own map[status.ResID]int32) {
+func (p *run) sortForPromotion(k status.ResID, instances []status.ResID, own map[status.ResID]int32) {
 	priority := func(i status.ResID) int32 { return own[i] }
 	role := p.roleOf
 	status.MergeSort(instances, func(a, b status.ResID) int {
-		return cmp.Or(cmp.Compare(p.claims[b], p.claims[a]), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
+		return cmp.Or(cmp.Compare(p.promotionScores[b], p.promotionScores[a]), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
 			status.FalseFirst(role(b) > status.RoleStopped, role(a) > status.RoleStopped), p.ranks[k].compare(a, b, priority))
 	})
 }
@@ -194,7 +194,7 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	r := &p.s.Resources[i]
 	already := p.roleOf(i) == status.RolePromoted
 	switch {
-	case p.claims[i] < 0 || !p.usable[n]:
+	case p.promotionScores[i] < 0 || !p.usable[n]:
 		return false
 	case !p.s.Quorum && p.s.Options.NoQuorum == status.NoQuorumFreeze && !already:
 		return false
@@ -232,17 +232,17 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	switch kind := p.s.Resources[b.Primary].Kind; {
 	case b.DependentRole == status.RoleUnknown:
 		return 0
-	case p.inRole(b) && slices.ContainsFunc(p.beside(b, n), func(i status.ResID) bool { return b.Score < 0 || !p.blocked(i) }):
+	case p.needsRole(b) && slices.ContainsFunc(p.instancesInRole(b, n), func(i status.ResID) bool { return b.Score < 0 || !p.blocked(i) }):
 		return meaning(true)
-	case p.inRole(b) && kind != model.Clone:
+	case p.needsRole(b) && kind != model.Clone:
 		return 0
-	case p.inRole(b):
+	case p.needsRole(b):
 		return meaning(false)
-	case p.pairs(b) && p.complete(b, n) && p.partnered(b, n):
+	case p.interleaved(b) && p.instanceComplete(b, n) && p.hasInstanceOn(b, n):
 		return with(n)
-	case p.pairs(b) && p.partnered(b, n):
+	case p.interleaved(b) && p.hasInstanceOn(b, n):
 		return meaning(false)
-	case p.pairs(b):
+	case p.interleaved(b):
 		return 0
 	case kind == model.Clone || kind == model.Bundle:
 		total := int32(0)
@@ -257,12 +257,12 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 }
 
 // hasInstanceOn reports whether the primary of a bond has an instance on a node that is not blocked.
-func (p *run) partnered(b *Bond, n status.NodeID) bool {
+func (p *run) hasInstanceOn(b *Bond, n status.NodeID) bool {
 	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
 }
 
 // instanceComplete reports whether enough of a cloned group is on n: all members for a mandatory bond, else the first.
-func (p *run) complete(b *Bond, n status.NodeID) bool {
+func (p *run) instanceComplete(b *Bond, n status.NodeID) bool {
 	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n })
 }
 
@@ -274,16 +274,16 @@ func (p *run) blocked(i status.ResID) bool {
 // requirePrimaryInstance unassigns instance i if b requires an instance of another clone on its node, and there is none.
 // An instance that may not be demoted keeps its node, so that it still counts as promoted. If the instance's container has
 // no node, it cannot start anyway, and an instance of the primary on any node in its table is enough.
-func (p *run) findPartner(i status.ResID, b *Bond) {
-	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) || p.stuckPromoted(i) {
+func (p *run) requirePrimaryInstance(i status.ResID, b *Bond) {
+	if p.needsRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.interleaved(b) || p.stuckPromoted(i) {
 		return
 	}
-	partnered := func(n status.NodeID) bool { return p.ground(n) != status.NoNode && p.partnered(b, p.ground(n)) }
-	if n := p.nodeOf(i); partnered(n) || p.ground(n) == status.NoNode && len(p.candidates(i, partnered)) > 0 {
+	hasPrimary := func(n status.NodeID) bool { return p.hostNode(n) != status.NoNode && p.hasInstanceOn(b, p.hostNode(n)) }
+	if n := p.nodeOf(i); hasPrimary(n) || p.hostNode(n) == status.NoNode && len(p.candidates(i, hasPrimary)) > 0 {
 		return
 	}
 	for _, r := range p.parts(i) {
-		p.leave(r)
+		p.unassign(r)
 		p.state[r] = placed
 	}
 }

@@ -18,9 +18,9 @@ type traits struct {
 	// node is absent from the clone's table.
 	forbidden, unusable, outside bool
 	failed                       bool
-	// push is the negated score that colocated resources give its node. It is highest for a node that is offline or
+	// aversion is the negated score that colocated resources give its node. It is highest for a node that is offline or
 	// shutting down.
-	push int32
+	aversion int32
 }
 
 func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
@@ -31,10 +31,10 @@ func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 		t := traits{activeOn: len(r.Active), failed: slices.ContainsFunc(p.parts(i), func(m status.ResID) bool { return p.s.Resources[m].Failed })}
 		if n := p.s.CurrentNode(i); n != status.NoNode {
 			if strengths == nil {
-				strengths = p.strengths(k)
+				strengths = p.colocationScores(k)
 			}
 			t.forbidden, t.unusable, t.outside = p.tables[i][n] < 0, !p.usable[n] && !p.s.Nodes[n].BundleOnly, p.tables[k][n] == absent
-			t.push = -sum(strengths[n], p.s.Nodes[n].Score)
+			t.aversion = -sum(strengths[n], p.s.Nodes[n].Score)
 		}
 		all[i] = t
 	}
@@ -56,17 +56,17 @@ func (r ranks) compare(i, j status.ResID, priority func(status.ResID) int32) int
 		return status.FalseFirst(a.activeOn == 0, b.activeOn == 0)
 	}
 	return cmp.Or(status.FalseFirst(a.unusable, b.unusable), status.FalseFirst(a.outside, b.outside), status.FalseFirst(a.failed, b.failed),
-		cmp.Compare(a.push, b.push), cmp.Compare(i, j))
+		cmp.Compare(a.aversion, b.aversion), cmp.Compare(i, j))
 }
 
 // colocationScores returns, for each node, the sum of the scores of everything that is colocated with clone k.
-func (p *run) strengths(k status.ResID) table {
+func (p *run) colocationScores(k status.ResID) table {
 	t := make(table, len(p.s.Nodes))
-	for _, b := range p.pulling[k] {
-		pull{run: p, at: k, soft: true, loud: true}.on(t, b)
+	for _, b := range p.asPrimary[k] {
+		propagation{run: p, at: k, soft: true, forced: true}.apply(t, b)
 	}
-	for _, b := range p.obeyed[k] {
-		pull{run: p, at: k, loud: true, back: true}.on(t, b)
+	for _, b := range p.asDependent[k] {
+		propagation{run: p, at: k, forced: true, reverse: true}.apply(t, b)
 	}
 	return t
 }

@@ -21,17 +21,17 @@ func (p *run) tickets() {
 			continue
 		}
 		for _, subject := range p.subjects(t.Role, append([]model.Set{{Members: []string{t.Resource}}}, t.Sets...)...) {
-			p.lost(subject.r, t, limit(subject.role), standby)
+			p.applyLossPolicy(subject.r, t, roleFilter(subject.role), standby)
 		}
 	}
 }
 
 // applyLossPolicy applies loss-policy to a resource and its descendants. For a ticket in standby, they count as inactive.
-func (p *run) lost(r status.ResID, t *model.Ticket, role status.Role, standby bool) {
+func (p *run) applyLossPolicy(r status.ResID, t *model.Ticket, role status.Role, standby bool) {
 	rsc := &p.s.Resources[r]
 	if len(rsc.Children) > 0 {
 		for _, c := range rsc.Children {
-			p.lost(c, t, role, standby)
+			p.applyLossPolicy(c, t, role, standby)
 		}
 		if role == status.RolePromoted {
 			p.noPromotion[r] = true

@@ -11,21 +11,21 @@ import (
 type Turn struct {
 	Resource status.ResID
 	// Scores are the resource's node scores, and here the score of its current node. They are set only if utilization counts.
-	Scores     []int32
-	here       int32
-	priority   int32
-	connection bool
+	Scores       []int32
+	currentScore int32
+	priority     int32
+	connection   bool
 }
 
 // Compare orders two turns. Connections to remote nodes come first, since they decide which nodes are usable; then byScore
 // applies. nodes must be [Placement.Compared]. Equal turns keep the order of the configuration.
 func (a *Turn) Compare(b *Turn, nodes []status.NodeID) int {
-	return cmp.Or(status.FalseFirst(b.connection, a.connection), a.byWish(b, nodes))
+	return cmp.Or(status.FalseFirst(b.connection, a.connection), a.byScore(b, nodes))
 }
 
 // byScore compares by priority, then by the score of the current node, then by the first node on which the scores differ.
-func (a *Turn) byWish(b *Turn, nodes []status.NodeID) int {
-	c := cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(b.here, a.here))
+func (a *Turn) byScore(b *Turn, nodes []status.NodeID) int {
+	c := cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(b.currentScore, a.currentScore))
 	for i := 0; c == 0 && i < len(nodes); i++ {
 		c = cmp.Compare(max(b.Scores[nodes[i]], banned), max(a.Scores[nodes[i]], banned))
 	}
@@ -34,15 +34,15 @@ func (a *Turn) byWish(b *Turn, nodes []status.NodeID) int {
 
 // turns returns the top-level resources in the order of placement.
 func (p *run) turns() []*Turn {
-	if p.packing() {
+	if p.usesUtilization() {
 		none := make(table, len(p.s.Nodes))
-		p.Compared = slices.SortedFunc(slices.Values(p.s.NodesByName), func(a, b status.NodeID) int { return p.prefer(none, status.NoNode, a, b) })
+		p.Compared = slices.SortedFunc(slices.Values(p.s.NodesByName), func(a, b status.NodeID) int { return p.compareNodes(none, status.NoNode, a, b) })
 	}
 	var all []*Turn
 	for _, r := range p.s.Roots {
 		all = append(all, p.turn(r))
 	}
-	slices.SortStableFunc(all, func(a, b *Turn) int { return a.byWish(b, p.Compared) })
+	slices.SortStableFunc(all, func(a, b *Turn) int { return a.byScore(b, p.Compared) })
 	for _, t := range all {
 		p.Order = append(p.Order, t.Resource)
 	}
@@ -52,17 +52,17 @@ func (p *run) turns() []*Turn {
 
 // turn computes the sort keys of r. Its scores include those of the resources that it depends on.
 func (p *run) turn(r status.ResID) *Turn {
-	t := &Turn{Resource: r, here: banned, priority: p.s.Resources[r].Priority, connection: p.s.Resources[r].RemoteConnection}
-	if !p.packing() {
+	t := &Turn{Resource: r, currentScore: banned, priority: p.s.Resources[r].Priority, connection: p.s.Resources[r].RemoteConnection}
+	if !p.usesUtilization() {
 		return t
 	}
 	unit := p.member(r, true) // it depends on all others
 	t.Scores = slices.Clone(p.tables[unit])
-	for _, b := range p.obeyed[unit] {
-		pull{run: p, at: unit, back: true}.on(t.Scores, b)
+	for _, b := range p.asDependent[unit] {
+		propagation{run: p, at: unit, reverse: true}.apply(t.Scores, b)
 	}
 	if n := p.s.CurrentNode(r); n != status.NoNode {
-		t.here = t.Scores[n]
+		t.currentScore = t.Scores[n]
 	}
 	return t
 }

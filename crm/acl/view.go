@@ -30,10 +30,10 @@ func Look(c *cib.CIB, u User, now time.Time, ask redact.Marks) (*Sight, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.look(c.Root())
+	return r.view(c.Root())
 }
 
-func (r rules) look(root *cib.Element) (*Sight, error) {
+func (r rules) view(root *cib.Element) (*Sight, error) {
 	marks, err := r.marks(root)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (r rules) look(root *cib.Element) (*Sight, error) {
 	}
 	for e := range cib.All(s.shown) {
 		for _, a := range e.Attrs() {
-			if !spoken(a.Name) {
+			if !isAgentOutput(a.Name) {
 				delete(secret, a.Value)
 			}
 		}
@@ -60,13 +60,13 @@ func (r rules) look(root *cib.Element) (*Sight, error) {
 	}
 	s.hidden = redact.Blotter(slices.Collect(maps.Keys(secret))...)
 	if status := s.shown.IndexFunc(func(e *cib.Element) bool { return e.Name() == "status" }); status >= 0 {
-		s.shown = s.replaced(s.shown, s.shown.ReplaceChild(status, s.quieted(s.shown.Children()[status])))
+		s.shown = s.replaced(s.shown, s.shown.ReplaceChild(status, s.redactOutput(s.shown.Children()[status])))
 	}
 	return s, nil
 }
 
 // isAgentOutput reports whether an attribute holds an agent's output, which may repeat hidden values.
-func spoken(attr string) bool { return attr == "exit-reason" }
+func isAgentOutput(attr string) bool { return attr == "exit-reason" }
 
 // settings are the attributes of <cib> that every user sees, because no tool works without them.
 var settings = []string{"crm_feature_set", "validate-with", "admin_epoch", "epoch", "num_updates", "have-quorum"}
@@ -77,7 +77,7 @@ var skeleton = []string{"configuration", "status", "crm_config", "nodes", "resou
 // show returns the visible part of e, or nil. An unreadable element with readable descendants keeps only its id. All
 // values that are left out are added to secret.
 func (s *Sight) show(e *cib.Element, inherited right, depth int, secret map[string]bool) *cib.Element {
-	here := s.here(e, inherited)
+	here := s.rightAt(e, inherited)
 	readable := here == read || here == write
 	children := make([]*cib.Element, 0, len(e.Children()))
 	for _, c := range e.Children() {
@@ -112,7 +112,7 @@ func (s *Sight) show(e *cib.Element, inherited right, depth int, secret map[stri
 }
 
 // rightAt returns the right at an element: its own, or else the inherited one.
-func (s *Sight) here(e *cib.Element, inherited right) right {
+func (s *Sight) rightAt(e *cib.Element, inherited right) right {
 	if own, marked := s.marks[e]; marked {
 		return own
 	}
@@ -136,14 +136,14 @@ func (s *Sight) real(shown *cib.Element) *cib.Element {
 }
 
 // redactOutput removes hidden values from the agents' output in e and its descendants.
-func (s *Sight) quieted(e *cib.Element) *cib.Element {
+func (s *Sight) redactOutput(e *cib.Element) *cib.Element {
 	next := e
 	for _, a := range e.Attrs() {
-		if text := s.Blot(a.Value); spoken(a.Name) && text != a.Value {
+		if text := s.Blot(a.Value); isAgentOutput(a.Name) && text != a.Value {
 			next = next.With(a.Name, text)
 		}
 	}
-	return s.replaced(e, eachChild(next, s.quieted))
+	return s.replaced(e, eachChild(next, s.redactOutput))
 }
 
 // eachChild is e with what f makes of its children; e itself when nothing changes.
@@ -169,14 +169,14 @@ func (s *Sight) Blot(text string) string { return s.hidden.Replace(text) }
 
 // Of returns the user's view of another document, such as an earlier CIB. Values that are hidden now are redacted there too.
 func (s *Sight) Of(root *cib.Element) (*cib.Element, error) {
-	other, err := s.rules.look(root)
+	other, err := s.rules.view(root)
 	if err != nil {
 		return nil, err
 	}
-	return s.blotted(other.shown), nil
+	return s.redactAll(other.shown), nil
 }
 
-func (s *Sight) blotted(e *cib.Element) *cib.Element {
+func (s *Sight) redactAll(e *cib.Element) *cib.Element {
 	next := e
 	for _, a := range e.Attrs() {
 		if text := s.Blot(a.Value); text != a.Value {
@@ -186,7 +186,7 @@ func (s *Sight) blotted(e *cib.Element) *cib.Element {
 	if text := s.Blot(e.Text()); text != e.Text() {
 		next = next.WithText(text)
 	}
-	return eachChild(next, s.blotted)
+	return eachChild(next, s.redactAll)
 }
 
 // Reads reports whether the user sees all of a section ("" for the whole CIB).
@@ -196,18 +196,18 @@ func (s *Sight) Reads(section ...string) bool { return s.all(section, read, writ
 func (s *Sight) Writes(section ...string) bool { return s.all(section, write) }
 
 func (s *Sight) all(section []string, enough ...right) bool {
-	e, here := s.whole, s.here(s.whole, none)
+	e, here := s.whole, s.rightAt(s.whole, none)
 	for _, tag := range section {
 		if e = e.Child(tag); e == nil {
 			return false
 		}
-		here = s.here(e, here)
+		here = s.rightAt(e, here)
 	}
 	return s.every(e, here, enough)
 }
 
 func (s *Sight) every(e *cib.Element, here right, enough []right) bool {
 	return slices.Contains(enough, here) && !slices.ContainsFunc(e.Children(), func(c *cib.Element) bool {
-		return !s.every(c, s.here(c, here), enough)
+		return !s.every(c, s.rightAt(c, here), enough)
 	})
 }

@@ -8,48 +8,48 @@ import (
 )
 
 // replayState is the state of one resource on one node, as it follows from the operations that have been replayed so far.
-type belief struct {
-	role    Role   // RoleUnknown until an operation reveals it
-	due     OnFail // the most severe on-fail of the unresolved failures
-	failed  *entry // the latest failure
-	ceiling mishap // the unresolved failure that limits the next role
+type replayState struct {
+	role      Role        // RoleUnknown until an operation reveals it
+	onFail    OnFail      // the most severe on-fail of the unresolved failures
+	failed    *entry      // the latest failure
+	roleLimit failureRule // the unresolved failure that limits the next role
 }
 
 // replay applies one operation of the history to b. later are the operations that follow it on the node.
-func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) {
+func (h *historyReader) replay(r ResID, n NodeID, b *replayState, e *entry, later []entry) {
 	if e.running() {
-		h.readRunning(r, n, b, e)
+		h.replayPending(r, n, b, e)
 		return
 	}
-	h.outdated(r, n, e)
+	h.clearIfReconfigured(r, n, e)
 	done := true
-	if code, ended := endings[e.status]; ended {
+	if code, ended := statusCodes[e.status]; ended {
 		e.code, done = code, false
 	}
-	if well, warned := healthy[e.code]; warned && done {
-		e.code = well
+	if code, degraded := degradedCodes[e.code]; degraded && done {
+		e.code = code
 		h.report(r, n, e)
 	}
-	f := findings[e.code]
+	f := codeMeanings[e.code]
 	if e.task == resources.ActionMigrateTo {
 		h.migrated(r, n, b, e, later)
 	}
 	switch {
-	case done && f.fact && (e.code == e.expected || e.probe()):
+	case done && f.conclusive && (e.code == e.expected || e.probe()):
 		h.succeed(&h.Resources[r], b, e)
 	case h.expired(r, n, e):
 		if e.recurring() {
 			h.Expired = append(h.Expired, e.op)
 		}
 	case f.role == RoleStopped && e.task == resources.ActionMonitor && !h.Resources[r].Managed:
-		b.role, b.due = RoleStopped, OnFailIgnore // an unmanaged resource may be stopped by hand
+		b.role, b.onFail = RoleStopped, OnFailIgnore // an unmanaged resource may be stopped by hand
 	default:
 		h.fail(r, n, b, e)
 	}
 }
 
 // replayPending applies an operation that has not finished yet.
-func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
+func (h *historyReader) replayPending(r ResID, n NodeID, b *replayState, e *entry) {
 	if e.probe() || b.failed != nil && e.recurring() && b.failed.task == e.task && b.failed.interval == e.interval && b.failed.changed >= e.changed {
 		return
 	}
@@ -57,7 +57,7 @@ func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
 	if target, ok := h.names.nodes[e.op.Get("migrate_target")]; ok && e.task == resources.ActionMigrateTo && h.Nodes[n].Unclean {
 		h.want(Want{Kind: WantStop, Res: r, Node: target}) // it may have arrived
 	}
-	if role, ok := running[e.task]; ok {
+	if role, ok := pendingRoles[e.task]; ok {
 		b.role = role
 	}
 	rsc.StartPending = rsc.StartPending || e.task == resources.ActionStart
@@ -66,11 +66,11 @@ func (h *historian) readRunning(r ResID, n NodeID, b *belief, e *entry) {
 }
 
 // succeed applies an operation that ended as expected. That may resolve earlier failures.
-func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
+func (h *historyReader) succeed(rsc *Resource, b *replayState, e *entry) {
 	o, ok := succeeded[e.task]
-	switch role := findings[e.code].role; {
+	switch role := codeMeanings[e.code].role; {
 	case role == RoleStopped:
-		b.role, o.brings = RoleStopped, allForgiven
+		b.role, o.resolves = RoleStopped, inactive
 	case ok:
 		b.role = o.role
 	case e.task != resources.ActionMonitor: // the first half of a migration
@@ -81,23 +81,23 @@ func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 		}
 		b.role = max(b.role, role)
 		if b.failed != nil && b.failed.task == e.task && b.failed.interval == e.interval {
-			o.brings = recovery
+			o.resolves = recovery
 		}
 	}
 	if b.failed != nil && e.hidesRecoveryFrom(b.failed) {
-		o.brings = max(o.brings, recovery)
+		o.resolves = max(o.resolves, recovery)
 	}
-	if o.brings >= consequences[b.due].endsWith && !(b.due == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.brings == recovery) {
-		b.due, b.ceiling = OnFailIgnore, mishap{}
+	if o.resolves >= consequences[b.onFail].endsWith && !(b.onFail == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.resolves == recovery) {
+		b.onFail, b.roleLimit = OnFailIgnore, failureRule{}
 	}
 }
 
 // fail applies an operation that failed: it reports the failure, adds any bans, and notes the on-fail reaction in b.
-func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
+func (h *historyReader) fail(r ResID, n NodeID, b *replayState, e *entry) {
 	rsc := &h.Resources[r]
 	missing := e.status == resources.StatusNotInstalled
 	absent := command.ReadOperation(e.op).FoundAbsent() && !h.Bundled(r)
-	if !absent || !e.ordinary() {
+	if !absent || !e.expectedAbsence() {
 		h.report(r, n, e)
 	}
 	if absent {
@@ -105,11 +105,11 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		b.role = RoleStopped
 		return
 	}
-	due := h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail
-	if e.task == resources.ActionStop && reachOf(e) == here && !h.CanFence(n) {
-		due = OnFailBlock // the resource may still be running
+	onFail := h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail
+	if e.task == resources.ActionStop && scopeOf(e) == thisNode && !h.CanFence(n) {
+		onFail = OnFailBlock // the resource may still be running
 	}
-	if due == OnFailIgnore && !missing {
+	if onFail == OnFailIgnore && !missing {
 		rsc.FailureIgnored = true
 		switch e.code = e.expected; {
 		case e.probe():
@@ -120,11 +120,11 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.succeed(&h.Resources[r], b, e)
 		return
 	}
-	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
-	if reach := reachOf(e); reach != passes && !withContainer {
+	withContainer := e.task == resources.ActionStop && onFail == OnFailRestartContainer // it goes down with that, so the stop counts as done
+	if scope := scopeOf(e); scope != transient && !withContainer {
 		where, why := n, "operation failed with a permanent error"
 		origin := PermanentError
-		if reach == everywhere && rsc.FailureRetry == 0 {
+		if scope == everywhere && rsc.FailureRetry == 0 {
 			where = NoNode
 		}
 		if missing {
@@ -132,39 +132,39 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 			origin = FailedOperation
 		}
 		h.ban(h.Whole(r), where, origin, why)
-		if due == OnFailIgnore {
-			due = OnFailBan
+		if onFail == OnFailIgnore {
+			onFail = OnFailBan
 		}
 	}
-	b.role = max(b.role, RoleStarted, findings[e.code].role, findings[e.expected].role)
+	b.role = max(b.role, RoleStarted, codeMeanings[e.code].role, codeMeanings[e.expected].role)
 	if !e.recurring() && command.ReadOperation(e.op).Unpromoted() { // it has replaced the record of a demote
 		b.role = min(b.role, RoleUnpromoted)
 	}
-	for _, m := range mishaps {
-		if m.task == e.task && (m.due == OnFailIgnore || m.due == due) {
-			h.suffer(r, n, b, m)
+	for _, m := range failureRules {
+		if m.task == e.task && (m.onFail == OnFailIgnore || m.onFail == onFail) {
+			h.applyFailureRule(r, n, b, m)
 			break
 		}
 	}
-	b.due, b.failed = max(b.due, due), e
+	b.onFail, b.failed = max(b.onFail, onFail), e
 }
 
-func (h *historian) suffer(r ResID, n NodeID, b *belief, m mishap) {
+func (h *historyReader) applyFailureRule(r ResID, n NodeID, b *replayState, m failureRule) {
 	rsc := &h.Resources[r]
 	if m.role != RoleUnknown {
 		b.role = m.role
 	}
 	if m.next != RoleUnknown {
-		b.ceiling = m
+		b.roleLimit = m
 	}
 	if m.avoid {
 		h.ban(r, n, FailedStop, m.why)
 	}
-	rsc.FailureIgnored = rsc.FailureIgnored || m.over
+	rsc.FailureIgnored = rsc.FailureIgnored || m.ignored
 }
 
 // report adds a failure to Status.Failures. The history may hold it twice (as _last_failure_0 too), but it is listed once.
-func (h *historian) report(r ResID, n NodeID, e *entry) {
+func (h *historyReader) report(r ResID, n NodeID, e *entry) {
 	if !h.Nodes[n].Online {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // nodePlan is what happens to a node in this transition, with the reason if it is fenced.
-type fate struct {
+type nodePlan struct {
 	outcome outcome
 	reason  string
 }
@@ -24,12 +24,12 @@ const (
 
 // decideFencing decides which nodes are fenced. It runs first, because fencing changes which actions are possible. No node
 // is fenced if there is no device for it, or if the cluster manages no resource.
-func (p *planner) decideFates() {
+func (p *planner) decideFencing() {
 	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Managed })
-	p.fates = make([]fate, len(p.s.Nodes))
+	p.nodePlans = make([]nodePlan, len(p.s.Nodes))
 	decide := func(n status.NodeID, wanted bool, reason string) {
 		if wanted && someManaged && p.s.CanFence(n) {
-			p.fates[n] = fate{fenced, cmp.Or(reason, nodeUnclean)}
+			p.nodePlans[n] = nodePlan{fenced, cmp.Or(reason, nodeUnclean)}
 		}
 	}
 	for i := range p.s.Nodes {
@@ -48,7 +48,7 @@ func (p *planner) decideFates() {
 	for i := range p.s.Nodes {
 		n := &p.s.Nodes[i]
 		if n.Kind == status.Guest && p.willBeFenced(n.Index) && p.outlives(p.s.Resources[n.Connection].Container) {
-			p.fates[i].outcome = unfenceable
+			p.nodePlans[i].outcome = unfenceable
 		}
 		if n.Kind != status.Remote || n.Connection == status.NoRes {
 			continue
@@ -59,7 +59,7 @@ func (p *planner) decideFates() {
 		hostLost := c.IsActive() && (p.willBeFenced(host) || p.outOfReach(host))
 		broken := c.Failed || !c.IsActive() || hostLost
 		if placed && (broken || c.PartialTarget != status.NoNode) && !p.willBeFenced(n.Index) {
-			p.fates[i].outcome = reconnected
+			p.nodePlans[i].outcome = reconnected
 		}
 		switch {
 		case n.Unclean:
@@ -82,5 +82,5 @@ func (p *planner) outlives(container status.ResID) bool {
 }
 
 func (p *planner) willBeFenced(n status.NodeID) bool {
-	return n != status.NoNode && p.fates[n].outcome == fenced
+	return n != status.NoNode && p.nodePlans[n].outcome == fenced
 }

@@ -16,15 +16,15 @@ import (
 )
 
 // builder holds the state of [Unpack]. The methods in this file create the nodes and resources from the configuration.
-type maker struct {
+type builder struct {
 	*Status
-	ev     *Evaluator
-	guests []*model.Resource // connections that guests imply, made last
-	held   []hold            // shutdown locks found in the history
+	ev            *Evaluator
+	guests        []*model.Resource // connections that guests imply, made last
+	shutdownLocks []shutdownLock    // shutdown locks found in the history
 }
 
 // make fills in nodes and resources as the configuration has them. Connections imply nodes, and guests imply connections.
-func (m *maker) make() {
+func (m *builder) make() {
 	for _, n := range m.Config.Nodes {
 		m.configuredNode(n)
 	}
@@ -44,7 +44,7 @@ func (m *maker) make() {
 
 var nodeKinds = map[string]NodeKind{"remote": Remote, "ping": Ping}
 
-func (m *maker) configuredNode(c model.NodeConfig) {
+func (m *builder) configuredNode(c model.NodeConfig) {
 	if _, twice := m.names.nodes[c.Name]; twice || c.Name == "" {
 		m.problem("node %q is ignored: its name is missing or already in use", c.ID)
 		return
@@ -54,7 +54,7 @@ func (m *maker) configuredNode(c model.NodeConfig) {
 	n.ConfigScore = n.Score
 }
 
-func (m *maker) node(id, name string, kind NodeKind) *Node {
+func (m *builder) node(id, name string, kind NodeKind) *Node {
 	n := NodeID(len(m.Nodes))
 	m.Nodes = append(m.Nodes, Node{Index: n, ID: id, Name: name, Kind: kind, Connection: NoRes})
 	m.names.nodes[name] = n
@@ -65,7 +65,7 @@ func (m *maker) node(id, name string, kind NodeKind) *Node {
 }
 
 // impliedNodes adds the remote node that a connection is, and the guest node that a resource says it is.
-func (m *maker) impliedNodes(r *model.Resource) {
+func (m *builder) impliedNodes(r *model.Resource) {
 	switch {
 	case r.Kind == model.Group:
 		for _, member := range r.Members {
@@ -87,7 +87,7 @@ func isConnection(r *model.Resource) bool {
 }
 
 // remoteNode returns the node of that name, made if nobody configured it.
-func (m *maker) remoteNode(name string, kind NodeKind) NodeID {
+func (m *builder) remoteNode(name string, kind NodeKind) NodeID {
 	id, known := m.names.nodes[name]
 	if !known {
 		id = m.node(name, name, kind).Index
@@ -97,7 +97,7 @@ func (m *maker) remoteNode(name string, kind NodeKind) NodeID {
 }
 
 // resource creates a resource and its descendants, or returns NoRes if it is invalid. number is its clone instance, or "".
-func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
+func (m *builder) resource(c *model.Resource, parent ResID, number string) ResID {
 	id := ResID(len(m.Resources))
 	var inherited *Resource
 	if parent != NoRes {
@@ -137,7 +137,7 @@ func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 }
 
 // clone creates a clone's instances. Even clone-max=0 gets one, because a probe needs a name.
-func (m *maker) clone(id ResID) {
+func (m *builder) clone(id ResID) {
 	r := &m.Resources[id]
 	if most := max(cib.MaxCloneInstances, len(m.Nodes)); r.Clone.Max > most {
 		m.problem("clone %s: clone-max=%d is too large, so %d is used", r.ID, r.Clone.Max, most)
@@ -152,12 +152,12 @@ func (m *maker) clone(id ResID) {
 	}
 }
 
-func (m *maker) instance(clone ResID, number int) ResID {
+func (m *builder) instance(clone ResID, number int) ResID {
 	return m.resource(m.Resources[clone].Clone.Member, clone, strconv.Itoa(number))
 }
 
 // meta returns the meta attributes in force for a resource in a parent, which may be nil.
-func (m *maker) meta(c *model.Resource, parent *Resource) map[string]string {
+func (m *builder) meta(c *model.Resource, parent *Resource) map[string]string {
 	if parent == nil {
 		return m.ev.Inherit(c, nil, nil)
 	}
@@ -165,7 +165,7 @@ func (m *maker) meta(c *model.Resource, parent *Resource) map[string]string {
 }
 
 // describe reads a resource's properties out of its meta attributes.
-func (m *maker) describe(r *Resource, parent *Resource) {
+func (m *builder) describe(r *Resource, parent *Resource) {
 	meta, c := r.Meta, r.Config
 	r.Priority = int32(score.ParseOr(meta["priority"], 0))
 	r.Stickiness = int32(score.ParseOr(meta["resource-stickiness"], 0))
@@ -209,7 +209,7 @@ func (m *maker) describe(r *Resource, parent *Resource) {
 		}
 	}
 	r.Utilization = amounts(m.ev.Utilization(c))
-	r.NextRole = r.cap()
+	r.NextRole = r.roleLimit()
 	if r.NextRole != RoleUnknown {
 		r.NextRoleReason = "target-role"
 	}
@@ -220,8 +220,8 @@ func unpromotable(c *model.Resource) bool {
 	return c.Kind == model.Primitive && c.Class != "ocf" || c.Kind == model.Clone && unpromotable(c.Members[0])
 }
 
-// cap returns the role that target-role keeps a resource from exceeding, RoleUnknown for no cap.
-func (r *Resource) cap() Role {
+// roleLimit returns the role that target-role keeps a resource from exceeding, RoleUnknown for no cap.
+func (r *Resource) roleLimit() Role {
 	switch role := effective.TargetRole(r.Meta); {
 	case role == RoleStopped, role == RoleUnpromoted && r.Promotable:
 		return role
@@ -230,7 +230,7 @@ func (r *Resource) cap() Role {
 }
 
 // requirements are what has to hold before a resource may start elsewhere than it was.
-func (m *maker) requirements(r *Resource) {
+func (m *builder) requirements(r *Resource) {
 	switch needs := strings.ToLower(r.Meta["requires"]); {
 	case needs == "nothing":
 	case needs == "quorum", needs == "unfencing" && (r.FenceDevice || !m.Options.Fencing):
@@ -247,7 +247,7 @@ func (m *maker) requirements(r *Resource) {
 }
 
 // contain notes what a primitive lives in, as meta attribute container says, and the node that it connects to.
-func (m *maker) contain(r *Resource) {
+func (m *builder) contain(r *Resource) {
 	if container, ok := m.names.resources[r.Meta["container"]]; ok && container != r.Index && r.Kind == model.Primitive {
 		r.Container = container
 		m.Resources[container].Fillers = append(m.Resources[container].Fillers, r.Index)
@@ -257,6 +257,6 @@ func (m *maker) contain(r *Resource) {
 	}
 }
 
-func (m *maker) problem(format string, args ...any) {
+func (m *builder) problem(format string, args ...any) {
 	m.Problems = append(m.Problems, fmt.Sprintf(format, args...))
 }

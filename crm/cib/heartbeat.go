@@ -13,15 +13,15 @@ import (
 // history attributes. Sources: the crm.dtd of Heartbeat 2, its manual, and files of its clusters.
 
 // fromHeartbeat prepares such a CIB for [upgrader.translate].
-func (u *upgrader) former(root *Element) *Element {
-	silent := IsHeartbeat(root)
+func (u *upgrader) fromHeartbeat(root *Element) *Element {
+	isHeartbeat := IsHeartbeat(root)
 	root = rewrite(root, func(e *Element) []*Element {
 		switch e.name {
 		case "attributes": // the wrapper around nvpairs
 			u.note("the obsolete <attributes> elements were removed; their nvpairs were moved into the enclosing sets")
 			return e.children
 		case "lrm_rsc_op":
-			return []*Element{u.result(e)}
+			return []*Element{u.historyEntry(e)}
 		}
 		return []*Element{e}
 	})
@@ -35,10 +35,10 @@ func (u *upgrader) former(root *Element) *Element {
 			}
 			return []*Element{e}
 		})
-		if silent {
-			conf = u.unfenced(conf)
+		if isHeartbeat {
+			conf = u.defaultUnfenced(conf)
 		}
-		return u.patience(conf)
+		return u.failureStickiness(conf)
 	})
 }
 
@@ -56,9 +56,9 @@ func IsHeartbeat(root *Element) bool {
 }
 
 // defaultUnfenced adds stonith-enabled=false unless the option is set, because that was Heartbeat's default.
-func (u *upgrader) unfenced(conf *Element) *Element {
+func (u *upgrader) defaultUnfenced(conf *Element) *Element {
 	isSet := func(e *Element) bool { return e.name == "cluster_property_set" }
-	if _, said := valueIn(conf.Child("crm_config"), isSet, "stonith-enabled"); said {
+	if _, isSetAlready := valueIn(conf.Child("crm_config"), isSet, "stonith-enabled"); isSetAlready {
 		return conf
 	}
 	u.note("stonith-enabled=false was added because that was the default in the old CIB version; set stonith-enabled=true once fence devices are configured")
@@ -188,30 +188,30 @@ func (u *upgrader) conditions(set *Element) *Element {
 		meta = meta.With("score", points)
 	}
 	for rule := range set.Each("rule") {
-		meta = meta.Append(u.copied(rule))
+		meta = meta.Append(u.withNewIDs(rule))
 	}
 	return meta
 }
 
 // withNewIDs returns a copy of e in which all ids are new.
-func (u *upgrader) copied(e *Element) *Element {
+func (u *upgrader) withNewIDs(e *Element) *Element {
 	if id, ok := e.Lookup("id"); ok {
 		e = e.With("id", u.newID(id))
 	}
 	for i, c := range e.children {
-		e = e.ReplaceChild(i, u.copied(c))
+		e = e.ReplaceChild(i, u.withNewIDs(c))
 	}
 	return e
 }
 
 // failureStickiness converts resource-failure-stickiness to migration-threshold. Heartbeat added it to the score for each
 // failure, so stickiness 100 and failure stickiness -40 moved a resource at the third failure: migration-threshold=3.
-func (u *upgrader) patience(conf *Element) *Element {
+func (u *upgrader) failureStickiness(conf *Element) *Element {
 	const stickiness, perFailure, threshold = "resource-stickiness", "resource-failure-stickiness", "migration-threshold"
 	crmConfig := func(e *Element) bool { return e.name == "cluster_property_set" }
 	stick, _ := valueIn(conf.Child("crm_config"), crmConfig, "default-"+stickiness)
 	loss, _ := valueIn(conf.Child("crm_config"), crmConfig, "default-"+perFailure)
-	usual := failures(stick, loss)
+	usual := failuresUntilMove(stick, loss)
 	if usual != "" {
 		u.note("default-%s=%s is now %s=%s: a resource moves after that many failures", perFailure, loss, threshold, usual)
 	}
@@ -231,7 +231,7 @@ func (u *upgrader) patience(conf *Element) *Element {
 		if !loses {
 			mine = loss
 		}
-		if n := failures(own, mine); (sticks || loses) && n != usual {
+		if n := failuresUntilMove(own, mine); (sticks || loses) && n != usual {
 			u.note("%s on %q was converted to %s=%s: the resource moves after that many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
 			e = u.withMeta(e, threshold, cmp.Or(n, "INFINITY"))
 		}
@@ -260,7 +260,7 @@ func valueIn(e *Element, isSet func(*Element) bool, name string) (value string, 
 }
 
 // failuresUntilMove returns the migration-threshold that is equivalent to the two scores, or "" if the resource never moves.
-func failures(stick, perFailure string) string {
+func failuresUntilMove(stick, perFailure string) string {
 	s, f := score.ParseOr(stick, 0), score.ParseOr(perFailure, 0)
 	switch {
 	case f >= 0 || s == score.Infinity && f != score.MinusInfinity:
@@ -273,7 +273,7 @@ func failures(stick, perFailure string) string {
 
 // historyEntry renames the attributes of an lrm_rsc_op, and adds the expected exit code to its transition key. Heartbeat
 // did not record that code; without it, a probe that found nothing would read as a failure.
-func (u *upgrader) result(e *Element) *Element {
+func (u *upgrader) historyEntry(e *Element) *Element {
 	for _, a := range e.Attrs() {
 		switch a.Name {
 		case "call_id", "rc_code", "op_status", "transition_key", "transition_magic", "op_digest", "op_restart_digest", "op_force_restart":

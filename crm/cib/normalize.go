@@ -125,11 +125,11 @@ func (u *upgrader) device(e *Element) []*Element {
 }
 
 // normalize rewrites values in the spelling that the schema requires, and drops attributes that it does not allow.
-func (u *upgrader) tidy(conf *Element) *Element {
-	return rewrite(conf, func(e *Element) []*Element { return []*Element{u.tidied(e)} })
+func (u *upgrader) normalize(conf *Element) *Element {
+	return rewrite(conf, func(e *Element) []*Element { return []*Element{u.normalized(e)} })
 }
 
-func (u *upgrader) tidied(e *Element) *Element {
+func (u *upgrader) normalized(e *Element) *Element {
 	rule := u.ruleOf(e.name)
 	if rule.attrs == nil {
 		return e
@@ -228,7 +228,7 @@ func (u *upgrader) oneRule(set *Element) *Element {
 }
 
 // rootElement adds missing sections to <cib>, renames its attributes, and drops those that only Heartbeat's daemons used.
-func (u *upgrader) head(root *Element) *Element {
+func (u *upgrader) rootElement(root *Element) *Element {
 	for _, must := range Empty().root.children {
 		root, _, _ = descend(root, []string{must.name}, true)
 		for _, section := range must.children {
@@ -250,10 +250,10 @@ func (u *upgrader) head(root *Element) *Element {
 }
 
 // fixIDs gives every element that needs one a valid, unique id, and updates the references to renamed resources.
-func (u *upgrader) identify(root *Element) *Element {
+func (u *upgrader) fixIDs(root *Element) *Element {
 	names, seen := map[string]string{}, map[string]bool{}
 	for _, resources := range []bool{true, false} { // elements that others refer to get to keep their ids first
-		root = u.configuration(root, func(conf *Element) *Element { return u.named(conf, "", resources, names, seen) })
+		root = u.configuration(root, func(conf *Element) *Element { return u.fixIDsIn(conf, "", resources, names, seen) })
 	}
 	if len(names) == 0 {
 		return root
@@ -263,7 +263,7 @@ func (u *upgrader) identify(root *Element) *Element {
 
 // fixIDsIn does one pass of fixIDs over e, for referable elements or for the others. in is the id of the parent, names
 // collects the renamed ids, and seen holds the ids that are assigned.
-func (u *upgrader) named(e *Element, in string, resources bool, names map[string]string, seen map[string]bool) *Element {
+func (u *upgrader) fixIDsIn(e *Element, in string, resources bool, names map[string]string, seen map[string]bool) *Element {
 	referable := IsResource(e.name) || e.name == "template" || e.name == "tag" || e.name == "acl_role"
 	id, has := e.Lookup("id")
 	switch {
@@ -289,7 +289,7 @@ func (u *upgrader) named(e *Element, in string, resources bool, names map[string
 	}
 	children, changed := make([]*Element, len(e.children)), false
 	for i, c := range e.children {
-		children[i] = u.named(c, cmp.Or(id, in), resources, names, seen)
+		children[i] = u.fixIDsIn(c, cmp.Or(id, in), resources, names, seen)
 		changed = changed || children[i] != c
 	}
 	if changed {

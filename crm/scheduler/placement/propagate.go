@@ -11,20 +11,20 @@ import (
 
 // propagation carries node scores along colocations, so that a primary is placed where its dependents can run too.
 // For example, if web is colocated with ip at INFINITY and has 100 on n1, ip gets 100 on n1. At half of INFINITY it gets 50.
-type pull struct {
+type propagation struct {
 	*run
-	at     status.ResID    // the resource that receives the scores
-	soft   bool            // for a clone's own table: a node can become less attractive, but is never banned
-	back   bool            // follow bonds towards the primaries; used only to decide who is placed first
-	loud   bool            // apply the direct bond even if that leaves no allowed node
-	nodes  []status.NodeID // the nodes that are not banned yet; the slices below are indexed like this one
-	closed []bool          // soft only: the score would have become negative, and is now fixed at 1
-	next   table           // scratch space for the table after the current step
+	at      status.ResID    // the resource that receives the scores
+	soft    bool            // for a clone's own table: a node can become less attractive, but is never banned
+	reverse bool            // follow bonds towards the primaries; used only to decide who is placed first
+	forced  bool            // apply the direct bond even if that leaves no allowed node
+	nodes   []status.NodeID // the nodes that are not banned yet; the slices below are indexed like this one
+	closed  []bool          // soft only: the score would have become negative, and is now fixed at 1
+	next    table           // scratch space for the table after the current step
 }
 
 // apply adds to t the scores of the resource at the other end of b, and recursively those of the resources behind it. If
 // the bonds form a cycle, a resource gets its own scores back as they were before the call.
-func (k pull) on(t table, b *Bond) {
+func (k propagation) apply(t table, b *Bond) {
 	open := make(table, 0, len(t))
 	k.nodes = make([]status.NodeID, 0, len(t))
 	for n, points := range t {
@@ -33,7 +33,7 @@ func (k pull) on(t table, b *Bond) {
 		}
 	}
 	k.closed, k.next = make([]bool, len(open)), make(table, len(open))
-	k.from(open, k.at, b, 1, make([]status.ResID, 0, 16))
+	k.walk(open, k.at, b, 1, make([]status.ResID, 0, 16))
 	for i, n := range k.nodes {
 		t[n] = open[i]
 	}
@@ -41,13 +41,13 @@ func (k pull) on(t table, b *Bond) {
 
 // walk does one step of apply. factor is the product of the bond scores along the path, each as a fraction of INFINITY. A
 // step that would leave no allowed node is skipped, together with everything behind it.
-func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []status.ResID) {
-	far, behind := b.Dependent, k.pulling
-	if k.back {
-		far, behind = b.Primary, k.obeyed
+func (k propagation) walk(t table, near status.ResID, b *Bond, factor float32, path []status.ResID) {
+	far, behind := b.Dependent, k.asPrimary
+	if k.reverse {
+		far, behind = b.Primary, k.asDependent
 	}
-	d := k.speaker(far)
-	if slices.Contains(way, d) || !k.back && !k.sways(near, b) {
+	d := k.firstMember(far)
+	if slices.Contains(path, d) || !k.reverse && !k.influences(near, b) {
 		return
 	}
 	if factor *= b.factor(); factor == 0 {
@@ -56,7 +56,7 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 	if k.asked[d] {
 		k.options.Others.Unsure()
 	}
-	next := k.wishesOf(d, near, b, factor)
+	next := k.weightedScores(d, near, b, factor)
 	left := false // whether an allowed node remains
 	for i, was := range t {
 		if k.closed[i] {
@@ -71,11 +71,11 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 		left = left || points >= 0 && !k.closed[i] && k.usable[k.nodes[i]]
 		next[i] = points
 	}
-	if left || k.loud && factor == b.factor() {
+	if left || k.forced && factor == b.factor() {
 		k.explain(t, next, b)
 		copy(t, next)
 		for _, b := range behind[d] {
-			k.from(t, d, b, factor, append(way, d))
+			k.walk(t, d, b, factor, append(path, d))
 		}
 	}
 }
@@ -83,24 +83,24 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 // weightedScores returns the scores of d, multiplied by factor, for the resource near. With a negative colocation, a node
 // that d cannot use does not become attractive. The exception: if d accepts only one node, it pushes near off that node,
 // unless near has the higher stickiness, or d is blocked and could not go there.
-func (k pull) wishesOf(d, near status.ResID, b *Bond, factor float32) table {
-	points := k.view(d, b)
+func (k propagation) weightedScores(d, near status.ResID, b *Bond, factor float32) table {
+	points := k.nodeScores(d, b)
 	if factor == 1 {
 		return points
 	}
-	lonely := factor < 0 && b.Influence && onlyPlace(k.tables[d]) && !k.blocked(d)
+	singleNode := factor < 0 && b.Influence && acceptsOneNode(k.tables[d]) && !k.blocked(d)
 	for i, want := range points {
-		if factor < 0 && want < 0 && !(lonely && k.s.Resources[near].Stickiness < -want) {
+		if factor < 0 && want < 0 && !(singleNode && k.s.Resources[near].Stickiness < -want) {
 			want = 0
 		}
-		points[i] = share(factor, want)
+		points[i] = scale(factor, want)
 	}
 	return points
 }
 
 // influences reports whether the dependent of b affects where its primary, near, is placed. With influence=false it does
 // so only while the primary is inactive. A bundle's connection does so only while its container is not running properly.
-func (p *run) sways(near status.ResID, b *Bond) bool {
+func (p *run) influences(near status.ResID, b *Bond) bool {
 	r := &p.s.Resources[near]
 	if r.ReplicaContainer && b.Implied && p.s.Resources[b.Dependent].RemoteConnection {
 		return r.Failed || len(r.Active) != 1
@@ -109,10 +109,10 @@ func (p *run) sways(near status.ResID, b *Bond) bool {
 }
 
 // nodeScores returns the score of d for each node in k.nodes. With a node-attribute, it takes the best usable matching node.
-func (k pull) view(d status.ResID, b *Bond) table {
+func (k propagation) nodeScores(d status.ResID, b *Bond) table {
 	t, out := k.tables[d], k.next
 	up := k.s.Resources[d].Parent // a member other than the first also adds its group's scores
-	adds := !b.Implied && b.Dependent == d && up != status.NoRes && k.speaker(up) != d && k.s.Resources[up].Kind == model.Group
+	adds := !b.Implied && b.Dependent == d && up != status.NoRes && k.firstMember(up) != d && k.s.Resources[up].Kind == model.Group
 	own := func(n status.NodeID) int32 {
 		switch {
 		case t[n] == absent || !k.usable[n]:
@@ -133,15 +133,15 @@ func (k pull) view(d status.ResID, b *Bond) table {
 	return out
 }
 
-// onlyPlace reports whether a dependent accepts exactly one node, usable or not.
-func onlyPlace(t table) bool {
+// acceptsOneNode reports whether a dependent accepts exactly one node, usable or not.
+func acceptsOneNode(t table) bool {
 	accepts := func(points int32) bool { return points >= 0 }
 	first := slices.IndexFunc(t, accepts)
 	return first >= 0 && !slices.ContainsFunc(t[first+1:], accepts)
 }
 
 // scale multiplies points by factor and rounds, but never to 0: a tiny result is 1 with the sign of factor, as in Pacemaker.
-func share(factor float32, points int32) int32 {
+func scale(factor float32, points int32) int32 {
 	part := float64(factor * float32(points))
 	switch v := int32(part + math.Copysign(0.5, part)); {
 	case v != 0 || points == 0:
@@ -170,7 +170,7 @@ func (p *run) matches(b *Bond, a, n status.NodeID) bool {
 }
 
 // explain records the score changes of one step for [Placement.Explain].
-func (k pull) explain(before, after table, b *Bond) {
+func (k propagation) explain(before, after table, b *Bond) {
 	if !k.options.Notes {
 		return
 	}

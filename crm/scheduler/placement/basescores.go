@@ -13,16 +13,16 @@ import (
 
 // baseScores fills the tables with all scores that do not depend on where other resources are placed. firstScores must
 // come first. tickets must precede stickiness, which skips the resources that a lost ticket has frozen.
-func (p *run) wishes() {
+func (p *run) baseScores() {
 	p.firstScores()
-	p.contained()
+	p.confineBundled()
 	p.history()
 	p.locations()
 	p.health()
 	p.tickets()
 	p.stickiness()
 	p.failures()
-	p.locks()
+	p.shutdownLocks()
 	p.remotes()
 }
 
@@ -44,7 +44,7 @@ func (p *run) firstScores() {
 }
 
 // confineBundled allows a bundle's service to run only in its replica's container.
-func (p *run) contained() {
+func (p *run) confineBundled() {
 	for i := range p.s.Resources {
 		b := p.s.Resources[i].Bundle
 		if b == nil {
@@ -64,17 +64,17 @@ func (p *run) contained() {
 const ownContainer = 500
 
 // addInherited adds points on node n to a resource and its choosers. If n is absent from a table, it starts at entry.
-func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source Reason) {
+func (p *run) addInherited(r status.ResID, n status.NodeID, points, entry int32, source Reason) {
 	t := p.tables[r]
 	if t[n] == absent {
 		t[n] = entry
 	}
 	p.add(r, n, points, source)
 	for i, c := range p.choosers(r) {
-		if i > 0 && together(&p.s.Resources[r]) {
+		if i > 0 && isColocatedGroup(&p.s.Resources[r]) {
 			points = 0 // the other members of a group follow the first
 		}
-		p.wish(c, n, points, entry, source)
+		p.addInherited(c, n, points, entry, source)
 	}
 }
 
@@ -102,24 +102,24 @@ func (p *run) history() {
 			case w.Score == banned:
 				p.banAll(w.Res, n, byHistory(w))
 			default:
-				p.wish(w.Res, n, w.Score, w.NodeScore, byHistory(w))
+				p.addInherited(w.Res, n, w.Score, w.NodeScore, byHistory(w))
 			}
 		}
 	}
 }
 
 // stickiness adds resource-stickiness to the score of the node on which a resource runs. The members of a group add theirs
-// up through their bonds. A clone instance has 1 by default (clone in status/make.go). Stickiness also counts when one
+// up through their bonds. A clone instance has 1 by default (clone in status/build.go). Stickiness also counts when one
 // resource should make room for another ([propagation.weightedScores]).
 func (p *run) stickiness() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
 		if r.Kind == model.Primitive && r.Managed && !p.Frozen[i] && r.Stickiness > 0 && len(r.Active) == 1 &&
 			(p.s.Options.Symmetric || p.tables[i][r.Active[0]] != absent) {
-			p.wish(r.Index, r.Active[0], r.Stickiness, 0, reason(ByStickiness, "stickiness"))
+			p.addInherited(r.Index, r.Active[0], r.Stickiness, 0, reason(ByStickiness, "stickiness"))
 		}
 		if pinned := p.options.pinned; pinned != nil && pinned.keeps(r) {
-			p.wish(r.Index, r.Active[0], infinity, 0, reason(ByStickiness, "it stays while another resource is retried"))
+			p.addInherited(r.Index, r.Active[0], infinity, 0, reason(ByStickiness, "it stays while another resource is retried"))
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (p *run) health() {
 		}
 		for _, r := range p.s.Roots {
 			if total > 0 || total < 0 && !cib.True(p.s.Resources[r].Meta["allow-unhealthy-nodes"]) {
-				p.wish(r, status.NodeID(i), total, p.s.Nodes[i].Score, reason(OtherReason, "node health"))
+				p.addInherited(r, status.NodeID(i), total, p.s.Nodes[i].Score, reason(OtherReason, "node health"))
 			}
 		}
 	}
@@ -212,25 +212,25 @@ func (p *run) banAll(r status.ResID, n status.NodeID, source Reason) {
 }
 
 // shutdownLocks implements shutdown-lock: a resource that ran on a node that shut down cleanly is banned from all other nodes.
-func (p *run) locks() {
+func (p *run) shutdownLocks() {
 	for i := range p.s.Resources {
 		r := &p.s.Resources[i]
 		home := r.Locked
 		if home == status.NoNode && len(r.Active) == 1 && p.s.Lockable(r) {
-			if n := &p.s.Nodes[r.Active[0]]; n.Shutdown && n.Kind == status.Member && p.wentWell(n) {
+			if n := &p.s.Nodes[r.Active[0]]; n.Shutdown && n.Kind == status.Member && p.cleanShutdown(n) {
 				home = n.Index
 			}
 		}
 		for n := range p.s.Nodes {
 			if home != status.NoNode && status.NodeID(n) != home {
-				p.wish(r.Index, status.NodeID(n), banned, 0, reason(OtherReason, "shutdown lock to "+p.s.Nodes[home].Name))
+				p.addInherited(r.Index, status.NodeID(n), banned, 0, reason(OtherReason, "shutdown lock to "+p.s.Nodes[home].Name))
 			}
 		}
 	}
 }
 
 // cleanShutdown reports whether a node's shutdown is clean so far: it is online, or none of its resources had failed.
-func (p *run) wentWell(n *status.Node) bool {
+func (p *run) cleanShutdown(n *status.Node) bool {
 	return !n.Unclean && (n.Online || !slices.ContainsFunc(n.Active, func(r status.ResID) bool { return p.s.Resources[r].Failed }))
 }
 

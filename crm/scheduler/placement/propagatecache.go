@@ -1,0 +1,96 @@
+package placement
+
+import (
+	"slices"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file is an optimization of propagate.go for clones. All instances of a clone have the same dependents, whose scores do
+// not change while the instances are placed. So each bond's contribution is summed up once, and reused whenever that gives
+// the same result as [propagation.apply]. With thousands of dependents, this halves the time of a placement.
+
+// contribution is the sum of the scores that reach each node through one bond. The slices are indexed by NodeID.
+type contribution struct {
+	points   table  // the sum of the finite scores
+	bound    int32  // an upper bound on the magnitude of any partial sum
+	banned   []bool // some score is -INFINITY
+	required []bool // some score is INFINITY
+	negative []bool // some score is negative
+}
+
+// applyDependent adds the preferences of the dependent of b to t, the table of primitive i. It uses the cache if it can.
+func (p *run) applyDependent(i status.ResID, t table, b *Bond) {
+	uncached := propagation{run: p, at: i}
+	if p.contributions == nil || p.options.Notes || b.Implied || b.Score < 0 || p.s.Resources[b.Primary].Kind != model.Clone {
+		uncached.apply(t, b)
+		return
+	}
+	if !p.influences(i, b) {
+		return
+	}
+	g := p.contributions[b]
+	if g == nil {
+		n := len(t)
+		g = &contribution{points: make(table, n), banned: make([]bool, n), required: make([]bool, n), negative: make([]bool, n)}
+		all := propagation{run: p, at: i, next: make(table, n)}
+		for n := range t {
+			all.nodes = append(all.nodes, status.NodeID(n))
+		}
+		all.gather(g, i, b, 1, nil)
+		p.contributions[b] = g
+	}
+	if !g.exact(p, t) {
+		uncached.apply(t, b)
+		return
+	}
+	for n := range t {
+		switch {
+		case t[n] == absent || t[n] == banned:
+		case g.banned[n]:
+			t[n] = banned
+		case g.required[n] || t[n] == infinity:
+			t[n] = infinity
+		default:
+			t[n] += g.points[n]
+		}
+	}
+}
+
+// exact reports whether adding the sum to t equals adding its terms one by one. That holds if no partial sum reaches
+// INFINITY, and some node remains allowed throughout, so that no term would be skipped.
+func (g *contribution) exact(p *run, t table) bool {
+	place := false
+	for n, v := range t {
+		if v != absent && v != banned && v != infinity && max(v, -v) > infinity-g.bound-1 {
+			return false
+		}
+		place = place || p.allows(t, status.NodeID(n)) && !g.negative[n]
+	}
+	return place
+}
+
+// gather follows the same bonds as [propagation.walk], but sums up the scores in g instead of changing a table.
+func (k propagation) gather(g *contribution, near status.ResID, b *Bond, factor float32, path []status.ResID) {
+	d := k.firstMember(b.Dependent)
+	if factor *= b.factor(); factor == 0 || slices.Contains(path, d) || !k.influences(near, b) {
+		return
+	}
+	largest := int32(0)
+	for n, v := range k.weightedScores(d, near, b, factor) {
+		switch {
+		case v <= banned:
+			g.banned[n], g.negative[n] = true, true
+		case v >= infinity:
+			g.required[n] = true
+		default:
+			g.points[n] += v
+			g.negative[n] = g.negative[n] || v < 0
+			largest = max(largest, v, -v)
+		}
+	}
+	g.bound = min(g.bound+largest, infinity)
+	for _, b := range k.asPrimary[d] {
+		k.gather(g, d, b, factor, append(path, d))
+	}
+}
