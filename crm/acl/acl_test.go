@@ -251,7 +251,7 @@ func TestPropHiddenStaysHidden(t *testing.T) {
 					t.Fatalf("%s=%q, right %q, shown: %t\n%s\n%s", a.Name, a.Value, right, shown, c, text)
 				}
 				if told := s.Blot("about " + a.Value); !strings.Contains(text, a.Value) && strings.Contains(told, a.Value) {
-					t.Fatalf("an error tells %q", a.Value)
+					t.Fatalf("an error reveals %q", a.Value)
 				}
 			}
 		}
@@ -343,7 +343,7 @@ func BenchmarkLook(b *testing.B) {
 	}
 }
 
-// Whatever a role is about, and whatever is sent back, nothing hidden is lost or told.
+// Whatever a role is about, and whatever is sent back, nothing hidden is lost or revealed.
 func FuzzChange(f *testing.F) {
 	f.Add("//nvpair[@name='passwd']", "deny", `<cib epoch="9"><configuration><resources/></configuration></cib>`)
 	f.Add("//primitive/@id", "write", `<cib><configuration><resources><primitive id="db"/><primitive id="db"/></resources></configuration><status/></cib>`)

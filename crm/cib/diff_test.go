@@ -44,7 +44,7 @@ func TestPatchMakesNewOfOld(t *testing.T) {
 	})
 }
 
-// What crm_diff prints for the same documents, in the cases where ids tell all brothers apart.
+// What crm_diff prints for the same documents, in the cases where ids tell all siblings apart.
 var diffCases = []struct{ name, old, new, want string }{
 	{"attribute", `<p id="1" a="x" b="y"/>`, `<p id="1" a="z" c="y"/>`,
 		`<change operation="modify" path="/cib/configuration/p[@id='1']"><change-list><change-attr name="a" operation="set" value="z"/>` +

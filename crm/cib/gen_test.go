@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawTree draws a small tree with few tags and ids, so that brothers with
+// drawTree draws a small tree with few tags and ids, so that siblings with
 // equal keys, moves and comments are common.
 func drawTree(t *rapid.T, depth int) *Element {
 	name := rapid.SampledFrom([]string{"primitive", "group", "nvpair", "operations", "comment"}).Draw(t, "tag")

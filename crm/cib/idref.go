@@ -14,7 +14,7 @@ func (op Op) Refers() bool {
 	switch {
 	case op.Data == nil:
 		return false
-	case op.Kind == OpReplace: // only the outermost element is looked for
+	case op.Kind == OpReplace: // only the outermost element is matched
 		return isReference(op.Data)
 	case op.Kind != OpModify && op.Kind != OpCreate:
 		return false

@@ -50,7 +50,7 @@ func optionCheck(name string) func(string) string {
 }
 
 // nvpair checks the value of a known option. Instance attributes belong to
-// agents, so only options and meta-attributes are looked at.
+// agents, so only options and meta-attributes are checked.
 func (v *validator) nvpair(at Path, e *Element) {
 	_, hasID := e.Lookup("id")
 	_, hasRef := e.Lookup("id-ref")

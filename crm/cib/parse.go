@@ -12,7 +12,7 @@ import (
 	"github.com/tdewolff/parse/v2/xml"
 )
 
-// Bounds of a document unless [Parse] is told otherwise. A CIB of 5000
+// These are the default limits of [Parse]. A CIB of 5000
 // resources on 16 nodes is about 60 MB; nothing in the vocabulary nests deeper
 // than 20.
 const (

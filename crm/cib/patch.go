@@ -155,7 +155,7 @@ func parseChange(e *Element) (Change, error) {
 	return c, nil
 }
 
-// Apply makes the changes on root. It does not look at versions. Deleting what
+// Apply makes the changes on root. It does not check versions. Deleting what
 // is not there is not an error; any other path that leads nowhere is, and carries
 // [exit.Error] as cibadmin does for a patch that does not fit.
 func (p Patch) Apply(root *Element) (*Element, error) {

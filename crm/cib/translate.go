@@ -110,7 +110,7 @@ var movedOptions = map[string]struct{ section, name string }{
 	"default-action-timeout":      {"op_defaults", "timeout"},
 }
 
-// MovedOption tells where an option of old clusters stands today: in rsc_defaults or
+// MovedOption returns where an option of old clusters belongs today: in rsc_defaults or
 // op_defaults, and under which name; "" if it did not move.
 func MovedOption(name string) (section, now string) {
 	to := movedOptions[strings.ReplaceAll(name, "_", "-")]

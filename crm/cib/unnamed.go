@@ -19,7 +19,7 @@ func (op Op) CheckTargets(root *Element) error {
 	if err != nil {
 		return nil
 	}
-	if op.Kind == OpReplace { // only the outermost element is looked for
+	if op.Kind == OpReplace { // only the outermost element is matched
 		data = data.WithChildren()
 	}
 	scopes, located := []*Element{at.In(root)}, false

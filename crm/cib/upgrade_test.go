@@ -85,7 +85,7 @@ func TestLoggedUpgrade(t *testing.T) {
 	}
 }
 
-// What was said in an older vocabulary is said after the upgrade, or named as lost.
+// An upgrade keeps the meaning of an older document, or lists what is lost.
 func TestUpgradeKeepsTheMeaning(t *testing.T) {
 	const first, second = "", ` validate-with="pacemaker-1.2"`
 	sets := func(pairs string) string {
@@ -136,7 +136,7 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 		{"what a promotion requires", second, p("", `<operations><op id="y" name="promote" interval="0" requires="fencing"/></operations>`), []string{`name="requires" value="fencing"`}, ""},
 		{"what all operations require", second, `<op_defaults><meta_attributes id="m"><nvpair id="a" name="requires" value="nothing"/></meta_attributes></op_defaults>`,
 			[]string{`-requires`}, "the attribute \"requires\" is no longer supported in op_defaults; set it in rsc_defaults instead"},
-		{"no patience with failures", second, `<crm_config><cluster_property_set id="s"><nvpair id="b" name="default-resource-failure-stickiness" value="-INFINITY"/></cluster_property_set></crm_config>` +
+		{"infinite failure stickiness", second, `<crm_config><cluster_property_set id="s"><nvpair id="b" name="default-resource-failure-stickiness" value="-INFINITY"/></cluster_property_set></crm_config>` +
 			p("", `<meta_attributes id="m"><nvpair id="a" name="resource-failure-stickiness" value="-INFINITY"/></meta_attributes>`),
 			[]string{`id="a" name="migration-threshold" value="1"`, `id="b" name="migration-threshold" value="1"`}, ""},
 		{"in a container", second, p("", `<meta_attributes id="m"><nvpair id="a" name="target-role" value="Started"/><nvpair id="b" name="isolation-wrapper" value="docker-wrapper"/></meta_attributes>`),
@@ -161,7 +161,7 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 	}
 }
 
-// The history that Heartbeat wrote tells what runs.
+// The history that Heartbeat wrote shows what runs.
 func TestUpgradeHistory(t *testing.T) {
 	got, _, err := Upgrade(mustParse(t, `<cib><configuration><resources><primitive id="a:b" class="lsb" type="x"/></resources></configuration><status><node_state><lrm><lrm_resources><lrm_resource id="a:b:0">
 		<lrm_rsc_op id="x" operation="monitor" interval="0" rc_code="7" op_status="0" transition_key="4:uuid"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>`))

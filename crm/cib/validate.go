@@ -48,7 +48,7 @@ func Errors(problems []Problem) []Problem {
 // Validate lists every problem of a document: first those of single elements,
 // then references that lead nowhere, then constraints and options that make no
 // sense, each in document order. A document without errors (warnings do not count) may become the
-// cluster's. With validate-with="none" nothing is an error. The status is not looked at.
+// cluster's. With validate-with="none" nothing is an error. The status is not checked.
 func Validate(root *Element) []Problem {
 	v := validator{vocabulary: vocabulary{}, root: root, schema: schemaOf(root)}
 	switch v.schema {

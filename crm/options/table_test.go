@@ -113,6 +113,6 @@ func TestLists(t *testing.T) {
 		}
 	}
 	if !slices.Contains(MetaAttributes(), "target-role") || slices.Contains(MetaAttributes(), "stonith-enabled") {
-		t.Error("meta attributes are not told apart from properties")
+		t.Error("meta attributes are not distinguished from properties")
 	}
 }

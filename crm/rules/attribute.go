@@ -11,7 +11,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// The operations of an <expression>.
+// comparisons has the operations of an <expression>, each as a test of the result of compare.
 var comparisons = map[string]func(order int) bool{
 	"eq":  func(o int) bool { return o == 0 },
 	"ne":  func(o int) bool { return o != 0 },

@@ -37,7 +37,7 @@ type ActionExplanation struct {
 	Task, Node     string
 	IntervalMillis uint32
 	Blocked        bool // the action cannot run
-	// Reason says why it is needed, or why it is blocked; "" if nobody said.
+	// Reason says why it is needed, or why it is blocked; "" if unknown.
 	Reason string
 	// Because is the chain of actions that led to it, the nearest first: "db start n1".
 	Because []string
@@ -54,7 +54,7 @@ func NewExplainer(result *Result) Explainer {
 	return Explainer{result, placement.Place(result.Status, placement.Options{Notes: true})}
 }
 
-// Explain tells why the run decided about a resource as it did. ok is false if the cluster has no resource of that name.
+// Explain returns the reasons for a resource's placement and actions. ok is false if the cluster has no resource of that name.
 func (x Explainer) Explain(resource string) (e Explanation, ok bool) {
 	r, ok := x.Status.Resource(resource)
 	if ok {

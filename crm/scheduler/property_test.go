@@ -169,7 +169,7 @@ func activeElsewhere(r *scheduler.Result, rsc *status.Resource) bool {
 	return slices.ContainsFunc(rsc.Active, func(n status.NodeID) bool { return !r.Status.Nodes[n].Unclean })
 }
 
-// follows tells whether an action waits, directly or not, for a task on a node.
+// follows reports whether an action waits, directly or not, for a task on a node.
 func follows(r *scheduler.Result, a *scheduler.Action, task string, n status.NodeID) bool {
 	for _, id := range a.Before {
 		first := &r.Plan.Actions[id-1]
@@ -182,7 +182,7 @@ func follows(r *scheduler.Result, a *scheduler.Action, task string, n status.Nod
 
 // anyOrder: in which order nodes, attributes and operations stand in the CIB means nothing for what is planned. The order of
 // node states and of their resources does: what is active twice counts as active where it is found first, and the first
-// reason found is the one told.
+// reason found is the one reported.
 func anyOrder(t *rapid.T, root *cib.Element, r *scheduler.Result) {
 	shuffled := shuffle(t, root)
 	if a, b := sorted(lines(r)), sorted(lines(scheduler.Schedule(shuffled, now, scheduler.Options{}))); !slices.Equal(a, b) {

@@ -68,7 +68,7 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-// People are told of the retry while the stop is still under way, but nothing starts before it has succeeded.
+// The retry is reported while the stop is still under way, but nothing starts before it has succeeded.
 func TestRetryWaitsForTheStop(t *testing.T) {
 	text := "node a\nproperty stonith-enabled=false\n@node a\nprimitive web ocf:pacemaker:Dummy meta failure-retry=1s\n"
 	root := parseWorld(t, text+strings.Replace(failedStarts("a", 1, "1"), "@op a web stop 0\n", "", 1))

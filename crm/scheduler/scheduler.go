@@ -32,7 +32,7 @@ const PromotionScore = placement.PromotionScore
 
 // Options are facts about the run that the CIB does not hold.
 type Options struct {
-	// Sanitized tells that hidden parameters may have been masked in the CIB, as reports do: a change in only those counts as none.
+	// Sanitized means that secret parameters may be masked in the CIB, as in a report. Changes in those alone are ignored.
 	Sanitized bool
 	// TransitionID is the sequence number that the controller gives the graph.
 	TransitionID int

@@ -19,7 +19,7 @@ import (
 )
 
 // TestPropSettles carries out one transition after the other. Each comes to its end, and soon nothing is left to do but what is
-// blocked, for a reason that is told.
+// blocked, for a reason that is reported.
 func TestPropSettles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := world.Draw(t)
@@ -54,7 +54,7 @@ func settles(root *cib.Element) string {
 	return "does not settle:\n" + strings.Join(all, "---\n")
 }
 
-// busy tells whether a plan changes something. On paper, a node that was told to leave stays and is told again; and as long as the
+// busy reports whether a plan changes something. On paper, a node that was asked to leave stays and is asked again; and as long as the
 // stop of an instance is blocked, the others hear of it in each transition.
 func busy(r *scheduler.Result) bool {
 	return slices.ContainsFunc(r.Graph.Synapses, func(s transition.Synapse) bool {

@@ -56,7 +56,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Addition against the rules said slowly: in any order, -INFINITY wins.
+// Addition against the rules spelled out: in any order, -INFINITY wins.
 func TestAddLaws(t *testing.T) {
 	draw := rapid.Custom(func(t *rapid.T) Score {
 		if rapid.IntRange(0, 3).Draw(t, "bound") == 0 {

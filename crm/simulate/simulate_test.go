@@ -30,7 +30,7 @@ var kinds = map[string]simulate.ChangeKind{
 
 // TestScripts runs the files under testdata: "cib FILE" loads a CIB, "inject" pretends events
 // ("KIND VALUE" lines), "execute FILE [fail=SPEC]…" carries a transition graph out; each prints what
-// was said or done, and "status" prints the status section.
+// was printed or done, and "status" prints the status section.
 func TestScripts(t *testing.T) {
 	scripts, err := filepath.Glob(filepath.Join("testdata", "*.script"))
 	if err != nil || len(scripts) == 0 {

@@ -145,7 +145,7 @@ func (m *builder) clone(id ResID) {
 	}
 	r.Meta = maps.Clone(r.Meta)
 	r.Meta["globally-unique"] = strconv.FormatBool(r.Unique)
-	r.Meta["resource-stickiness"] = cmp.Or(r.Meta["resource-stickiness"], "1") // an instance stays where it is unless told otherwise
+	r.Meta["resource-stickiness"] = cmp.Or(r.Meta["resource-stickiness"], "1") // by default, an instance stays where it is
 	for i := range max(r.Clone.Max, 1) {
 		instance := m.instance(id, i)
 		m.Resources[instance].Orphan = i >= m.Resources[id].Clone.Max

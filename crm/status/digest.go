@@ -52,7 +52,7 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 		params["CRM_meta_timeout"] = meta.Values["timeout"]
 	}
 	if ev.s.Resources[r].RemoteConnection && ev.s.Bundled(r) && params["addr"] == "#uname" { // known only when its container has been placed
-		host, ok := ev.s.Nodes[n].Name, true // the container was on the node that tells of the connection
+		host, ok := ev.s.Nodes[n].Name, true // the container was on the node whose history has the connection
 		if ev.BundleHost != nil {
 			host, ok = ev.BundleHost(r)
 		}

@@ -19,7 +19,7 @@ type entry struct {
 	interval uint32 // milliseconds
 	call     int    // -1 while it runs
 	code     resources.Code
-	expected resources.Code // noCode where nobody said
+	expected resources.Code // noCode if it is not recorded
 	status   resources.Status
 	changed  int64 // last-rc-change in Unix seconds, 0 if unknown
 	// transition and controller identify the transition that requested the operation, and its DC.
@@ -57,7 +57,7 @@ func (e *entry) running() bool   { return e.status == resources.StatusPending }
 // hidesRecoveryFrom reports whether the entry has replaced that of an operation which had ended a failure.
 func (e *entry) hidesRecoveryFrom(failed *entry) bool {
 	call := number(e.op.Get(model.AttrRecoveredAt), -1)
-	ordered := failed.call >= 0 // without a call id, nobody can tell which came first
+	ordered := failed.call >= 0 // without a call id, the order is unknown
 	return ordered && failed.call < call && call < e.call
 }
 
@@ -73,7 +73,7 @@ func (e *entry) valid() bool {
 	return e.op.ID() != "" && e.task != "" && (e.running() || ended && e.status != resources.StatusCancelled)
 }
 
-// compare says which of two entries happened first; 0 when nobody can tell.
+// compare orders two entries by time, the earlier first. It returns 0 if the order is unknown.
 func (e *entry) compare(f *entry, sameNode bool) int {
 	switch running, also := e.call < 0, f.call < 0; {
 	case running && also:

@@ -31,7 +31,7 @@ func unpack(t *testing.T, text string) (s *status.Status, ev *status.Evaluator, 
 		}
 }
 
-// TestOnFail: what a failure leads to when nobody said, and where the wish does not fit.
+// TestOnFail: what a failure leads to by default, and where on-fail does not fit.
 func TestOnFail(t *testing.T) {
 	const conf = `primitive fence stonith:fence_ipmilan
 primitive a ocf:pacemaker:Dummy op monitor interval=10s on-fail=demote op stop on-fail=standby interval=0 op start interval=0 on-fail=fence
@@ -121,7 +121,7 @@ primitive vm ocf:pacemaker:Dummy meta remote-node=guest
 	}
 }
 
-// TestDigests: an operation that ran with other parameters is done again, or told to the agent where that can reload them.
+// TestDigests: an operation that ran with other parameters is done again, or passed to the agent where that can reload them.
 func TestDigests(t *testing.T) {
 	_, ev, res, node := unpack(t, `primitive a ocf:pacemaker:Dummy params size=5 passwd=secret op monitor interval=10s timeout=20s
 @node n

@@ -100,7 +100,7 @@ func (h *historyReader) orphan(entry *cib.Element) ResID {
 	h.HaveFencing = h.HaveFencing || r.FenceDevice // so the last device is stopped, too
 	if r.RemoteConnection {
 		kind := Remote
-		if _, known := h.names.resources[container]; known { // else nothing tells what the guest lives in
+		if _, known := h.names.resources[container]; known { // otherwise the guest's container is unknown
 			kind = Guest
 		}
 		h.remoteNode(r.ID, kind)

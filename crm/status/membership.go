@@ -14,6 +14,8 @@ import (
 	"systole/crm/score"
 )
 
+// This file derives each cluster node's state (online, pending, unclean) from its node_state entry and attributes.
+
 // condition is a value in the decision tables nodeRules and migrationRules. The zero value, anyValue, matches everything.
 type condition uint8
 

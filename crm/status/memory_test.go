@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// An operation whose failure has expired is ordered anew. Nothing in the CIB changes when it expires.
+// An operation whose failure has expired is scheduled again. Nothing in the CIB changes when it expires.
 func TestMemoryOfAnExpiredFailure(t *testing.T) {
 	root, err := readWorld(`primitive a ocf:pacemaker:Dummy meta failure-timeout=60s op monitor interval=10s timeout=20s
 @node n

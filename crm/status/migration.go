@@ -30,7 +30,7 @@ var migrationRules = []migrationRule{
 	{sent: yes, arrived: yes, left: yes},
 	{sent: yes, arrived: yes, source: RoleStopped, dangling: true},
 	{arrived: no, newer: yes, source: RoleStarted, failed: true},
-	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // what may be on a target that is gone, its own history tells
+	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // the offline target's own history decides its state
 	{arrived: no, online: no},
 	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
 	{sent: yes, arrived: never, left: no, newer: yes, source: RoleStarted, failed: true},
@@ -99,7 +99,7 @@ func (h *historyReader) migrated(r ResID, n NodeID, b *replayState, e *entry, la
 	}
 }
 
-// migrationSucceeded tells whether a half of a migration has succeeded, or counts as a success because of on-fail=ignore.
+// migrationSucceeded reports whether a half of a migration has succeeded, or counts as a success because of on-fail=ignore.
 func (h *historyReader) migrationSucceeded(r ResID, e *entry) condition {
 	ignored := h.ev.OpMeta(r, string(e.task), 0, false).OnFail == OnFailIgnore && e.status != resources.StatusNotInstalled
 	return yesNo(ignored || e.status == resources.StatusDone && e.code == resources.OK)

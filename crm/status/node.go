@@ -43,7 +43,7 @@ type Node struct {
 	IsDC            bool
 	DiscoveryOff    bool // resource-discovery-enabled=false
 	Unpacked        bool // its history has been read
-	// UncleanReason says why the node is unclean, "" if it is not or nobody said.
+	// UncleanReason says why the node is unclean, "" if it is not or the reason is unknown.
 	UncleanReason string
 	// Attributes are the permanent and transient node attributes together.
 	Attributes map[string]string

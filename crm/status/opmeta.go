@@ -50,9 +50,10 @@ func (ev *Evaluator) onFail(r ResID, m *OpMeta, task string, intervalMillis uint
 	once := intervalMillis == 0 && action == resources.ActionMonitor
 	established := rsc.RemoteConnection && rsc.Container == NoRes && action != resources.ActionStart && !once
 	chosen, given := onFailWords[strings.ToLower(m.Values["on-fail"])]
-	if action == resources.ActionStop && (chosen == OnFailStandby || chosen == OnFailStop) ||
-		chosen == OnFailDemote && action != resources.ActionPromote && !(intervalMillis > 0 && effective.ParseRole(m.Values["role"]) == RolePromoted) ||
-		chosen == OnFailRestartContainer && rsc.Container == NoRes {
+	needsStop := chosen == OnFailStandby || chosen == OnFailStop
+	canDemote := action == resources.ActionPromote || intervalMillis > 0 && effective.ParseRole(m.Values["role"]) == RolePromoted
+	noContainer := chosen == OnFailRestartContainer && rsc.Container == NoRes
+	if action == resources.ActionStop && needsStop || chosen == OnFailDemote && !canDemote || noContainer {
 		given = false
 		delete(m.Values, "on-fail")
 	}

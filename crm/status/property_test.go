@@ -101,7 +101,7 @@ func agrees(t *rapid.T, s *status.Status, r *status.Resource) {
 func mayRun(t *rapid.T, s *status.Status, n status.NodeID) {
 	node := &s.Nodes[n]
 	if node.IsRemote() || !s.Options.Fencing && !node.Online && !node.Unproven && !s.Options.ShutdownLock {
-		return // that node is said to have stopped
+		return // that node counts as stopped
 	}
 	for history := range node.State.Path("lrm", "lrm_resources").Each("lrm_resource") {
 		ops := status.SortedOps(history)

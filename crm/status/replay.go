@@ -7,6 +7,8 @@ import (
 	"systole/resources"
 )
 
+// This file replays the recorded operations of one resource on one node, oldest first, to find its role and failures.
+
 // replayState is the state of one resource on one node, as it follows from the operations that have been replayed so far.
 type replayState struct {
 	role      Role        // RoleUnknown until an operation reveals it
@@ -50,7 +52,8 @@ func (h *historyReader) replay(r ResID, n NodeID, b *replayState, e *entry, late
 
 // replayPending applies an operation that has not finished yet.
 func (h *historyReader) replayPending(r ResID, n NodeID, b *replayState, e *entry) {
-	if e.probe() || b.failed != nil && e.recurring() && b.failed.task == e.task && b.failed.interval == e.interval && b.failed.changed >= e.changed {
+	failedSince := b.failed != nil && e.recurring() && b.failed.task == e.task && b.failed.interval == e.interval && b.failed.changed >= e.changed
+	if e.probe() || failedSince {
 		return
 	}
 	rsc := &h.Resources[r]
@@ -87,7 +90,8 @@ func (h *historyReader) succeed(rsc *Resource, b *replayState, e *entry) {
 	if b.failed != nil && e.hidesRecoveryFrom(b.failed) {
 		o.resolves = max(o.resolves, recovery)
 	}
-	if o.resolves >= consequences[b.onFail].endsWith && !(b.onFail == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.resolves == recovery) {
+	awaitsReconnect := b.onFail == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.resolves == recovery
+	if o.resolves >= consequences[b.onFail].endsWith && !awaitsReconnect {
 		b.onFail, b.roleLimit = OnFailIgnore, failureRule{}
 	}
 }

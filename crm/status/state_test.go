@@ -12,7 +12,7 @@ import (
 	"systole/crm/status"
 )
 
-// TestStates runs the files under testdata: what is believed of a small world (see readWorld), a group of rules a file.
+// TestStates runs the files under testdata: the state of a small world (see readWorld), a group of rules a file.
 func TestStates(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "*.state"))
 	if err != nil || len(files) == 0 {

@@ -52,14 +52,14 @@ const (
 
 // permanentErrors lists the exit codes for which a retry will not help. A row without tasks applies to all operations.
 var permanentErrors = map[resources.Code]struct {
-	reach errorScope
+	scope errorScope
 	tasks []resources.Action
 }{
-	resources.ErrArgs:          {reach: thisNode},
-	resources.ErrPerm:          {reach: thisNode},
-	resources.ErrInstalled:     {reach: thisNode},
+	resources.ErrArgs:          {scope: thisNode},
+	resources.ErrPerm:          {scope: thisNode},
+	resources.ErrInstalled:     {scope: thisNode},
 	resources.ErrUnimplemented: {thisNode, []resources.Action{probe, resources.ActionStart, resources.ActionStop}},
-	resources.ErrConfigured:    {reach: everywhere},
+	resources.ErrConfigured:    {scope: everywhere},
 }
 
 func scopeOf(e *entry) errorScope {
@@ -68,7 +68,7 @@ func scopeOf(e *entry) errorScope {
 		task = probe
 	}
 	if row := permanentErrors[e.code]; row.tasks == nil || slices.Contains(row.tasks, task) {
-		return row.reach
+		return row.scope
 	}
 	return transient
 }

@@ -16,7 +16,7 @@ func BaseName(id string) string {
 	return id[:i]
 }
 
-// CompareNames orders node names as the field does: runs of digits by their number, the rest byte by byte without case.
+// CompareNames orders node names as Pacemaker does: runs of digits by their number, the rest byte by byte without case.
 func CompareNames(a, b string) int {
 	a, b = strings.ToLower(a), strings.ToLower(b)
 	for a != "" && b != "" {

@@ -13,11 +13,11 @@ import (
 
 var now = time.Unix(1_800_000_000, 0).UTC()
 
-// readWorld makes a CIB of a text. Lines starting with @ tell what nodes say, all others are configuration in the language
+// readWorld makes a CIB of a text. Lines starting with @ give the state of nodes, all others are configuration in the language
 // of crm configure:
 //
 //	@cib NAME=VALUE...                 attributes of the whole
-//	@node NODE [NAME=VALUE...]         a node's entry: one that is up, except for what is said; "@node NODE none": no entry
+//	@node NODE [NAME=VALUE...]         a node's entry: one that is up, except for what is given; "@node NODE none": no entry
 //	@attr NODE NAME=VALUE...           what holds until it restarts
 //	@on NODE RESOURCE OPERATION...     its history, oldest first; "RESOURCE,NAME=VALUE" sets an attribute of the entry
 //	@ticket NAME [NAME=VALUE...]
@@ -153,7 +153,7 @@ func (w *world) cib(conf *cib.Element) *cib.Element {
 	return w.root.Append(whole.Append(nodes), states)
 }
 
-// show writes what is worth telling of a state: each node, each primitive, and what the history calls for.
+// show writes the relevant parts of a state: each node, each primitive, and what the history calls for.
 func show(s *status.Status) string {
 	var b strings.Builder
 	name := func(n status.NodeID) string {

@@ -131,7 +131,7 @@ func (a *Action) Nodes() []string {
 	return []string{a.Node}
 }
 
-// UniqueKey tells apart actions on different instances of a clone: InternalKey where there is one, else Key.
+// UniqueKey distinguishes actions on different instances of a clone: InternalKey where there is one, else Key.
 func (a *Action) UniqueKey() string { return cmp.Or(a.InternalKey, a.Key) }
 
 // Synapse is one action with what must have happened before it. (Pacemaker's synapses
@@ -159,7 +159,7 @@ type Options struct {
 }
 
 // Graph is a complete plan. Synapses are in the order of the XML graph, which is also
-// the order in which the progress machine looks at them.
+// the order in which [Run] examines them.
 type Graph struct {
 	Options
 	Synapses []Synapse

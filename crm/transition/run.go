@@ -57,7 +57,7 @@ const (
 )
 
 // Run walks one graph. It is a state machine without clock or goroutine: callers start
-// what [Run.Ready] yields, tell [Run.Confirm] what came of it, and call [Run.Expire] when
+// what [Run.Ready] yields, pass the outcome to [Run.Confirm], and call [Run.Expire] when
 // [Run.Deadline] has come. Each pass costs what it starts, not the size of the graph.
 // Not safe for concurrent use.
 type Run struct {

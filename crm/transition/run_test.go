@@ -124,7 +124,7 @@ func TestAbortWhileHeld(t *testing.T) {
 	r := NewRun(graphOf(t, "1 rsc start", "2 rsc start", "3 rsc start"))
 	r.Bound("n", 1)
 	wantIDs(t, "bound of 1", pass(r, start, none), 1)
-	r.Abort(Abort{Priority: Infinity, Cause: "news"})
+	r.Abort(Abort{Priority: Infinity, Cause: "change"})
 	r.Confirm(1, Succeeded)
 	wantIDs(t, "after the abort", pass(r, start, none))
 	wantState(t, r, Aborted)
@@ -180,7 +180,7 @@ func TestAbortPriorityLetsUrgentSynapsesGoOn(t *testing.T) {
 
 func TestNothingIsPromotedAfterAnAbort(t *testing.T) {
 	r := NewRun(graphOf(t, "1!1000000 rsc promote", "2!1000000 rsc notify"))
-	r.Abort(Abort{Priority: Infinity, Cause: "news"})
+	r.Abort(Abort{Priority: Infinity, Cause: "change"})
 	wantIDs(t, "the notification alone", pass(r, start, all), 2)
 }
 
@@ -237,7 +237,7 @@ func TestDeadlines(t *testing.T) {
 	wantState(t, r, Failed)
 }
 
-// TestRunAgainstObviousWalk compares the machine with the rule as the field states it:
+// TestRunAgainstObviousWalk compares the machine with the rule as Pacemaker documents it:
 // go through the synapses in order again and again, run each whose inputs have all run.
 func TestRunAgainstObviousWalk(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

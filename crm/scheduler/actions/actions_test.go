@@ -16,10 +16,10 @@ import (
 
 var now = time.Unix(1_800_000_000, 0).UTC()
 
-// cluster reads a configuration in the language of crm configure. Its first line tells of the nodes and of what is known there:
+// cluster reads a configuration in the language of crm configure. Its first line describes the nodes and of what is known there:
 // "n1: a b+ c! d? e~ | n2: lost a" is a started, b promoted, c found stopped, d failing and e started by another agent on n1, and a lost
 // n2 that ran a; a node that "joins" has not finished. Everything else was probed
-// and is stopped there, but what a node lists after "new" nobody has looked for.
+// and is stopped there, but what a node lists after "new" has not been probed.
 func cluster(t interface{ Fatalf(string, ...any) }, text string) *cib.Element {
 	facts, configuration, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	d := clitext.NewDraft(nil)
@@ -152,7 +152,7 @@ func name(s *status.Status, a *actions.Action) string {
 	return a.Key + "@" + s.Nodes[a.Node].Name
 }
 
-// chain tells whether the actions named all happen, each after the one before it.
+// chain reports whether the actions named all happen, each after the one before it.
 func chain(s *status.Status, r *actions.Result, names ...string) error {
 	var after func(a *actions.Action, first string, seen []bool) bool
 	after = func(a *actions.Action, first string, seen []bool) bool {

@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file plans the actions of bundles (replicated containers), and of other resources that run in a container.
+
 // bundle creates and orders the steps of a bundle. Each replica starts in this order: address, container, connection, service.
 func (p *planner) bundle(r *status.Resource) {
 	var containers []status.ResID
@@ -102,9 +104,10 @@ func (p *planner) orderInside(outer, inner status.ResID, e effects) {
 // if the service inside starts, and either was inactive or the bundle is ordered after another group, clone or bundle.
 func (p *planner) forcesBundleStart(r *status.Resource) bool {
 	m := r.Bundle.Member
-	return m != status.NoRes && p.happens(p.at(m, start)) && (p.followsCollective(r) || slices.ContainsFunc(r.Bundle.Replicas, func(c status.Replica) bool {
+	firstStart := func(c status.Replica) bool {
 		return p.anyNeeded(c.Member, start) && !p.s.Resources[c.Member].IsActive()
-	}))
+	}
+	return m != status.NoRes && p.happens(p.at(m, start)) && (p.followsCollective(r) || slices.ContainsFunc(r.Bundle.Replicas, firstStart))
 }
 
 // followsCollective reports whether a bundle's start waits for the milestone at which another group, clone or bundle has done something.

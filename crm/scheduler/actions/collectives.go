@@ -8,6 +8,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file orders the steps within groups, clones and bundles (collectives), using pseudo-actions called milestones.
+
 // milestones creates two pseudo-actions for each verb of a group, clone or bundle, such as "start" and "running", and orders the
 // parts' steps between them. A group needs every member to reach the second; a clone or bundle needs any one part.
 func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...verb) {
@@ -24,7 +26,7 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 			ends := p.lastSteps(side{c, v, none}, false)
 			if part := &p.s.Resources[c]; !anyPart && v.down() && !part.Managed && (!part.Blocked || v == demote) {
 				spared = spared || len(ends) > 0
-				continue // the group has stopped when the others have, if there are any
+				continue // the group's milestone does not wait for an unmanaged member
 			}
 			if len(ends) > 0 || v.up() {
 				members++
@@ -62,7 +64,7 @@ func (p *planner) orderGroup(r *status.Resource) {
 	for i, c := range r.Children[1:] {
 		b := r.Children[i]
 		if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
-			p.placeholder(b, start, false) // so what is behind it stops
+			p.placeholder(b, start, false) // its impossible start stops the later members
 		}
 		for _, v := range verbsOf(r) {
 			for _, x := range p.all(b, v) {

@@ -6,6 +6,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file keeps the transition graph free of cycles, in which actions would wait for each other for ever.
+
 // reachMilestones puts the milestone of a set or a minimum into the plan if something that it counts happens.
 func (p *planner) reachMilestones() {
 	for _, r := range p.relations {
@@ -18,9 +20,11 @@ func (p *planner) reachMilestones() {
 // enforced reports whether the second step of a relation really waits for the first.
 func (p *planner) enforced(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
-	return r.effects&waits != 0 && p.happens(r.first) && p.happens(r.second) &&
-		!(r.effects&unlessLive != 0 && p.live(first) && !p.live(second) || r.effects&unlessMoved != 0 && p.live(second) ||
-			r.effects&optionalOrder != 0 && first.verb == stop && first.node == status.NoNode)
+	firstMigrates := r.effects&unlessLive != 0 && p.live(first) && !p.live(second)
+	secondMigrates := r.effects&unlessMoved != 0 && p.live(second)
+	optionalAfterStop := r.effects&optionalOrder != 0 && first.verb == stop && first.node == status.NoNode
+	waived := firstMigrates || secondMigrates || optionalAfterStop
+	return r.effects&waits != 0 && p.happens(r.first) && p.happens(r.second) && !waived
 }
 
 // waiting lists, for each step, the enforced relations in which it comes first. It skips those with an effect in except.

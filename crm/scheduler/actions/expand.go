@@ -8,6 +8,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file turns the order constraints read by orders.go into relations, the edges of the dependency graph.
+
 // applyOrders expands each order between two resources into relations between their steps. This is where groups, clones
 // and bundles are resolved to their members, so that the solver needs only steps.
 func (p *planner) applyOrders() {
@@ -57,7 +59,7 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	for _, x := range ends {
 		for _, y := range first {
 			if p.runsInGuestOf(x, y) || p.runsInGuestOf(y, x) {
-				continue // an order between a container and what lives in it would be a circle, or says what holds anyway
+				continue // an order between a container and what lives in it would be a cycle, or redundant
 			}
 			p.precede(x, y, order)
 		}
@@ -87,10 +89,10 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 			p.relateAll(ends, first, e&gatesIfStuck)
 		}
 		if e&cancelsMigration != 0 && (firstRes.Managed || firstRes.Kind != model.Primitive) {
-			p.relateToSide(ends, b, gatesIfNeeded) // it goes on using what it depends on
+			p.relateToSide(ends, b, gatesIfNeeded) // a dependent that cannot stop keeps using its primary
 		}
 		switch {
-		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
+		case dependent.Kind != model.Primitive: // a collective's members migrate live regardless of its dependencies
 		case primary.Kind == model.Primitive || b.verb == demote:
 			p.relateAll(ends, first, e&cancelsMigration)
 		case e&cancelsMigration != 0: // a part that stops for good does so when the migration is over

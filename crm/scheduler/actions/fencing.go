@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file creates the steps that fence or shut down nodes, and makes recovery wait for the fencing.
+
 // fence returns the step that fences a node, and creates it if necessary.
 func (p *planner) fence(n status.NodeID, reason string) id {
 	if node := &p.s.Nodes[n]; p.fences[n] == none {

@@ -14,6 +14,8 @@ import (
 	"systole/crm/transition"
 )
 
+// This file converts the solved plan into the transition graph that the controller executes.
+
 // graph builds the transition graph from the steps that will happen: resource by resource, with actions on nodes last.
 func (p *planner) graph(plan *Plan) *transition.Graph {
 	g := &transition.Graph{Options: p.graphOptions()}

@@ -6,6 +6,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file plans live migrations: migrate_to on the old node, migrate_from on the new one, then a stop on the old.
+
 // planMigration decides whether a resource that moves does so live.
 func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 	m := &p.moves[r.Index]
@@ -14,12 +16,13 @@ func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 		return
 	}
 	m.from = p.s.CurrentNode(r.Index)
-	half := r.PartialTarget != status.NoNode && r.PartialTarget == place && r.PartialSource == m.from
-	if m.from == place || len(r.Active) > 2 || len(r.Active) == 2 && !half || r.PartialTarget != status.NoNode && !half ||
-		!responsive(&p.s.Nodes[m.from]) || !responsive(&p.s.Nodes[place]) || p.willBeFenced(m.from) || p.willBeFenced(place) {
+	resumes := r.PartialTarget != status.NoNode && r.PartialTarget == place && r.PartialSource == m.from
+	strayCopies := len(r.Active) > 2 || !resumes && (len(r.Active) == 2 || r.PartialTarget != status.NoNode)
+	healthy := func(n status.NodeID) bool { return responsive(&p.s.Nodes[n]) && !p.willBeFenced(n) }
+	if m.from == place || strayCopies || !healthy(m.from) || !healthy(place) {
 		return
 	}
-	// Where another copy is, stopping that would stop what has just arrived.
+	// If another instance of the clone runs on the target, its stop would also stop the migrated one.
 	if slices.ContainsFunc(p.alike(r), func(c *status.Resource) bool { return c != r && c.ActiveOn(place) }) {
 		return
 	}

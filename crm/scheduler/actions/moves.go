@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file creates the stop, demote, start and promote steps that take each primitive to its planned node and role.
+
 // move records whether a primitive changes its node by live migration.
 type move struct {
 	live                   bool          // a live migration is planned
@@ -66,7 +68,7 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 		return false
 	}
 	if r.PartialTarget != status.NoNode && (r.PartialTarget != place || !r.ActiveOn(r.PartialSource) || p.s.Nodes[r.PartialSource].Unclean) {
-		return false // a live migration broke off: neither node has the whole of it
+		return false // a live migration was interrupted, so neither node has the complete resource
 	}
 	if p.hasStaleRole(r) {
 		return false
@@ -123,7 +125,7 @@ func (p *planner) addStart(r *status.Resource, place status.NodeID, settled bool
 	denied := place != p.node[r.Index]
 	s.needed = s.needed || r.Managed && (!settled || roleStopped(r) || denied || p.stops(r))
 	if (keepsExpected(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
-		s.pseudo = true // it goes on; what depends on it restarts
+		s.pseudo = true // the resource keeps running, but its dependents restart
 	}
 	s.underway = settled && r.StartPending && r.PendingNode == place && r.Managed // a start that was pending on a lost node does not count
 	p.checkPossible(r, s)
@@ -212,7 +214,7 @@ func (p *planner) checkPossible(r *status.Resource, s *step) {
 	case s.impossible:
 	case node.Pending, node.Kind == status.Member && !node.Online:
 		s.impossible = true
-	case p.s.Options.NoQuorum == status.NoQuorumDemote && s.verb == start && r.IsActive() && p.s.Resources[p.s.Top(r.Index)].Promotable: // it lives on unpromoted
+	case p.s.Options.NoQuorum == status.NoQuorumDemote && s.verb == start && r.IsActive() && p.s.Resources[p.s.Top(r.Index)].Promotable: // it keeps running unpromoted
 	case p.s.Quorum || !r.NeedsQuorum && !r.NeedsFencing:
 	case p.s.Options.NoQuorum == status.NoQuorumFreeze:
 		if !r.IsActive() || s.verb == promote && r.Role != status.RolePromoted {

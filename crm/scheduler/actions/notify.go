@@ -6,6 +6,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file schedules clone notifications: the "notify" actions that instances get before and after their siblings act.
+
 // notifyOrder is the order of the notification rounds. Each round completes before the next begins.
 var notifyOrder = [...]verb{demote, stop, start, promote}
 

@@ -32,7 +32,7 @@ type Action struct {
 	Runnable       bool
 	Pseudo         bool // it runs nothing, and only orders other actions
 	InGraph        bool
-	// Reason says why the action is required, or why it cannot run; "" if nobody said.
+	// Reason says why the action is required, or why it cannot run; "" if unknown.
 	Reason string
 	// Cause is the action whose need or impossibility led to this one's, 0 for none.
 	Cause transition.ActionID
@@ -47,9 +47,9 @@ type Change struct {
 	// Subject is the resource's name or, for actions on nodes, the node's.
 	Subject  string
 	Resource status.ResID
-	// Detail is what stands in parentheses: "node1 -> node2", "Stopped -> Promoted node1"; "" for actions on nodes.
+	// Detail is the text in parentheses: "node1 -> node2", "Stopped -> Promoted node1"; "" for actions on nodes.
 	Detail string
-	// Reason stands after "due to"; for actions on nodes it is quoted. "" for none.
+	// Reason is the text after "due to"; for actions on nodes it is quoted. "" for none.
 	Reason  string
 	Blocked bool
 	// Awaits names a failed, unmanaged resource that blocks this start, or is "".
@@ -169,7 +169,7 @@ func newPlanner(in Input) *planner {
 	p := &planner{in: in, s: s, ev: s.Evaluator(), node: slices.Clone(in.Node),
 		lists: map[status.ResID]map[string]string{}, rounds: map[side]round{},
 		stepsOf: make([][]id, len(s.Resources)), moves: make([]move, len(s.Resources)),
-		steps: make([]step, 0, 4*len(s.Resources)), relations: make([]relation, 0, 16*len(s.Resources)), // as a rule
+		steps: make([]step, 0, 4*len(s.Resources)), relations: make([]relation, 0, 16*len(s.Resources)), // typical sizes
 		fences: slices.Repeat([]id{none}, len(s.Nodes)), unfences: slices.Repeat([]id{none}, len(s.Nodes))}
 	p.ev.BundleHost, p.ev.Memory = p.bundleHost, in.Memory
 	return p

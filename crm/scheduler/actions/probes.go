@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file schedules probes, and keeps a resource from starting before they have shown where it already runs.
+
 // probes schedules a probe (a one-time monitor) of each resource on each node where its state is unknown.
 func (p *planner) probes() {
 	if !p.s.Options.Probes {
@@ -34,7 +36,8 @@ func (p *planner) probe(r *status.Resource, node *status.Node) {
 			p.probe(&p.s.Resources[c], node)
 		}
 	case !p.known(r, node.Index) && p.needsProbe(r, node):
-		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: node.Pending || p.willBeFenced(node.Index) && p.node[node.Connection] == status.NoNode})
+		unreachable := node.Pending || p.willBeFenced(node.Index) && p.node[node.Connection] == status.NoNode
+		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: unreachable})
 		p.ensureUnfence(node.Index)
 	}
 }
@@ -49,7 +52,7 @@ func (p *planner) unprobed(node *status.Node) bool {
 // needsProbe reports whether a resource could be on a node at all, so that a probe there makes sense.
 func (p *planner) needsProbe(r *status.Resource, node *status.Node) bool {
 	if r.Orphan {
-		return false // all that is known of it is its history
+		return false // an orphan has no configuration to probe with
 	}
 	if home := p.replicaNode(r); home != status.NoNode || node.BundleOnly {
 		return home == node.Index
@@ -59,7 +62,7 @@ func (p *planner) needsProbe(r *status.Resource, node *status.Node) bool {
 	case needsMember && node.IsRemote(), len(r.Fillers) > 0 && node.Kind == status.Guest:
 		return false
 	case r.Container != status.NoRes:
-		return r.RemoteConnection // constraints speak of the container; all else is wherever that is
+		return r.RemoteConnection // any other resource runs wherever its container does
 	}
 	return p.discoverable(r.Index, node.Index)
 }
@@ -97,7 +100,7 @@ func (p *planner) guestStays(node *status.Node) bool {
 
 // instanceToProbe returns the instance that is probed on n for a whole anonymous clone: the one that is or will be there.
 func (p *planner) instanceToProbe(r *status.Resource, n status.NodeID) status.ResID {
-	for _, c := range r.Children { // a group of which something is known there
+	for _, c := range r.Children { // prefer a cloned group with a member whose state on n is known
 		if slices.ContainsFunc(p.s.Resources[c].Children, func(m status.ResID) bool { return p.s.Resources[m].Known.Has(n) }) {
 			return c
 		}
@@ -125,7 +128,7 @@ func (p *planner) afterProbes(r *status.Resource) {
 	}
 	for _, x := range p.all(r.Index, probe) {
 		p.relateAll([]id{x}, starts, e)
-		for _, c := range copies { // what runs nowhere may be what cannot be probed yet
+		for _, c := range copies { // an inactive instance might be running on the node that cannot be probed
 			if p.steps[x].impossible && !c.IsActive() {
 				p.relate(x, p.at(c.Index, start), waits|gates)
 			}

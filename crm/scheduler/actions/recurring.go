@@ -11,6 +11,8 @@ import (
 	"systole/crm/transition"
 )
 
+// This file schedules and cancels recurring operations, which are mostly monitors.
+
 // recurring makes a resource's recurring operations for the role it is to have.
 func (p *planner) recurring(r *status.Resource) {
 	place, role := p.in.Node[r.Index], p.in.Role[r.Index]

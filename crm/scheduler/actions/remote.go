@@ -6,6 +6,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file orders actions on remote and guest nodes, which can be reached only while their connection resource runs.
+
 // probesBeforeStop returns the probes of r for which a stop may wait. It leaves out those behind a connection that moves
 // or stops: they wait for stops themselves, which would form a cycle.
 func (p *planner) probesBeforeStop(r status.ResID) []id {

@@ -16,7 +16,7 @@ const (
 func TestRules(t *testing.T) {
 	for _, c := range []struct {
 		rule, world string
-		told        string // lines of the summary, sorted
+		summary     string // lines of the summary, sorted
 		chains      []string
 	}{
 		{"nothing to do", "n1: a b\n" + two, "", nil},
@@ -53,7 +53,7 @@ func TestRules(t *testing.T) {
 		{"or up, if it is", "n1: a? b\nprimitive a ocf:heartbeat:Dummy meta is-managed=false\nprimitive b ocf:heartbeat:Dummy\ngroup g a b", "", nil},
 		{"an instance waits until every node can be asked", "n1: device a | n2: joins new device a | n3:\n" + fencing + "primitive a ocf:heartbeat:Dummy\nclone c a",
 			"Start a:1 (n3) due to unrunnable a:0 monitor blocked", nil},
-		{"another fence device switches its node on anew", "n1: device~ a\nproperty stonith-enabled=true\nprimitive device stonith:fence_scsi meta provides=unfencing\n" +
+		{"another fence device switches its node on again", "n1: device~ a\nproperty stonith-enabled=true\nprimitive device stonith:fence_scsi meta provides=unfencing\n" +
 			"primitive a ocf:heartbeat:Dummy meta requires=unfencing", "Fence (on) n1 due to Device definition changed\nRestart a (n1) due to required stonith\nRestart device (n1)",
 			[]string{"a_stop_0@n1 stonith-n1-on@n1 a_start_0@n1"}},
 		{"promotion follows the start, demotion comes before the stop", "n1: leaves a+ | n2:\nprimitive a ocf:heartbeat:Stateful\n" +

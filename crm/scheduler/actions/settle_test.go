@@ -53,11 +53,11 @@ func draw(t *rapid.T) string {
 	return b.String()
 }
 
-// real tells whether an action changes something: on paper, a node that was told to leave stays and is told again.
+// real reports whether an action changes something: on paper, a node that was asked to leave stays and is asked again.
 func real(a actions.Action) bool { return a.InGraph && !a.Pseudo && a.Task != transition.TaskShutdown }
 
 // TestPropSettles carries out one transition after the other. Each comes to its end, and soon nothing is left to do but what is
-// blocked, for a reason that is told.
+// blocked, for a reason that is reported.
 func TestPropSettles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := draw(t)

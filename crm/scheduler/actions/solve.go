@@ -140,7 +140,7 @@ func (v *solver) mark(n id, f fact, from id) {
 func (v *solver) markImpossible(n id) {
 	s := &v.steps[n]
 	s.impossible, v.changed = true, true
-	v.interrupt(n, none) // nor can it arrive there
+	v.interrupt(n, none) // a live migration cannot replace an impossible step
 	for _, r := range v.after[n] {
 		if r.effects&counts != 0 {
 			v.steps[r.second].possible--
@@ -191,7 +191,7 @@ func (v *solver) forward(r *relation) {
 	if second := &v.steps[r.second]; r.effects&counts != 0 && second.possible < second.atLeast {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&gatesColocated != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order bars a milestone, but not what runs behind it
+	if r.effects&gatesColocated != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order blocks only the milestone
 		v.blockByColocation(r.second, v.reportedName(first))
 	}
 	if r.effects&gates != 0 {
@@ -273,9 +273,10 @@ func (v *solver) weakGate(r *relation) {
 	s := &v.steps[r.second]
 	there := v.s.Resources[s.res].Active
 	if v.s.Resources[s.res].Kind != model.Primitive {
-		there = nil // a collective as a whole is never as wanted
+		there = nil // a collective never counts as already started
 	}
-	if done := s.verb == stop && len(there) == 0 || s.verb == start && len(there) == 1 || s.verb == promote || s.verb == demote; !done {
+	reached := s.verb == stop && len(there) == 0 || s.verb == start && len(there) == 1 || s.verb == promote || s.verb == demote
+	if !reached {
 		v.mark(r.second, needed, r.source())
 	}
 	if s.needed {

@@ -7,6 +7,8 @@ import (
 	"systole/crm/transition"
 )
 
+// This file defines steps, the candidate actions from which a plan is made, and the ways to look them up.
+
 // id is an index into planner.steps, which are in order of creation. The constant none means no step.
 type id int32
 

@@ -9,6 +9,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file implements utilization: with a placement-strategy, a resource goes only to a node with enough free capacity.
+
 // Capacity is one utilization value.
 type Capacity struct {
 	Name  string

@@ -6,6 +6,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file distributes the instances of a clone over the nodes, and moves as few running ones as possible.
+
 // clone places the instances of a clone.
 func (p *run) clone(k status.ResID) {
 	rsc := &p.s.Resources[k]

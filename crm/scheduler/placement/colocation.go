@@ -7,6 +7,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file applies a colocation (a Bond) to its dependent, after the primary has been placed.
+
 // applyColocation adjusts the table of dependent d according to where the primary of b was placed. If the primary is a
 // group, a mandatory positive bond follows its last member, and any other bond its first. A primary that is not placed yet
 // means that the colocations form a cycle, and the bond is ignored.

@@ -9,6 +9,8 @@ import (
 	"systole/crm/status"
 )
 
+// This file chooses which instances of a promotable clone, such as a replicated database, get the Promoted role.
+
 // preferPromotable adds positive promotion scores to the instances' node scores, so that they run where they can be promoted.
 func (p *run) preferPromotable(k status.ResID) {
 	for _, i := range p.s.Resources[k].Children {
@@ -46,7 +48,7 @@ func (p *run) agentScore(k, i status.ResID, n status.NodeID) (points int32, ok b
 	if !ok && !r.Unique { // it has no history yet
 		text, ok = isSet["master-"+r.BaseID]
 	}
-	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // then the score belongs to another instance, with the exception below
+	elsewhere := r.Known != nil && !r.ActiveOn(n) && !r.Known.Has(n) // the attribute may be another instance's
 	if !ok || elsewhere && (r.Unique || !p.s.Resources[k].Known.Has(n) || p.othersActive(k, i, n)) {
 		return 0, false
 	}
@@ -99,7 +101,7 @@ func (p *run) promote(k status.ResID) {
 			p.tables[k][n] = sum(p.tables[k][n], p.promotionScores[i])
 		}
 	}
-	totals := slices.Repeat(table{absent}, len(p.s.Nodes)) // what goes with a bundle sees the nodes that the containers are on
+	totals := slices.Repeat(table{absent}, len(p.s.Nodes)) // by host node, since a bundle's dependents run on the hosts
 	for n, points := range p.tables[k] {
 		if at := p.hostNode(status.NodeID(n)); at != status.NoNode {
 			totals[at] = max(totals[at], points)
@@ -310,7 +312,7 @@ func (p *run) roles() {
 			*role = status.RoleStarted
 		}
 		if *role == status.RolePromoted && !p.s.Quorum && p.s.Options.NoQuorum == status.NoQuorumDemote && r.IsActive() && p.Managed(r.Index) {
-			*role = status.RoleUnpromoted // it lives on; what is not active cannot start at all
+			*role = status.RoleUnpromoted // without quorum it keeps running, but demoted
 		}
 	}
 }

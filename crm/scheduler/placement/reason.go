@@ -16,7 +16,7 @@ type Reason struct {
 	Text string
 }
 
-// ReasonKind tells apart the reasons that callers treat differently.
+// ReasonKind classifies a Reason for programs.
 type ReasonKind uint8
 
 const (

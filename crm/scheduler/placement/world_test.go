@@ -11,12 +11,12 @@ import (
 	"systole/crm/status"
 )
 
-// world reads a cluster: a configuration in the language of crm configure, and lines that start with @ and tell of the state:
+// world reads a cluster: a configuration in the language of crm configure, and lines that start with @ and describe the state:
 //
 //	@node NAME [standby|offline|lost|unproven]   a node, online without a word
 //	@attr NODE NAME VALUE                        a transient attribute
 //	@runs NODE RESOURCE [promoted|failed]        the resource is active there
-//	@idle NODE RESOURCE                          it was looked for, and is not
+//	@idle NODE RESOURCE                          it was probed, and is not
 //	@ticket NAME
 func world(t testing.TB, text string) *status.Status {
 	t.Helper()
