@@ -160,7 +160,8 @@ func (v *View) startDelay(values map[string]string, interval int64) {
 	values["start-delay"] = strconv.FormatInt((interval-past)%interval, 10)
 }
 
-// promotedMonitorOnFail returns the on-fail of the last monitor for role Promoted, which is the default for a failed demote.
+// promotedMonitorOnFail returns the default on-fail of a demote: that of the last enabled monitor for role Promoted
+// which sets one other than "demote".
 func promotedMonitorOnFail(c *model.Resource) (text string) {
 	for i := range c.Ops {
 		op := &c.Ops[i]
