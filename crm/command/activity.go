@@ -39,22 +39,22 @@ func (h History) Activity(promotable bool) Activity {
 	if presumed := last.Stopped() && last.Call() < 0; presumed { // a DC has recorded it, after all that the node did
 		return Stopped
 	}
-	found := h.found(last, unknown)
+	found := h.monitoredActivity(last, unknown)
 	switch {
 	case last.Exists():
-		return max(last.leaves(unknown), found)
+		return max(last.activityAfter(unknown), found)
 	case found == Stopped:
 		return unknown
 	}
 	return found
 }
 
-// found is what monitors and failures add to the last operation; Stopped if nothing.
-func (h History) found(last Operation, unknown Activity) (found Activity) {
-	for _, op := range h.findings(last) {
+// monitoredActivity is what monitors and failures add to the last operation; Stopped if nothing.
+func (h History) monitoredActivity(last Operation, unknown Activity) (found Activity) {
+	for _, op := range h.currentFindings(last) {
 		switch {
 		case op.Interval() == 0 && op.Action() != resources.ActionMigrateTo:
-			found = op.leaves(unknown)
+			found = op.activityAfter(unknown)
 		case op.showsPromotion():
 			found = MayBePromoted
 		case op.Code().Plain() == resources.OK, !last.Exists() && op.Stopped():
@@ -68,9 +68,9 @@ func (h History) found(last Operation, unknown Activity) (found Activity) {
 	return found
 }
 
-// findings are the results of monitors, and the last failure, that the last operation has not outdated; oldest first.
-func (h History) findings(last Operation) (all []Operation) {
-	mayBeReload := last.gave(resources.ActionStart, resources.OK) // which is recorded as a start, and keeps the role
+// currentFindings are the results of monitors, and the last failure, that the last operation has not outdated; oldest first.
+func (h History) currentFindings(last Operation) (all []Operation) {
+	mayBeReload := last.returned(resources.ActionStart, resources.OK) // which is recorded as a start, and keeps the role
 	for op := range h.Monitors() {
 		if !op.Pending() && (op.Call() > last.Call() || mayBeReload || !last.Exists()) {
 			all = append(all, op)
@@ -83,8 +83,8 @@ func (h History) findings(last Operation) (all []Operation) {
 	return all
 }
 
-// leaves is the activity after an operation that does not recur. unknown stands for a failure that says nothing.
-func (o Operation) leaves(unknown Activity) Activity {
+// activityAfter is the activity after an operation that does not recur. unknown stands for a failure that says nothing.
+func (o Operation) activityAfter(unknown Activity) Activity {
 	action := o.Action()
 	succeeded := o.Status() == resources.StatusDone && o.Code().Plain() == resources.OK
 	switch {
@@ -92,7 +92,7 @@ func (o Operation) leaves(unknown Activity) Activity {
 		return Stopped
 	case action == resources.ActionPromote, o.showsPromotion():
 		return MayBePromoted
-	case succeeded, o.gave(resources.ActionDemote, resources.NotRunning), o.Unpromoted():
+	case succeeded, o.returned(resources.ActionDemote, resources.NotRunning), o.Unpromoted():
 		return MayRun
 	case action == resources.ActionDemote:
 		return MayBePromoted

@@ -186,7 +186,7 @@ func (h History) LastFailure() Operation { return h.find("_last_failure_0") }
 // Recovery returns the call of the newest operation if that has ended the last failure by a start or a promotion.
 func (h History) Recovery() (call int, ok bool) {
 	last, failure := h.Last(), h.LastFailure()
-	recovers := last.gave(resources.ActionStart, resources.OK) || last.gave(resources.ActionPromote, resources.OK)
+	recovers := last.returned(resources.ActionStart, resources.OK) || last.returned(resources.ActionPromote, resources.OK)
 	return last.Call(), recovers && failure.Exists() && failure.Call() < last.Call()
 }
 
@@ -313,22 +313,22 @@ func (o Operation) MigrationTarget() string { return o.get("migrate_target") }
 // Pending says that the operation was ordered and has no result yet.
 func (o Operation) Pending() bool { return o.Status() == resources.StatusPending }
 
-func (o Operation) gave(a resources.Action, code resources.Code) bool {
+func (o Operation) returned(a resources.Action, code resources.Code) bool {
 	return o.Action() == a && o.Status() == resources.StatusDone && o.Code() == code
 }
 
 // Stopped says that the operation left or found its resource stopped.
 func (o Operation) Stopped() bool {
-	return o.gave(resources.ActionStop, resources.OK) || o.gave(resources.ActionMonitor, resources.NotRunning)
+	return o.returned(resources.ActionStop, resources.OK) || o.returned(resources.ActionMonitor, resources.NotRunning)
 }
 
 // Running says that the operation left or found its resource running.
 func (o Operation) Running() bool {
 	a := o.Action()
-	return a != resources.ActionStop && a != resources.ActionMigrateTo && o.gave(a, resources.OK) || o.Promoted()
+	return a != resources.ActionStop && a != resources.ActionMigrateTo && o.returned(a, resources.OK) || o.Promoted()
 }
 
 // Promoted says that the operation left or found its resource promoted.
 func (o Operation) Promoted() bool {
-	return o.gave(resources.ActionPromote, resources.OK) || o.gave(resources.ActionMonitor, resources.RunningPromoted)
+	return o.returned(resources.ActionPromote, resources.OK) || o.returned(resources.ActionMonitor, resources.RunningPromoted)
 }

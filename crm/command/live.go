@@ -20,7 +20,7 @@ import (
 func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	switch {
 	case e.Kind == KindCIB && e.Change != nil:
-		change, err := e.Change.sparingStatus(c)
+		change, err := e.Change.withoutStatusChanges(c)
 		if err != nil {
 			return e, false, err
 		}
@@ -32,7 +32,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	if reply.Code != exit.OK || next == c {
 		return e, false, nil // the log answers
 	}
-	if err := keepsReports(c, next); err != nil {
+	if err := checkReportsKept(c, next); err != nil {
 		return e, false, err
 	}
 	if Lockspaces(c) != Lockspaces(next) && (e.User != daemonUser || e.Client != daemonClient) {
@@ -45,7 +45,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	if cib.Equal(nodes, next.Section("nodes")) {
 		return e, false, nil
 	}
-	if name := e.Change.deletes(c, next, members); name != "" {
+	if name := e.Change.deletedMember(c, next, members); name != "" {
 		return e, false, exit.Errorf(exit.Unsafe, "node %s is a member of this cluster: remove it with \"crm cluster remove %s\", or run \"crm cluster leave\" on it", name, name)
 	}
 	change := *e.Change
@@ -54,9 +54,9 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	return e, true, nil
 }
 
-// sparingStatus is the change without what it would do to the nodes' reports merely
+// withoutStatusChanges is the change without what it would do to the nodes' reports merely
 // because they were in the document that somebody kept.
-func (ch *Change) sparingStatus(c *cib.CIB) (*Change, error) {
+func (ch *Change) withoutStatusChanges(c *cib.CIB) (*Change, error) {
 	out := *ch
 	out.Ops = slices.Clone(ch.Ops)
 	for i, op := range out.Ops {
@@ -75,7 +75,7 @@ func (ch *Change) sparingStatus(c *cib.CIB) (*Change, error) {
 			}
 			p := cib.Diff(c.Root(), next)
 			p.Source, p.Target = nil, nil
-			out.Ops[i] = Op{Kind: cib.OpPatch, Data: sparingReports(p).XML().String()}
+			out.Ops[i] = Op{Kind: cib.OpPatch, Data: withoutReports(p).XML().String()}
 		case op.Kind == cib.OpErase:
 			out.Ops[i] = Op{Kind: cib.OpReplace, Data: emptied(c).String()}
 		case op.Kind == cib.OpReplace && op.XPath == "" && data != nil && data.Name() == "cib" && data.Child("status") != nil:
@@ -86,7 +86,7 @@ func (ch *Change) sparingStatus(c *cib.CIB) (*Change, error) {
 				return ch, nil
 			}
 			if Spares(p) {
-				out.Ops[i].Data = sparingReports(p).XML().String()
+				out.Ops[i].Data = withoutReports(p).XML().String()
 			}
 		}
 	}
@@ -104,12 +104,12 @@ func emptied(c *cib.CIB) *cib.Element {
 }
 
 // Spares says whether [Live] would leave out a part of a patch, because it changes what nodes reported.
-func Spares(p cib.Patch) bool { return len(sparingReports(p).Changes) < len(p.Changes) }
+func Spares(p cib.Patch) bool { return len(withoutReports(p).Changes) < len(p.Changes) }
 
-// sparingReports is a patch without its changes of what nodes reported. A patch made of two
+// withoutReports is a patch without its changes of what nodes reported. A patch made of two
 // documents of different age has them by accident. One that changes nothing of it but transient
 // attributes means them: so does crmsh set a node on standby until its next start.
-func sparingReports(p cib.Patch) cib.Patch {
+func withoutReports(p cib.Patch) cib.Patch {
 	reports := func(c cib.Change) bool {
 		in, created := strings.HasPrefix(c.Path, "/cib/status"), ""
 		if c.Element != nil {
@@ -133,9 +133,9 @@ func sparingReports(p cib.Patch) cib.Patch {
 	return p
 }
 
-// keepsReports refuses what people cannot know better than the node: that something was done
+// checkReportsKept refuses what people cannot know better than the node: that something was done
 // there which it did not report, and that it runs nothing although nobody has proved it.
-func keepsReports(c, next *cib.CIB) error {
+func checkReportsKept(c, next *cib.CIB) error {
 	if c.Status() == next.Status() {
 		return nil
 	}
@@ -155,17 +155,17 @@ func keepsReports(c, next *cib.CIB) error {
 		case !ReadRecord(before).Online && (after == nil || !cib.Equal(before.Child("lrm"), after.Child("lrm"))):
 			return exit.Errorf(exit.Unsafe, "node %s may still be running %s, so its state cannot be cleared until the node is confirmed down; make sure that the node is powered off, then run stonith_admin --confirm %s",
 				name, strings.Join(lostHistories(before, after), ", "), name)
-		case after == nil || !sameWord(before, after):
+		case after == nil || !sameNodeAttrs(before, after):
 			return exit.Errorf(exit.Unsafe, "the state of node %s can only be written by the cluster", name)
-		case !onlyFewer(before.Path("lrm", "lrm_resources"), after.Path("lrm", "lrm_resources")):
+		case !onlyRemoves(before.Path("lrm", "lrm_resources"), after.Path("lrm", "lrm_resources")):
 			return exit.Errorf(exit.Unsafe, "only node %s itself can report what runs on it; use \"crm resource refresh\" to probe again", name)
 		}
 	}
 	return nil
 }
 
-// sameWord says whether the cluster's own word on a node is unchanged.
-func sameWord(a, b *cib.Element) bool {
+// sameNodeAttrs says whether the cluster's own word on a node is unchanged.
+func sameNodeAttrs(a, b *cib.Element) bool {
 	for _, attr := range slices.Concat(a.AttrList(), b.AttrList()) {
 		if attr.Name != "crm-debug-origin" && a.Get(attr.Name) != b.Get(attr.Name) {
 			return false
@@ -174,8 +174,8 @@ func sameWord(a, b *cib.Element) bool {
 	return true
 }
 
-// onlyFewer says whether every resource's history after was there before.
-func onlyFewer(before, after *cib.Element) bool {
+// onlyRemoves says whether every resource's history after was there before.
+func onlyRemoves(before, after *cib.Element) bool {
 	for history := range after.Each("lrm_resource") {
 		i := before.IndexFunc(func(e *cib.Element) bool { return e.ID() == history.ID() })
 		if i < 0 {
@@ -240,8 +240,8 @@ func withMembers(now, next *cib.Element, members []string) *cib.Element {
 	return next.WithChildren(out...)
 }
 
-// deletes is the member that the change names in order to delete it, "" for a document that merely lacks one.
-func (ch *Change) deletes(c, next *cib.CIB, members []string) string {
+// deletedMember is the member that the change names in order to delete it, "" for a document that merely lacks one.
+func (ch *Change) deletedMember(c, next *cib.CIB, members []string) string {
 	if slices.ContainsFunc(ch.Ops, func(op Op) bool { return op.Kind != cib.OpDelete && op.Kind != cib.OpDeleteAll }) {
 		return ""
 	}

@@ -56,7 +56,7 @@ func (n *Node) edit(state *cib.Element) *cib.Element {
 			state = state.With(name, cib.Clean(v))
 		}
 	}
-	seen := parseSeen(state.Get(attrResults))
+	seen := parseAppliedResults(state.Get(attrResults))
 	if n.Clear {
 		state = state.WithChildren(slices.DeleteFunc(slices.Clone(state.Children()), func(e *cib.Element) bool {
 			return e.Name() == "lrm" || e.Name() == "transient_attributes"
@@ -80,17 +80,17 @@ const attrResults = "results"
 // on its way, for a node delivers its results in order.
 const maxIncarnations = 4
 
-// seen says which results of a node were applied.
-type seen []seenIncarnation
+// appliedResults says which results of a node were applied.
+type appliedResults []incarnationProgress
 
-type seenIncarnation struct {
+type incarnationProgress struct {
 	name   string
 	last   int  // highest call applied
 	closed bool // the node was proved to run nothing: results no longer count
 }
 
-func parseSeen(text string) seen {
-	var s seen
+func parseAppliedResults(text string) appliedResults {
+	var s appliedResults
 	for _, field := range strings.Fields(text) {
 		open, closed := strings.CutSuffix(field, "!")
 		i := strings.LastIndexByte(open, ':')
@@ -101,12 +101,12 @@ func parseSeen(text string) seen {
 		if err != nil {
 			continue
 		}
-		s = append(s, seenIncarnation{open[:i], last, closed})
+		s = append(s, incarnationProgress{open[:i], last, closed})
 	}
 	return s
 }
 
-func (s seen) write(state *cib.Element) *cib.Element {
+func (s appliedResults) write(state *cib.Element) *cib.Element {
 	if len(s) == 0 {
 		return state
 	}
@@ -126,20 +126,20 @@ func (s seen) write(state *cib.Element) *cib.Element {
 	return state.With(attrResults, b.String())
 }
 
-func (s seen) close() {
+func (s appliedResults) close() {
 	for i := range s {
 		s[i].closed = true
 	}
 }
 
-func (s seen) reopen() {
+func (s appliedResults) reopen() {
 	for i := range s {
 		s[i].closed = false
 	}
 }
 
 // admit opens one incarnation, adding it if it is new.
-func (s *seen) admit(incarnation string) *seenIncarnation {
+func (s *appliedResults) admit(incarnation string) *incarnationProgress {
 	name := incarnationName(incarnation)
 	for i := range *s {
 		if (*s)[i].name == name {
@@ -150,12 +150,12 @@ func (s *seen) admit(incarnation string) *seenIncarnation {
 	if len(*s) == maxIncarnations {
 		*s = slices.Delete(*s, 0, 1)
 	}
-	*s = append(*s, seenIncarnation{name: name})
+	*s = append(*s, incarnationProgress{name: name})
 	return &(*s)[len(*s)-1]
 }
 
 // take tells whether a result is new, and remembers it.
-func (s *seen) take(incarnation string, call int) bool {
+func (s *appliedResults) take(incarnation string, call int) bool {
 	if incarnation == "" {
 		return true
 	}

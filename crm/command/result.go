@@ -54,7 +54,7 @@ func (r Result) check() error {
 
 // record writes outcomes into their node's state, and counts those that were there before.
 func record(state *cib.Element, results []Result) (_ *cib.Element, duplicates int) {
-	done := parseSeen(state.Get(attrResults))
+	done := parseAppliedResults(state.Get(attrResults))
 	var histories []Result
 	for _, r := range results {
 		switch {
@@ -166,10 +166,12 @@ func (r Result) write(history *cib.Element) *cib.Element {
 	case r.IntervalMS > 0 || r.isMigration():
 		return r.put(history, r.key())
 	case r.endsMonitors():
-		history = without(history, func(op *cib.Element) bool { return op.Get("interval") != "0" && !isLast(op) })
+		history = without(history, func(op *cib.Element) bool { return op.Get("interval") != "0" && !isLastFailure(op) })
 	}
-	if r.settles() {
-		history = without(history, func(op *cib.Element) bool { return strings.HasPrefix(op.Get("operation"), "migrate_") && !isLast(op) })
+	if r.endsMigration() {
+		history = without(history, func(op *cib.Element) bool {
+			return strings.HasPrefix(op.Get("operation"), "migrate_") && !isLastFailure(op)
+		})
 	}
 	return r.put(history, "last_0")
 }
@@ -206,12 +208,12 @@ func (r Result) endsMonitors() bool {
 	return r.succeeded() && r.Operation == string(resources.ActionStop)
 }
 
-// settles: after a clean start or stop, migrations before it are history nobody needs.
-func (r Result) settles() bool {
+// endsMigration: after a clean start or stop, migrations before it are history nobody needs.
+func (r Result) endsMigration() bool {
 	return r.succeeded() && (r.Operation == string(resources.ActionStop) || r.Operation == string(resources.ActionStart))
 }
 
-func isLast(op *cib.Element) bool { return strings.HasSuffix(op.ID(), "_last_failure_0") }
+func isLastFailure(op *cib.Element) bool { return strings.HasSuffix(op.ID(), "_last_failure_0") }
 
 func without(history *cib.Element, drop func(*cib.Element) bool) *cib.Element {
 	if history.IndexFunc(drop) < 0 {

@@ -125,7 +125,7 @@ func Open(o Options) (*Membership, error) {
 	if err := v.setMeta(o.Meta); err != nil {
 		return nil, err
 	}
-	carrier, err := newCarrier(o.Fabric)
+	carrier, err := newFabricTransport(o.Fabric)
 	if err != nil {
 		return nil, fmt.Errorf("membership: %w", err)
 	}
@@ -144,7 +144,7 @@ func Open(o Options) (*Membership, error) {
 
 // config is memberlist's LAN profile with longer intervals. Membership is only shown, so
 // little traffic matters more than speed.
-func config(o Options, ring *memberlist.Keyring, v *view, carrier *carrier) *memberlist.Config {
+func config(o Options, ring *memberlist.Keyring, v *view, carrier *fabricTransport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Name
 	c.Transport = carrier
@@ -161,7 +161,7 @@ func config(o Options, ring *memberlist.Keyring, v *view, carrier *carrier) *mem
 	c.Events = v
 	c.Conflict = v
 	c.Alive = v
-	c.Logger = log.New(adapter{o.Log}, "", 0)
+	c.Logger = log.New(logWriter{o.Log}, "", 0)
 	c.LogOutput = nil
 	return c
 }
@@ -248,9 +248,9 @@ func (m *Membership) Leave() error {
 	}
 	meta := m.view.ownMeta()
 	meta.Leaving = true
-	told := m.Update(meta)
+	updated := m.Update(meta)
 	left := m.list.Leave(broadcastTimeout)
-	return errors.Join(told, left, m.Close())
+	return errors.Join(updated, left, m.Close())
 }
 
 // Linger is how long some goroutines of memberlist may go on after Close. They do not use the Fabric any more, and

@@ -21,8 +21,8 @@ import (
 // not know, and would otherwise unseat it when it is back.
 const termLeap = 1 << 10
 
-// drawLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then tell their logs apart by the terms.
-func drawLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
+// randomTermLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then tell their logs apart by the terms.
+func randomTermLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 
 // GoAlone makes this secluded node the only voter and has it elect itself. The others stay as non-voters. The entries are written together with the
 // new configuration, all or nothing. Never call it without proof that the other voter cannot do the same.
@@ -30,16 +30,16 @@ func drawLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 // Raft changes its configuration only on a leader, or from a leader's message. So the gate hands it such a message in this node's own name.
 func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.id), Addr: s.gate.EncodePeer(s.id, s.gate.LocalAddr())}
-	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + drawLeap()}
+	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + randomTermLeap()}
 	begin := q
-	if err := s.gate.hand(ctx, &begin); err != nil { // after this nothing is added to the log any more
+	if err := s.gate.injectRPC(ctx, &begin); err != nil { // after this nothing is added to the log any more
 		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	add := func(kind raft.LogType, data []byte) {
 		q.Entries = append(q.Entries, &raft.Log{Index: s.raft.LastIndex() + 1 + uint64(len(q.Entries)), Term: q.Term, Type: kind, Data: data, AppendedAt: time.Now()})
 	}
 	var c raft.Configuration
-	for _, v := range s.members().of {
+	for _, v := range s.members().source {
 		if v.Suffrage = raft.Nonvoter; v.ID == s.id {
 			v.Suffrage = raft.Voter
 		}
@@ -53,10 +53,10 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 		}
 		add(raft.LogCommand, data)
 	}
-	if err := s.gate.hand(ctx, &q); err != nil {
+	if err := s.gate.injectRPC(ctx, &q); err != nil {
 		return fmt.Errorf("cannot continue alone: %w", err)
 	}
-	return s.gate.hand(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
+	return s.gate.injectRPC(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
 }
 
 // BeforeServers returns the index of the entry before the newest change of the servers, and at least 1. It may read the whole log.
@@ -75,14 +75,14 @@ func (s *Store) BeforeServers() (uint64, error) {
 			return 0, fmt.Errorf("cannot read entry %d of the replicated log: %w", index, err)
 		}
 		if l.Type == raft.LogConfiguration {
-			return s.beforeNewest(index)
+			return s.beforeNewestConfiguration(index)
 		}
 	}
-	return s.beforeNewest(0)
+	return s.beforeNewestConfiguration(0)
 }
 
-// beforeNewest also looks at the snapshot, which may have replaced that entry or a newer one.
-func (s *Store) beforeNewest(index uint64) (uint64, error) {
+// beforeNewestConfiguration also looks at the snapshot, which may have replaced that entry or a newer one.
+func (s *Store) beforeNewestConfiguration(index uint64) (uint64, error) {
 	snapshots, err := s.files.snaps.List()
 	if err != nil {
 		return 0, fmt.Errorf("cannot list the snapshots: %w", err)
@@ -107,7 +107,7 @@ func (s *Store) withholds(from raft.ServerID) bool {
 
 // Unbound returns when this secluded node's promise to a leader has run out, so that no other node has a DC lease; false if ctx ends first.
 func (s *Store) Unbound(ctx context.Context) bool {
-	for _, left := s.gate.bound(); left > 0; _, left = s.gate.bound() {
+	for _, left := s.gate.currentPromise(); left > 0; _, left = s.gate.currentPromise() {
 		if !wake.Sleep(ctx, left) {
 			return false
 		}
@@ -115,8 +115,8 @@ func (s *Store) Unbound(ctx context.Context) bool {
 	return true
 }
 
-// hand gives raft a message and waits until it has taken it.
-func (g *gate) hand(ctx context.Context, message any) error {
+// injectRPC gives raft a message and waits until it has taken it.
+func (g *gate) injectRPC(ctx context.Context, message any) error {
 	answer := make(chan raft.RPCResponse, 1)
 	select {
 	case g.ch <- raft.RPC{Command: message, RespChan: answer}:

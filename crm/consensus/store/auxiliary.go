@@ -30,15 +30,15 @@ func (s *Store) AddAuxiliary(ctx context.Context, id, addr string) error {
 	if slices.Contains(s.members().voters, id) {
 		return fmt.Errorf("cannot make %s an auxiliary, because it has a vote", id)
 	}
-	return s.change(ctx, "cannot add "+id, "", func() raft.IndexFuture {
-		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr)+auxiliaryMark, 0, s.patience(ctx))
+	return s.changeMembers(ctx, "cannot add "+id, "", func() raft.IndexFuture {
+		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr)+auxiliaryMark, 0, s.enqueueTimeout(ctx))
 	})
 }
 
 // VotesUnbound says whether this node is a voter of a pair, and its promise to the other one has run out. That one then has no DC lease,
 // unless it has gone alone.
 func (s *Store) VotesUnbound() bool {
-	_, left := s.gate.bound()
+	_, left := s.gate.currentPromise()
 	m := s.members()
 	return left == 0 && len(Principals(m.all)) == 2 && slices.Contains(m.voters, string(s.id))
 }
@@ -57,13 +57,13 @@ func (s *Store) MayBeForgotten() bool {
 	return leader == "" && (!isListed || s.IsAuxiliary(s.cfg.Node))
 }
 
-// overtake makes this leader store the higher term of an auxiliary (rule A5). Raft only steps down, and would learn the
+// adoptHigherTerm makes this leader store the higher term of an auxiliary (rule A5). Raft only steps down, and would learn the
 // term from a vote. Without that, it would need one election for each term in between.
 //
 // A machine that is alone leaps further. Its peer may be alone too, and would use the next term after a reboot.
-func (g *gate) overtake(term uint64) {
+func (g *gate) adoptHigherTerm(term uint64) {
 	if g.onlyVoter() {
-		term += drawLeap()
+		term += randomTermLeap()
 	}
 	notice := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
 	select {

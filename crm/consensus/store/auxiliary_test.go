@@ -26,7 +26,7 @@ func TestLeaderOvertakesTheTermOfAnAuxiliary(t *testing.T) {
 			c, x := withAuxiliary(t, voters)
 			const lost = 500 * termLeap
 			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-			if err := x.gate.hand(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: lost}); err != nil {
+			if err := x.gate.injectRPC(t.Context(), &raft.AppendEntriesRequest{RPCHeader: header, Term: lost}); err != nil {
 				t.Fatal(err)
 			}
 			x.crash()

@@ -18,7 +18,7 @@ func (s *Store) passBarrier(r ownTerm) {
 		switch {
 		case err == nil:
 			select {
-			case s.passed <- r.term:
+			case s.barrierDone <- r.term:
 			case <-s.done:
 			}
 			return

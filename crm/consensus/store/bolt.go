@@ -28,14 +28,14 @@ func openBolt(path string) (_ boltStore, err error) {
 	isNew := isEmpty(path)
 	if !isNew {
 		if err := verify(path); err != nil {
-			return boltStore{}, explain(path, err)
+			return boltStore{}, explainFileError(path, err)
 		}
 	}
 	// The free list is rebuilt at the start: one page less to write for each commit.
 	options := bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
 	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
 	if err != nil {
-		if err = explain(path, err); isNew && errors.Is(err, ErrFull) {
+		if err = explainFileError(path, err); isNew && errors.Is(err, ErrFull) {
 			os.Remove(path) // the next start would take half a file for damage
 		}
 		return boltStore{}, err

@@ -15,7 +15,7 @@ func (s *Store) NumberBoot(number uint64) (uint64, error) {
 		err = s.files.stable.SetUint64(keyBoot, number)
 	}
 	if err != nil {
-		return 0, explain(filepath.Join(s.cfg.Dir, logFile), err)
+		return 0, explainFileError(filepath.Join(s.cfg.Dir, logFile), err)
 	}
 	return number, nil
 }

@@ -18,7 +18,7 @@ import (
 // branch is a copy of the CIB that only this node changes.
 type branch struct {
 	dc      DC
-	of      *Store
+	store   *Store
 	prepare func(command.Entry) error
 
 	mu   sync.Mutex
@@ -29,10 +29,10 @@ type branch struct {
 // Seclude cuts this node's raft off from the others, or ends that. Meanwhile it has no DC lease and promises nothing.
 func (s *Store) Seclude(on bool) {
 	s.gate.mu.Lock()
-	s.gate.secluded = on
+	s.gate.disconnected = on
 	s.gate.mu.Unlock()
 	s.gate.wakeWaiting()
-	wake.Nudge(s.near)
+	wake.Nudge(s.recheck)
 }
 
 // Tail returns the CIB as it is after the whole log, committed or not, and the last index. It may have to apply thousands of entries.
@@ -59,9 +59,9 @@ func (s *Store) Tail() (*cib.CIB, uint64, error) {
 // Branch makes this secluded node the DC of a copy of the CIB, which begins at an index of the log. Snapshots, reads and proposals use that
 // copy until [Store.EndBranch]. term is the newest one that the node has acknowledged. prepare is called before each entry, and may refuse it.
 func (s *Store) Branch(c *cib.CIB, index, term uint64, prepare func(command.Entry) error) {
-	b := &branch{of: s, prepare: prepare, snap: Snapshot{CIB: c, Index: index, Logged: index, Apart: true, Term: term},
+	b := &branch{store: s, prepare: prepare, snap: Snapshot{CIB: c, Index: index, Logged: index, Apart: true, Term: term},
 		dc: DC{Leader: s.cfg.Node, Addr: s.cfg.Fabric.Addr(), Term: term, Elected: s.cfg.Clock(), Active: true, Apart: true}}
-	b.show()
+	b.publish()
 	s.branch.Store(b)
 	s.publish(b.dc)
 }
@@ -73,11 +73,11 @@ func (s *Store) EndBranch() *cib.CIB {
 		return nil
 	}
 	s.publish(DC{})
-	wake.Nudge(s.near)
+	wake.Nudge(s.recheck)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.over = true
-	s.machine.cover(nil)
+	s.machine.overlay(nil)
 	return b.snap.CIB
 }
 
@@ -108,7 +108,7 @@ func (s *Store) Amend(e command.Entry) (command.Reply, error) {
 	if b == nil {
 		return command.Reply{}, &NotLeaderError{}
 	}
-	return b.take(e, true)
+	return b.applyEntry(e, true)
 }
 
 // TextNote is [Store.Note] for a text; empty if there is none.
@@ -125,9 +125,9 @@ func (s *Store) SetTextNote(name string, text []byte) error {
 	return s.disk.write(func() error { return s.files.stable.Set([]byte("systole:note:"+name), text) })
 }
 
-func (b *branch) apply(e command.Entry) (command.Reply, error) { return b.take(e, false) }
+func (b *branch) apply(e command.Entry) (command.Reply, error) { return b.applyEntry(e, false) }
 
-func (b *branch) take(e command.Entry, saved bool) (command.Reply, error) {
+func (b *branch) applyEntry(e command.Entry, saved bool) (command.Reply, error) {
 	if err := b.prepare(e); err != nil {
 		return command.Reply{}, err
 	}
@@ -143,12 +143,12 @@ func (b *branch) take(e command.Entry, saved bool) (command.Reply, error) {
 	}
 	b.snap.CIB = after
 	b.snap.Index++
-	b.of.machine.applied(Applied{Index: b.snap.Index, Base: b.snap.Logged, Entry: e, Before: before, After: after})
-	b.show()
+	b.store.machine.applied(Applied{Index: b.snap.Index, Base: b.snap.Logged, Entry: e, Before: before, After: after})
+	b.publish()
 	return reply, nil
 }
 
-func (b *branch) show() {
+func (b *branch) publish() {
 	snap := b.snap
-	b.of.machine.cover(&snap)
+	b.store.machine.overlay(&snap)
 }

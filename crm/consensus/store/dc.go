@@ -56,7 +56,7 @@ func (s *Store) Answered(term uint64) (time.Duration, bool) {
 	if r.term == 0 || r.term != term { // the branch of a daemon that has never had a DC is in term 0
 		return 0, false
 	}
-	return s.gate.former(term, r.voters)
+	return s.gate.lastFormerContact(term, r.voters)
 }
 
 // ownTerm is the term in which this node leads.
@@ -69,12 +69,12 @@ type ownTerm struct {
 	voters  []string // the voters at the election
 }
 
-// lookEvery is how often the leadership is checked when no event came.
-const lookEvery = time.Second
+// leadershipPollInterval is how often the leadership is checked when no event came.
+const leadershipPollInterval = time.Second
 
-// lead runs until ctx is done. It follows raft's leadership and the DC lease, publishes every change, and makes sure that a
+// watchLeadership runs until ctx is done. It follows raft's leadership and the DC lease, publishes every change, and makes sure that a
 // silent leader is replaced in time.
-func (s *Store) lead(ctx context.Context) {
+func (s *Store) watchLeadership(ctx context.Context) {
 	observations := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -86,16 +86,16 @@ func (s *Store) lead(ctx context.Context) {
 	s.raft.RegisterObserver(observer)
 	defer s.raft.DeregisterObserver(observer)
 	for {
-		s.makeWay()
-		timer := time.NewTimer(min(s.assess(), s.checkLeader()))
+		s.yieldIfStalled()
+		timer := time.NewTimer(min(s.refreshDC(), s.checkLeader()))
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return
-		case <-s.near:
+		case <-s.recheck:
 		case up := <-s.notify:
 			s.elected(up)
-		case term := <-s.passed:
+		case term := <-s.barrierDone:
 			s.barrierPassed(term)
 		case <-s.gate.granted:
 		case <-observations:
@@ -129,7 +129,7 @@ func (s *Store) barrierPassed(term uint64) {
 	if s.raft.CurrentTerm() != term || s.raft.State() != raft.Leader {
 		return
 	}
-	former := s.former(term)
+	former := s.formerDC(term)
 	s.ownTermMu.Lock()
 	defer s.ownTermMu.Unlock()
 	if s.ownTerm.term == term {
@@ -137,9 +137,9 @@ func (s *Store) barrierPassed(term uint64) {
 	}
 }
 
-// former is the DC of the previous term, if it has left its mark in that term. There cannot have been
+// formerDC is the DC of the previous term, if it has left its mark in that term. There cannot have been
 // another DC since, because it would have left an entry in the log.
-func (s *Store) former(term uint64) string {
+func (s *Store) formerDC(term uint64) string {
 	m := s.machine.state().mark
 	for index := s.raft.LastIndex(); index > 0; index-- {
 		var l raft.Log
@@ -156,32 +156,32 @@ func (s *Store) former(term uint64) string {
 	return ""
 }
 
-// assess publishes the present leadership and returns after how long to check again. It waits for the end of the lease
+// refreshDC publishes the present leadership and returns after how long to check again. It waits for the end of the lease
 // only if that is near; [Store.Renew] notices it. Otherwise a timer would have to be set again at each beat.
-func (s *Store) assess() (again time.Duration) {
+func (s *Store) refreshDC() (again time.Duration) {
 	addr, id := s.knownLeader()
 	dc := DC{Leader: nodeOf(id), Addr: string(addr), Term: s.raft.CurrentTerm()}
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
-	again = lookEvery
+	again = leadershipPollInterval
 	if r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader && s.successor() == "" {
 		dc.Elected = r.elected
 		left := s.LeaseEnd(r.term) - s.cfg.Clock()
 		if dc.Active = left > 0; dc.Active {
 			dc.Former = r.former
 		}
-		if 0 < left && left < s.soon() {
+		if 0 < left && left < s.twoBeats() {
 			again = left + time.Millisecond
 		}
 	}
-	s.gate.wake.Store(!dc.Active && dc.Elected != 0)
+	s.gate.leaseAwaited.Store(!dc.Active && dc.Elected != 0)
 	s.publish(dc)
 	return again
 }
 
-// soon is the time between a call of Renew and the second one after it.
-func (s *Store) soon() time.Duration { return 2 * s.cfg.Timing.Beat }
+// twoBeats is the time between a call of Renew and the second one after it.
+func (s *Store) twoBeats() time.Duration { return 2 * s.cfg.Timing.Beat }
 
 // publish makes dc visible to the callers of [Store.DC], if anything has changed.
 func (s *Store) publish(dc DC) {

@@ -145,12 +145,12 @@ var (
 // Set implements raft.StableStore.
 func (d *disk) Set(key, val []byte) error {
 	if string(key) != string(keyVoteCand) {
-		return d.must(func() error { return d.stable.Set(key, val) })
+		return d.mustWrite(func() error { return d.stable.Set(key, val) })
 	}
 	d.mu.Lock()
 	vote := append(binary.BigEndian.AppendUint64(nil, d.voteTerm), val...)
 	d.mu.Unlock()
-	return d.must(func() error { return d.stable.Set(keyVote, vote) })
+	return d.mustWrite(func() error { return d.stable.Set(keyVote, vote) })
 }
 
 // Get implements raft.StableStore.
@@ -173,7 +173,7 @@ func (d *disk) SetUint64(key []byte, val uint64) error {
 		d.mu.Unlock()
 		return nil
 	}
-	return d.must(func() error { return d.stable.SetUint64(key, val) })
+	return d.mustWrite(func() error { return d.stable.SetUint64(key, val) })
 }
 
 // GetUint64 implements raft.StableStore.
@@ -188,9 +188,9 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(vote), nil
 }
 
-// must writes a value that raft needs. Raft would panic if this failed, for example on a full disk. So must
+// mustWrite writes a value that raft needs. Raft would panic if this failed, for example on a full disk. So must
 // reports the error and ends raft's goroutine here; the store then stops in good order.
-func (d *disk) must(do func() error) error {
+func (d *disk) mustWrite(do func() error) error {
 	err := d.write(do)
 	if err != nil && d.live.Load() {
 		d.fail(err)

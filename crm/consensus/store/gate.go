@@ -17,35 +17,35 @@ import (
 // two nodes could be DC at the same time.
 
 var (
-	errBound       = errors.New("this voter cannot vote yet, because the lease that it granted to another leader has not expired")
-	errNewer       = errors.New("this voter follows the leader of a newer term")
-	errMute        = errors.New("this node is no longer the leader, or its store has failed")
-	errDeaf        = errors.New("this node is running without its peer, so it does not accept a leader")
-	errWithheld    = errors.New("this node has not yet compared its history with that of its peer")
-	errStalled     = errors.New("a write to this node's disk is hanging: check the disk")
-	errNotReleased = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
+	errPromised     = errors.New("this voter cannot vote yet, because the lease that it granted to another leader has not expired")
+	errNewer        = errors.New("this voter follows the leader of a newer term")
+	errNotSending   = errors.New("this node is no longer the leader, or its store has failed")
+	errDisconnected = errors.New("this node is running without its peer, so it does not accept a leader")
+	errWithheld     = errors.New("this node has not yet compared its history with that of its peer")
+	errStalled      = errors.New("a write to this node's disk is hanging: check the disk")
+	errNotReleased  = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
 )
 
 // A voter that was still bound to the old leader is asked again for a pre-vote. The pause begins short, because most
-// promises end together, and doubles up to askAgain.
-const askSoon, askAgain = time.Millisecond, 5 * time.Millisecond
+// promises end together, and doubles up to maxRetryPause.
+const minRetryPause, maxRetryPause = time.Millisecond, 5 * time.Millisecond
 
 // gate stands between raft and the network. Every message from raft and to raft passes it. The gate checks the message
 // against the promises of crm/lease before raft or the peer sees it, under one lock. So two nodes can never
 // both hold a DC lease. No message may go around the gate.
 type gate struct {
 	*raft.NetworkTransport
-	self    raft.ServerID
-	clock   lease.Clock
-	rules   rules
-	stalled func() bool          // a write to the disk hangs, and that is not tolerated
-	slot    func() time.Duration // see Store.slot
-	ch      chan raft.RPC        // messages for raft
-	granted chan struct{}        // one place: an answer came while wake is set
-	wake    atomic.Bool          // somebody waits for the lease
-	done    chan struct{}
-	once    sync.Once
-	wg      sync.WaitGroup
+	self          raft.ServerID
+	clock         lease.Clock
+	rules         rules
+	stalled       func() bool          // a write to the disk hangs, and that is not tolerated
+	campaignDelay func() time.Duration // see Store.slot
+	ch            chan raft.RPC        // messages for raft
+	granted       chan struct{}        // one place: an answer came while wake is set
+	leaseAwaited  atomic.Bool          // somebody waits for the lease
+	done          chan struct{}
+	once          sync.Once
+	wg            sync.WaitGroup
 
 	timing  lease.Timing
 	longest func() time.Duration            // the longest promise allowed; see promise.go
@@ -53,20 +53,20 @@ type gate struct {
 
 	ridesOutStall func() bool // see Store.RidesOutStall
 
-	// These fields keep raft from sending needless messages; see quiet.go.
-	work, pulse wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
-	answered    wake.Bell     // rings for each answer by datagram
-	beats       uint64        // renewals sent; used only by the goroutine that sends them
-	renewals    uint64        // renewals received; used only by the goroutine that receives them
-	heartbeats  chan raft.RPC // one place: heartbeats made from datagrams
-	ending      <-chan struct{}
-	follows     func() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64)
-	behind      func(*raft.AppendEntriesRequest) bool // the log has more than this message says
-	wakeRaft    func()                                // makes raft send its next heartbeats at once
+	// These fields keep raft from sending needless messages; see idle.go.
+	appendBell, heartbeatBell wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
+	answered                  wake.Bell     // rings for each answer by datagram
+	beats                     uint64        // renewals sent; used only by the goroutine that sends them
+	renewals                  uint64        // renewals received; used only by the goroutine that receives them
+	heartbeats                chan raft.RPC // one place: heartbeats made from datagrams
+	ending                    <-chan struct{}
+	followedLeader            func() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64)
+	hasMoreThan               func(*raft.AppendEntriesRequest) bool // the log has more than this message says
+	wakeRaft                  func()                                // makes raft send its next heartbeats at once
 
 	// These fields tell how far the peers follow the log; see replication.go.
 	lastIndex  func() uint64 // of this node's log
-	leads      func(id raft.ServerID, term uint64) bool
+	leadsPeer  func(id raft.ServerID, term uint64) bool
 	onlyVoter  func() bool
 	auxiliary  func(node string) bool
 	refuseFork func(*raft.AppendEntriesRequest) error
@@ -76,19 +76,19 @@ type gate struct {
 	snapshotEnd      atomic.Pointer[position]
 	snapshotAnswered func(raft.RPCResponse) raft.RPCResponse
 
-	mu         sync.Mutex
-	followers  map[raft.ServerID]*follower
-	retreat    retreat
-	contacts   map[raft.ServerID]contact
-	appended   map[raft.ServerID]appended
-	voter      *lease.Voter
-	leader     *lease.Leader
-	secluded   bool          // no message passes; see Store.Seclude
-	broken     bool          // the store has failed: nothing may be sent any more
-	silent     uint64        // no heartbeats may be sent for this term or older ones: this node has given up its leadership
-	asked      uint64        // the newest term for which this node has asked for pre-votes
-	unrecorded time.Duration // longest DC lease of a leader of an older release, which says it on its streams only
-	giveWay    time.Duration // until when another candidate goes first; see yield.go
+	mu           sync.Mutex
+	followers    map[raft.ServerID]*follower
+	deferral     deferral
+	contacts     map[raft.ServerID]contact
+	appended     map[raft.ServerID]appended
+	voter        *lease.Voter
+	leader       *lease.Leader
+	disconnected bool          // no message passes; see Store.Seclude
+	broken       bool          // the store has failed: nothing may be sent any more
+	resignedTerm uint64        // no heartbeats may be sent for this term or older ones: this node has given up its leadership
+	asked        uint64        // the newest term for which this node has asked for pre-votes
+	unrecorded   time.Duration // longest DC lease of a leader of an older release, which says it on its streams only
+	yieldUntil   time.Duration // until when another candidate goes first; see yield.go
 }
 
 func newGate(t *raft.NetworkTransport, self raft.ServerID, stored uint64, longest func() time.Duration, cfg *Config) *gate {
@@ -136,8 +136,8 @@ func (g *gate) AppendEntriesPipeline(id raft.ServerID, a raft.ServerAddress) (ra
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// pump hands incoming messages to raft, one after the other, until close.
-func (g *gate) pump() {
+// forwardIncoming hands incoming messages to raft, one after the other, until close.
+func (g *gate) forwardIncoming() {
 	for {
 		var rpc raft.RPC
 		select {
@@ -160,8 +160,8 @@ func (g *gate) pump() {
 
 // admit checks an incoming message. If it returns false, raft does not get the message: the gate has answered it.
 func (g *gate) admit(rpc *raft.RPC) bool {
-	if g.deaf() {
-		rpc.Respond(nil, errDeaf)
+	if g.rejectsIncoming() {
+		rpc.Respond(nil, errDisconnected)
 		return false
 	}
 	switch c := rpc.Command.(type) {
@@ -170,14 +170,14 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 			rpc.Respond(nil, err)
 			return false
 		}
-		g.hear(rpc, c)
+		g.promiseOnAppend(rpc, c)
 		g.joinToSnapshot(c)
 	case *raft.InstallSnapshotRequest:
 		g.intercept(rpc, g.snapshotAnswered)
 	case *raft.RequestPreVoteRequest:
 		g.mu.Lock()
 		now := g.clock()
-		ok := g.mayHelp(now, raft.ServerID(c.ID)) && g.voter.MayCampaign(now, string(c.ID))
+		ok := g.mayVoteFor(now, raft.ServerID(c.ID)) && g.voter.MayCampaign(now, string(c.ID))
 		g.mu.Unlock()
 		if !ok {
 			rpc.Respond(&raft.RequestPreVoteResponse{}, nil)
@@ -186,7 +186,7 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 		g.intercept(rpc, func(r raft.RPCResponse) raft.RPCResponse {
 			if v, ok := r.Response.(*raft.RequestPreVoteResponse); ok && v.Granted && !g.rules.noYield {
 				g.mu.Lock()
-				g.noteHelped(g.clock(), raft.ServerID(c.ID), c.Term)
+				g.notePreVote(g.clock(), raft.ServerID(c.ID), c.Term)
 				g.mu.Unlock()
 			}
 			return r
@@ -205,9 +205,9 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 	return true
 }
 
-// hear makes this voter's promise to the leader that sent an append (rule V1). If the promise is not allowed,
+// promiseOnAppend makes this voter's promise to the leader that sent an append (rule V1). If the promise is not allowed,
 // raft's answer is changed from success to an error.
-func (g *gate) hear(rpc *raft.RPC, c *raft.AppendEntriesRequest) {
+func (g *gate) promiseOnAppend(rpc *raft.RPC, c *raft.AppendEntriesRequest) {
 	length := g.leaseOf(nodeOf(raft.ServerID(c.ID))) // 0: the stream has ended, so the answer reaches nobody
 	g.mu.Lock()
 	promised := length > 0 && g.voter.Heard(g.clock(), string(c.ID), c.Term, lease.PromiseFor(length))
@@ -229,7 +229,7 @@ func (g *gate) hear(rpc *raft.RPC, c *raft.AppendEntriesRequest) {
 func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	g.mu.Lock()
 	now := g.clock()
-	ok := g.mayHelp(now, raft.ServerID(c.ID)) && g.voter.Vote(now, string(c.ID), c.Term)
+	ok := g.mayVoteFor(now, raft.ServerID(c.ID)) && g.voter.Vote(now, string(c.ID), c.Term)
 	if !ok && g.rules.transferFlag && c.LeadershipTransfer {
 		leader, term, _ := g.voter.Bound()
 		g.voter.Release(leader, term)
@@ -253,14 +253,14 @@ func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	return true
 }
 
-// mayHelp says whether this node's own DC lease allows it to vote for a candidate. After the beginning of that lease this
+// mayVoteFor says whether this node's own DC lease allows it to vote for a candidate. After the beginning of that lease this
 // voter is bound to itself, as to any other leader. The caller holds the lock.
-func (g *gate) mayHelp(now time.Duration, candidate raft.ServerID) bool {
-	return candidate == g.self || g.rules.helpsAsDC || now >= g.leader.Bound(g.timing.Promise)
+func (g *gate) mayVoteFor(now time.Duration, candidate raft.ServerID) bool {
+	return candidate == g.self || g.rules.votesAsDC || now >= g.leader.Bound(g.timing.Promise)
 }
 
 // intercept looks at raft's answer before the peer gets it.
-func (g *gate) intercept(rpc *raft.RPC, look func(raft.RPCResponse) raft.RPCResponse) {
+func (g *gate) intercept(rpc *raft.RPC, rewrite func(raft.RPCResponse) raft.RPCResponse) {
 	in, out := make(chan raft.RPCResponse, 1), rpc.RespChan
 	rpc.RespChan = in
 	g.mu.Lock()
@@ -271,7 +271,7 @@ func (g *gate) intercept(rpc *raft.RPC, look func(raft.RPCResponse) raft.RPCResp
 	g.wg.Go(func() {
 		select {
 		case r := <-in:
-			out <- look(r)
+			out <- rewrite(r)
 		case <-g.done:
 		}
 	})
@@ -286,18 +286,18 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 		return errWithheld
 	}
 	g.mu.Lock()
-	mute := g.shut() || q.Term <= g.silent
+	blocked := g.sendingBlocked() || q.Term <= g.resignedTerm
 	g.mu.Unlock()
-	if mute {
-		return errMute
+	if blocked {
+		return errNotSending
 	}
-	if g.answerFor(id, q, r) {
-		if !heartbeat(q) {
-			g.follow(id, q.Term, func(f *follower) { f.took(true) })
+	if g.answerLocally(id, q, r) {
+		if !isHeartbeat(q) {
+			g.updateFollower(id, q.Term, func(f *follower) { f.markStored(true) })
 		}
 		return nil
 	}
-	if heartbeat(q) && !g.rules.chatty {
+	if isHeartbeat(q) && !g.rules.sendAll {
 		return g.sendHeartbeat(id, a, *q, r)
 	}
 	return g.send(id, a, q, r)
@@ -306,12 +306,12 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 // send sends a message of the leader on a stream. A success renews the DC lease from when the message was sent (rule D1).
 func (g *gate) send(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	sent, whole := g.clock(), lastOf(q) >= g.lastIndex()
-	if !heartbeat(q) {
-		g.follow(id, q.Term, func(f *follower) { f.owes(sent) })
+	if !isHeartbeat(q) {
+		g.updateFollower(id, q.Term, func(f *follower) { f.markOutstanding(sent) })
 	}
 	*r = raft.AppendEntriesResponse{}
 	err := g.NetworkTransport.AppendEntries(id, target(id, a), q, r)
-	g.follow(id, q.Term, func(f *follower) { f.answered(g.clock(), q, r, err, whole) })
+	g.updateFollower(id, q.Term, func(f *follower) { f.noteAppendResult(g.clock(), q, r, err, whole) })
 	if err != nil {
 		return err
 	}
@@ -331,7 +331,7 @@ func (g *gate) send(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntrie
 
 // renewedLease wakes the goroutine that waits for the lease.
 func (g *gate) renewedLease() {
-	if g.wake.Load() {
+	if g.leaseAwaited.Load() {
 		wake.Nudge(g.granted)
 	}
 }
@@ -339,24 +339,24 @@ func (g *gate) renewedLease() {
 // RequestVote asks for a vote, if this node may be a candidate (rule V2).
 func (g *gate) RequestVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
 	g.mu.Lock()
-	ok := !g.shut() && g.voter.Vote(g.clock(), string(g.self), q.Term)
+	ok := !g.sendingBlocked() && g.voter.Vote(g.clock(), string(g.self), q.Term)
 	if ok {
 		g.voter.Settle(q.Term, true) // raft has reached the term already
 		g.leader.Seen(q.Term)
 	}
 	g.mu.Unlock()
 	if !ok {
-		return errBound
+		return errPromised
 	}
-	return g.ask(func() error { return g.NetworkTransport.RequestVote(id, target(id, a), q, r) })
+	return g.retryVoteRequest(func() error { return g.NetworkTransport.RequestVote(id, target(id, a), q, r) })
 }
 
 // maxPool is how many idle connections to a peer the transport keeps.
 const maxPool = 3
 
-// ask repeats a request for a vote if it fails at once. That happens after the peer's daemon was restarted: each old connection
+// retryVoteRequest repeats a request for a vote if it fails at once. That happens after the peer's daemon was restarted: each old connection
 // to it fails once. Raft would take that for a refusal and wait for a whole election time-out.
-func (g *gate) ask(do func() error) (err error) {
+func (g *gate) retryVoteRequest(do func() error) (err error) {
 	for range maxPool + 1 {
 		began := g.clock()
 		if err = do(); err == nil || g.rules.askOnce || g.clock()-began > g.timing.Slot {
@@ -370,19 +370,19 @@ func (g *gate) ask(do func() error) (err error) {
 // no longer bound to the old leader. Otherwise the first candidate would be refused and a whole election
 // time-out would be lost.
 func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	if !g.sleep(g.slot()) {
+	if !g.sleep(g.campaignDelay()) {
 		return ErrClosed
 	}
-	if g.staysBack(q.Term) || !g.awaitTurn(q.Term) {
+	if g.defersCandidacy(q.Term) || !g.awaitTurn(q.Term) {
 		*r = raft.RequestPreVoteResponse{}
 		return nil
 	}
 	until := g.clock() + g.timing.Promise
-	for pause := askSoon; ; pause = min(2*pause, askAgain) {
+	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
 		*r = raft.RequestPreVoteResponse{}
 		var err error
 		if g.mayCampaign() { // this node may still be bound by its own promise
-			err = g.ask(func() error { return g.NetworkTransport.RequestPreVote(id, target(id, a), q, r) })
+			err = g.retryVoteRequest(func() error { return g.NetworkTransport.RequestPreVote(id, target(id, a), q, r) })
 		}
 		if err == nil && r.Granted {
 			r.Granted = g.awaitTurn(q.Term)
@@ -397,7 +397,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 func (g *gate) mayCampaign() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.shut() && !g.ridesOutStall() && g.voter.MayCampaign(g.clock(), string(g.self))
+	return !g.sendingBlocked() && !g.ridesOutStall() && g.voter.MayCampaign(g.clock(), string(g.self))
 }
 
 func (g *gate) sleep(d time.Duration) bool {
@@ -413,14 +413,14 @@ func (g *gate) sleep(d time.Duration) bool {
 func (g *gate) mayRenew(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.shut() && !g.stalled() && term > g.silent
+	return !g.sendingBlocked() && !g.stalled() && term > g.resignedTerm
 }
 
 // renew renews this voter's promise to a leader that asks by datagram (rule V1). It refuses during a stall that is not tolerated. It also
 // refuses if the leader's term, or a promise of that length, is not on the disk yet, because the
 // voter would not know of it after a restart.
 func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {
-	if g.stalled() || g.deaf() {
+	if g.stalled() || g.rejectsIncoming() {
 		return lease.Renewed{}, false
 	}
 	length := m.Lease
@@ -431,7 +431,7 @@ func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {
 		return lease.Renewed{}, false
 	}
 	promise := lease.PromiseFor(length)
-	if _, _, term, _ := g.follows(); m.Term > term || promise > g.longest() {
+	if _, _, term, _ := g.followedLeader(); m.Term > term || promise > g.longest() {
 		return lease.Renewed{}, false
 	}
 	g.mu.Lock()
@@ -462,9 +462,9 @@ func (g *gate) sinceOlder(term uint64, promise time.Duration) time.Duration {
 	return max(since, 1)
 }
 
-// former returns a time after which no majority of those voters answered a leader of an earlier term. This node is the
+// lastFormerContact returns a time after which no majority of those voters answered a leader of an earlier term. This node is the
 // leader of the term.
-func (g *gate) former(term uint64, voters []string) (time.Duration, bool) {
+func (g *gate) lastFormerContact(term uint64, voters []string) (time.Duration, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leader.Told(string(g.self), term, g.voter.Answered(term))
@@ -510,7 +510,7 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.shut() || g.voter.Floor() > term {
+	if g.sendingBlocked() || g.voter.Floor() > term {
 		return 0
 	}
 	end, ok := g.leader.End(g.clock(), term, voters)
@@ -520,17 +520,17 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 	return end
 }
 
-// giveBack ends this node's DC lease for good in this term (rule D3).
-func (g *gate) giveBack() {
+// releaseLease ends this node's DC lease for good in this term (rule D3).
+func (g *gate) releaseLease() {
 	g.mu.Lock()
 	g.leader.Release()
 	g.mu.Unlock()
 }
 
-// quit stops the heartbeats of a term in which this node leads, so that another node is elected.
-func (g *gate) quit(term uint64) {
+// stopHeartbeats stops the heartbeats of a term in which this node leads, so that another node is elected.
+func (g *gate) stopHeartbeats(term uint64) {
 	g.mu.Lock()
-	g.silent = max(g.silent, term)
+	g.resignedTerm = max(g.resignedTerm, term)
 	g.mu.Unlock()
 	g.wakeWaiting()
 }
@@ -542,27 +542,27 @@ func (g *gate) release(leader string, term uint64) bool {
 	return g.voter.Release(leader, term)
 }
 
-// bound returns the leader that this voter is bound to, and for how long still.
-func (g *gate) bound() (leader string, left time.Duration) {
+// currentPromise returns the leader that this voter is bound to, and for how long still.
+func (g *gate) currentPromise() (leader string, left time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	leader, _, until := g.voter.Bound()
 	return leader, max(0, until-g.clock())
 }
 
-// shut says that nothing may be sent. The caller holds the lock.
-func (g *gate) shut() bool { return g.broken || g.secluded }
+// sendingBlocked says that nothing may be sent. The caller holds the lock.
+func (g *gate) sendingBlocked() bool { return g.broken || g.disconnected }
 
-// deaf says that no message of another node may reach raft. Whoever claims to lead the only voter has another log (rule P10 in crm/control/pair/DESIGN.md).
-func (g *gate) deaf() bool {
+// rejectsIncoming says that no message of another node may reach raft. Whoever claims to lead the only voter has another log (rule P10 in crm/control/pair/DESIGN.md).
+func (g *gate) rejectsIncoming() bool {
 	g.mu.Lock()
-	secluded := g.secluded
+	disconnected := g.disconnected
 	g.mu.Unlock()
-	return secluded || g.onlyVoter()
+	return disconnected || g.onlyVoter()
 }
 
-// breakDown stops all messages of this node, because its store has failed.
-func (g *gate) breakDown() {
+// markFailed stops all messages of this node, because its store has failed.
+func (g *gate) markFailed() {
 	g.mu.Lock()
 	g.broken = true
 	g.mu.Unlock()

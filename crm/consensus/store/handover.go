@@ -32,20 +32,20 @@ func (s *Store) HandOver(ctx context.Context) error {
 			return fmt.Errorf("cannot hand over the DC role: %w", err)
 		}
 	}
-	goOn, err := s.hold(ctx)
+	goOn, err := s.pauseProposals(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot hand over the DC role: changes are still being committed: %w", err)
 	}
 	defer goOn()
-	s.gate.giveBack()
+	s.gate.releaseLease()
 	// If nobody takes over, this node must not stay leader, because it may not give orders any more.
-	time.AfterFunc(2*s.cfg.Timing.Heartbeat, func() { s.gate.quit(dc.Term) })
+	time.AfterFunc(2*s.cfg.Timing.Heartbeat, func() { s.gate.stopHeartbeats(dc.Term) })
 	s.ownTermMu.Lock()
 	if s.ownTerm.term == dc.Term {
 		s.ownTerm.over = true
 	}
 	s.ownTermMu.Unlock()
-	s.assess()
+	s.refreshDC()
 
 	target, err := s.releaseVoters(ctx, dc.Term)
 	if err != nil {
@@ -57,9 +57,9 @@ func (s *Store) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// hold waits until no entry is being committed, and delays new ones until goOn is called. Released voters take no
+// pauseProposals waits until no entry is being committed, and delays new ones until goOn is called. Released voters take no
 // entries from this node any more, so otherwise no voter might have the whole log.
-func (s *Store) hold(ctx context.Context) (goOn func(), err error) {
+func (s *Store) pauseProposals(ctx context.Context) (goOn func(), err error) {
 	held := 0
 	goOn = func() {
 		for range held {

@@ -192,7 +192,7 @@ func TestHandOverAlone(t *testing.T) {
 // A DC that gave its own services a right helps no other candidate for a promise, not
 // even one that was told to hurry.
 func TestDCIsBoundToItself(t *testing.T) {
-	for _, r := range []rules{{}, {helpsAsDC: true}} {
+	for _, r := range []rules{{}, {votesAsDC: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 3, r)
 			dc := c.dc()
@@ -207,7 +207,7 @@ func TestDCIsBoundToItself(t *testing.T) {
 				return passed
 			}
 			dc.LeaseEnd(dc.raft.CurrentTerm())
-			if got := ask(); got != r.helpsAsDC {
+			if got := ask(); got != r.votesAsDC {
 				t.Errorf("%+v: helped %v", r, got)
 			}
 			for _, n := range c.running() {

@@ -16,7 +16,7 @@ import (
 // of no use to an administrator; the store itself logs elections.
 func raftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
-	l.RegisterSink(&sink{log: log.With("part", "raft"), said: make(map[string]saying)})
+	l.RegisterSink(&sink{log: log.With("part", "raft"), seen: make(map[string]occurrence)})
 	return l
 }
 
@@ -30,22 +30,22 @@ const (
 type sink struct {
 	log  *slog.Logger
 	mu   sync.Mutex
-	said map[string]saying // by message and peer; raft has about a hundred messages
+	seen map[string]occurrence // by message and peer; raft has about a hundred messages
 }
 
-type saying struct{ last, logged time.Time }
+type occurrence struct{ last, logged time.Time }
 
-// news says whether a line is worth logging.
-func (s *sink) news(key string) bool {
+// shouldLog says whether a line is worth logging.
+func (s *sink) shouldLog(key string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, was := time.Now(), s.said[key]
-	news := now.Sub(was.last) >= quietAfter || now.Sub(was.logged) >= remindAfter
-	if was.last = now; news {
+	now, was := time.Now(), s.seen[key]
+	due := now.Sub(was.last) >= quietAfter || now.Sub(was.logged) >= remindAfter
+	if was.last = now; due {
 		was.logged = now
 	}
-	s.said[key] = was
-	return news
+	s.seen[key] = was
+	return due
 }
 
 // Accept implements hclog.SinkAdapter.
@@ -78,7 +78,7 @@ func (s *sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 			args[i] = "silent"
 		}
 	}
-	if to == slog.LevelDebug || s.news(key) {
+	if to == slog.LevelDebug || s.shouldLog(key) {
 		s.log.Log(context.Background(), to, msg, args...)
 	}
 }

@@ -44,7 +44,7 @@ func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 
 // members has the servers of a configuration. It is kept until the configuration changes, because every beat needs it.
 type members struct {
-	of     []raft.Server // raft never changes it
+	source []raft.Server // raft never changes it
 	all    []Server
 	voters []string // raft ids
 	nodes  quorum.Voters
@@ -58,10 +58,10 @@ func (s *Store) members() *members {
 	}
 	of := f.Configuration().Servers
 	known := s.known.Load()
-	if known != nil && len(known.of) == len(of) && (len(of) == 0 || &known.of[0] == &of[0]) {
+	if known != nil && len(known.source) == len(of) && (len(of) == 0 || &known.source[0] == &of[0]) {
 		return known
 	}
-	known = &members{of: of, all: servers(f.Configuration())}
+	known = &members{source: of, all: servers(f.Configuration())}
 	for _, v := range known.all {
 		s.cfg.Fabric.Introduce(v.Node, v.Addr)
 		if v.Voter {
@@ -101,8 +101,8 @@ func plainAddress(a raft.ServerAddress) string {
 // All membership changes must be made on the leader. They are made one at a time, and each waits until it is
 // committed. They may return [NotLeaderError], [ErrMaybe] or an error of raft.
 func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
-	return s.change(ctx, "cannot add "+id, "", func() raft.IndexFuture {
-		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr), 0, s.patience(ctx))
+	return s.changeMembers(ctx, "cannot add "+id, "", func() raft.IndexFuture {
+		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr), 0, s.enqueueTimeout(ctx))
 	})
 }
 
@@ -114,8 +114,8 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 			return fmt.Errorf("cannot give a vote to %s, because it is an auxiliary", id)
 		}
 		if v.ID == id {
-			return s.change(ctx, "cannot give a vote to "+id, "", func() raft.IndexFuture {
-				return s.raft.AddVoter(raft.ServerID(id), s.uniqueAddress(id, v.Addr), 0, s.patience(ctx))
+			return s.changeMembers(ctx, "cannot give a vote to "+id, "", func() raft.IndexFuture {
+				return s.raft.AddVoter(raft.ServerID(id), s.uniqueAddress(id, v.Addr), 0, s.enqueueTimeout(ctx))
 			})
 		}
 	}
@@ -124,20 +124,20 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 
 // Demote takes a server's vote away. It returns a [MajorityError] if too few of the other voters answer.
 func (s *Store) Demote(ctx context.Context, id string) error {
-	return s.change(ctx, "cannot remove the vote of "+id, id, func() raft.IndexFuture {
-		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.patience(ctx))
+	return s.changeMembers(ctx, "cannot remove the vote of "+id, id, func() raft.IndexFuture {
+		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.enqueueTimeout(ctx))
 	})
 }
 
 // Remove removes a server from the cluster. It refuses as Demote does.
 func (s *Store) Remove(ctx context.Context, id string) error {
-	return s.change(ctx, "cannot remove "+id, id, func() raft.IndexFuture {
-		return s.raft.RemoveServer(raft.ServerID(id), 0, s.patience(ctx))
+	return s.changeMembers(ctx, "cannot remove "+id, id, func() raft.IndexFuture {
+		return s.raft.RemoveServer(raft.ServerID(id), 0, s.enqueueTimeout(ctx))
 	})
 }
 
-// change makes a membership change, after all earlier ones have ended. unvoted is the server that has no vote afterwards, if any.
-func (s *Store) change(ctx context.Context, what, unvoted string, do func() raft.IndexFuture) error {
+// changeMembers makes a membership change, after all earlier ones have ended. unvoted is the server that has no vote afterwards, if any.
+func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func() raft.IndexFuture) error {
 	select {
 	case s.changes <- struct{}{}:
 	case <-ctx.Done():
@@ -156,7 +156,7 @@ func (s *Store) change(ctx context.Context, what, unvoted string, do func() raft
 	}()
 	select {
 	case err := <-out:
-		if err = s.verdict(err); err != nil {
+		if err = s.classifyError(err); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		return nil
@@ -178,7 +178,7 @@ func (s *Store) keepsMajority(without string) error {
 		s.gate.mu.Lock()
 		defer s.gate.mu.Unlock()
 		peer := raft.ServerID(id)
-		return id == s.ID() || s.gate.contacts[peer].sent >= asked && s.gate.follower(peer, term).has >= probe
+		return id == s.ID() || s.gate.contacts[peer].sent >= asked && s.gate.follower(peer, term).lastStored >= probe
 	}
 	for rest := voters.Without(without); !rest.Met(answers); time.Sleep(s.cfg.Timing.Beat / 4) {
 		if s.raft.State() != raft.Leader {

@@ -11,9 +11,9 @@ func Break(cfg *Config, rule string) {
 	case "vote right after a restart":
 		cfg.rules.noStartWait = true
 	case "heartbeat fast path":
-		cfg.rules.fastPath, cfg.rules.chatty = true, true // without chatty the gate answers the heartbeats itself
+		cfg.rules.fastPath, cfg.rules.sendAll = true, true // without sendAll the gate answers the heartbeats itself
 	case "a grant counts from its arrival":
-		cfg.rules.countArrival, cfg.rules.chatty = true, true // late answers come only on streams
+		cfg.rules.countArrival, cfg.rules.sendAll = true, true // late answers come only on streams
 	case "lead without a lease":
 		cfg.rules.noLease = true
 	case "act without a barrier":

@@ -48,7 +48,7 @@ func replay(path string, m *machine) (err error) {
 	defer db.Close()
 	log := boltStore{db}
 	last, err := log.LastIndex()
-	for err == nil && !m.dead && m.index < last {
+	for err == nil && !m.failed && m.index < last {
 		var l raft.Log
 		if err = log.GetLog(m.index+1, &l); err == nil {
 			m.Apply(&l)

@@ -29,7 +29,7 @@ const (
 )
 
 const (
-	// keepSnapshots is how many snapshots stay on the disk: one more than needed, in case the newest is damaged (reserve.go).
+	// keepSnapshots is how many snapshots stay on the disk: one more than needed, in case the newest is damaged (retention.go).
 	keepSnapshots = 2
 	// lockWait is how long to wait until an old process has closed the log.
 	lockWait = 3 * time.Second
@@ -63,7 +63,7 @@ func openFiles(cfg *Config) (files, error) {
 	snaps, err := openSnapshots(cfg.Dir, cfg.Log)
 	if err != nil {
 		bolt.Close()
-		return files{}, explain(filepath.Join(cfg.Dir, snapshotDir), err)
+		return files{}, explainFileError(filepath.Join(cfg.Dir, snapshotDir), err)
 	}
 	if err := dropDamaged(filepath.Join(cfg.Dir, snapshotDir), snaps, bolt, cfg.Log); err != nil {
 		bolt.Close()
@@ -73,14 +73,14 @@ func openFiles(cfg *Config) (files, error) {
 		dir := filepath.Join(cfg.Dir, snapshotDir)
 		return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700))
 	}
-	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop, dropEntries: bolt.DeleteRange}, nil
+	return files{log: retainingLog{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop, dropEntries: bolt.DeleteRange}, nil
 }
 
 // checkDir makes the directory if needed, and refuses one that has lost its log. The directory of the snapshots is
 // made after the log, so it shows that there was one.
 func checkDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return explain(dir, err)
+		return explainFileError(dir, err)
 	}
 	log := filepath.Join(dir, logFile)
 	if _, err := os.Stat(filepath.Join(dir, snapshotDir)); err == nil && isEmpty(log) {
@@ -95,8 +95,8 @@ func isEmpty(path string) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 }
 
-// explain adds the cause and the remedy to an error of the log's file.
-func explain(path string, err error) error {
+// explainFileError adds the cause and the remedy to an error of the log's file.
+func explainFileError(path string, err error) error {
 	err = withErrno(err)
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
@@ -148,7 +148,7 @@ func raftID(cfg *Config, f files) (raft.ServerID, error) {
 	}
 	id = newID(cfg.Node, cfg.Incarnation)
 	if err := f.stable.Set(keyID, id); err != nil {
-		return "", explain(filepath.Join(cfg.Dir, logFile), err)
+		return "", explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	return raft.ServerID(id), nil
 }
@@ -161,9 +161,9 @@ func newID(node, incarnation string) []byte {
 	return []byte(node + "/" + incarnation)
 }
 
-// begin writes the first two entries of a new cluster's log: this node as the only voter, and the first
+// bootstrap writes the first two entries of a new cluster's log: this node as the only voter, and the first
 // CIB. After a crash between the two, the next start writes the second.
-func begin(cfg *Config, rc *raft.Config, f files, t raft.Transport) error {
+func bootstrap(cfg *Config, rc *raft.Config, f files, t raft.Transport) error {
 	last, err := f.log.LastIndex()
 	if err != nil || last > 1 {
 		return err

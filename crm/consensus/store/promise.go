@@ -19,10 +19,10 @@ import (
 // keyPromise is the key of the longest promise, in nanoseconds.
 var keyPromise = []byte("systole:promise")
 
-// unknownBefore is the assumed detect-within if the last run of the daemon was an older release, which did not
+// assumedDetectWithin is the assumed detect-within if the last run of the daemon was an older release, which did not
 // write its longest promise down. Only the first start after the upgrade waits for that long, and only if
 // no leader is there.
-const unknownBefore = 5 * time.Second
+const assumedDetectWithin = 5 * time.Second
 
 // longestPromise is the length of the longest promise that this voter may have made.
 type longestPromise struct {
@@ -47,13 +47,13 @@ func openPromise(stable raft.StableStore, t lease.Timing, used bool) (*longestPr
 	}
 	p.kept = time.Duration(kept)
 	if kept == 0 && used {
-		before, err := lease.Derive(unknownBefore)
+		before, err := lease.Derive(assumedDetectWithin)
 		if err != nil {
 			return nil, err
 		}
 		p.kept = lease.PromiseFor(before.DCLease)
 	}
-	return p, p.cover(own)
+	return p, p.persist(own)
 }
 
 // longest is the length of the longest promise that is allowed now.
@@ -63,8 +63,8 @@ func (p *longestPromise) longest() time.Duration {
 	return p.kept
 }
 
-// cover writes the length of a promise to the disk, if it is longer than all before. Call it before making the promise.
-func (p *longestPromise) cover(promise time.Duration) error {
+// persist writes the length of a promise to the disk, if it is longer than all before. Call it before making the promise.
+func (p *longestPromise) persist(promise time.Duration) error {
 	p.mu.Lock()
 	p.used = max(p.used, promise)
 	p.mu.Unlock()

@@ -171,7 +171,7 @@ func TestPledgeOfAnEarlierRelease(t *testing.T) {
 			defer func() { c.end(); a.close(); b.close() }()
 			a.serve(refuseAll)
 			b.serve(refuseAll)
-			before, _ := lease.Derive(unknownBefore)
+			before, _ := lease.Derive(assumedDetectWithin)
 			want := before.Promise
 			if heard {
 				a.heartbeat(voter, 7)
@@ -190,7 +190,7 @@ func TestPledgeOfAnEarlierRelease(t *testing.T) {
 
 // A voter that does not tell its promise may have one that is too short. It refuses such a leader's streams,
 // so its answers count only where its raft follows this one.
-func TestAnswerOfAVoterThatDoesNotTell(t *testing.T) {
+func TestAnswerWithoutThePromiseLength(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, rules{})
 		dc := c.dc()

@@ -86,13 +86,13 @@ func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
 	out := make(chan outcome, 1)
 	go func() {
 		defer func() { <-s.proposals }()
-		f := s.raft.ApplyLog(l, s.patience(ctx))
+		f := s.raft.ApplyLog(l, s.enqueueTimeout(ctx))
 		err := f.Error()
 		out <- outcome{f.Response(), err}
 	}()
 	select {
 	case o := <-out:
-		return o.response, s.verdict(o.err)
+		return o.response, s.classifyError(o.err)
 	case <-replaced:
 		return nil, fmt.Errorf("%w: %w", ErrMaybe, errStalled)
 	case <-ctx.Done():
@@ -100,16 +100,16 @@ func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
 	}
 }
 
-// patience is how long raft may take to accept an entry.
-func (s *Store) patience(ctx context.Context) time.Duration {
+// enqueueTimeout is how long raft may take to accept an entry.
+func (s *Store) enqueueTimeout(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return max(time.Millisecond, time.Until(deadline))
 	}
 	return 20 * s.cfg.Timing.Heartbeat
 }
 
-// verdict turns an error of raft into one that says whether the entry may be committed.
-func (s *Store) verdict(err error) error {
+// classifyError turns an error of raft into one that says whether the entry may be committed.
+func (s *Store) classifyError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -157,12 +157,12 @@ func (s *Store) ReadIndex(ctx context.Context) (uint64, error) {
 	if s.LeaseEnd(dc.Term) <= s.cfg.Clock() { // checked after reading the index, so no other node can have led until now
 		return 0, ErrLeaseLost
 	}
-	return s.visible(index), nil
+	return s.lastAppliable(index), nil
 }
 
-// visible is the index of the last entry, up to a committed index, that machine gets. Raft does not hand over its
+// lastAppliable is the index of the last entry, up to a committed index, that machine gets. Raft does not hand over its
 // own internal entries.
-func (s *Store) visible(index uint64) uint64 {
+func (s *Store) lastAppliable(index uint64) uint64 {
 	for applied := s.machine.state().index; index > applied; index-- {
 		var l raft.Log
 		if err := s.disk.GetLog(index, &l); err != nil {

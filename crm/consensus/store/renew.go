@@ -16,8 +16,8 @@ func (s *Store) Renew() {
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
 	stalled := s.RidesOutStall()
-	if r.term == 0 || stalled || s.LeaseEnd(r.term)-s.cfg.Clock() < s.soon() {
-		wake.Nudge(s.near)
+	if r.term == 0 || stalled || s.LeaseEnd(r.term)-s.cfg.Clock() < s.twoBeats() {
+		wake.Nudge(s.recheck)
 	}
 	if r.term == 0 || r.over || !s.gate.mayRenew(r.term) {
 		s.gate.wakeWaiting() // waiting messages are now sent, or fail

@@ -31,9 +31,9 @@ func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 	return r
 }
 
-// leads says whether this node leads the peer in the term. That ends when a hand-over begins: released voters refuse every
+// leadsPeer says whether this node leads the peer in the term. That ends when a hand-over begins: released voters refuse every
 // append, and raft can hand over only between two of them.
-func (s *Store) leads(id raft.ServerID, term uint64) bool {
+func (s *Store) leadsPeer(id raft.ServerID, term uint64) bool {
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
@@ -44,9 +44,9 @@ func (s *Store) leads(id raft.ServerID, term uint64) bool {
 // follower is what the gate knows about one peer in one term.
 type follower struct {
 	lease.Replication
-	term uint64
-	has  uint64 // the last entry that the peer has stored
-	read int64  // the most bytes of a snapshot that were sent since the peer last took anything
+	term          uint64
+	lastStored    uint64 // the last entry that the peer has stored
+	snapshotBytes int64  // the most bytes of a snapshot that were sent since the peer last took anything
 }
 
 // follower needs the lock.
@@ -60,34 +60,34 @@ func (g *gate) follower(id raft.ServerID, term uint64) *follower {
 	return f
 }
 
-func (g *gate) follow(id raft.ServerID, term uint64, note func(*follower)) {
+func (g *gate) updateFollower(id raft.ServerID, term uint64, note func(*follower)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	note(g.follower(id, term))
 }
 
-// owes notes that the peer must answer something that is sent now, or that has just failed.
-func (f *follower) owes(now time.Duration) {
+// markOutstanding notes that the peer must answer something that is sent now, or that has just failed.
+func (f *follower) markOutstanding(now time.Duration) {
 	if f.Stuck == 0 || f.Stuck > now {
 		f.Stuck = now
 	}
 }
 
-// took notes that the peer has stored something. whole says that the log had no more when that was sent.
-func (f *follower) took(whole bool) {
-	f.Stuck, f.Refuses, f.Complete, f.read = 0, false, f.Complete || whole, 0
+// markStored notes that the peer has stored something. whole says that the log had no more when that was sent.
+func (f *follower) markStored(whole bool) {
+	f.Stuck, f.Refuses, f.Complete, f.snapshotBytes = 0, false, f.Complete || whole, 0
 }
 
-// answered notes the outcome of an append.
-func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, whole bool) {
+// noteAppendResult notes the outcome of an append.
+func (f *follower) noteAppendResult(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, whole bool) {
 	if err == nil {
 		f.Streamed = now
 	}
 	switch {
-	case heartbeat(q):
+	case isHeartbeat(q):
 	case err == nil && r.Success:
-		f.took(whole)
-		f.has = lastOf(q)
+		f.markStored(whole)
+		f.lastStored = lastOf(q)
 	default: // raft sets NoRetryBackoff if the peer only needs older entries first
 		f.Complete, f.Refuses = false, err == nil && !r.NoRetryBackoff
 	}
@@ -96,19 +96,19 @@ func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *
 // AppendEntries sends a message of the leader. It repeats a part of the log until the peer answers, or until this node no longer
 // leads it. After an error raft would pause, for up to ten seconds, and a node that is back would wait that long for the log.
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	for pause := askAgain; ; pause = min(2*pause, g.timing.Heartbeat) {
+	for pause := maxRetryPause; ; pause = min(2*pause, g.timing.Heartbeat) {
 		err := g.appendOnce(id, a, q, r)
-		if err == nil && r.Term > q.Term && g.auxiliary(nodeOf(id)) && g.leads(id, q.Term) {
-			g.overtake(r.Term)
+		if err == nil && r.Term > q.Term && g.auxiliary(nodeOf(id)) && g.leadsPeer(id, q.Term) {
+			g.adoptHigherTerm(r.Term)
 		}
-		if err == nil || heartbeat(q) || errors.Is(err, errMute) || !g.leads(id, q.Term) || !g.sleep(pause) {
+		if err == nil || isHeartbeat(q) || errors.Is(err, errNotSending) || !g.leadsPeer(id, q.Term) || !g.sleep(pause) {
 			return err
 		}
 	}
 }
 
-// loading is how long a peer may take to store and load a snapshot that it has received: the largest take seconds.
-const loading = 2 * time.Minute
+// snapshotLoadTimeout is how long a peer may take to store and load a snapshot that it has received: the largest take seconds.
+const snapshotLoadTimeout = 2 * time.Minute
 
 // InstallSnapshot sends a snapshot, unless this node's disk hangs. The peer owes nothing as long as the snapshot gets
 // further than it did before, and for a while after that.
@@ -119,34 +119,34 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	if g.withholds(id) {
 		return errWithheld
 	}
-	g.follow(id, q.Term, func(f *follower) { f.owes(g.clock()) })
-	err := g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, &counted{Reader: data, tell: func(read int64) {
-		g.follow(id, q.Term, func(f *follower) {
-			if read > f.read {
-				f.read, f.Stuck = read, g.clock()+loading
+	g.updateFollower(id, q.Term, func(f *follower) { f.markOutstanding(g.clock()) })
+	err := g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, &progressReader{Reader: data, onProgress: func(read int64) {
+		g.updateFollower(id, q.Term, func(f *follower) {
+			if read > f.snapshotBytes {
+				f.snapshotBytes, f.Stuck = read, g.clock()+snapshotLoadTimeout
 			}
 		})
 	}})
-	g.follow(id, q.Term, func(f *follower) {
+	g.updateFollower(id, q.Term, func(f *follower) {
 		if f.Complete = false; err == nil && r.Success {
-			f.took(false)
+			f.markStored(false)
 		} else {
-			f.owes(g.clock())
+			f.markOutstanding(g.clock())
 		}
 	})
 	return err
 }
 
-// counted tells how many bytes were read so far.
-type counted struct {
+// progressReader tells how many bytes were read so far.
+type progressReader struct {
 	io.Reader
-	read int64
-	tell func(read int64)
+	read       int64
+	onProgress func(read int64)
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *progressReader) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	c.read += int64(n)
-	c.tell(c.read)
+	c.onProgress(c.read)
 	return n, err
 }

@@ -11,8 +11,8 @@ type rules struct {
 	noStall        bool // D2: a hanging disk does not end the lease
 	pipeline       bool // D2: appends are sent without waiting for the answers
 	noLease        bool // D1: leading is enough to be the DC
-	helpsAsDC      bool // D1: a DC votes for others while its own services rely on its lease
-	chatty         bool // every message of raft is sent, also those that quiet.go would save
+	votesAsDC      bool // D1: a DC votes for others while its own services rely on its lease
+	sendAll        bool // every message of raft is sent, also those that idle.go would save
 	noYield        bool // a candidate does not let another go first
 	askOnce        bool // a request for a vote is not repeated after an old connection has failed
 	keepMark       bool // D3: a DC that hands over does not take back its mark

@@ -15,25 +15,25 @@ import (
 // may notice a silent leader only after twice the heartbeat time-out. While messages of the leader come, no timer is
 // needed: Renew notices when none has come for a beat.
 func (s *Store) checkLeader() (again time.Duration) {
-	hb := s.silence()
+	hb := s.leaderTimeout()
 	if _, id := s.raft.LeaderWithID(); s.raft.State() != raft.Follower || id == "" {
-		return lookEvery
+		return leadershipPollInterval
 	}
 	switch silent := time.Since(s.raft.LastContact()); {
 	case silent >= hb+time.Millisecond:
 		s.wakeRaft()
 		return hb / 2
-	case silent < s.soon():
-		s.waitFor(hb)
-		return lookEvery
+	case silent < s.twoBeats():
+		s.extendRaftTimeouts(hb)
+		return leadershipPollInterval
 	default:
 		return hb + time.Millisecond - silent
 	}
 }
 
-// silence is how long a leader may be silent before it is replaced. It is at least as long as this voter's promise to it,
+// leaderTimeout is how long a leader may be silent before it is replaced. It is at least as long as this voter's promise to it,
 // because nobody can be elected before.
-func (s *Store) silence() time.Duration {
+func (s *Store) leaderTimeout() time.Duration {
 	s.gate.mu.Lock()
 	promise := s.gate.voter.Promise(s.cfg.Clock())
 	s.gate.mu.Unlock()
@@ -43,8 +43,8 @@ func (s *Store) silence() time.Duration {
 	return promise
 }
 
-// waitFor makes raft's heartbeat and election time-outs longer, if they are shorter than hb.
-func (s *Store) waitFor(hb time.Duration) {
+// extendRaftTimeouts makes raft's heartbeat and election time-outs longer, if they are shorter than hb.
+func (s *Store) extendRaftTimeouts(hb time.Duration) {
 	c := s.raft.ReloadableConfig()
 	if c.HeartbeatTimeout >= hb {
 		return
@@ -69,10 +69,10 @@ func (s *Store) wakeRaft() {
 	}
 }
 
-// slot is how long this node waits before it becomes a candidate, so that not all voters ask at the same moment. They
+// campaignDelay is how long this node waits before it becomes a candidate, so that not all voters ask at the same moment. They
 // take turns by raft id, without the lost leader.
-func (s *Store) slot() time.Duration {
-	lost, _ := s.gate.bound()
+func (s *Store) campaignDelay() time.Duration {
+	lost, _ := s.gate.currentPromise()
 	voters := slices.DeleteFunc(s.voterIDs(), func(id string) bool { return id == lost })
 	slices.Sort(voters)
 	rank := max(0, slices.Index(voters, string(s.id)))

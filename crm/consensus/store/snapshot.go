@@ -36,7 +36,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	}
 	m.cib, m.index, m.term, m.mark, m.history = s.cib, s.index, s.term, s.mark, s.history
 	m.publish()
-	m.took(time.Since(start))
+	m.noteDuration(time.Since(start))
 	return nil
 }
 

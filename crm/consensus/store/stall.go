@@ -66,7 +66,7 @@ func (s *Store) noteRenew(m lease.Renew) {
 	}
 	s.stalls.mu.Unlock()
 	if s.successor() != "" {
-		wake.Nudge(s.near)
+		wake.Nudge(s.recheck)
 		s.stalls.replaced.Ring()
 	}
 }
@@ -131,12 +131,12 @@ func (s *Store) writable() time.Duration {
 	return max(s.stalls.last-s.stalls.first, 1)
 }
 
-// testedFor is how long the disks of the others must have worked before a stalled DC makes way. Shared storage does not stop and
+// minHealthyTime is how long the disks of the others must have worked before a stalled DC makes way. Shared storage does not stop and
 // return for all machines at the same instant, and an election that runs into a stall leaves the cluster without leases.
-const testedFor = time.Second
+const minHealthyTime = time.Second
 
-// makeWay silences a stalled leader if the other voters can elect a successor. It goes on granting for the rest of its DC lease.
-func (s *Store) makeWay() {
+// yieldIfStalled silences a stalled leader if the other voters can elect a successor. It goes on granting for the rest of its DC lease.
+func (s *Store) yieldIfStalled() {
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
@@ -145,24 +145,24 @@ func (s *Store) makeWay() {
 	}
 	var span time.Duration
 	if r.barrier { // before that, no lease depends on this leader
-		span = testedFor
+		span = minHealthyTime
 	}
 	voters := s.members().voters
-	if s.gate.writers(r.term, voters, span) < quorum.Of(len(voters)) {
+	if s.gate.healthyDisks(r.term, voters, span) < quorum.Of(len(voters)) {
 		return
 	}
-	s.gate.stayBack()
-	s.gate.quit(r.term)
+	s.gate.deferCandidacy()
+	s.gate.stopHeartbeats(r.term)
 	s.log.Warn("this node is giving up the DC role, because its disk has stalled and the other nodes' disks are working", "term", r.term)
 }
 
-// writers counts the other voters whose disks have passed their tests for longer than the span.
-func (g *gate) writers(term uint64, voters []string, span time.Duration) (count int) {
+// healthyDisks counts the other voters whose disks have passed their tests for longer than the span.
+func (g *gate) healthyDisks(term uint64, voters []string, span time.Duration) (count int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range voters {
 		c := g.contacts[raft.ServerID(id)]
-		if c.term == term && c.writable > span && g.clock()-c.sent <= g.fresh() {
+		if c.term == term && c.writable > span && g.clock()-c.sent <= g.maxAnswerAge() {
 			count++
 		}
 	}

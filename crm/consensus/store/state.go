@@ -14,9 +14,9 @@ import (
 // machine applies the committed entries of the log to the CIB. Raft calls it from one goroutine. Everybody
 // else reads the published snapshot. Every node must get the same result from the same entries.
 type machine struct {
-	fail    func(error)   // stops the store: this node cannot apply an entry
-	moved   func()        // called when reached has grown; must not wait
-	applied func(Applied) // see [Config.Applied]
+	fail       func(error)   // stops the store: this node cannot apply an entry
+	onProgress func()        // called when reached has grown; must not wait
+	applied    func(Applied) // see [Config.Applied]
 
 	reached atomic.Uint64 // index of the last entry applied
 
@@ -25,14 +25,14 @@ type machine struct {
 	term    uint64
 	mark    mark
 	history history
-	dead    bool
+	failed  bool
 
-	out level[Snapshot]
+	out watched[Snapshot]
 
-	mu   sync.Mutex // protects the fields below
-	seen state
-	mask *Snapshot // of a branch; it is shown in place of seen
-	slow time.Duration
+	mu             sync.Mutex // protects the fields below
+	published      state
+	branchSnapshot *Snapshot // of a branch; it is shown in place of seen
+	slow           time.Duration
 }
 
 // state is the replicated state at one index; immutable.
@@ -51,7 +51,7 @@ type mark struct {
 }
 
 func newMachine(fail func(error)) *machine {
-	m := &machine{fail: fail, moved: func() {}, applied: func(Applied) {}, cib: cib.Empty()}
+	m := &machine{fail: fail, onProgress: func() {}, applied: func(Applied) {}, cib: cib.Empty()}
 	m.publish()
 	return m
 }
@@ -64,18 +64,18 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	start := time.Now()
 	out := make([]any, len(logs))
 	for i, l := range logs {
-		if m.dead {
+		if m.failed {
 			break // the node is stopping; what follows was not applied here
 		}
 		if l.Type == raft.LogCommand {
 			out[i] = m.apply(l)
 		}
-		if !m.dead {
+		if !m.failed {
 			m.index, m.term = l.Index, l.Term
 		}
 	}
 	m.publish()
-	m.took(time.Since(start))
+	m.noteDuration(time.Since(start))
 	return out
 }
 
@@ -107,32 +107,32 @@ func (m *machine) apply(l *raft.Log) any {
 
 // stop ends the store. If this node went on without the entry, its CIB would differ from that of the others.
 func (m *machine) stop(index uint64, err error) {
-	m.dead = true
+	m.failed = true
 	m.fail(&EntryError{Index: index, Err: err})
 }
 
 func (m *machine) publish() {
 	m.mu.Lock()
-	m.seen = state{m.cib, m.index, m.term, m.mark, m.history}
+	m.published = state{m.cib, m.index, m.term, m.mark, m.history}
 	m.reached.Store(m.index)
-	m.show()
+	m.updateSnapshot()
 	m.mu.Unlock()
-	m.moved()
+	m.onProgress()
 }
 
-// cover shows a snapshot in place of the log's state; nil ends that.
-func (m *machine) cover(mask *Snapshot) {
+// overlay shows a snapshot in place of the log's state; nil ends that.
+func (m *machine) overlay(snapshot *Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.mask = mask
-	m.show()
+	m.branchSnapshot = snapshot
+	m.updateSnapshot()
 }
 
-// show needs the lock.
-func (m *machine) show() {
-	s := Snapshot{CIB: m.seen.cib, Index: m.seen.index, Logged: m.seen.index, Term: m.seen.term}
-	if m.mask != nil {
-		s = *m.mask
+// updateSnapshot needs the lock.
+func (m *machine) updateSnapshot() {
+	s := Snapshot{CIB: m.published.cib, Index: m.published.index, Logged: m.published.index, Term: m.published.term}
+	if m.branchSnapshot != nil {
+		s = *m.branchSnapshot
 	}
 	m.out.set(func(next <-chan struct{}) Snapshot {
 		s.Next = next
@@ -144,10 +144,10 @@ func (m *machine) show() {
 func (m *machine) state() state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.seen
+	return m.published
 }
 
-func (m *machine) took(d time.Duration) {
+func (m *machine) noteDuration(d time.Duration) {
 	m.mu.Lock()
 	m.slow = max(m.slow, d)
 	m.mu.Unlock()
@@ -160,15 +160,15 @@ func (m *machine) slowest() time.Duration {
 	return m.slow
 }
 
-// level holds a value of which only the newest matters. Readers can wait for the next one.
-type level[T any] struct {
+// watched holds a value of which only the newest matters. Readers can wait for the next one.
+type watched[T any] struct {
 	mu   sync.Mutex
 	v    T
 	next chan struct{}
 }
 
 // set replaces the value. with makes the new value; it gets the channel that the following set closes.
-func (l *level[T]) set(with func(next <-chan struct{}) T) {
+func (l *watched[T]) set(with func(next <-chan struct{}) T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := l.next
@@ -179,7 +179,7 @@ func (l *level[T]) set(with func(next <-chan struct{}) T) {
 	}
 }
 
-func (l *level[T]) get() T {
+func (l *watched[T]) get() T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.v

@@ -10,17 +10,17 @@ import (
 // voter can (rule W5 in crm/lease/DESIGN.md).
 
 const (
-	// stayBackFor is for how many times Timing.Patience a voter lets the others go first: about a minute.
-	stayBackFor = 12
-	// lastResort is after how many heartbeat time-outs without a leader it is a candidate anyway. The others have had
+	// deferralFactor is for how many times Timing.Patience a voter lets the others go first: about a minute.
+	deferralFactor = 12
+	// maxDeferredTimeouts is after how many heartbeat time-outs without a leader it is a candidate anyway. The others have had
 	// three elections by then.
-	lastResort = 8
+	maxDeferredTimeouts = 8
 	// maxDoublings limits how long a leader that nobody replaced keeps the role before it tries again.
 	maxDoublings = 4
 )
 
-// retreat says since when and until when this voter stays back.
-type retreat struct {
+// deferral says since when and until when this voter stays back.
+type deferral struct {
 	since, until time.Duration
 	times        int // how often it has stepped down and was elected again in a row
 }
@@ -35,9 +35,9 @@ func (s *Store) StepDown(term uint64) bool {
 		return false
 	}
 	s.ownTerm.over = true
-	s.gate.stayBack()
-	s.gate.quit(term)
-	wake.Nudge(s.near)
+	s.gate.deferCandidacy()
+	s.gate.stopHeartbeats(term)
+	wake.Nudge(s.recheck)
 	return true
 }
 
@@ -46,7 +46,7 @@ func (s *Store) StepDown(term uint64) bool {
 func (g *gate) mayStepDown(elected time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r := &g.retreat
+	r := &g.deferral
 	if elected >= r.until {
 		r.times = 0
 	}
@@ -57,18 +57,18 @@ func (g *gate) mayStepDown(elected time.Duration) bool {
 	return true
 }
 
-// stayBack makes this voter let the others go first in the next elections.
-func (g *gate) stayBack() {
+// deferCandidacy makes this voter let the others go first in the next elections.
+func (g *gate) deferCandidacy() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.retreat.since = g.clock()
-	g.retreat.until = g.retreat.since + stayBackFor*g.timing.Patience
+	g.deferral.since = g.clock()
+	g.deferral.until = g.deferral.since + deferralFactor*g.timing.Patience
 }
 
-// staysBack says whether this voter must not be a candidate for the term yet.
-func (g *gate) staysBack(term uint64) bool {
+// defersCandidacy says whether this voter must not be a candidate for the term yet.
+func (g *gate) defersCandidacy(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock()
-	return now < g.retreat.until && now-max(g.retreat.since, g.voter.Answered(term)) < lastResort*g.timing.Heartbeat
+	return now < g.deferral.until && now-max(g.deferral.since, g.voter.Answered(term)) < maxDeferredTimeouts*g.timing.Heartbeat
 }

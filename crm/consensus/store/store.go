@@ -71,16 +71,16 @@ type Store struct {
 	stalls         stalls
 	forked         sync.Once // see refuseFork
 
-	notify     chan bool     // raft's leadership changes
-	passed     chan uint64   // a term in which everything that was committed before is applied
-	near       chan struct{} // one place: the lease ends soon, or the leader is silent
-	leader     level[DC]
-	publishing sync.Mutex // orders the changes of leader
-	ownTerm    ownTerm
-	ownTermMu  sync.Mutex
-	known      atomic.Pointer[members]
-	withheld   atomic.Bool            // see Withhold
-	branch     atomic.Pointer[branch] // nil while this node uses the log
+	notify      chan bool     // raft's leadership changes
+	barrierDone chan uint64   // a term in which everything that was committed before is applied
+	recheck     chan struct{} // one place: the lease ends soon, or the leader is silent
+	leader      watched[DC]
+	publishing  sync.Mutex // orders the changes of leader
+	ownTerm     ownTerm
+	ownTermMu   sync.Mutex
+	known       atomic.Pointer[members]
+	withheld    atomic.Bool            // see Withhold
+	branch      atomic.Pointer[branch] // nil while this node uses the log
 
 	proposals chan struct{} // has one item for each proposal under way
 	changes   chan struct{} // one place: membership changes are made one by one
@@ -113,7 +113,7 @@ func Open(cfg Config) (s *Store, err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil { // raft panics if its term cannot be written, or a log entry is missing
-			s, err = nil, explain(filepath.Join(cfg.Dir, logFile), fmt.Errorf("%v", p))
+			s, err = nil, explainFileError(filepath.Join(cfg.Dir, logFile), fmt.Errorf("%v", p))
 		}
 		if err != nil {
 			f.close()
@@ -121,35 +121,35 @@ func Open(cfg Config) (s *Store, err error) {
 	}()
 	s = &Store{
 		cfg: cfg, files: f, log: cfg.Log,
-		notify: make(chan bool, 64), passed: make(chan uint64, 1), near: make(chan struct{}, 1),
+		notify: make(chan bool, 64), barrierDone: make(chan uint64, 1), recheck: make(chan struct{}, 1),
 		proposals: make(chan struct{}, maxProposals), changes: make(chan struct{}, 1),
 		failed: make(chan error, 1), done: make(chan struct{}),
 		stalls: stalls{test: make(chan struct{}, 1)},
 	}
 	if err := finishDiscard(&cfg, f); err != nil {
-		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+		return nil, explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	if s.id, err = raftID(&cfg, f); err != nil {
 		return nil, err
 	}
 	term, err := readUint64(f.stable, keyTerm)
 	if err != nil {
-		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+		return nil, explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	last, err := f.log.LastIndex()
 	if err != nil {
-		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+		return nil, explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	s.disk = newDisk(f.log, f.stable, cfg.Clock, s.fail)
 	if s.longestPromise, err = openPromise(s.disk, cfg.Timing, term > 0 || last > 0); err != nil {
-		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+		return nil, explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	s.machine = newMachine(s.fail)
 	if cfg.Applied != nil {
 		s.machine.applied = cfg.Applied
 	}
 	s.streams = newStreams(cfg.Fabric, s.id, cfg.Timing, cfg.Log)
-	s.streams.cover = s.longestPromise.cover
+	s.streams.persistPromise = s.longestPromise.persist
 	s.streams.release = s.serveRelease
 	rc := raftConfig(&cfg, s.id, s.notify)
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -160,20 +160,20 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.leaseOf = s.streams.leaseOf
 	s.gate.stalled = s.mutedByStall
 	s.gate.ridesOutStall = s.RidesOutStall
-	s.gate.slot = s.slot
+	s.gate.campaignDelay = s.campaignDelay
 	s.gate.ending = s.done
-	s.gate.follows = s.follows
-	s.gate.behind = s.moreThan
+	s.gate.followedLeader = s.followedLeader
+	s.gate.hasMoreThan = s.hasMoreThan
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.onlyVoter = s.OnlyVoter
 	s.gate.auxiliary = s.IsAuxiliary
 	s.gate.refuseFork = s.refuseFork
 	s.gate.withholds = s.withholds
 	s.gate.snapshotAnswered = s.snapshotAnswered
-	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
-	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring
+	s.gate.lastIndex, s.gate.leadsPeer, s.disk.refused = s.disk.last.Load, s.leadsPeer, s.gate.deferCandidacy
+	s.disk.stored, s.machine.onProgress = s.gate.appendBell.Ring, s.gate.appendBell.Ring
 	if cfg.Bootstrap != nil {
-		if err := begin(&cfg, rc, f, trans); err != nil {
+		if err := bootstrap(&cfg, rc, f, trans); err != nil {
 			trans.Close()
 			return nil, err
 		}
@@ -185,7 +185,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.disk.live.Store(true)
 	if err := s.adoptSnapshot(); err != nil {
 		s.raft.Shutdown().Error() // closes the transport too
-		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+		return nil, explainFileError(filepath.Join(cfg.Dir, logFile), err)
 	}
 	s.publish(DC{})
 	return s, nil
@@ -196,13 +196,13 @@ func Open(cfg Config) (s *Store, err error) {
 func (s *Store) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(s.gate.pump)
+	wg.Go(s.gate.forwardIncoming)
 	wg.Go(s.streams.serve)
-	wg.Go(func() { s.lead(inner) })
+	wg.Go(func() { s.watchLeadership(inner) })
 	wg.Go(func() { s.testDisk(inner) })
 	wg.Go(func() { s.forgetOldPromises(s.longestPromise.longest()) })
 	if s.cfg.Dir != "" {
-		wg.Go(func() { keepRoom(inner, s.cfg.Dir, s.log) })
+		wg.Go(func() { maintainSpareSpace(inner, s.cfg.Dir, s.log) })
 	}
 	var err error
 	select {
@@ -211,7 +211,7 @@ func (s *Store) Run(ctx context.Context) error {
 		if err != ErrDiscarded {
 			s.log.Error("the store has failed: this node is stopping", "err", err)
 		}
-		s.gate.breakDown()
+		s.gate.markFailed()
 	}
 	close(s.done)
 	s.finishProposals()
@@ -245,7 +245,7 @@ func (s *Store) finishProposals() {
 // fail stops the store. Only the first reason is reported.
 func (s *Store) fail(err error) {
 	if !isStoreError(err) {
-		err = explain(filepath.Join(s.cfg.Dir, logFile), err)
+		err = explainFileError(filepath.Join(s.cfg.Dir, logFile), err)
 	}
 	select {
 	case s.failed <- err:
@@ -290,7 +290,7 @@ type Stats struct {
 
 // Stats returns the present values.
 func (s *Store) Stats() Stats {
-	leader, left := s.gate.bound()
+	leader, left := s.gate.currentPromise()
 	state := s.raft.State()
 	st := Stats{
 		State: state.String(), Term: s.raft.CurrentTerm(),

@@ -33,14 +33,14 @@ const preludeTime = 5 * time.Second
 
 // streams lets raft use the Fabric (raft.StreamLayer).
 type streams struct {
-	fabric  transport.Fabric
-	self    raft.ServerID
-	in      net.Listener
-	timing  lease.Timing
-	log     *slog.Logger
-	release func(net.Conn)                    // serves purposeRelease
-	cover   func(promise time.Duration) error // see longestPromise.cover
-	ready   chan net.Conn
+	fabric         transport.Fabric
+	self           raft.ServerID
+	in             net.Listener
+	timing         lease.Timing
+	log            *slog.Logger
+	release        func(net.Conn)                    // serves purposeRelease
+	persistPromise func(promise time.Duration) error // see longestPromise.cover
+	ready          chan net.Conn
 
 	mu   sync.Mutex
 	open map[net.Conn]streamPeer // raft's transport closes only those that are idle and that it has dialled
@@ -58,8 +58,8 @@ type streamPeer struct {
 func newStreams(f transport.Fabric, self raft.ServerID, t lease.Timing, log *slog.Logger) *streams {
 	return &streams{
 		fabric: f, self: self, in: f.Listener(transport.ProtoRaft), timing: t, log: log,
-		cover: func(time.Duration) error { return nil },
-		ready: make(chan net.Conn), open: make(map[net.Conn]streamPeer), done: make(chan struct{}),
+		persistPromise: func(time.Duration) error { return nil },
+		ready:          make(chan net.Conn), open: make(map[net.Conn]streamPeer), done: make(chan struct{}),
 	}
 }
 
@@ -70,13 +70,13 @@ func (s *streams) serve() {
 		if err != nil {
 			return // the fabric was closed
 		}
-		if _, err := s.track(c, func(c net.Conn) { s.wg.Go(func() { s.sort(c) }) }); err != nil {
+		if _, err := s.track(c, func(c net.Conn) { s.wg.Go(func() { s.dispatch(c) }) }); err != nil {
 			return
 		}
 	}
 }
 
-func (s *streams) sort(c net.Conn) {
+func (s *streams) dispatch(c net.Conn) {
 	purpose, err := s.readPrelude(c)
 	switch {
 	case err != nil:
@@ -114,7 +114,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 	if theirs <= 0 || theirs > lease.LongestDCLease() {
 		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range allowed by detect-within", theirs)
 	}
-	if err := s.cover(lease.PromiseFor(theirs)); err != nil {
+	if err := s.persistPromise(lease.PromiseFor(theirs)); err != nil {
 		return 0, fmt.Errorf("cannot record the DC lease (%v) on disk: %w", theirs, err)
 	}
 	s.mu.Lock()

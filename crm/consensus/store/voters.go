@@ -117,7 +117,7 @@ func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (Mem
 	case working == 0 || working < min(principals, want):
 		return MemberChange{}, false
 	case len(surplus) > 0:
-		first := slices.MinFunc(surplus, func(a, b Server) int { return peers[a.Node].worth() - peers[b.Node].worth() })
+		first := slices.MinFunc(surplus, func(a, b Server) int { return peers[a.Node].keepPriority() - peers[b.Node].keepPriority() })
 		return MemberChange{ID: first.ID, Step: Demote, Why: why}, true
 	case recalled != nil:
 		return MemberChange{ID: recalled.ID, Step: Recall, Why: why}, true
@@ -125,8 +125,8 @@ func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (Mem
 	return MemberChange{}, false
 }
 
-// worth orders voters by how much the cluster would miss them.
-func (p Peer) worth() int {
+// keepPriority orders voters by how much the cluster would miss them.
+func (p Peer) keepPriority() int {
 	switch {
 	case p.DC:
 		return 2

@@ -18,10 +18,10 @@ import (
 // for the vote each take less than one.
 const yieldSlots = 3
 
-// noteHelped notes that raft gave its pre-vote to a candidate. The caller holds the lock.
-func (g *gate) noteHelped(now time.Duration, candidate raft.ServerID, term uint64) {
+// notePreVote notes that raft gave its pre-vote to a candidate. The caller holds the lock.
+func (g *gate) notePreVote(now time.Duration, candidate raft.ServerID, term uint64) {
 	if term > g.voter.Floor() && (term > g.asked || candidate < g.self) {
-		g.giveWay = now + yieldSlots*g.timing.Slot
+		g.yieldUntil = now + yieldSlots*g.timing.Slot
 	}
 }
 
@@ -30,7 +30,7 @@ func (g *gate) noteHelped(now time.Duration, candidate raft.ServerID, term uint6
 func (g *gate) awaitTurn(term uint64) bool {
 	for {
 		g.mu.Lock()
-		wait, over := g.giveWay-g.clock(), term <= g.voter.Floor()
+		wait, over := g.yieldUntil-g.clock(), term <= g.voter.Floor()
 		if wait <= 0 && !over {
 			g.asked = max(g.asked, term)
 		}

@@ -23,17 +23,17 @@ const (
 
 // probe is a question, or the answer that repeats its number.
 type probe struct {
-	kind    byte
-	number  uint64
-	edition uint32
-	addrs   []string
+	kind         byte
+	number       uint64
+	addrsVersion uint32
+	addrs        []string
 }
 
 // encode pads the probe to the given size.
 func (p probe) encode(size int) []byte {
 	b := append(make([]byte, 0, size), p.kind)
 	b = binary.BigEndian.AppendUint64(b, p.number)
-	b = append(binary.BigEndian.AppendUint32(b, p.edition), byte(len(p.addrs)))
+	b = append(binary.BigEndian.AppendUint32(b, p.addrsVersion), byte(len(p.addrs)))
 	for _, a := range p.addrs {
 		b = append(append(b, byte(len(a))), a...)
 	}
@@ -44,7 +44,7 @@ func decodeProbe(b []byte) (p probe, ok bool) {
 	if len(b) < probeHead || !slices.Contains([]byte{kindAsk, kindAnswer, kindDisown}, b[0]) {
 		return probe{}, false
 	}
-	p = probe{kind: b[0], number: binary.BigEndian.Uint64(b[1:]), edition: binary.BigEndian.Uint32(b[9:])}
+	p = probe{kind: b[0], number: binary.BigEndian.Uint64(b[1:]), addrsVersion: binary.BigEndian.Uint32(b[9:])}
 	rest := b[probeHead:]
 	for range b[probeHead-1] {
 		if len(rest) == 0 || len(rest) <= int(rest[0]) {

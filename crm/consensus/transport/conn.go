@@ -139,8 +139,8 @@ func verdictOf(err error) verdict {
 	return refusedCluster
 }
 
-// dialling has what is needed to open a stream.
-type dialling struct {
+// dialConfig has what is needed to open a stream.
+type dialConfig struct {
 	creds    *Credentials
 	local    netip.Addr
 	deadPeer time.Duration
@@ -150,10 +150,10 @@ type dialling struct {
 // DialPeer opens a stream like [Secure.DialAddr]. It is for programs that have a node's
 // credentials but are not the daemon.
 func DialPeer(ctx context.Context, creds Credentials, addr, name string, p Proto) (net.Conn, error) {
-	return dial(ctx, dialling{&creds, netip.Addr{}, DefaultDeadPeer, 0}, addr, name, p)
+	return dial(ctx, dialConfig{&creds, netip.Addr{}, DefaultDeadPeer, 0}, addr, name, p)
 }
 
-func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, error) {
+func dial(ctx context.Context, d dialConfig, addr, name string, p Proto) (*conn, error) {
 	c := &conn{}
 	cfg := &tls.Config{
 		MinVersion:         tls.VersionTLS13,
@@ -181,7 +181,7 @@ func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, e
 }
 
 // open connects, does the handshake and waits for the verdict. It ends when ctx does.
-func (c *conn) open(ctx context.Context, d dialling, addr string, cfg *tls.Config) error {
+func (c *conn) open(ctx context.Context, d dialConfig, addr string, cfg *tls.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	dialer := net.Dialer{KeepAliveConfig: keepAlive(d.deadPeer), Control: userTimeout(d.deadPeer)}

@@ -69,7 +69,7 @@ func (s *Secure) Datagrams(ch Channel) <-chan Datagram {
 }
 
 // Receive implements Wire.
-func (s *Secure) Receive(take func([]Datagram)) { s.taker.Store(&take) }
+func (s *Secure) Receive(take func([]Datagram)) { s.onDatagrams.Store(&take) }
 
 // receive reads datagrams until the socket is closed.
 func (s *Secure) receive(udp *udpSocket) {
@@ -86,7 +86,7 @@ func (s *Secure) receive(udp *udpSocket) {
 			}
 			s.counters.received.Add(1)
 			d := Datagram{Addr: netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), Channel: ch, Payload: payload}
-			if s.taker.Load() != nil && ch != ChannelGossip {
+			if s.onDatagrams.Load() != nil && ch != ChannelGossip {
 				d.Sender = senderOf(packet[1:])
 				beats = append(beats, d)
 			} else {
@@ -94,7 +94,7 @@ func (s *Secure) receive(udp *udpSocket) {
 			}
 		})
 		if len(beats) > 0 {
-			(*s.taker.Load())(beats)
+			(*s.onDatagrams.Load())(beats)
 			beats = beats[:0]
 		}
 		switch {

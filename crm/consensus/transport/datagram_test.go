@@ -172,7 +172,7 @@ func TestServeTakesAllThatWaits(t *testing.T) {
 		first = false
 		counts <- len(all)
 	}
-	b.taker.Store(&take)
+	b.onDatagrams.Store(&take)
 	a.SendTo(b.Addr(), ChannelBeat, nil)
 	calls := 0
 	for got := 0; got < 11; calls++ {

@@ -34,7 +34,7 @@ func DialJoin(ctx context.Context, addr string, ca Fingerprint) (net.Conn, error
 			return pinned(cs.PeerCertificates, ca)
 		},
 	}
-	if err := c.open(ctx, dialling{local: netip.Addr{}, deadPeer: DefaultDeadPeer}, addr, cfg); err != nil {
+	if err := c.open(ctx, dialConfig{local: netip.Addr{}, deadPeer: DefaultDeadPeer}, addr, cfg); err != nil {
 		return nil, err
 	}
 	return c, nil

@@ -21,35 +21,35 @@ type Mesh struct {
 	wire    Wire
 	name    string
 	rules   rules
-	taker   atomic.Pointer[func([]Datagram)]
+	onBeats atomic.Pointer[func([]Datagram)]
 	changed chan struct{}
-	life    context.Context // ends with Close
-	end     context.CancelFunc
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.Mutex // protects the fields below, and all peers and links; never held while waiting
-	own     []string
-	edition uint32 // counts the changes of own
-	number  uint64 // of the last round of probes
-	peers   map[string]*peer
-	marks   map[uint32]*peer // by MarkOf the name
+	mu           sync.Mutex // protects the fields below, and all peers and links; never held while waiting
+	own          []string
+	addrsVersion uint32 // counts the changes of own
+	number       uint64 // of the last round of probes
+	peers        map[string]*peer
+	marks        map[uint32]*peer // by MarkOf the name
 }
 
 var _ Fabric = (*Mesh)(nil)
 
 // peer is another node.
 type peer struct {
-	name     string
-	links    []*link // never empty; replaced as a whole, so that a reader needs no lock after it has got the slice
-	recorded string  // the address in raft's configuration
-	run      uint64  // of the daemon that answers at the links; 0 before the first answer, and for an older release
-	edition  uint32  // of that run's addresses
-	disowns  bool    // it takes this machine for a copy
+	name         string
+	links        []*link // never empty; replaced as a whole, so that a reader needs no lock after it has got the slice
+	recorded     string  // the address in raft's configuration
+	run          uint64  // of the daemon that answers at the links; 0 before the first answer, and for an older release
+	addrsVersion uint32  // of that run's addresses
+	disowns      bool    // it takes this machine for a copy
 
 	heard time.Time // see Peer.Heard
 
-	examining bool                // another run claims the name; see claim.go
-	copies    map[uint64]sighting // by run
+	checkingClaim bool                 // another run claims the name; see duplicate.go
+	duplicates    map[uint64]duplicate // by run
 }
 
 // MeshOptions of [OpenMesh].
@@ -74,24 +74,24 @@ func OpenMesh(w Wire, o MeshOptions) *Mesh {
 		wire: w, name: o.Name, rules: o.rules, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
 		peers: map[string]*peer{}, marks: map[uint32]*peer{},
 	}
-	m.life, m.end = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	w.Receive(m.receive)
 	echoes := w.Listener(ProtoProbe)
 	m.running.Go(func() { m.serveEchoes(echoes) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, addrs := range o.Peers {
-		m.meet(name, addrs)
+		m.addPeer(name, addrs)
 	}
 	return m
 }
 
-// meet adds a peer, unless it is known. The caller holds the lock.
-func (m *Mesh) meet(name string, addrs []string) {
+// addPeer adds a peer, unless it is known. The caller holds the lock.
+func (m *Mesh) addPeer(name string, addrs []string) {
 	if name == m.name || m.peers[name] != nil || len(addrs) == 0 {
 		return
 	}
-	p := &peer{name: name, copies: map[uint64]sighting{}}
+	p := &peer{name: name, duplicates: map[uint64]duplicate{}}
 	m.peers[name], m.marks[MarkOf(name)] = p, p
 	m.readdress(p, addrs)
 }
@@ -160,7 +160,7 @@ func (m *Mesh) Announce(addrs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.own = slices.Clone(addrs)
-	m.edition++
+	m.addrsVersion++
 	for _, p := range m.peers {
 		p.probeNow()
 	}
@@ -171,7 +171,7 @@ func (m *Mesh) Announce(addrs []string) {
 func (m *Mesh) Introduce(node, addr string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.meet(node, []string{addr})
+	m.addPeer(node, []string{addr})
 	if p := m.peers[node]; p != nil {
 		p.recorded = addr
 	}
@@ -207,7 +207,7 @@ func (m *Mesh) Peer(node string) (out Peer) {
 		}
 	}
 	if p := m.peers[node]; p != nil {
-		out.Heard, out.Copy, out.Disowns = p.heard, p.copy(), p.disowns
+		out.Heard, out.Copy, out.Disowns = p.heard, p.duplicateAddr(), p.disowns
 		for _, l := range p.links {
 			out.Links = append(out.Links, Link{l.addr, p.state(l), l.heard})
 		}
@@ -247,8 +247,8 @@ func (m *Mesh) Serve(ch Channel, take func([]Datagram)) {
 	if ch != ChannelBeat {
 		panic(fmt.Sprintf("transport: channel %d is queued", ch))
 	}
-	m.taker.Store(&take)
-	<-m.life.Done()
+	m.onBeats.Store(&take)
+	<-m.ctx.Done()
 }
 
 // receive takes the sealed datagrams that have arrived. It answers the probes, and hands on the beats with their senders' names.
@@ -257,12 +257,12 @@ func (m *Mesh) receive(all []Datagram) {
 	beats := all[:0]
 	for _, d := range all {
 		if d.Channel == ChannelProbe {
-			m.takeProbe(d, now)
+			m.handleProbe(d, now)
 		} else if m.identify(&d, now) {
 			beats = append(beats, d)
 		}
 	}
-	if take := m.taker.Load(); take != nil && len(beats) > 0 {
+	if take := m.onBeats.Load(); take != nil && len(beats) > 0 {
 		(*take)(beats)
 	}
 }
@@ -280,7 +280,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 		}
 		return true
 	}
-	p.hear(d.Sender, now)
+	p.noteReceived(d.Sender, now)
 	l := p.linkFrom(d.Addr)
 	if d.Sender.Run != p.run && l == nil && !m.rules.anyRun {
 		return false // if it is the member after a restart, its probes will show that
@@ -292,9 +292,9 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 	return true
 }
 
-// hear notes a datagram with the peer's name. The caller holds the lock.
-func (p *peer) hear(from Sender, now time.Time) {
-	if _, isCopy := p.copies[from.Run]; !isCopy {
+// noteReceived notes a datagram with the peer's name. The caller holds the lock.
+func (p *peer) noteReceived(from Sender, now time.Time) {
+	if _, isCopy := p.duplicates[from.Run]; !isCopy {
 		p.heard = now
 	}
 }
@@ -302,7 +302,7 @@ func (p *peer) hear(from Sender, now time.Time) {
 // Close implements Fabric.
 func (m *Mesh) Close() error {
 	m.mu.Lock()
-	m.end() // under the lock, so that no goroutine starts after it
+	m.cancel() // under the lock, so that no goroutine starts after it
 	m.mu.Unlock()
 	err := m.wire.Close()
 	m.running.Wait()
@@ -311,7 +311,7 @@ func (m *Mesh) Close() error {
 
 // start runs f until Close at the latest. The caller holds the lock.
 func (m *Mesh) start(f func()) {
-	if m.life.Err() == nil {
+	if m.ctx.Err() == nil {
 		m.running.Go(f)
 	}
 }
@@ -330,4 +330,4 @@ func await(ctx context.Context, c <-chan struct{}, d time.Duration) bool {
 }
 
 // Listener implements Fabric. It closes the streams of machines that are not the member that they claim to be.
-func (m *Mesh) Listener(p Proto) net.Listener { return doorman{m.wire.Listener(p), m, p} }
+func (m *Mesh) Listener(p Proto) net.Listener { return memberListener{m.wire.Listener(p), m, p} }

@@ -17,7 +17,7 @@ func meshOf(t *testing.T, c Credentials, peers map[string][]string) (*Mesh, <-ch
 	m := OpenMesh(s, MeshOptions{Name: c.Certificate.Leaf.Subject.CommonName, Own: []string{s.Addr()}, Peers: peers})
 	t.Cleanup(func() { m.Close() })
 	beats := make(chan Datagram, 100)
-	m.taker.Store(new(func(all []Datagram) {
+	m.onBeats.Store(new(func(all []Datagram) {
 		for _, d := range all {
 			beats <- d
 		}
@@ -141,7 +141,7 @@ func (c faultyStream) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func TestProbesTellWhatALinkLoses(t *testing.T) {
+func TestProbesShowWhatALinkLoses(t *testing.T) {
 	t.Parallel()
 	ca := newTestCA(t)
 	b, _ := meshOf(t, ca.node("b"), nil)

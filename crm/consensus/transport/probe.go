@@ -29,8 +29,8 @@ const (
 	echoPauses = 3
 	echoWait   = 2 * time.Second
 
-	// lingering is how long the streams of a removed link stay open, so that the requests on them can end.
-	lingering = 2 * time.Second
+	// removedLinkGrace is how long the streams of a removed link stay open, so that the requests on them can end.
+	removedLinkGrace = 2 * time.Second
 )
 
 // result is what the last probe of one kind has found.
@@ -46,41 +46,41 @@ const (
 type link struct {
 	addr     string
 	stop     context.CancelFunc
-	askNow   chan struct{}
+	probeNow chan struct{}
 	echoNow  chan struct{}
 	answered chan struct{} // a full probe of the open round was answered
 
 	small, full, stream result
 
-	source     string    // of the answers; another address than addr behind NAT
-	heard      time.Time // any datagram of the peer
-	proven     time.Time // the last answer of full size
-	asked      time.Time // when the last round of probes began
-	round      uint64    // its number
-	smallRound uint64    // the last round with any answer
-	fullRound  uint64    // the last round with an answer of full size
-	rtt        time.Duration
-	missed     int                // beats that have come over other links since the last one over this link
-	hangUp     context.CancelFunc // closes the stream of the echo
-	streams    map[*stream]bool
+	source       string    // of the answers; another address than addr behind NAT
+	heard        time.Time // any datagram of the peer
+	fullAnswerAt time.Time // the last answer of full size
+	asked        time.Time // when the last round of probes began
+	round        uint64    // its number
+	smallRound   uint64    // the last round with any answer
+	fullRound    uint64    // the last round with an answer of full size
+	rtt          time.Duration
+	missed       int                // beats that have come over other links since the last one over this link
+	cancelEcho   context.CancelFunc // closes the stream of the echo
+	streams      map[*stream]bool
 }
 
 // newLink begins to probe an address. The caller holds the lock.
 func (m *Mesh) newLink(p *peer, addr string) *link {
-	ctx, stop := context.WithCancel(m.life)
+	ctx, stop := context.WithCancel(m.ctx)
 	l := &link{
-		addr: addr, stop: stop, hangUp: func() {}, streams: map[*stream]bool{},
-		askNow: make(chan struct{}, 1), echoNow: make(chan struct{}, 1), answered: make(chan struct{}, 1),
+		addr: addr, stop: stop, cancelEcho: func() {}, streams: map[*stream]bool{},
+		probeNow: make(chan struct{}, 1), echoNow: make(chan struct{}, 1), answered: make(chan struct{}, 1),
 	}
 	m.start(func() {
 		for ctx.Err() == nil {
-			m.ask(ctx, p, l)
-			await(ctx, l.askNow, m.pause(p, 1))
+			m.probeRound(ctx, p, l)
+			await(ctx, l.probeNow, m.probeDelay(p, 1))
 		}
-		await(m.life, nil, lingering)
+		await(m.ctx, nil, removedLinkGrace)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.evacuate(l)
+		m.closeStreams(l)
 	})
 	m.start(func() {
 		for ctx.Err() == nil {
@@ -107,8 +107,8 @@ func (p *peer) state(l *link) LinkState {
 	return LinkDown
 }
 
-// pause is the time until the next probe. All links are due at the same moments, so that the daemon wakes once for all.
-func (m *Mesh) pause(p *peer, times int) time.Duration {
+// probeDelay is the time until the next probe. All links are due at the same moments, so that the daemon wakes once for all.
+func (m *Mesh) probeDelay(p *peer, times int) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	every := probeEvery
@@ -122,41 +122,41 @@ func (m *Mesh) pause(p *peer, times int) time.Duration {
 // probeNow has all links probed at once. The caller holds the lock.
 func (p *peer) probeNow() {
 	for _, l := range p.links {
-		wake.Nudge(l.askNow)
+		wake.Nudge(l.probeNow)
 	}
 }
 
 // redial has the echo sent at once, over a new stream. The caller holds the lock.
 func (l *link) redial() {
-	l.hangUp()
+	l.cancelEcho()
 	wake.Nudge(l.echoNow)
 }
 
 // countBeat notes a beat, and has those links probed over which the last ones have not come. The caller holds the lock.
 func (p *peer) countBeat(over *link, now time.Time) {
-	over.hear(now)
+	over.noteReceived(now)
 	over.missed = 0
 	for _, l := range p.links {
 		if l == over {
 			continue
 		}
 		if l.missed++; l.missed == missedBeats*(len(p.links)-1) {
-			wake.Nudge(l.askNow)
+			wake.Nudge(l.probeNow)
 		}
 	}
 }
 
-// hear notes a datagram. The first one after a silence has a failed link probed. The caller holds the lock.
-func (l *link) hear(now time.Time) {
+// noteReceived notes a datagram. The first one after a silence has a failed link probed. The caller holds the lock.
+func (l *link) noteReceived(now time.Time) {
 	if l.full == failed && now.Sub(l.heard) > probeTries*probeWait {
-		wake.Nudge(l.askNow)
+		wake.Nudge(l.probeNow)
 	}
 	l.heard = now
 }
 
-// ask is one round of probes by datagram. If the link fails, its streams are closed, provided that another link has answered
+// probeRound is one round of probes by datagram. If the link fails, its streams are closed, provided that another link has answered
 // before the last probe was sent. So a peer that only stood still keeps its streams.
-func (m *Mesh) ask(ctx context.Context, p *peer, l *link) {
+func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	m.mu.Lock()
 	m.number++
 	begin := time.Now()
@@ -165,7 +165,7 @@ func (m *Mesh) ask(ctx context.Context, p *peer, l *link) {
 	case <-l.answered: // a second answer of the last round
 	default:
 	}
-	q, wait := probe{kindAsk, l.round, m.edition, m.own}, probeWait+2*l.rtt
+	q, wait := probe{kindAsk, l.round, m.addrsVersion, m.own}, probeWait+2*l.rtt
 	matters := l.full != failed || len(l.streams) > 0
 	m.mu.Unlock()
 
@@ -173,10 +173,10 @@ func (m *Mesh) ask(ctx context.Context, p *peer, l *link) {
 	if !matters {
 		tries = 2
 	}
-	answered, refuge := false, false
+	answered, hasAlternative := false, false
 	for try := 0; try < tries && !answered && ctx.Err() == nil; try++ {
 		if try > 0 {
-			refuge = matters && m.refuge(p, l, begin)
+			hasAlternative = matters && m.hasAlternative(p, l, begin)
 			_ = m.wire.SendTo(l.addr, ChannelProbe, q.encode(0)) // an error is a lost probe
 		}
 		_ = m.wire.SendTo(l.addr, ChannelProbe, q.encode(MaxDatagram))
@@ -188,7 +188,7 @@ func (m *Mesh) ask(ctx context.Context, p *peer, l *link) {
 	if l.fullRound == l.round || ctx.Err() != nil {
 		return // takeAnswer has noted it
 	}
-	defer m.noting(p, l)()
+	defer m.watchState(p, l)()
 	if l.full == passed {
 		l.stream = untried
 		l.redial()
@@ -196,27 +196,27 @@ func (m *Mesh) ask(ctx context.Context, p *peer, l *link) {
 	if l.full = failed; l.smallRound != l.round {
 		l.small = failed
 	}
-	if refuge {
-		m.evacuate(l)
+	if hasAlternative {
+		m.closeStreams(l)
 	}
 }
 
-// refuge says whether another link is up and has answered since begin. If not, it has the others probed.
-func (m *Mesh) refuge(p *peer, from *link, begin time.Time) bool {
+// hasAlternative says whether another link is up and has answered since begin. If not, it has the others probed.
+func (m *Mesh) hasAlternative(p *peer, from *link, begin time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	up := slices.DeleteFunc(slices.Clone(p.links), func(l *link) bool { return l == from || p.state(l) != LinkUp })
-	if slices.ContainsFunc(up, func(l *link) bool { return l.proven.After(begin) }) {
+	if slices.ContainsFunc(up, func(l *link) bool { return l.fullAnswerAt.After(begin) }) {
 		return true
 	}
 	for _, l := range up {
-		wake.Nudge(l.askNow)
+		wake.Nudge(l.probeNow)
 	}
 	return false
 }
 
-// noting returns a function that signals Changed if the link's state is then another than now. The caller holds the lock.
-func (m *Mesh) noting(p *peer, l *link) func() {
+// watchState returns a function that signals Changed if the link's state is then another than now. The caller holds the lock.
+func (m *Mesh) watchState(p *peer, l *link) func() {
 	before := p.state(l)
 	return func() {
 		if p.state(l) != before {
@@ -225,28 +225,28 @@ func (m *Mesh) noting(p *peer, l *link) func() {
 	}
 }
 
-// takeProbe handles a probe or its answer. Whoever has the cluster key gets an answer, of the same size.
-func (m *Mesh) takeProbe(d Datagram, now time.Time) {
+// handleProbe handles a probe or its answer. Whoever has the cluster key gets an answer, of the same size.
+func (m *Mesh) handleProbe(d Datagram, now time.Time) {
 	q, ok := decodeProbe(d.Payload)
 	if !ok {
 		return
 	}
 	m.mu.Lock()
-	answer := probe{kindAnswer, q.number, m.edition, m.own}
+	answer := probe{kindAnswer, q.number, m.addrsVersion, m.own}
 	p := m.marks[d.Sender.Mark]
 	if p != nil {
-		p.hear(d.Sender, now)
+		p.noteReceived(d.Sender, now)
 	}
 	switch {
 	case p == nil:
 	case q.kind != kindAsk:
-		m.takeAnswer(p, q, d, now)
+		m.handleAnswer(p, q, d, now)
 	case d.Sender.Run == p.run:
-		m.takeAddresses(p, q)
+		m.updateAddresses(p, q)
 		if l := p.linkFrom(d.Addr); l != nil {
-			l.hear(now)
+			l.noteReceived(now)
 		}
-	case m.takeClaim(p, q, d, now):
+	case m.handleClaim(p, q, d, now):
 		answer.kind = kindDisown
 	}
 	m.mu.Unlock()
@@ -255,16 +255,16 @@ func (m *Mesh) takeProbe(d Datagram, now time.Time) {
 	}
 }
 
-// takeAnswer notes the answer to a link's last round, even if it is late. Whoever gives it is the peer. The caller holds the lock.
-func (m *Mesh) takeAnswer(p *peer, a probe, d Datagram, now time.Time) {
+// handleAnswer notes the answer to a link's last round, even if it is late. Whoever gives it is the peer. The caller holds the lock.
+func (m *Mesh) handleAnswer(p *peer, a probe, d Datagram, now time.Time) {
 	i := slices.IndexFunc(p.links, func(l *link) bool { return l.round == a.number })
 	if i < 0 {
 		return
 	}
 	l := p.links[i]
-	defer m.noting(p, l)()
+	defer m.watchState(p, l)()
 	if p.run != d.Sender.Run {
-		p.run, p.edition = d.Sender.Run, 0
+		p.run, p.addrsVersion = d.Sender.Run, 0
 		for _, other := range p.links {
 			other.stream = untried
 			other.redial()
@@ -281,28 +281,28 @@ func (m *Mesh) takeAnswer(p *peer, a probe, d Datagram, now time.Time) {
 			l.stream = untried
 			l.redial()
 		}
-		l.full, l.fullRound, l.proven = passed, l.round, now
+		l.full, l.fullRound, l.fullAnswerAt = passed, l.round, now
 		// The first probe of the round may have been lost, or the peer held up: so the time may only grow slowly.
 		l.rtt = min(now.Sub(l.asked), 2*l.rtt+10*time.Millisecond)
 		wake.Nudge(l.answered)
 	}
-	m.takeAddresses(p, a)
+	m.updateAddresses(p, a)
 }
 
-// takeAddresses takes what the peer itself announces. The caller holds the lock.
-func (m *Mesh) takeAddresses(p *peer, q probe) {
-	if q.edition >= p.edition {
-		p.edition = q.edition
+// updateAddresses takes what the peer itself announces. The caller holds the lock.
+func (m *Mesh) updateAddresses(p *peer, q probe) {
+	if q.addrsVersion >= p.addrsVersion {
+		p.addrsVersion = q.addrsVersion
 		m.readdress(p, q.addrs)
 	}
 }
 
 // echo probes a link with one stream, until that fails. A stream that has worked is replaced before the link counts as failed.
 func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
-	call, hangUp := context.WithCancel(ctx)
-	defer hangUp()
+	call, cancelEcho := context.WithCancel(ctx)
+	defer cancelEcho()
 	m.mu.Lock()
-	l.hangUp = hangUp
+	l.cancelEcho = cancelEcho
 	select {
 	case <-l.echoNow:
 	default:
@@ -313,7 +313,7 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if call.Err() == nil {
-			defer m.noting(p, l)()
+			defer m.watchState(p, l)()
 			l.stream = r
 		}
 	}
@@ -327,7 +327,7 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 			worked := false
 			for buf := make([]byte, echoSize); exchange(c, buf, wait) == nil; worked = true {
 				note(passed)
-				await(call, nil, m.pause(p, echoPauses))
+				await(call, nil, m.probeDelay(p, echoPauses))
 			}
 			if worked {
 				return
@@ -335,7 +335,7 @@ func (m *Mesh) echo(ctx context.Context, p *peer, l *link) {
 		}
 		note(failed)
 	}
-	await(ctx, l.echoNow, m.pause(p, 1))
+	await(ctx, l.echoNow, m.probeDelay(p, 1))
 }
 
 // exchange sends an echo and reads its answer.

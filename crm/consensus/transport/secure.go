@@ -41,11 +41,11 @@ type Secure struct {
 	sources  sources
 	opening  sync.Mutex // held while the trust's opener is used
 
-	trust    atomic.Pointer[trust]
-	counters counters
-	gossip   chan Datagram
-	beats    chan Datagram
-	taker    atomic.Pointer[func([]Datagram)] // the function given to Receive
+	trust       atomic.Pointer[trust]
+	counters    counters
+	gossip      chan Datagram
+	beats       chan Datagram
+	onDatagrams atomic.Pointer[func([]Datagram)] // the function given to Receive
 
 	closed  chan struct{}
 	running sync.WaitGroup
@@ -212,7 +212,7 @@ func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.
 	if from.IsUnspecified() {
 		from = s.Source(to.Addr())
 	}
-	c, err := dial(ctx, dialling{&s.trust.Load().Credentials, from, s.deadPeer, s.sender.Run}, addr, name, p)
+	c, err := dial(ctx, dialConfig{&s.trust.Load().Credentials, from, s.deadPeer, s.sender.Run}, addr, name, p)
 	if err != nil {
 		return nil, err
 	}

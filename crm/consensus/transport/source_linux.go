@@ -49,9 +49,9 @@ func (s *Secure) SendFrom(addrs []string) {
 
 // Source returns this node's link address on the device that leads to a host. It returns the zero value if the device
 // has none, as behind NAT; the kernel must then choose.
-func (s *Secure) Source(to netip.Addr) netip.Addr { return s.sources.lookUp(to) }
+func (s *Secure) Source(to netip.Addr) netip.Addr { return s.sources.resolve(to) }
 
-func (c *sources) lookUp(to netip.Addr) netip.Addr {
+func (c *sources) resolve(to netip.Addr) netip.Addr {
 	c.mu.Lock()
 	own := slices.Clone(c.own)
 	c.mu.Unlock()
@@ -94,7 +94,7 @@ func (c *sources) get(to netip.Addr) netip.Addr {
 }
 
 func (c *sources) renew(to netip.Addr) netip.Addr {
-	addr, lasts := c.lookUp(to), sourceLasts
+	addr, lasts := c.resolve(to), sourceLasts
 	if !addr.IsValid() {
 		lasts = noSourceLasts
 	}

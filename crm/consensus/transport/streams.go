@@ -15,23 +15,23 @@ import (
 // nextLinkAfter is how long Dial waits for one link before it tries the next one too (RFC 8305, section 5).
 const nextLinkAfter = 250 * time.Millisecond
 
-// forStreams has the states of links, from the best for a stream to the worst.
-var forStreams = []LinkState{LinkUp, LinkUnknown, LinkNoUDP, LinkSmallOnly, LinkNoTCP, LinkDown}
+// streamPreference has the states of links, from the best for a stream to the worst.
+var streamPreference = []LinkState{LinkUp, LinkUnknown, LinkNoUDP, LinkSmallOnly, LinkNoTCP, LinkDown}
 
 // ranked has a peer's links, the best first. The caller holds the lock.
 func (p *peer) ranked() []*link {
 	return slices.SortedStableFunc(slices.Values(p.links), func(a, b *link) int {
-		return slices.Index(forStreams, p.state(a)) - slices.Index(forStreams, p.state(b))
+		return slices.Index(streamPreference, p.state(a)) - slices.Index(streamPreference, p.state(b))
 	})
 }
 
 // Dial implements Fabric. If the peer is silent, the address in raft's configuration is tried too, and is the peer's if it answers.
 func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, error) {
-	addrs, recorded := m.ways(node)
+	addrs, recorded := m.dialAddrs(node)
 	if len(addrs) == 0 {
 		return nil, fmt.Errorf("cannot connect to %s: %w", node, ErrUnknownNode)
 	}
-	c, addr, err := m.race(ctx, addrs, node, proto)
+	c, addr, err := m.dialFirst(ctx, addrs, node, proto)
 	if err != nil {
 		return nil, err
 	}
@@ -61,8 +61,8 @@ func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, er
 	return s, nil
 }
 
-// ways has the addresses to try for a node, in order.
-func (m *Mesh) ways(node string) (addrs []string, recorded string) {
+// dialAddrs has the addresses to try for a node, in order.
+func (m *Mesh) dialAddrs(node string) (addrs []string, recorded string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if node == m.name {
@@ -81,8 +81,8 @@ func (m *Mesh) ways(node string) (addrs []string, recorded string) {
 	return addrs, ""
 }
 
-// race dials one address after the other without waiting long for any, and returns the first stream that is opened.
-func (m *Mesh) race(ctx context.Context, addrs []string, node string, proto Proto) (winner net.Conn, addr string, err error) {
+// dialFirst dials one address after the other without waiting long for any, and returns the first stream that is opened.
+func (m *Mesh) dialFirst(ctx context.Context, addrs []string, node string, proto Proto) (winner net.Conn, addr string, err error) {
 	type outcome struct {
 		c    net.Conn
 		addr string
@@ -140,8 +140,8 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// evacuate closes the streams of a link, so that their users dial again. The caller holds the lock.
-func (m *Mesh) evacuate(l *link) {
+// closeStreams closes the streams of a link, so that their users dial again. The caller holds the lock.
+func (m *Mesh) closeStreams(l *link) {
 	for s := range l.streams {
 		m.start(func() { s.Conn.Close() }) // TLS may wait to say good-bye
 	}

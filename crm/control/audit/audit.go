@@ -34,10 +34,10 @@ type Objection struct {
 func Check(s *status.Status, g *transition.Graph) (objections []Objection) {
 	a := read(s, g)
 	for _, op := range a.operations {
-		why := a.against(op)
+		why := a.objection(op)
 		unforeseen := why == "" && op.is(resources.ActionPromote)
 		if unforeseen {
-			why = a.againstPromotion(op, a.doubts(op))
+			why = a.promotionObjection(op, a.uncertainInstances(op))
 		}
 		if why != "" {
 			text := fmt.Sprintf("%s of %s on %s: %s", op.Task, op.rsc.ID, op.Node, why)
@@ -52,8 +52,8 @@ func Faults(s *status.Status, g *transition.Graph) []Objection {
 	return slices.DeleteFunc(Check(s, g), func(o Objection) bool { return o.Unforeseen })
 }
 
-// against says what speaks against an operation, "" if nothing does.
-func (a *auditor) against(op operation) string {
+// objection says what speaks against an operation, "" if nothing does.
+func (a *auditor) objection(op operation) string {
 	switch {
 	case op.is(resources.ActionMonitor, transition.TaskCancel) || op.Interval() > 0:
 	case !op.rsc.Managed:
@@ -63,14 +63,14 @@ func (a *auditor) against(op operation) string {
 			return "the resource may still be active there"
 		}
 	case op.is(resources.ActionStart, resources.ActionMigrateTo, resources.ActionMigrateFrom):
-		return a.againstStart(op)
+		return a.startObjection(op)
 	case op.is(resources.ActionPromote):
-		return a.againstPromotion(op, nil)
+		return a.promotionObjection(op, nil)
 	}
 	return ""
 }
 
-func (a *auditor) againstStart(op operation) string {
+func (a *auditor) startObjection(op operation) string {
 	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
 		return "" // it repeats a start that is under way
 	}
@@ -86,21 +86,21 @@ func (a *auditor) againstStart(op operation) string {
 				held = append(held, a.s.NameOf(n))
 			}
 		}
-		for _, other := range a.of[c.Index] {
+		for _, other := range a.operationsOf[c.Index] {
 			switch {
 			case other.node == op.node || c == op.rsc && !op.is(resources.ActionStart) && other.is(resources.ActionMigrateFrom):
 			case other.is(resources.ActionStart, resources.ActionMigrateFrom):
 				held = append(held, other.Node)
-			case other.is(resources.ActionMonitor) && other.Interval() == 0 && len(copies) == 1 && !c.IsActive() && !a.follows(op, other.ID):
+			case other.is(resources.ActionMonitor) && other.Interval() == 0 && len(copies) == 1 && !c.IsActive() && !a.waitsFor(op, other.ID):
 				return "the action does not wait for the probe on " + other.Node
 			}
 		}
 	}
-	return beyond(most, "active", held)
+	return limitObjection(most, "active", held)
 }
 
-// beyond objects to one more copy if as many as are allowed are held already.
-func beyond(most int, state string, held []string) string {
+// limitObjection objects to one more copy if as many as are allowed are held already.
+func limitObjection(most int, state string, held []string) string {
 	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
 		return ""
 	}

@@ -22,17 +22,17 @@ func (op operation) is(tasks ...resources.Action) bool {
 
 // auditor is a graph, sorted for the questions that the rules ask.
 type auditor struct {
-	s          *status.Status
-	inputs     map[transition.ActionID][]transition.ActionID
-	operations []operation
-	of         map[status.ResID][]operation
-	fencings   map[string]transition.ActionID // by the name of the node
+	s            *status.Status
+	inputs       map[transition.ActionID][]transition.ActionID
+	operations   []operation
+	operationsOf map[status.ResID][]operation
+	fencings     map[string]transition.ActionID // by the name of the node
 	// promoted are the instances that may be promoted, by primitive; nil until a promotion asks.
 	promoted map[string][]activity.Instance
 }
 
 func read(s *status.Status, g *transition.Graph) *auditor {
-	a := &auditor{s: s, inputs: map[transition.ActionID][]transition.ActionID{}, of: map[status.ResID][]operation{}, fencings: map[string]transition.ActionID{}}
+	a := &auditor{s: s, inputs: map[transition.ActionID][]transition.ActionID{}, operationsOf: map[status.ResID][]operation{}, fencings: map[string]transition.ActionID{}}
 	for _, synapse := range g.Synapses {
 		x := synapse.Action
 		a.inputs[x.ID] = synapse.Inputs
@@ -43,7 +43,7 @@ func read(s *status.Status, g *transition.Graph) *auditor {
 		rsc, known := s.Resource(name)
 		if node, there := s.Node(x.Node); x.Kind == transition.KindResource && known && there {
 			op := operation{x, rsc, node.Index}
-			a.operations, a.of[rsc.Index] = append(a.operations, op), append(a.of[rsc.Index], op)
+			a.operations, a.operationsOf[rsc.Index] = append(a.operations, op), append(a.operationsOf[rsc.Index], op)
 		}
 	}
 	return a
@@ -67,14 +67,14 @@ func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks
 	node := &a.s.Nodes[n]
 	fencing, planned := a.fencings[node.Name]
 	givenUp := !r.NeedsFencing && (planned || (node.Unclean || !node.Online) && !node.Unproven)
-	if givenUp || planned && a.follows(by, fencing) {
+	if givenUp || planned && a.waitsFor(by, fencing) {
 		return true
 	}
-	return slices.ContainsFunc(a.of[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.follows(by, op.ID) })
+	return slices.ContainsFunc(a.operationsOf[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.waitsFor(by, op.ID) })
 }
 
-// follows tells whether an operation waits for an action, directly or not. The search goes by distance, as the action is mostly near.
-func (a *auditor) follows(op operation, first transition.ActionID) bool {
+// waitsFor tells whether an operation waits for an action, directly or not. The search goes by distance, as the action is mostly near.
+func (a *auditor) waitsFor(op operation, first transition.ActionID) bool {
 	seen := map[transition.ActionID]bool{}
 	for queue := []transition.ActionID{op.ID}; len(queue) > 0; queue = queue[1:] {
 		inputs := a.inputs[queue[0]]

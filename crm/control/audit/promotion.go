@@ -11,27 +11,27 @@ import (
 
 // This file counts the instances that may be promoted when a promotion begins.
 
-// Doubt is an instance that may be promoted when a promotion begins, although the scheduler does not take it for
+// UncertainInstance is an instance that may be promoted when a promotion begins, although the scheduler does not take it for
 // promoted: its demote or its stop has failed, or it has yet to be probed.
-type Doubt struct {
+type UncertainInstance struct {
 	activity.Instance
 	Promotion *transition.Action
-	// Settlers are the actions of the graph that would end the doubt. The promotion waits for none of them.
-	Settlers []transition.ActionID
+	// Resolvers are the actions of the graph that would end the doubt. The promotion waits for none of them.
+	Resolvers []transition.ActionID
 }
 
-// Doubts lists those of all promotions in a graph.
-func Doubts(s *status.Status, g *transition.Graph) (all []Doubt) {
+// UncertainInstances lists those of all promotions in a graph.
+func UncertainInstances(s *status.Status, g *transition.Graph) (all []UncertainInstance) {
 	a := read(s, g)
 	for _, op := range a.operations {
 		if op.is(resources.ActionPromote) && !a.promotedAlready(op) {
-			all = append(all, a.doubts(op)...)
+			all = append(all, a.uncertainInstances(op)...)
 		}
 	}
 	return all
 }
 
-func (a *auditor) againstPromotion(op operation, doubts []Doubt) string {
+func (a *auditor) promotionObjection(op operation, uncertain []UncertainInstance) string {
 	if a.promotedAlready(op) {
 		return ""
 	}
@@ -46,16 +46,16 @@ func (a *auditor) againstPromotion(op operation, doubts []Doubt) string {
 				held = append(held, c.ID+" on "+a.s.NameOf(n))
 			}
 		}
-		for _, other := range a.of[c.Index] {
+		for _, other := range a.operationsOf[c.Index] {
 			if other.is(resources.ActionPromote) && other.ID != op.ID {
 				held = append(held, c.ID+" on "+other.Node)
 			}
 		}
 	}
-	for _, d := range doubts {
+	for _, d := range uncertain {
 		held = append(held, d.ID+" on "+d.Node.Name)
 	}
-	return beyond(clone.PromotedMax, "promoted", held)
+	return limitObjection(clone.PromotedMax, "promoted", held)
 }
 
 func (a *auditor) promotedAlready(op operation) bool {
@@ -63,15 +63,15 @@ func (a *auditor) promotedAlready(op operation) bool {
 	return promoted && !a.ended(op, op.rsc, op.node, resources.ActionDemote, resources.ActionStop)
 }
 
-func (a *auditor) doubts(promotion operation) (all []Doubt) {
-	awaited := func(id transition.ActionID) bool { return a.follows(promotion, id) }
-	for _, rival := range a.mayBePromoted(promotion.rsc.BaseID) {
-		copies := a.standingFor(rival)
-		if a.counted(copies, rival.Node.Index) || a.ended(promotion, rival.Resource, rival.Node.Index) {
+func (a *auditor) uncertainInstances(promotion operation) (all []UncertainInstance) {
+	awaited := func(id transition.ActionID) bool { return a.waitsFor(promotion, id) }
+	for _, other := range a.mayBePromoted(promotion.rsc.BaseID) {
+		copies := a.candidatesFor(other)
+		if a.counted(copies, other.Node.Index) || a.ended(promotion, other.Resource, other.Node.Index) {
 			continue
 		}
-		if settlers := a.settlers(copies, rival.Node); !slices.ContainsFunc(settlers, awaited) {
-			all = append(all, Doubt{rival, promotion.Action, settlers})
+		if resolvers := a.resolvers(copies, other.Node); !slices.ContainsFunc(resolvers, awaited) {
+			all = append(all, UncertainInstance{other, promotion.Action, resolvers})
 		}
 	}
 	return all
@@ -87,8 +87,8 @@ func (a *auditor) mayBePromoted(primitive string) []activity.Instance {
 	return a.promoted[primitive]
 }
 
-// standingFor returns the resources that may stand for an instance in the graph.
-func (a *auditor) standingFor(i activity.Instance) []*status.Resource {
+// candidatesFor returns the resources that may stand for an instance in the graph.
+func (a *auditor) candidatesFor(i activity.Instance) []*status.Resource {
 	if i.Resource.Unique {
 		return []*status.Resource{i.Resource}
 	}
@@ -99,17 +99,17 @@ func (a *auditor) standingFor(i activity.Instance) []*status.Resource {
 func (a *auditor) counted(copies []*status.Resource, n status.NodeID) bool {
 	promotes := func(op operation) bool { return op.node == n && op.is(resources.ActionPromote) }
 	return slices.ContainsFunc(copies, func(c *status.Resource) bool {
-		return c.Role == status.RolePromoted && c.ActiveOn(n) || slices.ContainsFunc(a.of[c.Index], promotes)
+		return c.Role == status.RolePromoted && c.ActiveOn(n) || slices.ContainsFunc(a.operationsOf[c.Index], promotes)
 	})
 }
 
-// settlers are the actions after whose success none of some copies is promoted on a node.
-func (a *auditor) settlers(copies []*status.Resource, node *status.Node) (all []transition.ActionID) {
+// resolvers are the actions after whose success none of some copies is promoted on a node.
+func (a *auditor) resolvers(copies []*status.Resource, node *status.Node) (all []transition.ActionID) {
 	if fencing, planned := a.fencings[node.Name]; planned {
 		return []transition.ActionID{fencing}
 	}
 	for _, c := range copies {
-		for _, op := range a.of[c.Index] {
+		for _, op := range a.operationsOf[c.Index] {
 			probe := op.is(resources.ActionMonitor) && op.Interval() == 0 && op.TargetRC() != resources.RunningPromoted
 			if op.node == node.Index && (probe || op.is(resources.ActionDemote, resources.ActionStop)) {
 				all = append(all, op.ID)

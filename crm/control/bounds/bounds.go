@@ -34,14 +34,14 @@ const (
 // Check complains of what makes the configuration after too large for its readers. Each
 // error names the object, its size, the limit and what to do.
 func Check(before, after *cib.Element) error {
-	errs := []error{number(before, after), total(before.Child("configuration"), after.Child("configuration"))}
+	errs := []error{checkCount(before, after), checkSize(before.Child("configuration"), after.Child("configuration"))}
 	v := effective.Read(after, time.Time{}) // only possible values count, whatever the time
 	var old *effective.View                 // rarely needed
 	for _, r := range v.Resources() {
-		if !scripted(r) {
+		if !usesEnvironment(r) {
 			continue
 		}
-		if is := environmentOf(v, r); is.outgrows(nil, r.ID) != nil {
+		if is := environmentOf(v, r); is.checkGrowth(nil, r.ID) != nil {
 			if old == nil {
 				old = effective.Read(before, time.Time{})
 			}
@@ -49,13 +49,13 @@ func Check(before, after *cib.Element) error {
 			if earlier, ok := old.Resource(r.ID); ok {
 				was = environmentOf(old, earlier)
 			}
-			errs = append(errs, is.outgrows(was, r.ID)...)
+			errs = append(errs, is.checkGrowth(was, r.ID)...)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func number(before, after *cib.Element) error {
+func checkCount(before, after *cib.Element) error {
 	n := primitives(after)
 	if n <= MaxResources || n <= primitives(before) {
 		return nil
@@ -72,7 +72,7 @@ func primitives(root *cib.Element) (n int) {
 	return n
 }
 
-func total(before, after *cib.Element) error {
+func checkSize(before, after *cib.Element) error {
 	size := len(after.AppendCompact(nil))
 	if size <= MaxConfiguration || before != nil && size <= len(before.AppendCompact(nil)) {
 		return nil
@@ -88,9 +88,9 @@ func total(before, after *cib.Element) error {
 	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s (%d bytes): store long values in files and refer to them by path", size, MaxConfiguration, name, most)
 }
 
-// scripted tells primitives whose agent is a program: parameters are its environment.
+// usesEnvironment tells primitives whose agent is a program: parameters are its environment.
 // Native agents and fence agents get theirs in other ways.
-func scripted(r effective.Resource) bool {
+func usesEnvironment(r effective.Resource) bool {
 	return r.Agent().Class == resources.ClassOCF && r.Provider != "systole"
 }
 
@@ -123,8 +123,8 @@ func (env environment) size() (sum int) {
 	return sum
 }
 
-// outgrows complains of what is too large, and larger than it was.
-func (env environment) outgrows(was environment, id string) (errs []error) {
+// checkGrowth complains of what is too large, and larger than it was.
+func (env environment) checkGrowth(was environment, id string) (errs []error) {
 	for v, length := range env {
 		if most := MaxString - v.overhead(); length > most && length > was[v] {
 			errs = append(errs, fmt.Errorf("parameter %q of %s is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file and pass the file name instead",

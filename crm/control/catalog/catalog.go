@@ -36,11 +36,11 @@ func Read(s *status.Status) (all []Service) {
 	for _, site := range sitesIn(s) {
 		g.claim(site, membersOf(s, site))
 	}
-	g.follow(colocations(s))
+	g.joinColocated(colocations(s))
 
 	index := map[string]int{}
 	for _, p := range parts {
-		leader := g.leader(p.ID)
+		leader := g.root(p.ID)
 		if _, listed := index[leader]; !listed {
 			index[leader] = len(all)
 			all = append(all, Service{Site: g.sites[leader], s: s})

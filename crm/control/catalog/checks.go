@@ -52,8 +52,8 @@ func isCheck(r *status.Resource) bool {
 // placedBy finds the primitives that have more bans where a check fails than where it passes.
 func placedBy(s *status.Status, attribute string) (ids []string) {
 	view := effective.Of(s.Config, s.Now)
-	bans := func(r effective.Resource, standing resources.Standing) int {
-		return len(view.Bans(r, []effective.Attributes{{attribute: string(standing)}}))
+	bans := func(r effective.Resource, state resources.Standing) int {
+		return len(view.Bans(r, []effective.Attributes{{attribute: string(state)}}))
 	}
 	for _, r := range view.Resources() {
 		if r.Kind == model.Primitive && bans(r, resources.Failing) > bans(r, resources.Passing) {
@@ -84,10 +84,10 @@ func partsBeside(s *status.Status, primitives []string) (ids []string) {
 }
 
 // Nodes returns the online nodes on which the check has one of some standings, by name.
-func (c Check) Nodes(standings ...resources.Standing) (nodes []string) {
+func (c Check) Nodes(states ...resources.Standing) (nodes []string) {
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
-		if n.Online && !n.Unclean && slices.Contains(standings, resources.Standing(n.Attributes[c.Attribute])) {
+		if n.Online && !n.Unclean && slices.Contains(states, resources.Standing(n.Attributes[c.Attribute])) {
 			nodes = append(nodes, n.Name)
 		}
 	}

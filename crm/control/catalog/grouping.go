@@ -15,12 +15,12 @@ import (
 // grouping is a union-find over the IDs of parts. Call claim for each site, then follow, then leader for each part.
 type grouping struct {
 	partOf map[string]Part   // by the ID of a part, or of anything in it
-	joined map[string]string // leads from a part towards its leader
+	parent map[string]string // leads from a part towards its leader
 	sites  map[string]Site   // by leader
 }
 
 func newGrouping(s *status.Status, parts []Part) *grouping {
-	g := &grouping{partOf: map[string]Part{}, joined: map[string]string{}, sites: map[string]Site{}}
+	g := &grouping{partOf: map[string]Part{}, parent: map[string]string{}, sites: map[string]Site{}}
 	for _, p := range parts {
 		for _, r := range p.Primitives {
 			for i := r.Index; i != status.NoRes; i = s.Resources[i].Parent {
@@ -31,27 +31,27 @@ func newGrouping(s *status.Status, parts []Part) *grouping {
 	return g
 }
 
-// leader returns the part that stands for the service of another.
-func (g *grouping) leader(part string) string {
-	next, follows := g.joined[part]
+// root returns the part that stands for the service of another.
+func (g *grouping) root(part string) string {
+	next, follows := g.parent[part]
 	if !follows {
 		return part
 	}
-	g.joined[part] = g.leader(next)
-	return g.joined[part]
+	g.parent[part] = g.root(next)
+	return g.parent[part]
 }
 
-func (g *grouping) inSite(part string) bool { return g.sites[g.leader(part)] != Site{} }
+func (g *grouping) inSite(part string) bool { return g.sites[g.root(part)] != Site{} }
 
 // join makes one service of those of two parts. Two sites always remain two services.
 func (g *grouping) join(a, b string) {
-	a, b = g.leader(a), g.leader(b)
+	a, b = g.root(a), g.root(b)
 	switch {
 	case a == b:
 	case !g.inSite(b):
-		g.joined[b] = a
+		g.parent[b] = a
 	case !g.inSite(a):
-		g.joined[a] = b
+		g.parent[a] = b
 	}
 }
 
@@ -69,9 +69,9 @@ func (g *grouping) claim(site Site, members []Resource) {
 	}
 }
 
-// follow joins the parts that must be on the same node. A clone that runs on many nodes ties nothing together: it
+// joinColocated joins the parts that must be on the same node. A clone that runs on many nodes ties nothing together: it
 // belongs to a service only if no other depends on it.
-func (g *grouping) follow(all []colocation) {
+func (g *grouping) joinColocated(all []colocation) {
 	var clones []string
 	users := map[string][]string{}
 	for _, c := range all {
@@ -99,7 +99,7 @@ func (g *grouping) follow(all []colocation) {
 func (g *grouping) adopt(clone string, users []string) (joined bool) {
 	var others []string
 	for _, user := range users {
-		if leader := g.leader(user); leader != g.leader(clone) && !slices.Contains(others, leader) {
+		if leader := g.root(user); leader != g.root(clone) && !slices.Contains(others, leader) {
 			others = append(others, leader)
 		}
 	}
@@ -107,7 +107,7 @@ func (g *grouping) adopt(clone string, users []string) (joined bool) {
 		return false
 	}
 	g.join(others[0], clone)
-	return g.leader(others[0]) == g.leader(clone)
+	return g.root(others[0]) == g.root(clone)
 }
 
 // colocation says that one resource runs only where another does.

@@ -43,8 +43,8 @@ func printable(r rune) rune {
 	return unicode.ReplacementChar
 }
 
-// mostLabels keeps [Labels] short enough for a row of a table.
-const mostLabels = 4
+// maxLabels keeps [Labels] short enough for a row of a table.
+const maxLabels = 4
 
 // Labels lists the addresses of some primitives, and then their units: "192.0.2.25, postfix, dovecot".
 func Labels(ev *status.Evaluator, primitives []*status.Resource) string {
@@ -58,7 +58,7 @@ func Labels(ev *status.Evaluator, primitives []*status.Resource) string {
 			*list = append(*list, label)
 		}
 	}
-	return plaintext.Some(append(addresses, units...), mostLabels)
+	return plaintext.Some(append(addresses, units...), maxLabels)
 }
 
 // Caption is the service's name with its [Labels]: "mail (192.0.2.25, postfix, dovecot)".

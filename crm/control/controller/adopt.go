@@ -38,7 +38,7 @@ func (c *Controller) inquire(node string, abandoned bool) {
 	c.effects = append(c.effects, Inquire{ID: c.inquiryID, Node: node})
 }
 
-func (c *Controller) answered(e Answered) {
+func (c *Controller) handleAnswer(e Answered) {
 	asked := c.inquiries[e.Node]
 	if asked == nil || asked.id != e.ID {
 		return
@@ -68,7 +68,7 @@ func (c *Controller) adopt(node string, operations []Unfinished) {
 	for a := range r.Ready(c.now) {
 		c.log(Info, "waiting for an operation that was ordered earlier", "action", describe(a))
 	}
-	c.want("node " + node + " is still carrying out earlier actions")
+	c.requestPlan("node " + node + " is still carrying out earlier actions")
 }
 
 func (u Unfinished) action(id transition.ActionID, node string) *transition.Action {

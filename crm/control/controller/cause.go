@@ -15,7 +15,7 @@ func (c *Controller) fenceCause(node string) string {
 	switch m := c.member(node); {
 	case r.FenceRequest() != "": // the fencing itself can make the node fall silent before the device has answered
 		return r.FenceRequest()
-	case m.life.unproven() || m.life == proven:
+	case m.state.unproven() || m.state == proven:
 		return m.lossCause
 	case !r.Exists():
 		return "it has not joined since the cluster was started"

@@ -17,15 +17,15 @@ func (c *Controller) nodeCondition(e NodeCondition) {
 	before := len(c.misses)
 	c.forgetMisses(e.Node)
 	if len(c.misses) < before {
-		c.want("the disk of node " + e.Node + " is working again")
+		c.requestPlan("the disk of node " + e.Node + " is working again")
 	}
 }
 
-// leaseInDoubt says whether the next plan must wait until a node is either missed or gets leases again. The node may have reported
+// hasUnleasedNode says whether the next plan must wait until a node is either missed or gets leases again. The node may have reported
 // the stops at the end of its lease. A start there would be recorded as pending, and block the resource until the node is proved silent.
-func (c *Controller) leaseInDoubt() bool {
+func (c *Controller) hasUnleasedNode() bool {
 	for _, m := range c.nodes {
-		if m.condition.Unleased && m.life.present() {
+		if m.condition.Unleased && m.state.present() {
 			return true
 		}
 	}

@@ -58,9 +58,9 @@ const holdOff = time.Second
 // Pass each event to [Controller.Step], and perform the effects in their order. Then ask [Controller.Wake] when the next [Tick] is due.
 // It never blocks or reads a clock, and belongs to one goroutine.
 type Controller struct {
-	node    string
-	plan    Planner
-	changes Describer
+	node           string
+	plan           Planner
+	describeChange Describer
 
 	state       State
 	term        uint64
@@ -78,38 +78,38 @@ type Controller struct {
 	trigger    string // the cause for which the running or last transition was planned
 	reason     string // what that goes back to, for people; see origin.go
 	// cause is why a new plan is needed; "" when none is.
-	cause    string
-	origins  origins
-	notUntil time.Time // no plan before this time, unless a new fact comes
-	urgent   bool      // a node is lost, so the plan gives running actions no moment to end
-	recheck  time.Time
+	cause         string
+	origins       origins
+	planNotBefore time.Time // no plan before this time, unless a new fact comes
+	urgent        bool      // a node is lost, so the plan gives running actions no moment to end
+	recheck       time.Time
 
-	// waits are what the newest plan has withheld, and asideAt is when the next could withhold less; see beside.go.
-	waits   []interlock.Wait
-	asideAt time.Time
-	ties    *interlock.Ties
+	// waits are what the newest plan has withheld, and asideAt is when the next could withhold less; see overlap.go.
+	waits        []interlock.Wait
+	asideAt      time.Time
+	dependencies *interlock.Ties
 	// written are results that the CIB seen last may not have yet; see confirmWritten.
 	written   []Written
 	inquiries map[string]*inquiry // by node; see adopt.go
 	inquiryID int
-	// pendingFences are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
-	pendingFences []*pendingFence
-	surveyAt      time.Time
+	// pendingFences are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see fencedelay.go.
+	pendingFences     []*pendingFence
+	heartbeatReportAt time.Time
 
-	proposals  map[int]proposal
-	proposalID int
-	grace      time.Time // nodes never seen count as lost after this time
+	proposals    map[int]proposal
+	proposalID   int
+	joinDeadline time.Time // nodes never seen count as lost after this time
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
-	fenceAttempts map[string]*attempts
-	misses        map[command.Ban]bool  // starts and probes that a node has not carried out; see missed.go
-	streaks       map[restartKey]streak // see restarts.go
-	homes         map[string]string     // by quick resource; see homes.go
-	exploring     bool                  // from an election beside an unknown node until a transition completes; see homes.go
-	reprobed      map[string]bool       // the migrations whose target was probed again, by transition key
-	watchdogWaits []*watchdogWait
-	blocked       []string // what tellBlocked has reported already
-	faults        []string // and tellFaults
-	quick         quickSet
+	fenceAttempts  map[string]*fenceRetries
+	misses         map[command.Ban]bool  // starts and probes that a node has not carried out; see missed.go
+	streaks        map[restartKey]streak // see restarts.go
+	homes          map[string]string     // by quick resource; see failback.go
+	awaitingProbes bool                  // from an election beside an unknown node until a transition completes; see failback.go
+	reprobed       map[string]bool       // the migrations whose target was probed again, by transition key
+	watchdogWaits  []*watchdogWait
+	blocked        []string // what tellBlocked has reported already
+	faults         []string // and tellFaults
+	quick          quickSet
 
 	now     time.Time // of the Step under way
 	effects []Effect  // of the Step under way
@@ -123,7 +123,7 @@ type proposal struct {
 
 // New makes the controller of a node; it is Off until [Elected].
 func New(node string, plan Planner, changes Describer) *Controller {
-	return &Controller{node: node, plan: plan, changes: changes}
+	return &Controller{node: node, plan: plan, describeChange: changes}
 }
 
 // Step takes one event and returns what the caller must do, in this order. Now is
@@ -169,31 +169,31 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeLeft:
 		c.nodeLeft(e.Node)
 	case NodeRemoved:
-		c.abandon(e.Node)
+		c.abandonActions(e.Node)
 		delete(c.nodes, e.Node)
 	case OrderRefused:
-		c.refused(e)
+		c.handleRefused(e)
 	case OrderWithdrawn:
-		c.withdrawn(e)
+		c.handleWithdrawn(e)
 	case Written:
 		c.noteWritten(e)
 	case Answered:
-		c.answered(e)
+		c.handleAnswer(e)
 	case Hearing:
-		c.heard(e)
+		c.handleHeartbeatReport(e)
 	case LeaseWithheld:
 		c.awaitWatchdog(e)
 	case FenceDone:
-		c.fenced(e)
+		c.handleFenceDone(e)
 	case Reconsider:
-		c.because(origin{text: e.Cause})
+		c.requestPlanFor(origin{text: e.Cause})
 	case Proposed:
-		c.proposed(e)
+		c.handleProposed(e)
 	}
-	c.watchWatchdogs()
+	c.finishWatchdogWaits()
 	c.confirmWritten()
 	c.writeNodes()
-	c.writeSilence()
+	c.writePresumedStops()
 	c.advance()
 	return c.effects
 }
@@ -203,16 +203,16 @@ func (c *Controller) Wake() (at time.Time) {
 	switch {
 	case c.state == Off:
 	case c.state == Waiting:
-		if c.now.Before(c.grace) {
-			at = c.grace
+		if c.now.Before(c.joinDeadline) {
+			at = c.joinDeadline
 		}
 	case c.cause != "":
 		if due := c.planDue(); c.now.Before(due) {
 			at = due
 		}
 	default:
-		_, at = c.sequel()
-		at = earliest(earliest(at, c.asideAt), earliest(c.recheck, c.fenceAgain()))
+		_, at = c.pendingReplan()
+		at = earliest(earliest(at, c.asideAt), earliest(c.recheck, c.nextFenceAt()))
 	}
 	for _, r := range c.runs {
 		deadline, _ := r.Deadline()
@@ -225,7 +225,7 @@ func (c *Controller) Wake() (at time.Time) {
 		}
 	}
 	if len(c.pendingFences) > 0 {
-		at = earliest(at, c.surveyAt)
+		at = earliest(at, c.heartbeatReportAt)
 	}
 	for _, s := range c.watchdogWaits {
 		at = earliest(at, s.until)
@@ -256,13 +256,13 @@ func (c *Controller) elected(e Elected) {
 		c.deposed("another term began")
 	}
 	*c = Controller{
-		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
+		node: c.node, plan: c.plan, describeChange: c.describeChange, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, auxiliaries: e.Auxiliaries, cib: e.CIB, index: e.Index,
-		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
+		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*fenceRetries{}, misses: map[command.Ban]bool{}, now: c.now,
 		homes: map[string]string{}, reprobed: map[string]bool{}, inquiries: map[string]*inquiry{}, inquiryID: c.inquiryID,
-		streaks: map[restartKey]streak{}, exploring: hasUnknownNode(e.CIB),
-		cause: c.node + " became the DC",
-		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
+		streaks: map[restartKey]streak{}, awaitingProbes: hasUnknownNode(e.CIB),
+		cause:        c.node + " became the DC",
+		joinDeadline: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
 	c.inheritOrigins()
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)
@@ -274,12 +274,12 @@ func (c *Controller) deposed(cause string) {
 		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: ErrDeposed})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
-	*c = Controller{node: c.node, plan: c.plan, changes: c.changes, effects: c.effects, inquiryID: c.inquiryID}
+	*c = Controller{node: c.node, plan: c.plan, describeChange: c.describeChange, effects: c.effects, inquiryID: c.inquiryID}
 }
 
-// want notes that a new plan is needed, and why. If there is a cause already, that one is kept.
+// requestPlan notes that a new plan is needed, and why. If there is a cause already, that one is kept.
 // A running transition is aborted: it begins no new action.
-func (c *Controller) want(cause string) {
+func (c *Controller) requestPlan(cause string) {
 	if cause == "" {
 		return
 	}
@@ -292,50 +292,50 @@ func (c *Controller) want(cause string) {
 	}
 }
 
-// mostPlansAtOnce keeps a plan that ends at once, and asks for another, from occupying the DC for ever.
-const mostPlansAtOnce = 8
+// maxPlansPerStep keeps a plan that ends at once, and asks for another, from occupying the DC for ever.
+const maxPlansPerStep = 8
 
 // advance does everything that is possible now: it sends the next actions, ends transitions, and makes plans.
 func (c *Controller) advance() {
 	if c.state == Waiting && len(c.waitingFor(c.now)) == 0 {
 		c.state = Idle
 	}
-	c.walkAll()
+	c.driveRuns()
 	for plans := 0; c.state != Waiting; plans++ {
-		if plans == mostPlansAtOnce {
+		if plans == maxPlansPerStep {
 			c.holdOff()
 		}
 		if c.cause == "" {
-			c.want(c.timeForPlan())
+			c.requestPlan(c.timeForPlan())
 		}
 		if c.cause == "" || !c.mayPlan() {
 			break
 		}
-		c.walkAll() // what only waits inside the DC ends with the abort
+		c.driveRuns() // what only waits inside the DC ends with the abort
 		c.makePlan()
-		c.walkAll()
+		c.driveRuns()
 	}
-	c.survey()
+	c.requestHeartbeatReport()
 }
 
-func (c *Controller) walkAll() {
+func (c *Controller) driveRuns() {
 	for _, r := range c.runs {
-		c.walk(r)
+		c.driveRun(r)
 	}
 	c.finishRuns()
 }
 
 // timeForPlan returns the cause of a plan that only the time asks for; "" if there is none.
 func (c *Controller) timeForPlan() string {
-	switch sequel, at := c.sequel(); {
+	switch replanCause, at := c.pendingReplan(); {
 	case c.reached(c.recheck):
 		clear(c.fenceAttempts)
 		clear(c.misses)
 		return "a time-based rule, a failure-timeout or the periodic recheck was due"
-	case c.fenceDue():
+	case c.takeDueAttempts():
 		return fenceRetry
 	case c.reached(at):
-		return sequel
+		return replanCause
 	case c.reached(c.asideAt):
 		return "an instance of a clone is slow"
 	}
@@ -345,30 +345,30 @@ func (c *Controller) timeForPlan() string {
 // planDue is the earliest time for the next plan.
 func (c *Controller) planDue() time.Time {
 	if c.urgent {
-		return c.notUntil
+		return c.planNotBefore
 	}
-	return latest(c.notUntil, c.slowAt())
+	return latest(c.planNotBefore, c.settleDeadline())
 }
 
 // mayPlan is false while the CIB is known to be out of date: such a plan would have to be made again at once.
 func (c *Controller) mayPlan() bool {
-	outdated := len(underWay[NodeState](c))+len(underWay[Pending](c))+len(underWay[CancelPending](c))+len(underWay[ForgetHistory](c)) > 0
-	return !outdated && len(c.inquiries) == 0 && !c.leaseInDoubt() && !c.now.Before(c.planDue())
+	outdated := len(pendingChanges[NodeState](c))+len(pendingChanges[Pending](c))+len(pendingChanges[CancelPending](c))+len(pendingChanges[ForgetHistory](c)) > 0
+	return !outdated && len(c.inquiries) == 0 && !c.hasUnleasedNode() && !c.now.Before(c.planDue())
 }
 
 // makePlan runs the scheduler. One run answers all changes since the last plan.
 func (c *Controller) makePlan() {
-	sent := c.sendings()
-	if c.forgetSpentMigrations(sent) {
+	sent := c.sentMigrations()
+	if c.forgetStaleMigrations(sent) {
 		return
 	}
 	trigger := c.cause
-	c.cause, c.notUntil, c.urgent = "", time.Time{}, false
+	c.cause, c.planNotBefore, c.urgent = "", time.Time{}, false
 	for _, r := range c.runs {
 		r.superseded = true
 	}
-	pins := c.pins(sent)
-	p, input, err := c.planBeside(command.WithPins(c.withBalanceKept(c.withSuspectsFrozen()), pins))
+	pins := c.migrationPins(sent)
+	p, input, err := c.planDuringActions(command.WithPins(c.withBalanceKept(c.withSuspectsFrozen()), pins))
 	if err != nil {
 		c.log(Warn, "the scheduler could not compute a transition", "cause", trigger, "err", err)
 		c.recheck = c.now.Add(holdOff)
@@ -378,33 +378,33 @@ func (c *Controller) makePlan() {
 		c.cause = trigger
 		return
 	}
-	c.tellFaults(p.Faults, input)
+	c.reportFaults(p.Faults, input)
 	c.recheck = c.now.Add(c.options().Span("cluster-recheck-interval"))
 	if p.RecheckBy.After(c.now) {
 		c.recheck = earliest(c.recheck, p.RecheckBy)
 	}
-	if node, rsc := c.claim(p.Graph); node != "" {
+	if node, rsc := c.claimLeftBehind(p.Graph); node != "" {
 		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
-		c.because(origin{text: rsc + " runs on " + node + ", which has left the cluster", node: node})
+		c.requestPlanFor(origin{text: rsc + " runs on " + node + ", which has left the cluster", node: node})
 		c.writeNodes()
 		return
 	}
-	c.tellBlocked(p.Intents)
+	c.reportBlocked(p.Intents)
 	if p.Graph.Empty() {
 		c.complete()
 		c.log(Debug, "nothing to do", "cause", trigger)
 		return
 	}
 	c.transition++
-	reason, nodes := c.why(trigger, p.Intents)
+	reason, nodes := c.explainPlan(trigger, p.Intents)
 	c.trigger, c.reason = trigger, reason
 	finishMigrations(p.Graph)
 	r := c.beginRun(p.Graph, c.transition)
 	r.level, r.mayRetry = c.logLevel(), p.MayRetry
 	if len(pins) > 0 && !r.onlyMonitors() {
-		r.sequel = migrationEnded
+		r.replanCause = migrationEnded
 	}
-	r.untold, r.named = p.Intents, nodes
+	r.unreported, r.causeNodes = p.Intents, nodes
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	c.logEvent(r.level, "transition started", "transition", c.transition, "trigger", trigger, "actions", len(p.Graph.Synapses))
 }
@@ -416,8 +416,8 @@ func (c *Controller) propose(ch Change, done func(ok bool)) {
 	c.effects = append(c.effects, Propose{ID: c.proposalID, Change: ch})
 }
 
-// underWay returns the changes of one type that are proposed and have no answer yet, oldest first.
-func underWay[T Change](c *Controller) (changes []T) {
+// pendingChanges returns the changes of one type that are proposed and have no answer yet, oldest first.
+func pendingChanges[T Change](c *Controller) (changes []T) {
 	for _, id := range slices.Sorted(maps.Keys(c.proposals)) {
 		if ch, ok := c.proposals[id].change.(T); ok {
 			changes = append(changes, ch)
@@ -426,7 +426,7 @@ func underWay[T Change](c *Controller) (changes []T) {
 	return changes
 }
 
-func (c *Controller) proposed(e Proposed) {
+func (c *Controller) handleProposed(e Proposed) {
 	p, ok := c.proposals[e.ID]
 	if !ok {
 		return
@@ -444,8 +444,8 @@ func (c *Controller) proposed(e Proposed) {
 // record is what the CIB says about a node.
 func (c *Controller) record(node string) command.NodeRecord { return command.RecordOf(c.cib, node) }
 
-// fencing says whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
-func (c *Controller) fencing() bool { return c.options().Fencing() }
+// fencingEnabled says whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
+func (c *Controller) fencingEnabled() bool { return c.options().Fencing() }
 
 func (c *Controller) options() options.Options { return options.Read(c.cib.Configuration(), c.now) }
 

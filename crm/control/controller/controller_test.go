@@ -95,7 +95,7 @@ func TestStartIsOnRecordBeforeItIsOrdered(t *testing.T) {
 	}
 }
 
-func TestDrainAttributeIsNewsOnlyToARule(t *testing.T) {
+func TestDrainAttributeMattersOnlyToARule(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.elect("a", "b")
 	plansFor := func(name, value string) int {
@@ -537,18 +537,18 @@ func TestIncarnations(t *testing.T) {
 }
 
 // A daemon asked to leave and was started again before it had left: the new run does not leave.
-func TestRestartEndsTheWishToLeave(t *testing.T) {
+func TestRestartEndsTheRequestToLeave(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.elect("a", "b")
 	s.commit()
 	s.apply(command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "shutdown", Value: "1"}}}})
-	wished := func() bool { return strings.Contains(s.cib.Status().String(), `name="shutdown"`) }
-	if !wished() {
+	requested := func() bool { return strings.Contains(s.cib.Status().String(), `name="shutdown"`) }
+	if !requested() {
 		t.Fatal("the request to leave is not in the CIB")
 	}
 	s.step(NodeReady{Node: "b", Incarnation: 65537, Promise: lease.Record{Policy: lease.PolicyStop}})
 	s.commit()
-	if wished() {
+	if requested() {
 		t.Error("the request to leave is still there after the daemon was started again")
 	}
 }

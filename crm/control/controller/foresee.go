@@ -11,17 +11,17 @@ import (
 // Foresee returns what a DC records on a verdict about a silent node, and the CIB that it then plans from; nil if the verdict releases nothing.
 // The verdict is NodeLapsed, NodeSilenced or NodeProven, which also stands for a fencing.
 func Foresee(doc *cib.CIB, node string, verdict lease.EventKind, now time.Time) (recorded, input *cib.CIB) {
-	lives := map[lease.EventKind]life{lease.NodeLapsed: lapsed, lease.NodeSilenced: silenced, lease.NodeProven: fenced}
+	states := map[lease.EventKind]memberState{lease.NodeLapsed: lapsed, lease.NodeSilenced: silenced, lease.NodeProven: fenced}
 	c := &Controller{}
 	c.cib = doc
 	c.now = now
-	c.nodes = map[string]*member{node: {life: lives[verdict]}}
+	c.nodes = map[string]*member{node: {state: states[verdict]}}
 	record := func(change Change) {
 		for _, e := range Entries(change, command.OwnEntry("", node, now)) {
 			c.cib, _ = command.Apply(c.cib, e) // what is refused releases nothing
 		}
 	}
-	state, known := c.desired(node)
+	state, known := c.desiredState(node)
 	if known {
 		record(state)
 	}

@@ -27,7 +27,7 @@ func (c *Controller) hold(of *run, a *transition.Action) bool {
 		return false
 	}
 	for r := range command.Records(c.cib) {
-		if c.lifeOf(r.Name) != lost || r.Promise.Policy.Keeps() || !c.fencing() {
+		if c.stateOf(r.Name) != lost || r.Promise.Policy.Keeps() || !c.fencingEnabled() {
 			continue
 		}
 		due := c.nodes[r.Name].lostAt.Add(lease.Stretch(r.Promise.RideOut.Span))
@@ -41,10 +41,10 @@ func (c *Controller) hold(of *run, a *transition.Action) bool {
 
 // release ends a wait that is over. The next plan has the action again, if it is still right.
 func (c *Controller) release(r *run, h heldAction) bool {
-	if c.lifeOf(h.node) == lost && c.now.Before(h.until) {
+	if c.stateOf(h.node) == lost && c.now.Before(h.until) {
 		return false
 	}
-	c.want("the wait for node " + h.node + " ended")
+	c.requestPlan("the wait for node " + h.node + " ended")
 	c.confirm(r, h.action.ID, transition.ActionFailed)
 	return true
 }

@@ -43,7 +43,7 @@ func TestLossIsCommittedBeforeItsProof(t *testing.T) {
 	s.loadText("property o: stonith-enabled=false")
 	s.step(NodeLost{Node: "c"})
 	s.step(NodeProven{Node: "c"})
-	if slices.ContainsFunc(underWay[NodeState](s.ctl), func(n NodeState) bool { return n.Clear }) {
+	if slices.ContainsFunc(pendingChanges[NodeState](s.ctl), func(n NodeState) bool { return n.Clear }) {
 		t.Error("the proof is proposed while the log has the node as online")
 	}
 	s.commit()

@@ -29,9 +29,9 @@ const (
 	// busyBatch is the least that a node gets from a busy DC: several orders sent together cost the
 	// DC and the other nodes little more than one.
 	busyBatch = 16
-	// moreJobs is after how long a busy node gets one more job although none has ended. Its operations may
+	// extraJobInterval is after how long a busy node gets one more job although none has ended. Its operations may
 	// only be waiting; its answer to the new order says how busy it is now.
-	moreJobs = time.Second
+	extraJobInterval = time.Second
 )
 
 // limitJobs sets for every node how many actions it may have under way, from its own load and the DC's.
@@ -51,7 +51,7 @@ func (c *Controller) limitJobs(r *run) {
 		if m.load.Busy > threshold {
 			jobs = min(jobs, busyJobs*m.load.Processors)
 		}
-		jobs = max(1, jobs) + int(c.now.Sub(m.loadAt)/moreJobs)
+		jobs = max(1, jobs) + int(c.now.Sub(m.loadAt)/extraJobInterval)
 		if own > 0 {
 			jobs = min(jobs, own)
 		}
@@ -65,7 +65,7 @@ func (c *Controller) nextJobAt(r *run) (at time.Time) {
 		if !r.Held(name) || m.loadAt.IsZero() {
 			continue // it gets another job only when one ends
 		}
-		at = earliest(at, m.loadAt.Add((c.now.Sub(m.loadAt)/moreJobs+1)*moreJobs))
+		at = earliest(at, m.loadAt.Add((c.now.Sub(m.loadAt)/extraJobInterval+1)*extraJobInterval))
 	}
 	return at
 }

@@ -30,34 +30,34 @@ func finishMigrations(g *transition.Graph) {
 	}
 }
 
-// sending is a successful migrate_to that no stop has followed.
-type sending struct {
+// sentMigration is a successful migrate_to that no stop has followed.
+type sentMigration struct {
 	command.Operation
 	source  command.NodeRecord
 	history command.History
 }
 
-func (c *Controller) sendings() (sent []sending) {
+func (c *Controller) sentMigrations() (sent []sentMigration) {
 	for r := range command.Records(c.cib) {
-		if !r.Online || !c.lifeOf(r.Name).present() {
+		if !r.Online || !c.stateOf(r.Name).present() {
 			continue
 		}
 		for h := range r.Histories() {
 			if op := h.Migration(resources.ActionMigrateTo); op.Exists() && op.Status() == resources.StatusDone && op.Code() == resources.OK {
-				sent = append(sent, sending{op, r, h})
+				sent = append(sent, sentMigration{op, r, h})
 			}
 		}
 	}
 	return sent
 }
 
-// pins keep each guest that was sent on its target, for the one plan that finishes a migration whose transition is gone.
-func (c *Controller) pins(sent []sending) (bans []command.Ban) {
+// migrationPins keep each guest that was sent on its target, for the one plan that finishes a migration whose transition is gone.
+func (c *Controller) migrationPins(sent []sentMigration) (bans []command.Ban) {
 	for _, s := range sent {
 		id, target := s.history.Resource(), s.MigrationTarget()
 		view := effective.Read(c.cib.Root(), c.now)
 		guest, configured := view.Resource(id)
-		if _, cloned := view.Cloned(guest); !configured || cloned || !c.lifeOf(target).present() {
+		if _, cloned := view.Cloned(guest); !configured || cloned || !c.stateOf(target).present() {
 			continue
 		}
 		for _, node := range command.NodeNames(c.cib) {
@@ -69,9 +69,9 @@ func (c *Controller) pins(sent []sending) (bans []command.Ban) {
 	return bans
 }
 
-// forgetSpentMigrations has both ends probed if a probe has found the source empty. No stop would ever settle that record, and the
+// forgetStaleMigrations has both ends probed if a probe has found the source empty. No stop would ever settle that record, and the
 // scheduler would take the guest for failed in every plan. It says whether there was one.
-func (c *Controller) forgetSpentMigrations(sent []sending) (found bool) {
+func (c *Controller) forgetStaleMigrations(sent []sentMigration) (found bool) {
 	for _, s := range sent {
 		if last := s.history.Last(); last.Stopped() && last.Call() > s.Call() {
 			c.reprobeTarget(s.history.Resource(), s.MigrationTarget())
@@ -84,7 +84,7 @@ func (c *Controller) forgetSpentMigrations(sent []sending) (found bool) {
 
 // reprobeAbandoned has the target probed if a plan gives a migration up. Such a plan may only start the guest there,
 // and its stop on the source deletes the last record that the guest was sent. It says whether there was such a migration.
-func (c *Controller) reprobeAbandoned(sent []sending, g *transition.Graph) (found bool) {
+func (c *Controller) reprobeAbandoned(sent []sentMigration, g *transition.Graph) (found bool) {
 	if len(sent) == 0 {
 		clear(c.reprobed)
 	}

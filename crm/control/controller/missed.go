@@ -13,8 +13,8 @@ import (
 // This file keeps a resource off a node that has refused its start or probe, or has not answered it, while another node can
 // run it. It only changes where the scheduler puts the resource: what may run on that node is still probed or stopped first.
 
-// missed notes that a node has not carried out an order.
-func (c *Controller) missed(o Order) {
+// noteMissedOrder notes that a node has not carried out an order.
+func (c *Controller) noteMissedOrder(o Order) {
 	if o.Op.Action == resources.ActionStart || o.Op.IsProbe() {
 		c.misses[command.Ban{Resource: o.Op.Resource, Node: o.Op.Node}] = true
 	}
@@ -28,7 +28,7 @@ func (c *Controller) forgetMisses(node string) {
 // planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
 // has a ban for each miss. The misses of a resource that would then run less often are forgotten.
 func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
-	usual, err := c.ask(frozen)
+	usual, err := c.callPlanner(frozen)
 	if err == nil {
 		c.forgetHomes(usual)
 		c.avoidStalled(usual)
@@ -37,13 +37,13 @@ func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
 		return usual, frozen, err
 	}
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return c.record(b.Node).History(b.Resource).Last().Running() })
-	for want := c.gains(usual); c.repeatsMiss(usual); {
+	for want := c.instanceGains(usual); c.repeatsMiss(usual); {
 		input := command.WithBans(frozen, slices.Collect(maps.Keys(c.misses)))
-		p, err := c.ask(input)
+		p, err := c.callPlanner(input)
 		if err != nil {
 			break
 		}
-		got, before := c.gains(p), len(c.misses)
+		got, before := c.instanceGains(p), len(c.misses)
 		maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return got[b.Resource] < want[b.Resource] })
 		if len(c.misses) == before {
 			return p, input, nil
@@ -62,8 +62,8 @@ func (c *Controller) wasMissed(a *transition.Action) bool {
 	return a.Resource != nil && c.misses[command.Ban{Resource: a.Resource.Name(), Node: a.Node}]
 }
 
-// gains says for each resource how many more instances run after a plan than before. What a node has missed does not run yet.
-func (c *Controller) gains(p Plan) map[string]int {
+// instanceGains says for each resource how many more instances run after a plan than before. What a node has missed does not run yet.
+func (c *Controller) instanceGains(p Plan) map[string]int {
 	gains := map[string]int{}
 	for _, s := range p.Graph.Synapses {
 		switch a := s.Action; {

@@ -14,7 +14,7 @@ import (
 
 // member is what the DC has found out about one node in this term.
 type member struct {
-	life life
+	state memberState
 
 	// What the node last said about itself; see [NodeReady].
 	incarnation   uint64
@@ -29,7 +29,7 @@ type member struct {
 	suspect   bool      // that was with [NodeSuspect], which nothing has followed yet
 	lossCause string    // what was seen of the last loss
 	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
-	proof     knownProof
+	proof     cachedProof
 	// ran is what a lost node may have been running; see owner.go.
 	ran map[string]bool
 
@@ -38,17 +38,17 @@ type member struct {
 }
 
 // apply is the only way to change a member's life.
-func (m *member) apply(e lifeEvent) { m.life = m.life.after(e) }
+func (m *member) apply(e memberEvent) { m.state = m.state.after(e) }
 
-func (m *member) miss(now time.Time) {
+func (m *member) countLoss(now time.Time) {
 	m.losses++
 	m.lostAt = now
 }
 
-// lifeOf is the state of a node, without making it a member.
-func (c *Controller) lifeOf(node string) life {
+// stateOf is the state of a node, without making it a member.
+func (c *Controller) stateOf(node string) memberState {
 	if m := c.nodes[node]; m != nil {
-		return m.life
+		return m.state
 	}
 	return unheard
 }
@@ -64,14 +64,14 @@ func (c *Controller) member(node string) *member {
 
 func (c *Controller) nodeReady(e NodeReady) {
 	m := c.member(e.Node)
-	if m.life.unproven() || m.life == proven || m.life == fenced || m.life == excused {
+	if m.state.unproven() || m.state == proven || m.state == fenced || m.state == excused {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
 	c.noteReboot(e)
-	returns := m.life.ridesOut()
-	rebooted := m.life.present() && Boot(m.incarnation) != Boot(e.Incarnation)
+	returns := m.state.ridesOut()
+	rebooted := m.state.present() && Boot(m.incarnation) != Boot(e.Incarnation)
 	if rebooted { // before it was missed, so nothing has ended the actions of its earlier boot
-		c.abandon(e.Node)
+		c.abandonActions(e.Node)
 	}
 	if m.incarnation == 0 {
 		c.reprobeAfterRestart(e)
@@ -81,12 +81,12 @@ func (c *Controller) nodeReady(e NodeReady) {
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
 	c.forgetMisses(e.Node)
-	c.spare(e.Node)
+	c.cancelPendingFence(e.Node)
 	c.inquire(e.Node, returns || rebooted)
-	c.reprobeTaken(e.Node)
+	c.reprobePresumedStops(e.Node)
 	if returns {
 		c.delayFailback(e.Node)
-		c.want("node " + e.Node + " answers")
+		c.requestPlan("node " + e.Node + " answers")
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *Controller) nodeLost(e NodeLost) {
 	m := c.member(e.Node)
 	m.apply(isLost)
 	if !m.suspect {
-		m.miss(c.now)
+		m.countLoss(c.now)
 	}
 	m.suspect = false
 	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it stopped answering at "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
@@ -108,12 +108,12 @@ func (c *Controller) nodeLost(e NodeLost) {
 		facts = append(facts, "cause", e.Trouble)
 	}
 	c.logEvent(Warn, "node lost", facts...)
-	c.abandon(e.Node)
+	c.abandonActions(e.Node)
 	if c.wasLost(e.Node) {
-		c.because(loss(e.Node))
+		c.requestPlanFor(loss(e.Node))
 		c.urgent = true
-	} else if !m.life.takenDown() {
-		c.want("node " + e.Node + " does not answer")
+	} else if !m.state.takenDown() {
+		c.requestPlan("node " + e.Node + " does not answer")
 	}
 }
 
@@ -122,16 +122,16 @@ func (c *Controller) nodeLeft(node string) {
 	m := c.member(node)
 	m.apply(leaves)
 	c.logEvent(Info, "node left", "node", node)
-	c.spare(node)
-	c.abandon(node)
-	if !m.life.takenDown() {
-		c.because(origin{text: "node " + node + " left", node: node})
+	c.cancelPendingFence(node)
+	c.abandonActions(node)
+	if !m.state.takenDown() {
+		c.requestPlanFor(origin{text: "node " + node + " left", node: node})
 	}
 }
 
-// abandon ends the actions that are under way on a node that is no longer there. If the node was told
+// abandonActions ends the actions that are under way on a node that is no longer there. If the node was told
 // to leave, that has succeeded. Everything else counts as failed, because its outcome is unknown.
-func (c *Controller) abandon(node string) {
+func (c *Controller) abandonActions(node string) {
 	c.effects = append(c.effects, Recall{Node: node})
 	delete(c.inquiries, node)
 	for _, a := range c.inFlight(node) {
@@ -145,20 +145,20 @@ func (c *Controller) abandon(node string) {
 	}
 }
 
-// desired is the state of a node that the CIB should show. It returns false if the DC knows nothing
+// desiredState is the state of a node that the CIB should show. It returns false if the DC knows nothing
 // new about the node.
-func (c *Controller) desired(name string) (NodeState, bool) {
+func (c *Controller) desiredState(name string) (NodeState, bool) {
 	m := c.nodes[name]
-	if c.lifeOf(name) == unheard || m.life.ridesOut() {
+	if c.stateOf(name) == unheard || m.state.ridesOut() {
 		return NodeState{}, false
 	}
 	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
 	cur := c.record(name)
 	// It went in good order, after everything that is managed had stopped. The record tells if an earlier DC arranged that.
-	orderly := m.life == dismissed || m.life == left || m.life == claimed || cur.Dismissed()
+	orderly := m.state == dismissed || m.state == left || m.state == claimed || cur.Dismissed()
 	switch {
-	case m.life.present():
-		s.Online, s.Expected = true, m.life == ready
+	case m.state.present():
+		s.Online, s.Expected = true, m.state == ready
 		s.Incarnation, s.Promise = m.incarnation, m.promise
 		s.Promise.Restart = c.restartGrant(cur, m)
 		// After a reboot nothing of what ran before is running. A node that was counted as
@@ -166,19 +166,19 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Clear = cur.Incarnation != 0 && Boot(cur.Incarnation) != Boot(m.incarnation)
 		s.Restarted = cur.Incarnation != 0 && cur.Incarnation != m.incarnation
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
-	case m.life == fenced, m.life == excused:
+	case m.state == fenced, m.state == excused:
 		s.Clear = true
 	case (orderly || cur.Behind) && len(cur.MayRun()) > 0:
 		s.Behind = true
-		if m.life == claimed || cur.Expected && cur.Behind {
-			s.Expected, s.Unproven = true, !c.fencing()
+		if m.state == claimed || cur.Expected && cur.Behind {
+			s.Expected, s.Unproven = true, !c.fencingEnabled()
 		}
 	case !orderly && c.proofFor(name) == NoProof: // see excuse
 		s.Expected = true
-	case orderly, m.life == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
+	case orderly, m.state == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
 		s.Clear = true
 	default:
-		s.Expected, s.Unproven = true, !c.fencing()
+		s.Expected, s.Unproven = true, !c.fencingEnabled()
 		if c.proofFor(name) == ByTimeout {
 			s.ProofBy = m.proofBy
 		}
@@ -199,7 +199,7 @@ func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Durati
 
 // othersAway says whether a node other than this one has a restart grant, or is about to.
 func (c *Controller) othersAway(node string) bool {
-	for _, s := range underWay[NodeState](c) {
+	for _, s := range pendingChanges[NodeState](c) {
 		if s.Node != node && s.Promise.Restart > 0 {
 			return true
 		}
@@ -223,8 +223,8 @@ const RestartBits = 16
 // writeNodes proposes the node states that the CIB does not show yet, each once.
 func (c *Controller) writeNodes() {
 	for _, name := range command.NodeNames(c.cib) {
-		c.excuse(name)
-		s, ok := c.desired(name)
+		c.skipProof(name)
+		s, ok := c.desiredState(name)
 		if !ok || c.record(name).Shows(s.NodeUpdate) || c.proposing(s) {
 			continue
 		}
@@ -237,7 +237,7 @@ func (c *Controller) writeNodes() {
 
 // proposing says whether this state is the last one proposed for the node, and not yet answered.
 func (c *Controller) proposing(s NodeState) bool {
-	for _, last := range slices.Backward(underWay[NodeState](c)) {
+	for _, last := range slices.Backward(pendingChanges[NodeState](c)) {
 		if last.Node == s.Node {
 			return last == s
 		}
@@ -252,15 +252,15 @@ func (c *Controller) proposing(s NodeState) bool {
 // nodes that were never seen, because the plan would fence them.
 func (c *Controller) waitingFor(now time.Time) []string {
 	var out []string
-	fences := c.fencing()
+	fences := c.fencingEnabled()
 	for _, name := range command.NodeNames(c.cib) {
-		unseen := c.lifeOf(name) == unheard
+		unseen := c.stateOf(name) == unheard
 		wouldBeFenced := fences && !c.record(name).Seen && !c.idleWitness(name)
-		switch s, known := c.desired(name); {
+		switch s, known := c.desiredState(name); {
 		case c.apart && slices.Contains(c.auxiliaries, name):
 		case unseen && name == c.node:
 			out = append(out, name+": this node is the DC, but has no lease (permission to run resources) yet")
-		case unseen && wouldBeFenced && now.Before(c.grace):
+		case unseen && wouldBeFenced && now.Before(c.joinDeadline):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):
 			out = append(out, name+": its new state is being written to the CIB")
@@ -268,7 +268,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 			out = append(out, name+": has not answered since this DC was elected")
 		}
 	}
-	if len(underWay[CancelPending](c)) > 0 {
+	if len(pendingChanges[CancelPending](c)) > 0 {
 		out = append(out, "the previous DC's pending actions are being cancelled")
 	}
 	slices.Sort(out)
@@ -280,10 +280,10 @@ func (c *Controller) waitingFor(now time.Time) []string {
 func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {
-		if m.life.unproven() && !m.proofBy.IsZero() && c.proofFor(name) == ByTimeout {
+		if m.state.unproven() && !m.proofBy.IsZero() && c.proofFor(name) == ByTimeout {
 			out = append(out, name+": lost, and may still be running resources")
 		}
-		if m.life.ridesOut() {
+		if m.state.ridesOut() {
 			out = append(out, name+": not responding, but may return within ride-out")
 		}
 	}

@@ -35,8 +35,8 @@ func (o origin) harmless(intents []transition.Intent) bool {
 func loss(node string) origin      { return origin{text: "node " + node + " lost", node: node} }
 func departure(node string) origin { return origin{text: "node " + node + " is leaving", node: node} }
 
-// mostOrigins is how many a decision names: the first, and the newest ones.
-const mostOrigins = 3
+// maxOrigins is how many a decision names: the first, and the newest ones.
+const maxOrigins = 3
 
 // origins are what the cluster is working on, oldest first.
 type origins struct {
@@ -48,7 +48,7 @@ func (all *origins) add(o origin) {
 	if slices.Contains(all.list, o) {
 		return
 	}
-	if all.list = append(all.list, o); len(all.list) > mostOrigins {
+	if all.list = append(all.list, o); len(all.list) > maxOrigins {
 		all.list, all.planned = slices.Delete(all.list, 1, 2), max(all.planned-1, min(all.planned, 1))
 	}
 }
@@ -63,10 +63,10 @@ func (all *origins) completed(followed bool) {
 	}
 }
 
-// because asks for a new plan that answers an origin.
-func (c *Controller) because(o origin) {
+// requestPlanFor asks for a new plan that answers an origin.
+func (c *Controller) requestPlanFor(o origin) {
 	c.origins.add(o)
-	c.want(o.text)
+	c.requestPlan(o.text)
 }
 
 // justFenced is how long a new DC takes a fencing for the cause of its first plan. An election takes a few seconds at most.
@@ -93,8 +93,8 @@ func (c *Controller) noteReboot(e NodeReady) {
 	}
 }
 
-// why is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.
-func (c *Controller) why(trigger string, intents []transition.Intent) (text string, nodes []string) {
+// explainPlan is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.
+func (c *Controller) explainPlan(trigger string, intents []transition.Intent) (text string, nodes []string) {
 	c.origins.list = slices.DeleteFunc(c.origins.list, func(o origin) bool { return o.harmless(intents) })
 	for _, i := range intents {
 		// The loss may be older than all else: the cluster had no fence device then.
@@ -105,19 +105,19 @@ func (c *Controller) why(trigger string, intents []transition.Intent) (text stri
 	c.origins.planned = len(c.origins.list)
 	var texts []string
 	for _, o := range c.origins.list {
-		texts, nodes = append(texts, o.text), append(nodes, named(o.node)...)
+		texts, nodes = append(texts, o.text), append(nodes, listOf(o.node)...)
 	}
 	return cmp.Or(strings.Join(texts, "; then "), trigger), nodes
 }
 
 // wasLost says whether a node that the cluster had counted on is lost, and not fenced yet.
 func (c *Controller) wasLost(node string) bool {
-	l, r := c.lifeOf(node), c.record(node)
+	l, r := c.stateOf(node), c.record(node)
 	return (l.unproven() || l == proven) && r.Seen && !r.Gone()
 }
 
-// stateNews describes a change of a node's state. A change that is no origin has only the text.
-func stateNews(was, is command.NodeRecord) origin {
+// stateOrigin describes a change of a node's state. A change that is no origin has only the text.
+func stateOrigin(was, is command.NodeRecord) origin {
 	switch {
 	case is.Online && !was.Online:
 		return origin{text: "node " + is.Name + " joined", node: is.Name}
@@ -127,9 +127,9 @@ func stateNews(was, is command.NodeRecord) origin {
 	return origin{text: "the state of node " + is.Name + " changed"}
 }
 
-// attributeNews describes the change of a transient attribute. Agents set promotion scores in answer to what the cluster does,
+// attributeOrigin describes the change of a transient attribute. Agents set promotion scores in answer to what the cluster does,
 // and failures are counted along with their results, so these are no origins.
-func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
+func attributeOrigin(r command.NodeRecord, name string) (o origin, outside bool) {
 	resource := model.AttrResource(name)
 	switch set := r.Attribute(name) != ""; {
 	case name == "shutdown" && set:
@@ -146,15 +146,15 @@ func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
 	return origin{text: fmt.Sprintf("attribute %s of node %s changed", name, r.Name)}, true
 }
 
-// resultNews describes a result that the running transition did not expect. One that an earlier transition did expect is no origin.
-func resultNews(r command.NodeRecord, resource string, op command.Operation) (o origin, outside bool) {
+// resultOrigin describes a result that the running transition did not expect. One that an earlier transition did expect is no origin.
+func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (o origin, outside bool) {
 	key, _ := transition.ParseKey(op.Key())
 	action, code, done := op.Action(), op.Code().Plain(), op.Status() == resources.StatusDone
-	says := func(format string) origin { return origin{text: fmt.Sprintf(format, action, resource, r.Name)} }
+	describe := func(format string) origin { return origin{text: fmt.Sprintf(format, action, resource, r.Name)} }
 	unordered := key.UUID == NoTransition && (action == resources.ActionStop || action == resources.ActionDemote)
 	switch {
 	case op.Status() == resources.StatusCancelled:
-		return says("%s of %s was not carried out on %s"), false
+		return describe("%s of %s was not carried out on %s"), false
 	case unordered && !r.Online:
 		return loss(r.Name), true
 	case isPresumedStop(op):
@@ -162,19 +162,19 @@ func resultNews(r command.NodeRecord, resource string, op command.Operation) (o 
 	case unordered && done && code == resources.OK:
 		return origin{text: "node " + r.Name + " stopped or demoted its resources on its own", node: r.Name}, true
 	case done && code == key.TargetRC:
-		return says("%s of %s completed on %s"), false
+		return describe("%s of %s completed on %s"), false
 	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):
-		o = says("%[2]s was found running on %[3]s")
+		o = describe("%[2]s was found running on %[3]s")
 		o.found, o.foundOn = resource, r.Name
 		return o, true
 	case action == "asyncmon":
-		return says("%[2]s was declared failed on %[3]s"), true
+		return describe("%[2]s was declared failed on %[3]s"), true
 	}
-	return says("%s of %s failed on %s"), true
+	return describe("%s of %s failed on %s"), true
 }
 
-// inWords is an action as people call it.
-func inWords(a *transition.Action) string {
+// actionText is an action as people call it.
+func actionText(a *transition.Action) string {
 	if a.Resource == nil {
 		return describe(a)
 	}

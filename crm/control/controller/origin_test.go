@@ -119,14 +119,14 @@ func TestLargeDecision(t *testing.T) {
 		}
 		s.next(chain("start r a"))
 		s.elect("a")
-		if len(s.told) > mostParts {
-			t.Errorf("%d resources make %d events", n, len(s.told))
+		if len(s.reported) > maxParts {
+			t.Errorf("%d resources make %d events", n, len(s.reported))
 		}
 		for i := range n {
 			id := fmt.Sprint("r", i)
-			at := slices.IndexFunc(s.told, func(t command.Told) bool { return slices.Contains(t.Resources, id) })
-			if at < 0 || i < 100 && !strings.Contains(s.told[at].Text, id+" starts") || !strings.HasSuffix(s.told[at].Text, "Cause: node a joined") {
-				t.Fatalf("%s of %d has no decision with a cause: %v", id, n, s.told)
+			at := slices.IndexFunc(s.reported, func(t command.Told) bool { return slices.Contains(t.Resources, id) })
+			if at < 0 || i < 100 && !strings.Contains(s.reported[at].Text, id+" starts") || !strings.HasSuffix(s.reported[at].Text, "Cause: node a joined") {
+				t.Fatalf("%s of %d has no decision with a cause: %v", id, n, s.reported)
 			}
 		}
 	}
@@ -159,8 +159,8 @@ func TestDecisionAwaitsProbes(t *testing.T) {
 	for code, want := range map[resources.Code]int{resources.NotRunning: 1, resources.OK: 0} {
 		s := probing(t)
 		s.result("monitor r a", code)
-		if len(s.told) != want {
-			t.Errorf("the probe says %v: want %d decisions, got %v", code, want, s.told)
+		if len(s.reported) != want {
+			t.Errorf("the probe says %v: want %d decisions, got %v", code, want, s.reported)
 		}
 	}
 }

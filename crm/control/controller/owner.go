@@ -35,7 +35,7 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 			key, _ := transition.ParseKey(last.Key())
 			ours := key.UUID == c.uuid && key.Transition > c.completed
 			m := c.nodes[name]
-			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.life == lapsed || m.life == silenced || m.life == proven) && m.ran[op.Instance]
+			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.state == lapsed || m.state == silenced || m.state == proven) && m.ran[op.Instance]
 		}
 	}
 	return had

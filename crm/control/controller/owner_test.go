@@ -45,7 +45,7 @@ func TestOwnerGoneAfterStop(t *testing.T) {
 }
 
 // A stop of an earlier transition does not say who has taken the address since then.
-func TestOwnerGoneIsNews(t *testing.T) {
+func TestOwnerGoneNeedsARecentStop(t *testing.T) {
 	s := running(t)
 	s.next(chain("stop r b"))
 	s.reconsider("test")

@@ -52,9 +52,9 @@ func audited(p Plan, s *status.Status) Plan {
 	return p
 }
 
-// ask calls the planner. If that panics, the plan is to do nothing until the next change or recheck: the same input would panic again,
+// callPlanner calls the planner. If that panics, the plan is to do nothing until the next change or recheck: the same input would panic again,
 // on any DC, while a daemon that goes on still holds its lease, monitors its resources and accepts the change that helps.
-func (c *Controller) ask(input *cib.CIB) (p Plan, err error) {
+func (c *Controller) callPlanner(input *cib.CIB) (p Plan, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			c.log(Warn, "the scheduler panicked", "err", cause, "stack", string(debug.Stack()))
@@ -64,16 +64,16 @@ func (c *Controller) ask(input *cib.CIB) (p Plan, err error) {
 	return c.plan(input, c.now)
 }
 
-// tellFaults reports the faults that the last plan did not have, and saves the input that shows them.
-func (c *Controller) tellFaults(faults []string, input *cib.CIB) {
-	news := slices.DeleteFunc(slices.Clone(faults), func(text string) bool { return slices.Contains(c.faults, text) })
-	if c.faults = faults; len(news) == 0 {
+// reportFaults reports the faults that the last plan did not have, and saves the input that shows them.
+func (c *Controller) reportFaults(faults []string, input *cib.CIB) {
+	added := slices.DeleteFunc(slices.Clone(faults), func(text string) bool { return slices.Contains(c.faults, text) })
+	if c.faults = faults; len(added) == 0 {
 		return
 	}
 	c.transition++
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
-	for _, text := range news[:min(len(news), mostIntents)] {
-		c.tell(command.Told{Kind: "decision", Warning: true,
+	for _, text := range added[:min(len(added), maxIntents)] {
+		c.report(command.Told{Kind: "decision", Warning: true,
 			Text: fmt.Sprintf("%s. This is a bug in Systole: please report it and include input-%d-%d, the scheduler input saved on node %s", text, c.term, c.transition, c.node)})
 	}
 }

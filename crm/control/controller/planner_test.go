@@ -18,25 +18,25 @@ func TestPanicCostsOnePlan(t *testing.T) {
 	s.saw()
 	working := s.ctl.plan
 	s.ctl.plan = func(*cib.CIB, time.Time) (Plan, error) { panic("index out of range") }
-	reports := func() (told, saved int) {
-		s.ctl.want("a test")
+	reports := func() (reported, saved int) {
+		s.ctl.requestPlan("a test")
 		for _, e := range s.ctl.Step(Tick{}, s.now) {
 			switch e := e.(type) {
 			case Tell:
 				if e.Warning && strings.Contains(e.Text, "index out of range") {
-					told++
+					reported++
 				}
 			case SaveInput:
 				saved++
 			}
 		}
-		return told, saved
+		return reported, saved
 	}
-	if told, saved := reports(); told != 1 || saved != 1 {
-		t.Errorf("the first panic: %d reports and %d inputs, want one of each", told, saved)
+	if reported, saved := reports(); reported != 1 || saved != 1 {
+		t.Errorf("the first panic: %d reports and %d inputs, want one of each", reported, saved)
 	}
-	if told, saved := reports(); told != 0 || saved != 0 {
-		t.Errorf("the same again: %d reports and %d inputs, want none", told, saved)
+	if reported, saved := reports(); reported != 0 || saved != 0 {
+		t.Errorf("the same again: %d reports and %d inputs, want none", reported, saved)
 	}
 	s.ctl.plan = working
 	s.next(chain("stop r b"))

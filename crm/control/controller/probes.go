@@ -88,15 +88,15 @@ func awaitNeighbours(g *transition.Graph, s *status.Status) {
 	if len(probes) == 0 {
 		return
 	}
-	ties, synapses := division.Read(effective.Read(s.Source, s.Now)), indexed(g)
+	dependencies, synapses := division.Read(effective.Read(s.Source, s.Now)), indexed(g)
 	for _, probe := range probes {
 		id := status.BaseName(probe.Resource.ID)
 		var held []*transition.Synapse
-		for prerequisite := range ties.Prerequisites.From(division.IDs{id: true}) {
+		for prerequisite := range dependencies.Prerequisites.From(division.IDs{id: true}) {
 			held = append(held, downs[place{prerequisite, probe.Node}]...)
 		}
-		for _, rival := range ties.Apart[id] {
-			held = append(held, ups[place{rival, probe.Node}]...)
+		for _, antiColocated := range dependencies.Apart[id] {
+			held = append(held, ups[place{antiColocated, probe.Node}]...)
 		}
 		earlier := synapses.before(probe.ID)
 		for _, x := range held {

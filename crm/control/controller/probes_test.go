@@ -146,7 +146,7 @@ func TestPrerequisitesWaitForProbeAfterCleanup(t *testing.T) {
 }
 
 // The history of x and y on node a was cleared, and the scheduler has no other reason to keep p from there.
-func TestRivalsWaitForProbeAfterCleanup(t *testing.T) {
+func TestAntiColocatedWaitForProbeAfterCleanup(t *testing.T) {
 	const all = "primitive x ocf:pacemaker:Dummy\nprimitive y ocf:pacemaker:Dummy\ngroup g x y\nlocation l g inf: b\n" +
 		"primitive p ocf:pacemaker:Dummy\nprimitive q ocf:pacemaker:Dummy\ngroup h p q\nlocation m h 100: a\n" +
 		"@op b x monitor 7\n@op b y monitor 7\n@op a p stop 0\n@op b p monitor 7\n@op a q stop 0\n@op b q monitor 7\n"

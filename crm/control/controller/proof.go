@@ -43,8 +43,8 @@ func (c *Controller) idleWitness(node string) bool {
 	return !c.apart && command.IsIdleWitness(c.cib.Root(), node)
 }
 
-// knownProof is the answer for one version of the CIB.
-type knownProof struct {
+// cachedProof is the answer for one version of the CIB.
+type cachedProof struct {
 	of *cib.CIB
 	Proof
 }
@@ -52,7 +52,7 @@ type knownProof struct {
 func (c *Controller) proofFor(node string) Proof {
 	m := c.member(node)
 	if m.proof.of != c.cib {
-		m.proof = knownProof{c.cib, c.findProof(node)}
+		m.proof = cachedProof{c.cib, c.findProof(node)}
 	}
 	return m.proof.Proof
 }
@@ -61,28 +61,28 @@ func (c *Controller) findProof(node string) Proof {
 	r := c.record(node)
 	waits := c.options().UnfencedTakeover() == options.TakeoverOnConfirmation && !r.Silent()
 	switch {
-	case c.idleWitness(node), c.isDispensable(r):
+	case c.idleWitness(node), c.needsNoFencing(r):
 		return NoProof
-	case c.fencing():
+	case c.fencingEnabled():
 		return ByFencing
-	case waits && slices.ContainsFunc(c.holdings(r), holding.writesData):
+	case waits && slices.ContainsFunc(c.activeResources(r), activeResource.writesData):
 		return ByConfirmation
 	}
 	return ByTimeout
 }
 
-func (c *Controller) isDispensable(r command.NodeRecord) bool {
+func (c *Controller) needsNoFencing(r command.NodeRecord) bool {
 	attributes := effective.Read(c.cib.Root(), c.now).Node(r.Name)
 	if c.apart || WantsFencing(attributes) || r.FenceRequest() != "" {
 		return false
 	}
-	return len(c.indispensable(r)) == 0
+	return len(c.needingProof(r)) == 0
 }
 
-// indispensable returns the holdings that cannot start elsewhere before the node is known to be off.
-func (c *Controller) indispensable(r command.NodeRecord) []holding {
-	return slices.DeleteFunc(c.holdings(r), func(h holding) bool {
-		movesAnyway := c.fencing() && !h.sharesData && c.promisedQuick(r).Has(h.id)
+// needingProof returns the holdings that cannot start elsewhere before the node is known to be off.
+func (c *Controller) needingProof(r command.NodeRecord) []activeResource {
+	return slices.DeleteFunc(c.activeResources(r), func(h activeResource) bool {
+		movesAnyway := c.fencingEnabled() && !h.sharesData && c.promisedQuick(r).Has(h.id)
 		return movesAnyway || h.mayRunTwice()
 	})
 }
@@ -92,7 +92,7 @@ func (c *Controller) indispensable(r command.NodeRecord) []holding {
 func NeedsProofFor(doc *cib.CIB, node string, now time.Time) (ids []string) {
 	c := &Controller{cib: doc, now: now}
 	proof := c.findProof(node)
-	for _, h := range c.indispensable(c.record(node)) {
+	for _, h := range c.needingProof(c.record(node)) {
 		waits := proof == ByFencing || proof == ByConfirmation && h.writesData()
 		if id := status.BaseName(h.id); waits && !h.unprobed && !slices.Contains(ids, id) {
 			ids = append(ids, id)
@@ -109,9 +109,9 @@ func (c *Controller) nodeTimedOut(node string) {
 	}
 }
 
-// excuse treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
-func (c *Controller) excuse(node string) {
-	l := c.lifeOf(node)
+// skipProof treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
+func (c *Controller) skipProof(node string) {
+	l := c.stateOf(node)
 	missing := l.unproven() || l == proven
 	if missing && !c.record(node).Online && c.proofFor(node) == NoProof {
 		c.member(node).apply(isExcused)

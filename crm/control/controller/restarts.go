@@ -73,7 +73,7 @@ func (c *Controller) resume(r *run, p pausedAction) bool {
 	if c.now.Before(p.until) && !r.aborted() {
 		return false
 	}
-	c.want("the pause before " + inWords(p.action) + " ended")
+	c.requestPlan("the pause before " + actionText(p.action) + " ended")
 	c.confirm(r, p.action.ID, transition.ActionFailed)
 	return true
 }

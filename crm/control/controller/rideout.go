@@ -20,19 +20,19 @@ import (
 func (c *Controller) nodeSuspect(node string) {
 	m := c.member(node)
 	m.apply(isSuspected)
-	m.miss(c.now)
+	m.countLoss(c.now)
 	m.suspect = true
 	c.log(Info, "a node is not responding; waiting for it to return", "node", node, "ride-out", c.record(node).Promise.RideOut.Span)
 	c.rememberOwned(node)
-	c.abandon(node)
-	if c.fencing() && !c.apart {
+	c.abandonActions(node)
+	if c.fencingEnabled() && !c.apart {
 		c.effects = append(c.effects, WatchPower{Node: node})
 	}
 }
 
 func (c *Controller) suspectNodes() (names []string) {
 	for name, m := range c.nodes {
-		if m.life.ridesOut() {
+		if m.state.ridesOut() {
 			names = append(names, name)
 		}
 	}
@@ -51,8 +51,8 @@ func (c *Controller) withSuspectsFrozen() *cib.CIB {
 	return input
 }
 
-// unanswered are the starts and promotions that the suspects have recorded as pending (rule I12 of the interlock).
-func (c *Controller) unanswered() (all []interlock.Running) {
+// unansweredStarts are the starts and promotions that the suspects have recorded as pending (rule I12 of the interlock).
+func (c *Controller) unansweredStarts() (all []interlock.Running) {
 	for _, node := range c.suspectNodes() {
 		for h := range c.record(node).Histories() {
 			last := h.Last()
@@ -93,7 +93,7 @@ func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 // quickOn lists what a node whose lease has ended has promised to stop at once, and is not recorded as stopped yet.
 func (c *Controller) quickOn(r command.NodeRecord) []string {
 	quick := c.promisedQuick(r)
-	fencing := c.fencing()
+	fencing := c.fencingEnabled()
 	return slices.DeleteFunc(r.MayRun(), func(id string) bool {
 		h := r.History(id)
 		mayMove := fencing || h.SilencedBy(r.Incarnation)
@@ -117,8 +117,8 @@ func (c *Controller) reprobeAfterRestart(e NodeReady) {
 	}
 }
 
-// reprobeTaken has a node that is back probe what was recorded as stopped in its absence. If its clock stood still, it has stopped nothing.
-func (c *Controller) reprobeTaken(node string) {
+// reprobePresumedStops has a node that is back probe what was recorded as stopped in its absence. If its clock stood still, it has stopped nothing.
+func (c *Controller) reprobePresumedStops(node string) {
 	r := c.record(node)
 	c.noteHomes(r)
 	for h := range r.Histories() {

@@ -10,13 +10,13 @@ import (
 
 // This file carries out a transition: it starts the actions that may start and notes their outcomes.
 
-// walk marks overdue actions as failed and starts every action that may start now. Actions that end
+// driveRun marks overdue actions as failed and starts every action that may start now. Actions that end
 // at once allow others to start, so it repeats until nothing more can start.
-func (c *Controller) walk(r *run) {
+func (c *Controller) driveRun(r *run) {
 	for _, a := range r.Expire(c.now) {
 		c.log(Warn, "an action did not report a result in time", "action", describe(a), "transition", r.number)
-		c.missed(r.orders[a.ID])
-		c.want(inWords(a) + " did not report a result")
+		c.noteMissedOrder(r.orders[a.ID])
+		c.requestPlan(actionText(a) + " did not report a result")
 	}
 	c.limitJobs(r)
 	for started := true; started; {
@@ -32,7 +32,7 @@ func (c *Controller) walk(r *run) {
 			c.sendRecorded(r, record)
 		}
 	}
-	r.shutdowns = slices.DeleteFunc(r.shutdowns, func(a *transition.Action) bool { return c.dismiss(r, a) })
+	r.shutdowns = slices.DeleteFunc(r.shutdowns, func(a *transition.Action) bool { return c.orderShutdown(r, a) })
 	r.held = slices.DeleteFunc(r.held, func(h heldAction) bool { return c.release(r, h) })
 	r.paused = slices.DeleteFunc(r.paused, func(p pausedAction) bool { return c.resume(r, p) })
 	c.failNotDue(r)
@@ -45,7 +45,7 @@ func (c *Controller) sendRecorded(r *run, orders []Order) {
 		for _, o := range orders {
 			m := c.member(o.Node)
 			switch {
-			case ok && m.life.present() && m.losses != o.Losses:
+			case ok && m.state.present() && m.losses != o.Losses:
 				c.cancelPending(o)
 			case !r.Awaits(o.Action):
 			case ok:
@@ -61,8 +61,8 @@ func (c *Controller) sendRecorded(r *run, orders []Order) {
 func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) {
 	// A plan takes a resource without history for stopped. If a probe finds it running, the plan ends before it has done anything.
 	if a.Kind != transition.KindPseudo && !isProbe(a) {
-		c.tellDecision(r.untold, r.named)
-		r.untold = nil
+		c.reportDecision(r.unreported, r.causeNodes)
+		r.unreported = nil
 	}
 	switch {
 	case a.Kind == transition.KindPseudo:
@@ -73,7 +73,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 		c.proposeAction(r, a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
 	case c.apart && a.Node != c.node && slices.Contains([]resources.Action{resources.ActionMonitor, resources.ActionCancel, resources.ActionNotify}, resources.Action(a.Task)):
 		c.confirm(r, a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
-	case a.Task == transition.TaskCancel && c.lifeOf(a.Node).ridesOut():
+	case a.Task == transition.TaskCancel && c.stateOf(a.Node).ridesOut():
 		c.confirm(r, a.ID, transition.Succeeded) // its monitors go on
 	case c.hold(r, a), c.pause(r, a):
 	case c.takesOrders(r, cmp.Or(a.Router, a.Node), a):
@@ -81,7 +81,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 			return o, true
 		}
 		c.send(r, o)
-		if a.Task == transition.TaskCancel && !c.recorded(a) {
+		if a.Task == transition.TaskCancel && !c.hasMonitorRecord(a) {
 			c.confirm(r, a.ID, transition.Succeeded) // the CIB has no record whose removal could confirm it
 		}
 	}
@@ -90,7 +90,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 
 // takesOrders says whether a node is there to carry out an action. If it is not, the action fails.
 func (c *Controller) takesOrders(r *run, node string, a *transition.Action) bool {
-	present := c.lifeOf(node).present()
+	present := c.stateOf(node).present()
 	if !present {
 		c.holdOff()
 		c.confirm(r, a.ID, transition.ActionFailed)
@@ -98,8 +98,8 @@ func (c *Controller) takesOrders(r *run, node string, a *transition.Action) bool
 	return present
 }
 
-// recorded says whether the CIB has a record of the recurring operation that an action cancels.
-func (c *Controller) recorded(a *transition.Action) bool {
+// hasMonitorRecord says whether the CIB has a record of the recurring operation that an action cancels.
+func (c *Controller) hasMonitorRecord(a *transition.Action) bool {
 	for op := range c.record(a.Node).History(a.Resource.ID).Operations() {
 		if op.Interval() > 0 && op.Interval() == a.Interval() {
 			return true
@@ -126,9 +126,9 @@ func (c *Controller) startCluster(r *run, a *transition.Action) {
 	}
 }
 
-// dismiss tells a node to leave, and returns false while that must wait. A plan does not know what its own probes will find, and
+// orderShutdown tells a node to leave, and returns false while that must wait. A plan does not know what its own probes will find, and
 // a resource that they find on a node that has left could neither be stopped nor started elsewhere.
-func (c *Controller) dismiss(r *run, a *transition.Action) (done bool) {
+func (c *Controller) orderShutdown(r *run, a *transition.Action) (done bool) {
 	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && isProbe(p.Action) }
 	switch {
 	case !r.Awaits(a.ID) || !c.takesOrders(r, a.Node, a):
@@ -137,7 +137,7 @@ func (c *Controller) dismiss(r *run, a *transition.Action) (done bool) {
 	case r.aborted() || c.cause != "":
 		c.confirm(r, a.ID, transition.ActionFailed) // the next plan decides
 	default:
-		c.member(a.Node).apply(isToldToLeave)
+		c.member(a.Node).apply(isOrderedToLeave)
 		o := c.order(r, a)
 		o.Shutdown = true
 		c.writeNodes() // expected=down before it goes
@@ -174,34 +174,34 @@ func (c *Controller) order(r *run, a *transition.Action) Order {
 	return o
 }
 
-func (c *Controller) refused(e OrderRefused) {
-	r, o, ok := c.sent(e.Transition, e.Action)
+func (c *Controller) handleRefused(e OrderRefused) {
+	r, o, ok := c.findOrder(e.Transition, e.Action)
 	if !ok {
 		return
 	}
 	c.log(Warn, "a node refused an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 	c.holdOff()
-	c.missed(o)
-	c.failUnbegun(r, o)
+	c.noteMissedOrder(o)
+	c.failUnstarted(r, o)
 }
 
-// withdrawn ends an order that the DC has taken back. The node is not to blame, so the next plan follows at once, and does not avoid it.
-func (c *Controller) withdrawn(e OrderWithdrawn) {
-	if r, o, ok := c.sent(e.Transition, e.Action); ok {
-		c.failUnbegun(r, o)
+// handleWithdrawn ends an order that the DC has taken back. The node is not to blame, so the next plan follows at once, and does not avoid it.
+func (c *Controller) handleWithdrawn(e OrderWithdrawn) {
+	if r, o, ok := c.findOrder(e.Transition, e.Action); ok {
+		c.failUnstarted(r, o)
 	}
 }
 
-// sent finds an order that is in flight.
-func (c *Controller) sent(number int, id transition.ActionID) (r *run, o Order, ok bool) {
-	if r = c.numbered(number); r != nil && r.Awaits(id) {
+// findOrder finds an order that is in flight.
+func (c *Controller) findOrder(number int, id transition.ActionID) (r *run, o Order, ok bool) {
+	if r = c.findRun(number); r != nil && r.Awaits(id) {
 		o, ok = r.orders[id]
 	}
 	return r, o, ok
 }
 
-// failUnbegun ends an order that its node has not begun. Its pending record is wrong then.
-func (c *Controller) failUnbegun(r *run, o Order) {
+// failUnstarted ends an order that its node has not begun. Its pending record is wrong then.
+func (c *Controller) failUnstarted(r *run, o Order) {
 	if o.Op.Action.MayActivate() {
 		c.cancelPending(o)
 	}
@@ -212,11 +212,11 @@ func (c *Controller) cancelPending(o Order) {
 	c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, nil)
 }
 
-// cancelled ends an order that the node's own policy has cancelled.
-func (c *Controller) cancelled(r *run, id transition.ActionID, reason string) {
+// handleCancelled ends an order that the node's own policy has cancelled.
+func (c *Controller) handleCancelled(r *run, id transition.ActionID, reason string) {
 	if o, sent := r.orders[id]; c.confirm(r, id, transition.ActionFailed) && sent {
 		c.log(Warn, "a node did not carry out an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", reason)
 		c.holdOff()
-		c.missed(o)
+		c.noteMissedOrder(o)
 	}
 }

@@ -17,10 +17,10 @@ import (
 // run is a transition that is being carried out.
 type run struct {
 	*transition.Run
-	number int
-	graph  *transition.Graph
-	basis  *cib.CIB // what it was planned for
-	level  Level    // of its lines in the log
+	number      int
+	graph       *transition.Graph
+	plannedFrom *cib.CIB // what it was planned for
+	level       Level    // of its lines in the log
 
 	// orders are the orders that were sent, by action; keys finds their actions by the transition key.
 	orders map[transition.ActionID]Order
@@ -28,8 +28,8 @@ type run struct {
 	// superseded says that a later plan was made without its results, so each of them is news.
 	superseded bool
 	mayRetry   bool // see [Plan]
-	// sequel is why its results so far need another plan, although they are as expected; "" if they do not.
-	sequel string
+	// replanCause is why its results so far need another plan, although they are as expected; "" if they do not.
+	replanCause string
 	// fenceFailed says that a fencing failed: the next attempt makes the next plan.
 	fenceFailed bool
 	// notDue are fencings whose next attempt may not begin yet; see failNotDue.
@@ -40,9 +40,9 @@ type run struct {
 	held []heldAction
 	// paused are restarts that came too soon; see restarts.go.
 	paused []pausedAction
-	// untold is the decision until it is reported, named are the nodes in its cause; see start.
-	untold []transition.Intent
-	named  []string
+	// unreported is the decision until it is reported, named are the nodes in its cause; see start.
+	unreported []transition.Intent
+	causeNodes []string
 }
 
 // adopted is the number of a run whose actions this DC has not planned.
@@ -50,7 +50,7 @@ const adopted = -1
 
 // beginRun adds a run. The actions that are running already count against its limits.
 func (c *Controller) beginRun(g *transition.Graph, number int) *run {
-	r := &run{Run: transition.NewRun(g), number: number, graph: g, basis: c.cib, level: Debug,
+	r := &run{Run: transition.NewRun(g), number: number, graph: g, plannedFrom: c.cib, level: Debug,
 		orders: map[transition.ActionID]Order{}, keys: map[string]transition.ActionID{}}
 	for _, p := range c.running() {
 		r.Beside(p.Action)
@@ -75,7 +75,7 @@ func (c *Controller) finish(r *run) {
 	switch {
 	case r.superseded:
 	case state == transition.Complete: // the plan expected these results; only a new fact needs another plan
-		c.cause = cmp.Or(c.cause, r.sequel)
+		c.cause = cmp.Or(c.cause, r.replanCause)
 		c.complete()
 	case state == transition.Stalled && len(c.runs) > 0: // on a limit, until an earlier action ends
 	case state == transition.Stalled:
@@ -97,12 +97,12 @@ func (c *Controller) finish(r *run) {
 func (c *Controller) complete() {
 	c.completed = c.transition
 	c.forgetOwned()
-	c.endExploring()
+	c.rebalanceAfterProbes()
 	c.origins.completed(c.cause != "" || len(c.waits) > 0)
 }
 
 // holdOff delays the next plan.
-func (c *Controller) holdOff() { c.notUntil = c.now.Add(holdOff) }
+func (c *Controller) holdOff() { c.planNotBefore = c.now.Add(holdOff) }
 
 // confirm notes the outcome of an action, if it is in flight. A failure needs a new plan.
 func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outcome) (inFlight bool) {
@@ -111,29 +111,29 @@ func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outc
 	}
 	switch a := r.Action(id); {
 	case out != transition.Succeeded:
-		c.want(inWords(a) + " did not succeed")
+		c.requestPlan(actionText(a) + " did not succeed")
 	case r.superseded:
-		c.want(inWords(a) + " completed")
+		c.requestPlan(actionText(a) + " completed")
 	case a.Is(resources.ActionDemote) && !r.has(resources.ActionPromote): // a failure has kept this plan from promoting, and the next may
-		r.sequel = "an instance was demoted"
+		r.replanCause = "an instance was demoted"
 	case a.Is(resources.ActionMigrateFrom):
-		r.sequel = migrationEnded
+		r.replanCause = migrationEnded
 	case a.Is(resources.ActionStop) && r.mayRetry:
-		r.sequel = cmp.Or(r.sequel, "a failed resource may be retried")
+		r.replanCause = cmp.Or(r.replanCause, "a failed resource may be retried")
 	}
 	return true
 }
 
-// sequel is the cause for which the newest transition wants another plan, and when it stops waiting for its slow actions; "" if there is none.
-func (c *Controller) sequel() (cause string, at time.Time) {
-	if r := c.numbered(c.transition); r != nil && !r.superseded && r.sequel != "" {
-		return r.sequel, c.slowAt()
+// pendingReplan is the cause for which the newest transition wants another plan, and when it stops waiting for its slow actions; "" if there is none.
+func (c *Controller) pendingReplan() (cause string, at time.Time) {
+	if r := c.findRun(c.transition); r != nil && !r.superseded && r.replanCause != "" {
+		return r.replanCause, c.settleDeadline()
 	}
 	return "", at
 }
 
-// numbered finds a transition; nil if it has ended.
-func (c *Controller) numbered(number int) *run {
+// findRun finds a transition; nil if it has ended.
+func (c *Controller) findRun(number int) *run {
 	for _, r := range c.runs {
 		if r.number == number {
 			return r
@@ -142,8 +142,8 @@ func (c *Controller) numbered(number int) *run {
 	return nil
 }
 
-// ordered finds the action with a transition key; the run is nil if it has ended, or is not this DC's.
-func (c *Controller) ordered(key string) (*run, transition.ActionID) {
+// findAction finds the action with a transition key; the run is nil if it has ended, or is not this DC's.
+func (c *Controller) findAction(key string) (*run, transition.ActionID) {
 	for _, r := range slices.Backward(c.runs) { // an action that was given up may have been adopted since
 		if id, sent := r.keys[key]; sent {
 			return r, id
@@ -154,7 +154,7 @@ func (c *Controller) ordered(key string) (*run, transition.ActionID) {
 
 // awaits says whether the action with a transition key is in flight.
 func (c *Controller) awaits(key string) bool {
-	r, id := c.ordered(key)
+	r, id := c.findAction(key)
 	return r != nil && r.Awaits(id)
 }
 
@@ -171,17 +171,17 @@ func (c *Controller) running() iter.Seq2[*run, transition.Pending] {
 	}
 }
 
-// flight is an action in flight.
-type flight struct {
+// inFlightAction is an action in flight.
+type inFlightAction struct {
 	*transition.Action
 	run *run
 }
 
 // inFlight returns the actions that are under way on a node; with tasks, only those.
-func (c *Controller) inFlight(node string, tasks ...string) (flights []flight) {
+func (c *Controller) inFlight(node string, tasks ...string) (flights []inFlightAction) {
 	for r, p := range c.running() {
 		if a := p.Action; a.Node == node && (tasks == nil || slices.Contains(tasks, a.Task)) {
-			flights = append(flights, flight{a, r})
+			flights = append(flights, inFlightAction{a, r})
 		}
 	}
 	return flights

@@ -45,10 +45,10 @@ func TestPlansThatEndAtOnceAreBounded(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.elect("a", "b")
 	before := s.planned
-	s.next(func(*transition.Graph) { s.ctl.want("the plan") })
+	s.next(func(*transition.Graph) { s.ctl.requestPlan("the plan") })
 	s.plans = append(s.plans, slices.Repeat(s.plans[s.planned:], 100)...)
 	s.reconsider("news")
-	if plans := s.planned - before; plans != mostPlansAtOnce {
-		t.Errorf("%d plans without a pause, want %d", plans, mostPlansAtOnce)
+	if plans := s.planned - before; plans != maxPlansPerStep {
+		t.Errorf("%d plans without a pause, want %d", plans, maxPlansPerStep)
 	}
 }

@@ -27,15 +27,15 @@ type watchdogWait struct {
 
 func (c *Controller) awaitWatchdog(e LeaseWithheld) {
 	w := &watchdogWait{LeaseWithheld: e, since: c.now}
-	if c.lifeOf(e.Target).unproven() {
+	if c.stateOf(e.Target).unproven() {
 		w.unleased = c.now.Sub(c.nodes[e.Target].lostAt)
 	}
 	c.watchdogWaits = append(c.watchdogWaits, w)
 }
 
-// watchWatchdogs answers the waits that are over. When one is due, its length is computed again, because the record of the
+// finishWatchdogWaits answers the waits that are over. When one is due, its length is computed again, because the record of the
 // node or the option may have changed meanwhile.
-func (c *Controller) watchWatchdogs() {
+func (c *Controller) finishWatchdogWaits() {
 	c.watchdogWaits = slices.DeleteFunc(c.watchdogWaits, func(s *watchdogWait) bool {
 		if c.now.Before(s.until) {
 			return false

@@ -17,21 +17,21 @@ import (
 // script drives a controller by hand: effects are collected as short lines, and
 // proposals are committed when the test says so.
 type script struct {
-	t       *testing.T
-	ctl     *Controller
-	now     time.Time
-	cib     *cib.CIB
-	index   uint64
-	plans   []func(*transition.Graph) // what the next plans hold, in order
-	planned int
-	asked   *cib.CIB         // what the last plan was made for
-	orders  map[string]Order // by "task rsc node", the newest
-	fences  []Fence
-	waiting []Propose
-	lines   []string
-	hearing Hearing // the answer to a Survey
-	dogs    []WatchdogDone
-	told    []command.Told
+	t        *testing.T
+	ctl      *Controller
+	now      time.Time
+	cib      *cib.CIB
+	index    uint64
+	plans    []func(*transition.Graph) // what the next plans hold, in order
+	planned  int
+	asked    *cib.CIB         // what the last plan was made for
+	orders   map[string]Order // by "task rsc node", the newest
+	fences   []Fence
+	waiting  []Propose
+	lines    []string
+	hearing  Hearing // the answer to a Survey
+	dogs     []WatchdogDone
+	reported []command.Told
 
 	unfinished map[string][]Unfinished // the answer to an Inquire, by node
 }
@@ -117,7 +117,7 @@ func (s *script) step(e Event) {
 		case WatchdogDone:
 			s.dogs = append(s.dogs, eff)
 		case Tell:
-			s.told = append(s.told, eff.Told)
+			s.reported = append(s.reported, eff.Told)
 		case Decided:
 			if eff.Level == Warn {
 				s.lines = append(s.lines, "warn "+eff.Message)
@@ -129,8 +129,8 @@ func (s *script) step(e Event) {
 // reconsider asks for a new plan although nothing in the CIB has changed.
 func (s *script) reconsider(cause string) {
 	s.t.Helper()
-	s.ctl.want(cause)
-	s.ctl.notUntil = time.Time{}
+	s.ctl.requestPlan(cause)
+	s.ctl.planNotBefore = time.Time{}
 	s.step(Tick{})
 }
 

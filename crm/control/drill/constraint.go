@@ -18,7 +18,7 @@ func Pinned(root *cib.Element, services Services) *cib.Element {
 
 // Moved is [Pinned], and keeps the other services [steady].
 func Moved(s *status.Status, services Services) *cib.Element {
-	return steady(s, Pinned(s.Source, services), services)
+	return pinOthers(s, Pinned(s.Source, services), services)
 }
 
 // Emptied is [Moved] for the standbys of a round, and also bans all that still runs on the round's node.
@@ -31,7 +31,7 @@ func Emptied(s *status.Status, r Round) *cib.Element {
 			all = append(all, ban(Service{ID: part.ID, Node: r.Node}))
 		}
 	}
-	return steady(s, constrained(s.Source, all), r.Away)
+	return pinOthers(s, constrained(s.Source, all), r.Away)
 }
 
 func pins(services Services) (all []*cib.Element) {

@@ -42,7 +42,7 @@ func after(t *testing.T, root *cib.Element, changes ...string) *cib.Element {
 		if err := d.Load(text, clitext.LoadUpdate); err != nil {
 			t.Fatal(err)
 		}
-		root = atRest(root.WithChildren(d.Configuration(), root.Child("status")), now).Source
+		root = simulateToIdle(root.WithChildren(d.Configuration(), root.Child("status")), now).Source
 	}
 	return root
 }
@@ -96,13 +96,13 @@ func TestPinsYieldToAFailover(t *testing.T) {
 	if Try(Pinned(after(t, root, "node 2: b attributes master-disk=-1"), round.Away), now, round.Away) == nil {
 		t.Error("a pin promotes a stale replica")
 	}
-	away := after(t, Emptied(atRest(Pinned(root, round.Away), now), round), "")
+	away := after(t, Emptied(simulateToIdle(Pinned(root, round.Away), now), round), "")
 	if err := Try(away, now, round.Away); err != nil {
 		t.Fatal(err)
 	}
 	states := away.Child("status")
 	down := states.Children()[1].With("in_ccm", "false").With("crmd", "offline").With("expected", "down").WithChildren()
-	got := round.Home.Whereabouts(atRest(away.WithChildren(away.Child("configuration"), states.ReplaceChild(1, down)), now))
+	got := round.Home.Whereabouts(simulateToIdle(away.WithChildren(away.Child("configuration"), states.ReplaceChild(1, down)), now))
 	if strings.Contains(got, "not running") {
 		t.Errorf("without b: %s", got)
 	}

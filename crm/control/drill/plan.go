@@ -108,7 +108,7 @@ func (p *planner) rounds(n *status.Node) error {
 	movable := p.movable(n)
 	var rounds []Round
 	for left := movable; len(left) > 0; {
-		r, err := p.round(n, p.companions(left[0]))
+		r, err := p.round(n, p.movingTogether(left[0]))
 		if err != nil {
 			return err
 		}
@@ -146,8 +146,8 @@ func (p *planner) movable(n *status.Node) (all Services) {
 	return all
 }
 
-// companions returns what leaves a node in one round: the parts of a service, and of those that it must run beside.
-func (p *planner) companions(first Service) Services {
+// movingTogether returns what leaves a node in one round: the parts of a service, and of those that it must run beside.
+func (p *planner) movingTogether(first Service) Services {
 	own := division.IDs{}
 	whole, _ := p.index.Of(first.ID)
 	for _, r := range whole.Primitives() {
@@ -171,9 +171,9 @@ func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
 	}
 	names := strings.Join(p.index.NamesOf(leaving.IDs()), ", ")
 	r := Round{Node: n.Name}
-	after := Running(atRest(constrained(p.s.Source, bans), p.s.Now))
+	after := Running(simulateToIdle(constrained(p.s.Source, bans), p.s.Now))
 	if away := after.where(leaving.has); len(away) == len(leaving) {
-		after = Running(atRest(Moved(p.s, away), p.s.Now))
+		after = Running(simulateToIdle(Moved(p.s, away), p.s.Now))
 	}
 	for _, home := range p.all {
 		i := slices.IndexFunc(after, home.same)
@@ -226,10 +226,10 @@ func (p *planner) empties(n *status.Node, r Round) bool {
 // tryReturn goes through a round on paper, so that no service is moved that could not come home.
 func (p *planner) tryReturn(r Round) error {
 	now := p.s.Now
-	away := atRest(Moved(p.s, r.Away), now)
+	away := simulateToIdle(Moved(p.s, r.Away), now)
 	if r.Fence {
-		emptied := atRest(Emptied(away, r), now)
-		away = atRest(Moved(emptied, r.Away), now)
+		emptied := simulateToIdle(Emptied(away, r), now)
+		away = simulateToIdle(Moved(emptied, r.Away), now)
 	}
 	if Try(Moved(away, r.Home), now, r.Home) != nil {
 		return fmt.Errorf("the constraints would not allow moving %s", r.Home.Phrase("back to"))
@@ -256,15 +256,15 @@ func (p *planner) whyFixed(v Service, home *status.Node) string {
 // maxTransitions is enough for a stack of promotable clones, each of which may need a transition of its own.
 const maxTransitions = 10
 
-// atRest is the cluster after it has done, on paper, all that a CIB calls for.
-func atRest(root *cib.Element, now time.Time) *status.Status {
+// simulateToIdle is the cluster after it has done, on paper, all that a CIB calls for.
+func simulateToIdle(root *cib.Element, now time.Time) *status.Status {
 	rounds := simulate.Settle(root, now, maxTransitions)
 	return status.Unpack(rounds[len(rounds)-1].CIB, now)
 }
 
 // Try returns an error unless all services would come up on their nodes under a CIB.
 func Try(root *cib.Element, now time.Time, wanted Services) error {
-	missing := wanted.Missing(atRest(root, now))
+	missing := wanted.Missing(simulateToIdle(root, now))
 	if len(missing) > 0 {
 		return fmt.Errorf("%s cannot run on %s now; see \"crm explain %[1]s\"", missing[0].ID, missing[0].Node)
 	}

@@ -40,7 +40,7 @@ func ResultsIn(s *status.Status) Results {
 		}
 	}
 	if len(all) == 0 {
-		all = Last(s.Source).implied(s)
+		all = Last(s.Source).legacyResults(s)
 	}
 	maps.DeleteFunc(all, func(id string, _ Result) bool {
 		_, configured := s.Resource(id)
@@ -49,8 +49,8 @@ func ResultsIn(s *status.Status) Results {
 	return all
 }
 
-// implied returns the results of a record from release 1.2.0 or earlier. One that names no service counts for all.
-func (r Record) implied(s *status.Status) Results {
+// legacyResults returns the results of a record from release 1.2.0 or earlier. One that names no service counts for all.
+func (r Record) legacyResults(s *status.Status) Results {
 	all := Results{}
 	if r.State != Passed && r.State != Failed {
 		return all
@@ -62,7 +62,7 @@ func (r Record) implied(s *status.Status) Results {
 		ids = partIDs(s, func(p catalog.Part) bool { return slices.Contains(words, p.ID) })
 	}
 	if len(ids) == 0 {
-		ids = partIDs(s, servesOnce)
+		ids = partIDs(s, hasOneProvider)
 	}
 	all.Set(ids, result)
 	return all

@@ -9,11 +9,11 @@ import (
 
 // This file has what the metadata of fence agents does not say.
 
-// powerless are agents whose status says nothing about a machine's power.
-var powerless = []string{"fence_dummy", "fence_watchdog", "fence_kdump", "fence_heuristics_ping"}
+// nonPowerAgents are agents whose status says nothing about a machine's power.
+var nonPowerAgents = []string{"fence_dummy", "fence_watchdog", "fence_kdump", "fence_heuristics_ping"}
 
-// oneWay are agents whose "on" may not undo their "off".
-var oneWay = []string{resources.FenceSBD, "fence_legacy", "fence_crosslink", "fence_compute", "fence_evacuate", "fence_ovh"}
+// irreversibleAgents are agents whose "on" may not undo their "off".
+var irreversibleAgents = []string{resources.FenceSBD, "fence_legacy", "fence_crosslink", "fence_compute", "fence_evacuate", "fence_ovh"}
 
 // hypervisors are the beginnings of the names of agents for virtual machines, without "fence_".
 var hypervisors = []string{
@@ -28,11 +28,11 @@ func (d Device) isVirtual() bool {
 
 // switchesPower says that the device's "off" and "on" are those of a power switch.
 func (d Device) switchesPower() bool {
-	return !slices.Contains(powerless, d.Agent) && !slices.Contains(oneWay, d.Agent)
+	return !slices.Contains(nonPowerAgents, d.Agent) && !slices.Contains(irreversibleAgents, d.Agent)
 }
 
-// halves returns the two actions that a reboot consists of; false if the agent resets the machine in another way.
-func (d Device) halves(agent *resources.Metadata) (off, on string, _ bool) {
+// rebootSteps returns the two actions that a reboot consists of; false if the agent resets the machine in another way.
+func (d Device) rebootSteps(agent *resources.Metadata) (off, on string, _ bool) {
 	method := d.Params["method"]
 	if p := agent.Parameter("method"); p != nil && method == "" {
 		method = p.Default

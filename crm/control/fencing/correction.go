@@ -39,7 +39,7 @@ var synonyms = [][]string{{"password", "passwd"}, {"username", "login"}, {"ip", 
 // DeviceIn returns the device that is meant. A password must never be sent to another one.
 func (c Correction) DeviceIn(s Setup, target string) (string, error) {
 	if c.Device != "" {
-		if len(s.ways(c.Device)) == 0 {
+		if len(s.variants(c.Device)) == 0 {
 			return "", fmt.Errorf(`there is no usable fence device %s: "stonith_admin --list-registered" lists the devices`, c.Device)
 		}
 		return c.Device, nil
@@ -88,8 +88,8 @@ func (c Correction) replaces(configured string) bool {
 	return slices.ContainsFunc(c.Names(), func(name string) bool { return slices.Contains(names, name) })
 }
 
-// hiding returns a runner whose results lack the secrets.
-func (c Correction) hiding(run Runner) Runner {
+// redacting returns a runner whose results lack the secrets.
+func (c Correction) redacting(run Runner) Runner {
 	return func(ctx context.Context, call Call) (resources.Result, string) {
 		res, node := run(ctx, call)
 		return redact.Result(res, slices.Sorted(maps.Values(c.Secrets))), node

@@ -64,7 +64,7 @@ var ErrNoDevice = errors.New("no fence device can fence the node; configure a de
 // delegate is the node that ran the last successful device.
 func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string, err error) {
 	s = r.Correction.apply(s)
-	f := fencing{Request: r, setup: s, run: r.Correction.hiding(run), wait: r.Delay}
+	f := fencing{Request: r, setup: s, run: r.Correction.redacting(run), wait: r.Delay}
 	if r.Action == "on" {
 		switch used, err := f.unfence(ctx); {
 		case err != nil:
@@ -75,16 +75,16 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 	}
 	var problems, unsure []error
 	for _, l := range s.Levels {
-		if err = f.level(ctx, l); err == nil {
+		if err = f.useLevel(ctx, l); err == nil {
 			return f.delegate, nil
 		}
 		problems = append(problems, err)
 	}
 	for _, d := range s.Devices {
-		if s.Topology || f.calledOff != nil {
+		if s.Topology || f.cancelled != nil {
 			break
 		}
-		able, err := f.able(ctx, d)
+		able, err := f.canFence(ctx, d)
 		if err != nil {
 			unsure = append(unsure, fmt.Errorf("device %s: %w", d.ID, err))
 		}
@@ -95,13 +95,13 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 			problems = append(problems, f.refuse(ctx, d.ID))
 			continue
 		}
-		if err = f.device(ctx, d, f.Action); err == nil {
+		if err = f.useDevice(ctx, d, f.Action); err == nil {
 			return f.delegate, nil
 		}
 		problems = append(problems, err)
 	}
-	if f.calledOff != nil {
-		return "", f.calledOff
+	if f.cancelled != nil {
+		return "", f.cancelled
 	}
 	if problems == nil {
 		problems = append(unsure, ErrNoDevice)
@@ -116,7 +116,7 @@ type fencing struct {
 	setup     Setup
 	wait      time.Duration // before the next device
 	delegate  string
-	calledOff error    // by Recheck
+	cancelled error    // by Recheck
 	toRestore []Device // of the current level
 }
 
@@ -124,26 +124,26 @@ type fencing struct {
 // tells whether there is one.
 func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
 	for _, own := range f.setup.storage {
-		ways := f.setup.ways(own.ID)
+		ways := f.setup.variants(own.ID)
 		if !slices.ContainsFunc(ways, func(d Device) bool {
 			if f.setup.Topology {
 				return d.Knows(f.Target) != No
 			}
-			able, _ := f.able(ctx, d)
+			able, _ := f.canFence(ctx, d)
 			return able
 		}) {
 			continue
 		}
 		anywhere := own
 		anywhere.Nodes = slices.Concat(own.Nodes, ways[0].Nodes)
-		agent, err := f.agent(ctx, anywhere)
+		agent, err := f.metadata(ctx, anywhere)
 		switch {
 		case err != nil:
 			err = fmt.Errorf("device %s: %w", own.ID, err)
 		case slices.ContainsFunc(agent.Actions, func(a resources.ActionSpec) bool { return a.Name == "on" && a.OnTarget }):
-			err = f.device(ctx, own, "on") // a SCSI key belongs to the node that registers it
+			err = f.useDevice(ctx, own, "on") // a SCSI key belongs to the node that registers it
 		default:
-			err = f.named(ctx, own.ID, "on")
+			err = f.useNamedDevice(ctx, own.ID, "on")
 		}
 		if err != nil {
 			return true, err
@@ -153,8 +153,8 @@ func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
 	return used, nil
 }
 
-// agent asks a device's agent for its metadata.
-func (f *fencing) agent(ctx context.Context, d Device) (*resources.Metadata, error) {
+// metadata asks a device's agent for its metadata.
+func (f *fencing) metadata(ctx context.Context, d Device) (*resources.Metadata, error) {
 	res, _ := f.run(ctx, Call{Device: d, Action: actionMetadata, Timeout: d.Timeout(actionMetadata, f.Timeout)})
 	if !ok(res) {
 		return nil, errors.New(res.Reason)
@@ -162,29 +162,29 @@ func (f *fencing) agent(ctx context.Context, d Device) (*resources.Metadata, err
 	return resources.ParseMetadata(res.Stdout)
 }
 
-// able asks whether a device can fence the target. The error says what to configure where that stays open.
-func (f *fencing) able(ctx context.Context, d Device) (bool, error) {
+// canFence asks whether a device can fence the target. The error says what to configure where that stays open.
+func (f *fencing) canFence(ctx context.Context, d Device) (bool, error) {
 	knows := d.Knows(f.Target)
 	if knows == AskAgent {
-		return f.ableByAgent(ctx, d)
+		return f.canFenceByAgent(ctx, d)
 	}
-	return knows == Yes || knows == AskList && f.lists(ctx, d) || knows == AskStatus && f.answers(ctx, d, f.Target, d.Port(f.Target)), nil
+	return knows == Yes || knows == AskList && f.listsTarget(ctx, d) || knows == AskStatus && f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)), nil
 }
 
-// ableByAgent is for devices without pcmk_host_list, pcmk_host_map and pcmk_host_check: their agent's
+// canFenceByAgent is for devices without pcmk_host_list, pcmk_host_map and pcmk_host_check: their agent's
 // list decides, else its status, else nothing (pacemaker-fenced(7)). But an agent without a list is
 // mostly one machine's own controller, which gives the same answer whoever it is asked for: it would
 // switch off one node, and another would count as fenced.
-func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
-	agent, err := f.agent(ctx, d)
+func (f *fencing) canFenceByAgent(ctx context.Context, d Device) (bool, error) {
+	agent, err := f.metadata(ctx, d)
 	if err != nil {
 		return false, err
 	}
 	if agent.Offers("list") {
-		return f.lists(ctx, d), nil
+		return f.listsTarget(ctx, d), nil
 	}
 	status := agent.Offers("status")
-	if status && !f.answers(ctx, d, f.Target, d.Port(f.Target)) {
+	if status && !f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)) {
 		return false, nil
 	}
 	switch {
@@ -192,38 +192,38 @@ func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
 		return true, nil
 	case len(d.KeptFrom) == 0 && f.setup.Nodes <= 2: // who uses it is not the target, and would hit itself
 		return true, nil
-	case status && f.tellsApart(ctx, d):
+	case status && f.distinguishesTargets(ctx, d):
 		return true, nil
 	}
 	return false, errors.New("the device cannot list the nodes that it can fence: name them in pcmk_host_list")
 }
 
-// tellsApart says whether a device that knows the target does not know a name that nobody has. It asks
+// distinguishesTargets says whether a device that knows the target does not know a name that nobody has. It asks
 // twice, since a controller may also fail to answer just once.
-func (f *fencing) tellsApart(ctx context.Context, d Device) bool {
+func (f *fencing) distinguishesTargets(ctx context.Context, d Device) bool {
 	const nobody = "no-such-node"
 	for range 2 {
-		if f.answers(ctx, d, nobody, nobody) || !f.answers(ctx, d, f.Target, d.Port(f.Target)) {
+		if f.reportsStatus(ctx, d, nobody, nobody) || !f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)) {
 			return false
 		}
 	}
 	return true
 }
 
-// lists says whether the device has the target in its list.
-func (f *fencing) lists(ctx context.Context, d Device) bool {
-	res := f.ask(ctx, "list", Call{Device: d}, ok)
+// listsTarget says whether the device has the target in its list.
+func (f *fencing) listsTarget(ctx context.Context, d Device) bool {
+	res := f.query(ctx, "list", Call{Device: d}, ok)
 	return ok(res) && slices.Contains(names(string(res.Stdout)), d.Port(f.Target))
 }
 
-// answers says whether the device knows if a target is on or off.
-func (f *fencing) answers(ctx context.Context, d Device, target, port string) bool {
-	return onOrOff(f.ask(ctx, "status", Call{Device: d, Target: target, Port: port}, onOrOff))
+// reportsStatus says whether the device knows if a target is on or off.
+func (f *fencing) reportsStatus(ctx context.Context, d Device, target, port string) bool {
+	return onOrOff(f.query(ctx, "status", Call{Device: d, Target: target, Port: port}, onOrOff))
 }
 
-// ask puts a question to a device, again until the result is an answer. The tries share one timeout: a device that hangs must not
+// query puts a question to a device, again until the result is an answer. The tries share one timeout: a device that hangs must not
 // delay the next device by a multiple of it.
-func (f *fencing) ask(ctx context.Context, question string, c Call, isAnswer func(resources.Result) bool) (res resources.Result) {
+func (f *fencing) query(ctx context.Context, question string, c Call, isAnswer func(resources.Result) bool) (res resources.Result) {
 	c.Action, c.Timeout = c.Device.Action(question), c.Device.Timeout(question, f.Timeout)
 	for range c.Device.Tries(question) {
 		began := time.Now()
@@ -235,10 +235,10 @@ func (f *fencing) ask(ctx context.Context, question string, c Call, isAnswer fun
 	return res
 }
 
-// level runs all devices of a level. Rebooting by several devices means off by
+// useLevel runs all devices of a level. Rebooting by several devices means off by
 // all, then on by all: with two power supplies anything else is no reboot. Once
 // all have switched off the target is fenced, whatever comes of switching on.
-func (f *fencing) level(ctx context.Context, l Level) error {
+func (f *fencing) useLevel(ctx context.Context, l Level) error {
 	if id := f.setup.discredited(l, f.Target); id != "" && f.Action != "on" {
 		return f.refuse(ctx, id)
 	}
@@ -248,7 +248,7 @@ func (f *fencing) level(ctx context.Context, l Level) error {
 		action = "off"
 	}
 	for _, id := range l.Devices {
-		if err := f.named(ctx, id, action); err != nil {
+		if err := f.useNamedDevice(ctx, id, action); err != nil {
 			return err
 		}
 	}
@@ -260,7 +260,7 @@ func (f *fencing) level(ctx context.Context, l Level) error {
 
 // refuse is the failure of a device that has misreported the target, unless the fencing is no longer wanted.
 func (f *fencing) refuse(ctx context.Context, device string) error {
-	return cmp.Or(f.await(ctx, Device{}), errDiscredited(device, f.Target))
+	return cmp.Or(f.waitBeforeDevice(ctx, Device{}), errDiscredited(device, f.Target))
 }
 
 func (f *fencing) call(d Device, action string) Call {
@@ -277,39 +277,39 @@ func (f *fencing) mayRestore(ctx context.Context, off Call) bool {
 	return found == guestOn || found == noGuest && !off.Device.storage
 }
 
-// named uses a device that a level names. Where its parameters depend on the node, those that know the target count.
-func (f *fencing) named(ctx context.Context, id, action string) (err error) {
-	ways := f.setup.ways(id)
+// useNamedDevice uses a device that a level names. Where its parameters depend on the node, those that know the target count.
+func (f *fencing) useNamedDevice(ctx context.Context, id, action string) (err error) {
+	ways := f.setup.variants(id)
 	if knowing := slices.DeleteFunc(slices.Clone(ways), func(d Device) bool { return d.Knows(f.Target) == No }); len(knowing) > 0 {
 		ways = knowing
 	}
 	err = fmt.Errorf("device %s is not configured", id)
 	for _, d := range ways {
-		if err = f.device(ctx, d, action); err == nil {
+		if err = f.useDevice(ctx, d, action); err == nil {
 			break
 		}
 	}
 	return err
 }
 
-// await waits for the delays before a device, and makes sure that the fencing is still wanted.
-func (f *fencing) await(ctx context.Context, d Device) error {
-	if f.calledOff != nil {
-		return f.calledOff
+// waitBeforeDevice waits for the delays before a device, and makes sure that the fencing is still wanted.
+func (f *fencing) waitBeforeDevice(ctx context.Context, d Device) error {
+	if f.cancelled != nil {
+		return f.cancelled
 	}
 	if !wake.Sleep(ctx, f.wait+d.Delay(f.Target, f.Share)) {
 		return context.Cause(ctx)
 	}
 	f.wait = 0
 	if f.Recheck != nil && f.delegate == "" {
-		f.calledOff = f.Recheck(ctx)
+		f.cancelled = f.Recheck(ctx)
 	}
-	return f.calledOff
+	return f.cancelled
 }
 
-// device tries one device as often as it is worth.
-func (f *fencing) device(ctx context.Context, d Device, action string) error {
-	if err := f.await(ctx, d); err != nil {
+// useDevice tries one device as often as it is worth.
+func (f *fencing) useDevice(ctx context.Context, d Device, action string) error {
+	if err := f.waitBeforeDevice(ctx, d); err != nil {
 		return err
 	}
 	call := f.call(d, action)
@@ -345,7 +345,7 @@ func (f *fencing) stillOn(ctx context.Context, d Device) bool {
 	if d.isSBD() { // its status says nothing about power
 		return false
 	}
-	return ok(f.ask(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff))
+	return ok(f.query(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff))
 }
 
 func ok(r resources.Result) bool { return r.Status == resources.StatusDone && r.Code == resources.OK }

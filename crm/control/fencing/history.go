@@ -47,7 +47,7 @@ type History struct {
 	events []*Event
 
 	forgotten map[string]time.Time
-	edition   int
+	version   int
 	changed   wake.Bell
 }
 

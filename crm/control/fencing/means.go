@@ -27,15 +27,15 @@ func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfencea
 		switch {
 		case !s.CutsPower() || len(usable) == 0:
 			means, unfenceable = pair.NoProof, append(unfenceable, node)
-		case !slices.ContainsFunc(usable, func(d Device) bool { return !down(st, d.ID) && !s.misreports(d, node) }):
+		case !slices.ContainsFunc(usable, func(d Device) bool { return !hasFailedEverywhere(st, d.ID) && !s.misreports(d, node) }):
 			means, unfenceable = max(means, pair.FailedDevice), append(unfenceable, node)
 		}
 	}
 	return means, unfenceable
 }
 
-// down says whether a device has failed, and works on no node.
-func down(st *status.Status, device string) bool {
+// hasFailedEverywhere says whether a device has failed, and works on no node.
+func hasFailedEverywhere(st *status.Status, device string) bool {
 	failed := slices.ContainsFunc(st.Failures, func(f status.Failure) bool { return f.Res != status.NoRes && st.Resources[f.Res].BaseID == device })
 	for i := range st.Resources {
 		if r := &st.Resources[i]; r.BaseID == device && r.IsActive() && !r.Failed {

@@ -18,15 +18,15 @@ func (m Misreport) Error() string {
 	return fmt.Sprintf("it reports that %s is off, although that node is running, so it may control another machine", m.Target)
 }
 
-// whereabouts are the parameters that select a machine.
-var whereabouts = []string{"ip", "ipaddr", "ipport", "plug", "port", "target", "systems_uri", "pve_node", "nodename"}
+// machineParams are the parameters that select a machine.
+var machineParams = []string{"ip", "ipaddr", "ipport", "plug", "port", "target", "systems_uri", "pve_node", "nodename"}
 
 // MisreportAttribute returns the attribute that records a [Misreport], on any node. Its value stands for the machine that the device
 // controls, so a corrected device counts at once.
 func (d Device) MisreportAttribute(target string) (name, value string) {
 	h := fnv.New64a()
 	fmt.Fprintln(h, d.Agent, d.Port(target))
-	for _, param := range whereabouts {
+	for _, param := range machineParams {
 		fmt.Fprintln(h, d.Params[param])
 	}
 	return "#misreported-" + target + "-by-" + d.ID, fmt.Sprintf("%x", h.Sum64())
@@ -43,7 +43,7 @@ func (s Setup) misreports(d Device, target string) bool {
 func (s Setup) discredited(l Level, target string) string {
 	var devices []Device
 	for _, id := range l.Devices {
-		devices = append(devices, s.ways(id)...)
+		devices = append(devices, s.variants(id)...)
 	}
 	for _, d := range devices {
 		hostsIt := func(other Device) bool { return other.ID != d.ID && other.isVirtual() && !s.misreports(other, target) }

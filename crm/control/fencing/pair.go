@@ -24,7 +24,7 @@ func Share(from, target string) float64 {
 // PairDelay is how long the devices wait at most, in one attempt of a node to fence its peer.
 func PairDelay(v *effective.View, from, target string) (sum time.Duration) {
 	for _, d := range Read(v, target, []string{from}).pairDevices(target) {
-		sum += d.wait(target, Share(from, target))
+		sum += d.totalDelay(target, Share(from, target))
 	}
 	return sum
 }
@@ -57,9 +57,9 @@ func (s Setup) pairDevices(target string) (all []Device) {
 
 // Suffices says whether a call is meant to cut its target's power, and needs no other device for that.
 func (s Setup) Suffices(c Call) bool {
-	ways := s.ways(c.Device.ID)
+	ways := s.variants(c.Device.ID)
 	alone := !s.Topology || slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Equal(l.Devices, []string{c.Device.ID}) })
-	return c.cuts() && alone && len(ways) > 0 && !ways[0].storage
+	return c.isFencing() && alone && len(ways) > 0 && !ways[0].storage
 }
 
 // LastWordWithin is how long a device may take to report a reboot when its target is back. An agent only has to see that the power is

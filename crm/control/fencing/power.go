@@ -16,15 +16,15 @@ func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 		if d.Knows(target) == No || d.isSBD() || s.misreports(d, target) {
 			return false
 		}
-		res := f.ask(ctx, "status", Call{Device: d, Target: target, Port: d.Port(target)}, onOrOff)
+		res := f.query(ctx, "status", Call{Device: d, Target: target, Port: d.Port(target)}, onOrOff)
 		return onOrOff(res) && !ok(res)
 	}
 	if s.Topology {
-		mayFeed := func(device string) bool { return !slices.ContainsFunc(s.ways(device), reportsOff) }
+		mayFeed := func(device string) bool { return !slices.ContainsFunc(s.variants(device), reportsOff) }
 		return slices.ContainsFunc(s.Levels, func(l Level) bool { return !slices.ContainsFunc(l.Devices, mayFeed) })
 	}
 	return slices.ContainsFunc(s.Devices, func(d Device) bool {
-		able, _ := f.able(ctx, d)
+		able, _ := f.canFence(ctx, d)
 		return able && reportsOff(d)
 	})
 }

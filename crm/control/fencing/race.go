@@ -14,16 +14,16 @@ import (
 type PairTurn func(context.Context) (context.Context, context.CancelFunc)
 
 // needsTurn is false for sbd, whose first message decides the race, and for agents that cut no power.
-func (d Device) needsTurn() bool { return !d.isSBD() && !slices.Contains(powerless, d.Agent) }
+func (d Device) needsTurn() bool { return !d.isSBD() && !slices.Contains(nonPowerAgents, d.Agent) }
 
 // statusBetweenTurns bounds a status that hangs, so that it does not use up the next turn.
 const statusBetweenTurns = 6 * time.Second
 
 const turnHasEnded = "the device did not finish within this node's turn; if it is that slow, raise priority-fencing-delay"
 
-// cut runs an agent that may cut the power. If the turn ends while the agent only waits for the result of its "off", the race is
+// runInTurn runs an agent that may cut the power. If the turn ends while the agent only waits for the result of its "off", the race is
 // decided, and the agent runs once more: a status alone is no proof.
-func (s *Switchboard) cut(ctx context.Context, c Call) resources.Result {
+func (s *Switchboard) runInTurn(ctx context.Context, c Call) resources.Result {
 	if c.turn == nil || !c.Device.needsTurn() {
 		return s.agent(ctx, c)
 	}

@@ -28,11 +28,11 @@ type restorer struct {
 	agent func(context.Context, Call) resources.Result
 	queue *wake.Queue[*restoration]
 
-	mu       sync.Mutex
-	pending  []*restoration
-	cutting  []*Call
-	changed  wake.Bell
-	stranded map[string]stranding // by node
+	mu           sync.Mutex
+	pending      []*restoration
+	activeFences []*Call
+	changed      wake.Bell
+	leftOff      map[string]powerOnFailure // by node
 }
 
 type restoration struct {
@@ -40,14 +40,14 @@ type restoration struct {
 	interrupt context.CancelFunc // nil unless its agent is running
 }
 
-// stranding says why a machine is still off.
-type stranding struct {
+// powerOnFailure says why a machine is still off.
+type powerOnFailure struct {
 	at                    time.Time
 	device, cause, remedy string
 }
 
 func newRestorer(agent func(context.Context, Call) resources.Result) *restorer {
-	return &restorer{agent: agent, queue: wake.NewQueue[*restoration](), stranded: map[string]stranding{}}
+	return &restorer{agent: agent, queue: wake.NewQueue[*restoration](), leftOff: map[string]powerOnFailure{}}
 }
 
 // Run switches machines on until ctx is done.
@@ -80,7 +80,7 @@ func (r *restorer) restore(on Call) {
 func (r *restorer) forget(c Call) {
 	r.change(func() {
 		r.pending = slices.DeleteFunc(r.pending, c.sameOutlet)
-		delete(r.stranded, c.Target)
+		delete(r.leftOff, c.Target)
 	})
 }
 
@@ -93,17 +93,17 @@ func (c Call) excludes(job *restoration) bool {
 	return c.sameOutlet(job) || job.Device.ID == c.Device.ID && c.Device.Limit() == 1
 }
 
-// holdBack frees the device for a fencing.
-func (r *restorer) holdBack(c Call) (release func()) {
+// reserveDevice frees the device for a fencing.
+func (r *restorer) reserveDevice(c Call) (release func()) {
 	r.change(func() {
-		r.cutting = append(r.cutting, &c)
+		r.activeFences = append(r.activeFences, &c)
 		for _, job := range r.pending {
 			if job.interrupt != nil && c.excludes(job) {
 				job.interrupt()
 			}
 		}
 	})
-	return func() { r.change(func() { r.cutting = without(r.cutting, &c) }) }
+	return func() { r.change(func() { r.activeFences = without(r.activeFences, &c) }) }
 }
 
 func without[T comparable](all []T, one T) []T {
@@ -125,8 +125,8 @@ func (r *restorer) carryOut(ctx context.Context, job *restoration) {
 		})
 		if ok(res) || !job.Device.switchesPower() {
 			r.change(func() {
-				if r.stranded[job.Target].device == job.Device.ID {
-					delete(r.stranded, job.Target)
+				if r.leftOff[job.Target].device == job.Device.ID {
+					delete(r.leftOff, job.Target)
 				}
 			})
 			return
@@ -143,7 +143,7 @@ func (r *restorer) awaitTurn(ctx context.Context, job *restoration) (turn contex
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for ctx.Err() == nil && slices.Contains(r.pending, job) {
-		fences := slices.ContainsFunc(r.cutting, func(c *Call) bool { return c.excludes(job) })
+		fences := slices.ContainsFunc(r.activeFences, func(c *Call) bool { return c.excludes(job) })
 		restores := slices.ContainsFunc(r.pending, func(other *restoration) bool { return other.interrupt != nil && other.excludes(job) })
 		if !fences && !restores {
 			turn, job.interrupt = context.WithCancel(ctx)
@@ -163,7 +163,7 @@ func (r *restorer) awaitTurn(ctx context.Context, job *restoration) (turn contex
 func (r *restorer) noteFailure(on Call, res resources.Result) {
 	cause := fmt.Sprintf("The device %s could not power it on: %s.", on.Device.ID, strings.TrimSuffix(res.Reason, "."))
 	r.change(func() {
-		r.stranded[on.Target] = stranding{time.Now(), on.Device.ID, cause, "Repair the machine, and power it on."}
+		r.leftOff[on.Target] = powerOnFailure{time.Now(), on.Device.ID, cause, "Repair the machine, and power it on."}
 	})
 }
 
@@ -172,7 +172,7 @@ func (r *restorer) leaveOff(c Call, cause string) {
 	const remedy = "If it is hibernated, discard its saved state; if it runs on another host, power it off there. Then start it."
 	r.change(func() {
 		if !slices.ContainsFunc(r.pending, c.sameOutlet) {
-			r.stranded[c.Target] = stranding{time.Now(), c.Device.ID, cause, remedy}
+			r.leftOff[c.Target] = powerOnFailure{time.Now(), c.Device.ID, cause, remedy}
 		}
 	})
 }
@@ -181,14 +181,14 @@ func (r *restorer) leaveOff(c Call, cause string) {
 func (r *restorer) Problems(seenBy string, offline func(node string) bool) (all []problem.Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, node := range slices.Sorted(maps.Keys(r.stranded)) {
-		switch s := r.stranded[node]; {
+	for _, node := range slices.Sorted(maps.Keys(r.leftOff)) {
+		switch s := r.leftOff[node]; {
 		case offline(node):
 			all = append(all, problem.Problem{Kind: problem.Machine, Subject: "power of " + node, SeenBy: seenBy, Nodes: []string{node},
 				Severity: problem.Warning, Handling: problem.NeedsPerson,
 				Summary: "Node " + node + " has stayed off since it was fenced", Cause: s.cause, Remedy: s.remedy})
 		case time.Since(s.at) > recordedWithin:
-			delete(r.stranded, node)
+			delete(r.leftOff, node)
 		}
 	}
 	return all

@@ -44,8 +44,8 @@ func TestVerifyComparesTimeoutWithMsgwait(t *testing.T) {
 
 func TestBootIsOfOneCall(t *testing.T) {
 	plain := Call{Device: sharedDisk, Target: "b"}
-	told := plain.WithBoot(func(string) uint64 { return 7 })
-	if told.Boot() != 7 || plain.Boot() != 0 {
-		t.Errorf("boots %d and %d, want 7 and 0", told.Boot(), plain.Boot())
+	withBoot := plain.WithBoot(func(string) uint64 { return 7 })
+	if withBoot.Boot() != 7 || plain.Boot() != 0 {
+		t.Errorf("boots %d and %d, want 7 and 0", withBoot.Boot(), plain.Boot())
 	}
 }

@@ -61,7 +61,7 @@ func readFor(v *effective.View, target string, online []string) Setup {
 		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			storage := v.Meta(r)["provides"] == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath"
 			d := Device{ID: r.ID, Agent: r.Type, exact: exact, storage: storage}
-			s.Devices = append(s.Devices, ways(v, r, d, v.Bans(r, nodes), runners)...)
+			s.Devices = append(s.Devices, deviceVariants(v, r, d, v.Bans(r, nodes), runners)...)
 			if storage {
 				d.Params, d.Nodes = v.Params(r, v.Node(target)), []string{target}
 				s.storage = append(s.storage, d)
@@ -70,7 +70,7 @@ func readFor(v *effective.View, target string, online []string) Setup {
 	}
 	for _, l := range levelsOf(v, target, exact) {
 		s.Topology = true
-		if len(l.Devices) > 0 && !slices.ContainsFunc(l.Devices, func(id string) bool { return s.ways(id) == nil }) {
+		if len(l.Devices) > 0 && !slices.ContainsFunc(l.Devices, func(id string) bool { return s.variants(id) == nil }) {
 			s.Levels = append(s.Levels, Level{l.Index, l.Devices})
 		}
 	}
@@ -78,8 +78,8 @@ func readFor(v *effective.View, target string, online []string) Setup {
 	return s
 }
 
-// ways completes a device for the nodes that may run it. If there is none, it is still a device, and using it fails.
-func ways(v *effective.View, r effective.Resource, d Device, bans []effective.Ban, runners []effective.Attributes) (out []Device) {
+// deviceVariants completes a device for the nodes that may run it. If there is none, it is still a device, and using it fails.
+func deviceVariants(v *effective.View, r effective.Resource, d Device, bans []effective.Ban, runners []effective.Attributes) (out []Device) {
 	for _, ban := range bans {
 		if ban.Alone && !slices.Contains(d.KeptFrom, ban.Node) {
 			d.KeptFrom = append(d.KeptFrom, ban.Node)
@@ -108,7 +108,7 @@ func ways(v *effective.View, r effective.Resource, d Device, bans []effective.Ba
 // tested only those parameters.
 func (s Setup) StartedFirst(started func(device, node string) bool) {
 	for rest := s.Devices; len(rest) > 0; {
-		ways := rest[:len(s.ways(rest[0].ID))]
+		ways := rest[:len(s.variants(rest[0].ID))]
 		if i := slices.IndexFunc(ways, func(d Device) bool {
 			return slices.ContainsFunc(d.Nodes, func(node string) bool { return started(d.ID, node) })
 		}); i > 0 {
@@ -128,7 +128,7 @@ func (s Setup) Storage() string {
 
 // ByPower keeps only the ways of fencing that end the target's boot. In a pair nothing else is proof.
 func (s Setup) ByPower() Setup {
-	byPower := func(id string) bool { return !s.ways(id)[0].storage }
+	byPower := func(id string) bool { return !s.variants(id)[0].storage }
 	if s.Topology {
 		s.Levels = slices.DeleteFunc(slices.Clone(s.Levels), func(l Level) bool { return !slices.ContainsFunc(l.Devices, byPower) })
 	} else {
@@ -143,8 +143,8 @@ func (s Setup) CutsPower() bool {
 	return len(by.Devices) > 0 && (!by.Topology || len(by.Levels) > 0)
 }
 
-// ways are the entries of one device.
-func (s Setup) ways(id string) (out []Device) {
+// variants are the entries of one device.
+func (s Setup) variants(id string) (out []Device) {
 	for _, d := range s.Devices {
 		if d.ID == id {
 			out = append(out, d)

@@ -19,7 +19,7 @@ type Shared struct {
 func (s Shared) Empty() bool { return len(s.Successes) == 0 && len(s.Forgotten) == 0 }
 
 // Shared also returns how often this node itself has changed that, and a channel that is closed by the next change.
-func (h *History) Shared() (s Shared, edition int, next <-chan struct{}) {
+func (h *History) Shared() (s Shared, version int, next <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s.Forgotten = maps.Clone(h.forgotten)
@@ -28,7 +28,7 @@ func (h *History) Shared() (s Shared, edition int, next <-chan struct{}) {
 			s.Successes = append(s.Successes, *e)
 		}
 	}
-	return s, h.edition, h.changed.Wait()
+	return s, h.version, h.changed.Wait()
 }
 
 // Merge takes in what another node knows. Order and repetition make no difference.
@@ -64,6 +64,6 @@ func (h *History) forgetUntil(target string, until time.Time) {
 
 // edited needs the lock.
 func (h *History) edited() {
-	h.edition++
+	h.version++
 	h.changed.Ring()
 }

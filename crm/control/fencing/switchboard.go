@@ -14,15 +14,15 @@ import (
 // [Switchboard.Use]. Run switches rebooted machines on again, and Problems lists those that have stayed off. It is safe for concurrent
 // use.
 type Switchboard struct {
-	agent  func(context.Context, Call) resources.Result
-	refute func(context.Context, Call) bool
+	agent     func(context.Context, Call) resources.Result
+	isRunning func(context.Context, Call) bool
 	*restorer
 }
 
 // NewSwitchboard makes one, which switches nothing on before its Run. agent runs a fence agent once, within the call's timeout.
 // refute is asked when a device has reported a call's target as off, and says whether that node is running.
-func NewSwitchboard(agent func(context.Context, Call) resources.Result, refute func(context.Context, Call) bool) *Switchboard {
-	return &Switchboard{agent, refute, newRestorer(agent)}
+func NewSwitchboard(agent func(context.Context, Call) resources.Result, isRunning func(context.Context, Call) bool) *Switchboard {
+	return &Switchboard{agent, isRunning, newRestorer(agent)}
 }
 
 // Use carries out a call. A reboot has succeeded as soon as the target is off.
@@ -31,23 +31,23 @@ func (s *Switchboard) Use(ctx context.Context, c Call) resources.Result {
 		s.restore(c)
 		return resources.Result{}
 	}
-	if !c.cuts() {
+	if !c.isFencing() {
 		return s.agent(ctx, c)
 	}
-	defer s.holdBack(c)()
+	defer s.reserveDevice(c)()
 	isPlainReboot := c.Action == "reboot" && c.Device.Params["pcmk_reboot_action"] == ""
 	if isPlainReboot && c.Device.switchesPower() {
 		return s.reboot(ctx, c)
 	}
-	res := s.cut(ctx, c)
+	res := s.runInTurn(ctx, c)
 	if ok(res) {
 		s.forget(c)
 	}
 	return res
 }
 
-// cuts says whether the call is meant to fence its target.
-func (c Call) cuts() bool {
+// isFencing says whether the call is meant to fence its target.
+func (c Call) isFencing() bool {
 	return c.Target != "" && (c.Action == c.Device.Action("off") || c.Action == c.Device.Action("reboot"))
 }
 
@@ -58,11 +58,11 @@ func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	}
 	agent, err := resources.ParseMetadata(res.Stdout)
 	if err != nil {
-		return s.cut(ctx, c)
+		return s.runInTurn(ctx, c)
 	}
 	found := guestState(ctx, c, s.agent)
 	switch {
-	case found == guestOff && s.refute(ctx, c):
+	case found == guestOff && s.isRunning(ctx, c):
 		return resources.Result{Code: resources.ErrGeneric, Reason: Misreport{c.Target}.Error()}
 	case found == guestOff && !found.mayStart(c):
 		s.leaveOff(c, "The virtual machine was already off, so the cluster did not start it.")
@@ -70,11 +70,11 @@ func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	}
 	off, on := c, c.as("on")
 	var divisible bool
-	if off.Action, on.Action, divisible = c.Device.halves(agent); !divisible {
-		return s.cut(ctx, c)
+	if off.Action, on.Action, divisible = c.Device.rebootSteps(agent); !divisible {
+		return s.runInTurn(ctx, c)
 	}
 	off.partOf = c.Action
-	res = s.cut(ctx, off)
+	res = s.runInTurn(ctx, off)
 	switch {
 	case !ok(res):
 	case found.mayStart(c):

@@ -31,7 +31,7 @@ func Verify(ctx context.Context, s Setup, d Device, target string, timeout time.
 		if len(other.Nodes) == 0 { // it cannot be asked from here
 			return nil
 		}
-		if ok, _ := f.able(ctx, other); ok {
+		if ok, _ := f.canFence(ctx, other); ok {
 			return nil
 		}
 	}
@@ -51,7 +51,7 @@ func (s Setup) DevicesFor(target string) (all []Device) {
 
 // verify says whether a device that works is one for the target.
 func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
-	agent, err := f.agent(ctx, d)
+	agent, err := f.metadata(ctx, d)
 	if err != nil {
 		return false, err
 	}
@@ -60,18 +60,18 @@ func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	}
 	able = f.setup.Topology
 	if !able {
-		able, _ = f.able(ctx, d) // Verify has the same advice
+		able, _ = f.canFence(ctx, d) // Verify has the same advice
 	}
-	knowsPower := agent.Offers(d.Action("status")) && !d.storage && !slices.Contains(powerless, d.Agent)
+	knowsPower := agent.Offers(d.Action("status")) && !d.storage && !slices.Contains(nonPowerAgents, d.Agent)
 	var res resources.Result
 	switch {
 	case able && knowsPower:
-		res = f.ask(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff)
+		res = f.query(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff)
 		if onOrOff(res) && !ok(res) {
 			return able, Misreport{f.Target}
 		}
 	case agent.Offers(d.Action("monitor")):
-		res = f.ask(ctx, "monitor", Call{Device: d}, ok)
+		res = f.query(ctx, "monitor", Call{Device: d}, ok)
 	}
 	switch {
 	case res.Status == resources.StatusTimeout:

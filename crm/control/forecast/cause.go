@@ -22,7 +22,7 @@ import (
 // search has what all losses of one cluster share.
 type search struct {
 	*Cluster
-	plays        bool
+	simulates    bool
 	dependencies division.Dependencies // only if it plays
 	allowed      constraints
 	running      map[string]*status.Resource // an instance of each primitive that does its work
@@ -33,8 +33,8 @@ type search struct {
 
 func newSearch(c *Cluster) *search {
 	x := &search{Cluster: c, allowed: constraintsOf(c.s), running: map[string]*status.Resource{}, variants: map[variant]constraints{}}
-	x.plays = playable(len(c.s.Resources), len(c.s.Nodes))
-	if x.plays {
+	x.simulates = canSimulate(len(c.s.Resources), len(c.s.Nodes))
+	if x.simulates {
 		x.dependencies = division.Read(c.view)
 	}
 	x.unmanaged = map[string]*status.Resource{}
@@ -59,12 +59,12 @@ func newSearch(c *Cluster) *search {
 // whyUnconfirmed is for a service that would start with proof of the loss.
 func (l *loss) whyUnconfirmed(s *Service) Cause {
 	takeover := pair.Read(l.view.Options()).Takeover
-	if l.obstacle.Reason == Unconfirmed && takeover == pair.Everything { // data stays with an unmanaged user
-		users := reached(l.dependencies.Dependents, slices.Concat(s.Resources, s.Needs))
-		return cmp.Or(l.firstUnmanaged(slices.Concat(s.Needs, users)), l.obstacle)
+	if l.blocker.Reason == Unconfirmed && takeover == pair.Everything { // data stays with an unmanaged user
+		users := reachableFrom(l.dependencies.Dependents, slices.Concat(s.Resources, s.Needs))
+		return cmp.Or(l.firstUnmanaged(slices.Concat(s.Needs, users)), l.blocker)
 	}
-	if l.obstacle.Reason != Unconfirmed || takeover != pair.Addresses {
-		return l.obstacle
+	if l.blocker.Reason != Unconfirmed || takeover != pair.Addresses {
+		return l.blocker
 	}
 	var unknown string
 	var hasAddress bool
@@ -89,11 +89,11 @@ func (l *loss) whyUnconfirmed(s *Service) Cause {
 	return Cause{Reason: Unconfirmed, Subject: unknown}
 }
 
-// whyHomeless is for primitives that would not start even with proof. Prerequisites come first in the list.
-func (l *loss) whyHomeless(s *Service) Cause {
+// whyUnplaced is for primitives that would not start even with proof. Prerequisites come first in the list.
+func (l *loss) whyUnplaced(s *Service) Cause {
 	missing := l.confirmed.lacking(slices.Concat(s.Needs, s.Resources))
 	var found Cause
-	for _, why := range []func(string) Cause{l.barrier, l.unpromotable, l.repelled} {
+	for _, why := range []func(string) Cause{l.placementBlocker, l.promotionBlocker, l.antiColocated} {
 		for _, id := range missing {
 			if l.running[id] != nil && found.Reason == "" {
 				found = why(id)
@@ -104,13 +104,13 @@ func (l *loss) whyHomeless(s *Service) Cause {
 		return found
 	}
 	if l.s.LacksFencing() {
-		return l.obstacle
+		return l.blocker
 	}
 	return cmp.Or(l.firstUnmanaged(s.Needs), Cause{Reason: NoPlace, Subject: missing[0]})
 }
 
-// barrier is what keeps a primitive from all other nodes; zero if one of them is open to it.
-func (l *loss) barrier(primitive string) Cause {
+// placementBlocker is what keeps a primitive from all other nodes; zero if one of them is open to it.
+func (l *loss) placementBlocker(primitive string) Cause {
 	r := l.running[primitive]
 	candidates := l.candidates(l.allowed, r)
 	switch {
@@ -123,7 +123,7 @@ func (l *loss) barrier(primitive string) Cause {
 	}
 	var first Cause
 	for _, n := range candidates {
-		cause := l.closed(r, n)
+		cause := l.nodeBlocker(r, n)
 		if cause.Reason == "" {
 			return cause
 		}
@@ -135,8 +135,8 @@ func (l *loss) barrier(primitive string) Cause {
 // refusals are the answers of an agent that cannot work on a node, whatever the fail count.
 var refusals = []resources.Code{resources.ErrArgs, resources.ErrPerm, resources.ErrInstalled}
 
-// closed is why a node that the constraints allow would not take a resource.
-func (l *loss) closed(r *status.Resource, n *status.Node) Cause {
+// nodeBlocker is why a node that the constraints allow would not take a resource.
+func (l *loss) nodeBlocker(r *status.Resource, n *status.Node) Cause {
 	switch {
 	case !n.Online, n.Unclean, n.Shutdown, n.Pending:
 		return Cause{Reason: Offline, Node: n.Name}
@@ -145,7 +145,7 @@ func (l *loss) closed(r *status.Resource, n *status.Node) Cause {
 	case n.Maintenance:
 		return Cause{Reason: Maintenance, Node: n.Name}
 	}
-	if !l.plays && !l.hasFailed(r.BaseID, n) { // counting takes long
+	if !l.simulates && !l.hasFailed(r.BaseID, n) { // counting takes long
 		return Cause{}
 	}
 	count, _ := l.s.Evaluator().FailCount(r.Index, n.Index, true, false, nil)
@@ -157,18 +157,18 @@ func (l *loss) closed(r *status.Resource, n *status.Node) Cause {
 	return Cause{}
 }
 
-func (l *loss) unpromotable(primitive string) Cause {
+func (l *loss) promotionBlocker(primitive string) Cause {
 	r := l.running[primitive]
 	for _, n := range l.candidates(l.allowed, r) {
-		if r.Role == status.RolePromoted && l.closed(r, n).Reason == "" && !l.s.LacksFencing() {
+		if r.Role == status.RolePromoted && l.nodeBlocker(r, n).Reason == "" && !l.s.LacksFencing() {
 			return Cause{Reason: NotPromotable, Subject: primitive, Node: n.Name}
 		}
 	}
 	return Cause{}
 }
 
-// repelled finds a mandatory anti-colocation, by which the owner has said that the resource gives way.
-func (l *loss) repelled(primitive string) Cause {
+// antiColocated finds a mandatory anti-colocation, by which the owner has said that the resource gives way.
+func (l *loss) antiColocated(primitive string) Cause {
 	top := l.s.Top(l.running[primitive].Index)
 	for _, b := range l.allowed.Bonds {
 		if score.Score(b.Score) <= score.MinusInfinity && l.s.Top(b.Dependent) == top {
@@ -208,31 +208,31 @@ type variant struct {
 
 // whyNotAllowed tells the lasting constraints from those that hold for the moment, by trying without the latter.
 func (l *loss) whyNotAllowed(r *status.Resource) Cause {
-	if !l.plays { // each variant costs as much as reading the CIB
+	if !l.simulates { // each variant costs as much as reading the CIB
 		return Cause{}
 	}
 	bans := l.temporary()
 	for i, ban := range bans {
-		nodes := l.candidates(l.vary(variant{lifted: i + 1}), r)
+		nodes := l.candidates(l.constraintsFor(variant{lifted: i + 1}), r)
 		switch {
 		case len(nodes) == 0:
-		case isHold(ban):
-			return cmp.Or(l.closed(r, nodes[0]), Cause{Reason: Outdated, Subject: ban.ID(), Node: nodes[0].Name})
+		case isDRBDFence(ban):
+			return cmp.Or(l.nodeBlocker(r, nodes[0]), Cause{Reason: Outdated, Subject: ban.ID(), Node: nodes[0].Name})
 		default:
 			return Cause{Reason: Banned, Subject: ban.ID()}
 		}
 	}
-	nodes := l.candidates(l.vary(variant{lifted: len(bans), like: l.node}), r)
+	nodes := l.candidates(l.constraintsFor(variant{lifted: len(bans), like: l.node}), r)
 	top := l.s.Resources[l.s.Top(r.Index)].ID
 	if len(nodes) > 0 {
-		return cmp.Or(l.closed(r, nodes[0]), Cause{Reason: Attribute, Subject: top, Node: nodes[0].Name})
+		return cmp.Or(l.nodeBlocker(r, nodes[0]), Cause{Reason: Attribute, Subject: top, Node: nodes[0].Name})
 	}
 	return Cause{Reason: Confined, Subject: top}
 }
 
-func isTemporary(e *cib.Element) bool { return model.ByHand(e) || isHold(e) }
+func isTemporary(e *cib.Element) bool { return model.ByHand(e) || isDRBDFence(e) }
 
-func isHold(e *cib.Element) bool { return strings.HasPrefix(e.ID(), pair.HoldPrefix) }
+func isDRBDFence(e *cib.Element) bool { return strings.HasPrefix(e.ID(), pair.HoldPrefix) }
 
 func (x *search) temporary() (all []*cib.Element) {
 	for e := range x.doc.Section("constraints").Each("rsc_location") {
@@ -243,7 +243,7 @@ func (x *search) temporary() (all []*cib.Element) {
 	return all
 }
 
-func (x *search) vary(v variant) constraints {
+func (x *search) constraintsFor(v variant) constraints {
 	if known, ok := x.variants[v]; ok {
 		return known
 	}

@@ -33,8 +33,8 @@ type Facts struct {
 	// Pair is set on a machine of a running pair.
 	Pair *pair.Report
 
-	// onPaper asks for the waits although no daemon has said how long its stops take.
-	onPaper bool
+	// configOnly asks for the waits although no daemon has said how long its stops take.
+	configOnly bool
 }
 
 func (f Facts) apart() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
@@ -44,14 +44,14 @@ type Devices func(v *effective.View, target string, survivors []string, paired b
 
 // Cluster is a cluster whose nodes can be lost on paper. It belongs to one goroutine.
 type Cluster struct {
-	facts   Facts
-	s       *status.Status
-	view    *effective.View
-	doc     *cib.CIB
-	voters  quorum.Voters
-	online  []string
-	partner map[string]string // empty unless the cluster is a pair
-	until   time.Time
+	facts  Facts
+	s      *status.Status
+	view   *effective.View
+	doc    *cib.CIB
+	voters quorum.Voters
+	online []string
+	peerOf map[string]string // empty unless the cluster is a pair
+	until  time.Time
 
 	members, auxiliaries []string
 }
@@ -81,9 +81,9 @@ func Read(f Facts) (*Cluster, error) {
 	}
 	switch two := pair.Machines(c.members, c.auxiliaries); {
 	case f.Pair != nil:
-		c.partner = map[string]string{f.Pair.Node: f.Pair.Peer, f.Pair.Peer: f.Pair.Node}
+		c.peerOf = map[string]string{f.Pair.Node: f.Pair.Peer, f.Pair.Peer: f.Pair.Node}
 	case two != nil && (f.Voters == nil || c.auxiliaries != nil):
-		c.partner = map[string]string{two[0]: two[1], two[1]: two[0]}
+		c.peerOf = map[string]string{two[0]: two[1], two[1]: two[0]}
 	}
 	if f.Voters == nil {
 		c.voters = slices.DeleteFunc(slices.Clone(c.members), c.isAuxiliary)
@@ -92,16 +92,16 @@ func Read(f Facts) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) paired() bool { return len(c.partner) > 0 }
+func (c *Cluster) paired() bool { return len(c.peerOf) > 0 }
 
 func (c *Cluster) isAuxiliary(node string) bool { return slices.Contains(c.auxiliaries, node) }
 
 // inPair is false for an auxiliary, whose loss the pair handles as a majority would.
-func (c *Cluster) inPair(node string) bool { return c.partner[node] != "" }
+func (c *Cluster) inPair(node string) bool { return c.peerOf[node] != "" }
 
 // Pair returns the two machines, in order; nil unless the cluster has a pair.
 func (c *Cluster) Pair() []string {
-	return slices.SortedFunc(maps.Keys(c.partner), status.CompareNames)
+	return slices.SortedFunc(maps.Keys(c.peerOf), status.CompareNames)
 }
 
 // bothArmed goes by the votes on an auxiliary, which does not hear the pair's pulses.
@@ -109,7 +109,7 @@ func (c *Cluster) bothArmed() bool {
 	if c.facts.Pair != nil {
 		return c.facts.Pair.BothArmed()
 	}
-	return len(c.voters) == len(c.partner)
+	return len(c.voters) == len(c.peerOf)
 }
 
 // assumedWatchdog stands for the timeout of a watchdog that only the option have-watchdog tells of.

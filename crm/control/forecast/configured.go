@@ -19,7 +19,7 @@ import (
 
 // Obstacles lists what keeps the loss of a node from being proven.
 func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
-	doc, err := allOnline(withoutBulk(v), nil, v.Now)
+	doc, err := allOnline(withoutServices(v), nil, v.Now)
 	if err != nil {
 		return nil
 	}
@@ -38,10 +38,10 @@ func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
 	return causes
 }
 
-// withoutBulk returns the configuration; a large one without its services, on which no obstacle depends.
-func withoutBulk(v *effective.View) *cib.Element {
+// withoutServices returns the configuration; a large one without its services, on which no obstacle depends.
+func withoutServices(v *effective.View) *cib.Element {
 	configuration := v.Config.Source.Child("configuration")
-	if playable(len(v.Resources()), len(v.Config.Nodes)) || len(v.Resources()) == 0 {
+	if canSimulate(len(v.Resources()), len(v.Config.Nodes)) || len(v.Resources()) == 0 {
 		return configuration
 	}
 	fences := map[string]bool{}
@@ -57,7 +57,7 @@ func withoutBulk(v *effective.View) *cib.Element {
 
 // Configured is the forecast once everything has started. It is empty for a large configuration. Its waits lack the stop timeouts.
 func Configured(v *effective.View, devices Devices) Forecast {
-	if !playable(len(v.Resources()), len(v.Config.Nodes)) {
+	if !canSimulate(len(v.Resources()), len(v.Config.Nodes)) {
 		return Forecast{}
 	}
 	var scores []command.AttrChange
@@ -70,8 +70,8 @@ func Configured(v *effective.View, devices Devices) Forecast {
 	}
 	// Without agents, nothing sets the attributes that rules ask for, such as pingd.
 	root := withoutConstraints(doc.Root(), func(e *cib.Element) bool { return e.Child("rule") != nil || model.ByHand(e) })
-	rounds := simulate.Settle(root, v.Now, mostRounds)
-	return Make(Facts{Status: status.Unpack(rounds[len(rounds)-1].CIB, v.Now), Devices: devices, onPaper: true})
+	rounds := simulate.Settle(root, v.Now, maxRounds)
+	return Make(Facts{Status: status.Unpack(rounds[len(rounds)-1].CIB, v.Now), Devices: devices, configOnly: true})
 }
 
 func allOnline(configuration *cib.Element, attributes []command.AttrChange, now time.Time) (*cib.CIB, error) {

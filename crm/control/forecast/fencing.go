@@ -10,39 +10,39 @@ import (
 
 // This file finds out whether a node could be fenced.
 
-// fencing is the prospect of fencing one node.
-type fencing struct {
-	ways     []Way // those that are not known to fail; none for a watchdog
-	delay    time.Duration
-	obstacle Cause
+// fenceOutlook is the prospect of fencing one node.
+type fenceOutlook struct {
+	ways    []Way // those that are not known to fail; none for a watchdog
+	delay   time.Duration
+	blocker Cause
 }
 
-func (f fencing) works() bool { return f.obstacle == Cause{} }
+func (f fenceOutlook) works() bool { return f.blocker == Cause{} }
 
-func (c *Cluster) fencing(target string, survivors []string) fencing {
+func (c *Cluster) fenceOutlook(target string, survivors []string) fenceOutlook {
 	if c.facts.Devices == nil {
-		return fencing{}
+		return fenceOutlook{}
 	}
 	ways, delay := c.facts.Devices(c.view, target, survivors, c.inPair(target))
 	if len(ways) == 0 && !c.paired() {
 		if wait, err := controller.WatchdogWait(c.doc, target, c.s.Now); err == nil {
-			return fencing{delay: wait}
+			return fenceOutlook{delay: wait}
 		}
 	}
-	f := fencing{delay: delay, obstacle: Cause{Reason: NoDevice, Node: target}}
+	f := fenceOutlook{delay: delay, blocker: Cause{Reason: NoDevice, Node: target}}
 	for _, w := range ways {
 		i := slices.IndexFunc(w.Devices, c.unusable)
 		switch {
 		case w.Discredited != "":
-			f.obstacle = Cause{Reason: DeviceWrong, Subject: w.Discredited, Node: target}
+			f.blocker = Cause{Reason: DeviceWrong, Subject: w.Discredited, Node: target}
 		case i < 0:
 			f.ways = append(f.ways, w)
 		case len(w.Devices[i].Nodes) > 0:
-			f.obstacle = Cause{Reason: DeviceFailed, Subject: w.Devices[i].ID}
+			f.blocker = Cause{Reason: DeviceFailed, Subject: w.Devices[i].ID}
 		}
 	}
 	if len(f.ways) > 0 {
-		f.obstacle = Cause{}
+		f.blocker = Cause{}
 	}
 	return f
 }

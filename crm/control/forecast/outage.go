@@ -106,7 +106,7 @@ func Depart(f Facts, how Departure, nodes ...string) Outage {
 		o.Services = c.lacking(providers{})
 		return o
 	case !hasDC, !quorate: // nothing moves
-	case !playable(len(c.s.Resources), len(c.members)):
+	case !canSimulate(len(c.s.Resources), len(c.members)):
 		return Outage{}
 	default:
 		after = c.vacated(nodes)
@@ -121,16 +121,16 @@ func (c *Cluster) quorateAfter(how Departure, nodes []string) bool {
 		return c.Quorate(nodes...)
 	}
 	staying := c.survivors(nodes...)
-	heirs := slices.DeleteFunc(slices.Clone(staying), func(node string) bool {
+	newVoters := slices.DeleteFunc(slices.Clone(staying), func(node string) bool {
 		return c.voters.Has(node) || c.isAuxiliary(node)
 	})
 	voters := c.voters
 	for _, node := range nodes {
 		switch {
 		case !voters.Has(node):
-		case len(heirs) > 0:
-			voters = append(voters.Without(node), heirs[0])
-			heirs = heirs[1:]
+		case len(newVoters) > 0:
+			voters = append(voters.Without(node), newVoters[0])
+			newVoters = newVoters[1:]
 		case how == Leave:
 			voters = voters.Without(node)
 		}
@@ -144,7 +144,7 @@ func (c *Cluster) vacated(nodes []string) *status.Status {
 	for _, node := range nodes {
 		doc = withAttributes(doc, node, c.s.Now, command.AttrChange{Name: "standby", Value: "on"})
 	}
-	doc = c.play(doc, stage{enter: func(doc *cib.CIB) (_, _ *cib.CIB) { return doc, doc }})
+	doc = c.simulateStage(doc, stage{enter: func(doc *cib.CIB) (_, _ *cib.CIB) { return doc, doc }})
 	return status.Unpack(doc.Root(), c.s.Now)
 }
 

@@ -106,10 +106,10 @@ func TestHealthNamesWhatCannotBeLost(t *testing.T) {
 	} {
 		s := running(t, c.nodes, c.text, down(c.off)...)
 		f := of(s)
-		said := fmt.Sprint(health.Find(health.Facts{Status: s, Now: now, Forecast: f}))
-		if f.Losses() != c.want || !strings.Contains(said, c.want) {
+		output := fmt.Sprint(health.Find(health.Facts{Status: s, Now: now, Forecast: f}))
+		if f.Losses() != c.want || !strings.Contains(output, c.want) {
 			t.Errorf("%s, %q without %q: got %q, and the problems %s; want %q",
-				c.nodes, c.text, c.off, f.Losses(), said, c.want)
+				c.nodes, c.text, c.off, f.Losses(), output, c.want)
 		}
 	}
 }

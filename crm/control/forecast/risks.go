@@ -20,7 +20,7 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
 		s := &f.Services[i]
-		if !s.promised() {
+		if !s.expectsFailover() {
 			continue
 		}
 		risk := s.fencingRisk(open)
@@ -39,7 +39,7 @@ func (f Forecast) Without(resource, node string) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
 		s := &f.Services[i]
-		if s.promised() && s.ReliesOnCheck(resource, node) {
+		if s.expectsFailover() && s.ReliesOnCheck(resource, node) {
 			s.Cause = Cause{Reason: Unchecked, Subject: resource, Node: node}
 			s.Verdict = s.Cause.Reason.Verdict()
 		}
@@ -47,8 +47,8 @@ func (f Forecast) Without(resource, node string) Forecast {
 	return f
 }
 
-// promised says whether the forecast is that the failover works.
-func (s Service) promised() bool { return s.Verdict == Ready || s.Verdict == Manual }
+// expectsFailover says whether the forecast is that the failover works.
+func (s Service) expectsFailover() bool { return s.Verdict == Ready || s.Verdict == Manual }
 
 // ReliesOnCheck says whether a check matters to the failover. Its arguments are those of [Forecast.Without].
 func (s Service) ReliesOnCheck(resource, node string) bool {

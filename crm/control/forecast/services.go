@@ -43,9 +43,9 @@ func Make(f Facts) Forecast {
 			s.PartOf = whole
 		}
 		if losses[s.Node] == nil {
-			losses[s.Node] = search.lose(s.Node)
+			losses[s.Node] = search.simulateLoss(s.Node)
 		}
-		losses[s.Node].follow(s)
+		losses[s.Node].forecastService(s)
 		s.leaveToPrimary(primaries)
 		s.Verdict = s.Cause.Reason.Verdict()
 	}
@@ -54,12 +54,12 @@ func Make(f Facts) Forecast {
 
 // The largest cluster whose losses are played. A plan takes time in proportion to resources times nodes, and each node needs a few.
 const (
-	mostResources = 200
-	mostWork      = 5000
+	maxResources = 200
+	maxWork      = 5000
 )
 
-func playable(resources, nodes int) bool {
-	return resources <= mostResources && resources*nodes*nodes <= mostWork
+func canSimulate(resources, nodes int) bool {
+	return resources <= maxResources && resources*nodes*nodes <= maxWork
 }
 
 // providers has, for each primitive, the nodes on which it does its work.
@@ -121,30 +121,30 @@ func (c *Cluster) services() (all []Service) {
 // loss is a course that has been played.
 type loss struct {
 	*search
-	course
+	timeline
 	node string
 	// reached is what runs after each stage, confirmed what runs with proof. Both are nil if the cluster is too large.
 	reached   []providers
 	confirmed providers
 }
 
-func (x *search) lose(node string) *loss {
-	l := &loss{search: x, node: node, course: x.course(node, x.survivors(node))}
+func (x *search) simulateLoss(node string) *loss {
+	l := &loss{search: x, node: node, timeline: x.timeline(node, x.survivors(node))}
 	if !x.Quorate(node) && !x.paired() {
 		absent := x.voters.Absent(func(voter string) bool { return slices.Contains(x.online, voter) })
-		l.course = course{obstacle: Cause{Reason: NoQuorum, Node: cmp.Or(absent...)}}
+		l.timeline = timeline{blocker: Cause{Reason: NoQuorum, Node: cmp.Or(absent...)}}
 	}
-	if !x.plays {
+	if !x.simulates {
 		return l
 	}
 	doc := x.doc
 	for _, st := range l.stages {
-		doc = x.play(doc, st)
+		doc = x.simulateStage(doc, st)
 		l.reached = append(l.reached, providersIn(status.Unpack(doc.Root(), x.s.Now), node))
 	}
 	l.confirmed = l.automatic()
-	if l.obstacle.Reason != "" {
-		doc = x.play(doc, x.verdictStage(node, lease.NodeProven, 0))
+	if l.blocker.Reason != "" {
+		doc = x.simulateStage(doc, x.verdictStage(node, lease.NodeProven, 0))
 		l.confirmed = providersIn(status.Unpack(doc.Root(), x.s.Now), node)
 	}
 	return l
@@ -168,24 +168,24 @@ func (p providers) lacking(primitives []string) (missing []string) {
 	return missing
 }
 
-// follow completes the forecast of a service.
-func (l *loss) follow(s *Service) {
-	if !l.plays {
+// forecastService completes the forecast of a service.
+func (l *loss) forecastService(s *Service) {
+	if !l.simulates {
 		l.estimate(s)
 		return
 	}
-	s.Needs = reached(l.dependencies.Prerequisites, s.Resources)
+	s.Needs = reachableFrom(l.dependencies.Prerequisites, s.Resources)
 	s.Stuck = l.automatic().lacking(s.Resources)
 	switch {
 	case l.inMaintenance():
 		s.Cause = Cause{Reason: Maintenance, Node: l.node}
 	case len(s.Stuck) == 0:
-		l.promise(s)
+		l.markReady(s)
 	case len(l.confirmed.lacking(s.Resources)) == 0:
 		s.To = l.confirmed[s.Resources[0]][0]
 		s.Cause = l.whyUnconfirmed(s)
 	default:
-		s.Cause = l.whyHomeless(s)
+		s.Cause = l.whyUnplaced(s)
 	}
 }
 
@@ -195,28 +195,28 @@ func (l *loss) inMaintenance() bool {
 	return known && n.Maintenance && !l.s.Options.Maintenance
 }
 
-func (l *loss) promise(s *Service) {
+func (l *loss) markReady(s *Service) {
 	first := len(l.reached) - 1
 	for first > 0 && len(l.reached[first-1].lacking(s.Resources)) == 0 {
 		first--
 	}
 	s.To = l.automatic()[s.Resources[0]][0]
 	s.Fencing = l.stages[first].ways
-	if l.facts.onPaper || command.RecordOf(l.doc, l.node).Incarnation != 0 {
+	if l.facts.configOnly || command.RecordOf(l.doc, l.node).Incarnation != 0 {
 		s.WaitMS = l.stages[first].after.Milliseconds()
 	}
 }
 
 // estimate finds what is certain without a plan.
 func (l *loss) estimate(s *Service) {
-	s.Cause = l.barrier(s.Resources[0])
+	s.Cause = l.placementBlocker(s.Resources[0])
 	for _, id := range s.Resources[1:] {
 		if s.Cause.Reason == "" && l.unmanaged[id] != nil {
-			s.Cause = l.barrier(id)
+			s.Cause = l.placementBlocker(id)
 		}
 	}
 	if len(l.stages) == 0 {
-		s.Cause = cmp.Or(s.Cause, l.obstacle)
+		s.Cause = cmp.Or(s.Cause, l.blocker)
 	}
 	if s.Cause.Reason == "" {
 		s.Cause.Reason = TooLarge
@@ -225,8 +225,8 @@ func (l *loss) estimate(s *Service) {
 	s.Stuck = s.Resources
 }
 
-// reached returns the other primitives to which edges lead from some.
-func reached(edges division.Edges, primitives []string) []string {
+// reachableFrom returns the other primitives to which edges lead from some.
+func reachableFrom(edges division.Edges, primitives []string) []string {
 	own := division.IDs{}
 	for _, id := range primitives {
 		own[id] = true

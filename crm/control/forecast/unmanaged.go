@@ -35,7 +35,7 @@ var metaSwitches = []metaSwitch{
 	{"is-managed", false, MetaIsManaged, DefaultIsManaged},
 }
 
-func (m metaSwitch) isThrown(text string) bool {
+func (m metaSwitch) isSet(text string) bool {
 	value, valid := cib.ParseBool(text)
 	return valid && value == m.unmanages
 }
@@ -57,7 +57,7 @@ func (x *search) whyUnmanaged(r *status.Resource) Cause {
 		return cause
 	}
 	for _, m := range metaSwitches {
-		if m.isThrown(r.Meta[m.name]) {
+		if m.isSet(r.Meta[m.name]) {
 			return x.origin(r, m)
 		}
 	}
@@ -74,7 +74,7 @@ func (x *search) whyUnmanaged(r *status.Resource) Cause {
 
 // origin names where a meta attribute comes from: the outermost resource that has it, or the defaults.
 func (x *search) origin(r *status.Resource, m metaSwitch) Cause {
-	for r.Parent != status.NoRes && m.isThrown(x.s.Resources[r.Parent].Meta[m.name]) {
+	for r.Parent != status.NoRes && m.isSet(x.s.Resources[r.Parent].Meta[m.name]) {
 		r = &x.s.Resources[r.Parent]
 	}
 	own := map[string]string{}
@@ -82,8 +82,8 @@ func (x *search) origin(r *status.Resource, m metaSwitch) Cause {
 	defaults := cmp.Or(x.doc.Section("rsc_defaults"), cib.New("rsc_defaults"))
 	set, pair := x.view.Origin(defaults, "meta_attributes", m.name, nil)
 	// A default that depends on a rule may be meant, so the resource is to override it.
-	plainDefault := pair != nil && m.isThrown(pair.Get("value")) && set.Child("rule") == nil
-	if plainDefault && !m.isThrown(own[m.name]) {
+	plainDefault := pair != nil && m.isSet(pair.Get("value")) && set.Child("rule") == nil
+	if plainDefault && !m.isSet(own[m.name]) {
 		return Cause{Reason: Unmanaged, Subject: set.ID(), Setting: m.byDefault}
 	}
 	return Cause{Reason: Unmanaged, Subject: r.BaseID, Setting: m.own}

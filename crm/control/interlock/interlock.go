@@ -25,7 +25,7 @@ type Wait struct{ Action, For *transition.Action }
 
 // Withhold returns the part of a graph that may be carried out beside some running actions. The waits have no pseudo-actions.
 func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node string) bool) (*transition.Graph, []Wait) {
-	s := newSieve(t, g, isLost)
+	s := newFilter(t, g, isLost)
 	for _, r := range running {
 		s.cause = r.Action
 		switch {
@@ -51,11 +51,11 @@ const anywhere = ""
 type hold struct {
 	id      string
 	node    string
-	motions motion
+	effects effect
 }
 
-// sieve is one call of Withhold.
-type sieve struct {
+// filter is one call of Withhold.
+type filter struct {
 	*Ties
 	isLost     func(node string) bool
 	ofResource map[string][]*transition.Action
@@ -68,8 +68,8 @@ type sieve struct {
 	held, passedDown, passedUp map[hold]bool
 }
 
-func newSieve(t *Ties, g *transition.Graph, isLost func(string) bool) *sieve {
-	s := &sieve{Ties: t, isLost: isLost,
+func newFilter(t *Ties, g *transition.Graph, isLost func(string) bool) *filter {
+	s := &filter{Ties: t, isLost: isLost,
 		ofResource: map[string][]*transition.Action{}, onNode: map[string][]*transition.Action{}, successors: map[transition.ActionID][]*transition.Action{},
 		withheld: map[transition.ActionID]*transition.Action{}, held: map[hold]bool{}, passedDown: map[hold]bool{}, passedUp: map[hold]bool{}}
 	for _, synapse := range g.Synapses {
@@ -93,24 +93,24 @@ func newSieve(t *Ties, g *transition.Graph, isLost func(string) bool) *sieve {
 func primitiveOf(a *transition.Action) string { return status.BaseName(a.Resource.ID) }
 
 // besideOperation is rules I1 to I6.
-func (s *sieve) besideOperation(r Running) {
+func (s *filter) besideOperation(r Running) {
 	id := primitiveOf(r.Action)
 	for _, node := range r.Nodes() {
-		s.hold(hold{id, node, anyMotion})
+		s.hold(hold{id, node, anyEffect})
 		s.withholdOn(node, func(a *transition.Action) bool { return a.Task == transition.TaskShutdown })
 	}
-	if motionOf(r.Action)&(up|down|tells) == 0 {
+	if effectOf(r.Action)&(up|down|notifies) == 0 {
 		return
 	}
 	reach := anywhere
 	if r.Aside {
 		reach = r.Node
 	}
-	s.holdAll(s.mates(id), reach, anyChange)
+	s.holdAll(s.cloneMembers(id), reach, anyChange)
 	s.holdDependents(hold{id, reach, up})
 	s.holdPrerequisites(hold{id, anywhere, down})
-	for rival := range s.Serialized.From(division.IDs{id: true}) {
-		s.hold(hold{rival, anywhere, up | down})
+	for other := range s.Serialized.From(division.IDs{id: true}) {
+		s.hold(hold{other, anywhere, up | down})
 	}
 	takesUnknownRoom := r.Aside || len(r.Nodes()) > 1
 	for _, node := range r.Nodes() {
@@ -123,7 +123,7 @@ func (s *sieve) besideOperation(r Running) {
 }
 
 // besideUnanswered is rule I12. A clone's dependents on other nodes do not need one more instance.
-func (s *sieve) besideUnanswered(a *transition.Action) {
+func (s *filter) besideUnanswered(a *transition.Action) {
 	id, reach := primitiveOf(a), anywhere
 	if r, configured := s.View.Resource(id); configured && a.Is(resources.ActionStart) {
 		if _, cloned := s.View.Cloned(r); cloned {
@@ -134,7 +134,7 @@ func (s *sieve) besideUnanswered(a *transition.Action) {
 }
 
 // besideNodeAction is rule I9, for a node that may be back before its fence device has answered.
-func (s *sieve) besideNodeAction(r *transition.Action) {
+func (s *filter) besideNodeAction(r *transition.Action) {
 	s.withholdOn(r.Node, func(a *transition.Action) bool {
 		if r.Unfences() {
 			return a.Unfences()
@@ -144,7 +144,7 @@ func (s *sieve) besideNodeAction(r *transition.Action) {
 }
 
 // adoptFencing is the rest of rule I9. What does not wait for the fencing goes on, as it would have in the first plan.
-func (s *sieve) adoptFencing(r *transition.Action) {
+func (s *filter) adoptFencing(r *transition.Action) {
 	if !r.Fences() {
 		return
 	}
@@ -155,7 +155,7 @@ func (s *sieve) adoptFencing(r *transition.Action) {
 	}
 }
 
-func (s *sieve) withholdOn(node string, such func(*transition.Action) bool) {
+func (s *filter) withholdOn(node string, such func(*transition.Action) bool) {
 	for _, a := range s.onNode[node] {
 		if such(a) {
 			s.takeOut(a, s.besideWithheld)
@@ -164,7 +164,7 @@ func (s *sieve) withholdOn(node string, such func(*transition.Action) bool) {
 }
 
 // takeOut withholds an action and, by rules I7 and I10, its successors. It calls then for each.
-func (s *sieve) takeOut(a *transition.Action, then func(*transition.Action)) {
+func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
 	if s.withheld[a.ID] != nil {
 		return
 	}
@@ -178,50 +178,50 @@ func (s *sieve) takeOut(a *transition.Action, then func(*transition.Action)) {
 }
 
 // besideWithheld is rule I8.
-func (s *sieve) besideWithheld(a *transition.Action) {
-	if a.Kind != transition.KindResource || motionOf(a)&(up|down) == 0 {
+func (s *filter) besideWithheld(a *transition.Action) {
+	if a.Kind != transition.KindResource || effectOf(a)&(up|down) == 0 {
 		return
 	}
 	id := primitiveOf(a)
-	s.holdAll(s.mates(id), anywhere, anyChange)
-	s.holdDependents(hold{id, s.concerned(a), up})
-	if motionOf(a)&down != 0 {
+	s.holdAll(s.cloneMembers(id), anywhere, anyChange)
+	s.holdDependents(hold{id, s.affectedNode(a), up})
+	if effectOf(a)&down != 0 {
 		s.holdPrerequisites(hold{id, anywhere, up | down})
 	}
 }
 
-// concerned is where the dependents of a withheld action's resource rely on it.
-func (s *sieve) concerned(a *transition.Action) string {
+// affectedNode is where the dependents of a withheld action's resource rely on it.
+func (s *filter) affectedNode(a *transition.Action) string {
 	if r, configured := s.View.Resource(primitiveOf(a)); configured && s.Replicated(r) && len(a.Nodes()) == 1 {
 		return a.Node
 	}
 	return anywhere
 }
 
-func (s *sieve) hold(h hold) {
+func (s *filter) hold(h hold) {
 	if s.held[h] {
 		return
 	}
 	s.held[h] = true
 	for _, a := range s.ofResource[h.id] {
 		there := h.node == anywhere || slices.Contains(a.Nodes(), h.node)
-		if there && motionOf(a)&h.motions != 0 {
+		if there && effectOf(a)&h.effects != 0 {
 			s.takeOut(a, s.besideWithheld)
 		}
 	}
 }
 
-func (s *sieve) holdAll(ids []string, node string, motions motion) {
+func (s *filter) holdAll(ids []string, node string, effects effect) {
 	for _, id := range ids {
-		s.hold(hold{id, node, motions})
+		s.hold(hold{id, node, effects})
 	}
 }
 
-func (s *sieve) holdDependents(of hold)    { s.passOn(of, s.Dependents, s.passedDown) }
-func (s *sieve) holdPrerequisites(of hold) { s.passOn(of, s.Needs, s.passedUp) }
+func (s *filter) holdDependents(of hold)    { s.passOn(of, s.Dependents, s.passedDown) }
+func (s *filter) holdPrerequisites(of hold) { s.passOn(of, s.Needs, s.passedUp) }
 
 // passOn puts a hold on all that the edges lead to from its primitive.
-func (s *sieve) passOn(h hold, edges division.Edges, passed map[hold]bool) {
+func (s *filter) passOn(h hold, edges division.Edges, passed map[hold]bool) {
 	if passed[h] {
 		return
 	}
@@ -233,7 +233,7 @@ func (s *sieve) passOn(h hold, edges division.Edges, passed map[hold]bool) {
 }
 
 // rest is the graph without what is withheld. It is empty if only pseudo-actions are left.
-func (s *sieve) rest(g *transition.Graph) (_ *transition.Graph, waits []Wait) {
+func (s *filter) rest(g *transition.Graph) (_ *transition.Graph, waits []Wait) {
 	less := *g
 	less.Synapses = nil
 	isWithheld := func(id transition.ActionID) bool { return s.withheld[id] != nil }

@@ -27,8 +27,8 @@ func Read(v *effective.View) *Ties {
 	return t
 }
 
-// mates returns a primitive and the others of its clone.
-func (t *Ties) mates(id string) []string {
+// cloneMembers returns a primitive and the others of its clone.
+func (t *Ties) cloneMembers(id string) []string {
 	if r, configured := t.View.Resource(id); configured && r.Outermost().Kind == model.Clone {
 		return division.PrimitivesIn(r.Outermost())
 	}
@@ -42,9 +42,9 @@ func (t *Ties) IndependentClone(id string) *model.Resource {
 		return nil
 	}
 	clone, _ := t.View.Cloned(r)
-	notifies := cib.True(t.View.Meta(effective.Resource{Resource: r.Outermost()})["notify"])
+	wantsNotify := cib.True(t.View.Meta(effective.Resource{Resource: r.Outermost()})["notify"])
 	fitsEverywhere := clone.Max >= len(t.View.Config.Nodes)
-	if !clone.Interleave || clone.Ordered || notifies || !fitsEverywhere {
+	if !clone.Interleave || clone.Ordered || wantsNotify || !fitsEverywhere {
 		return nil
 	}
 	return r.Outermost()

@@ -45,20 +45,20 @@ func Schedule(s *status.Status, options scheduler.Options) (*scheduler.Result, [
 	banned := map[command.Ban]bool{}
 	for {
 		plan := scheduler.ScheduleStatus(s, options)
-		awaited, open := awaitSettlers(plan)
+		awaited, open := awaitResolvers(plan)
 		withheld := withhold(plan, open, banned)
 		if withheld == nil || err != nil { // the controller's audit leaves out what is still unsafe
-			return plan, with(waits, awaited, false)
+			return plan, appendWaits(waits, awaited, false)
 		}
-		waits = with(waits, withheld, true)
+		waits = appendWaits(waits, withheld, true)
 		s = status.Unpack(command.WithoutPromotions(input, slices.Collect(maps.Keys(banned))).Root(), s.Now)
 		options.Memory = nil
 	}
 }
 
-// with adds the instances that are not among the waits yet.
-func with(waits []Wait, doubts []audit.Doubt, withheld bool) []Wait {
-	for _, d := range doubts {
+// appendWaits adds the instances that are not among the waits yet.
+func appendWaits(waits []Wait, uncertain []audit.UncertainInstance, withheld bool) []Wait {
+	for _, d := range uncertain {
 		if !slices.ContainsFunc(waits, func(w Wait) bool { return w.ID == d.ID && w.Node.Index == d.Node.Index }) {
 			waits = append(waits, Wait{d.Instance, withheld})
 		}
@@ -66,25 +66,25 @@ func with(waits []Wait, doubts []audit.Doubt, withheld bool) []Wait {
 	return waits
 }
 
-// awaitSettlers makes each promotion, and the notifications that announce it, wait for what ends its doubts. It returns
+// awaitResolvers makes each promotion, and the notifications that announce it, wait for what ends its doubts. It returns
 // the doubts that end in this way, and the others.
-func awaitSettlers(plan *scheduler.Result) (awaited, open []audit.Doubt) {
+func awaitResolvers(plan *scheduler.Result) (awaited, open []audit.UncertainInstance) {
 	g := plan.Graph
 	if !slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool { return s.Action.Is(resources.ActionPromote) }) {
 		return nil, nil
 	}
-	for _, d := range audit.Doubts(plan.Status, g) {
-		i := slices.IndexFunc(d.Settlers, func(id transition.ActionID) bool { return !prerequisites(g, id)[d.Promotion.ID] })
+	for _, d := range audit.UncertainInstances(plan.Status, g) {
+		i := slices.IndexFunc(d.Resolvers, func(id transition.ActionID) bool { return !prerequisites(g, id)[d.Promotion.ID] })
 		if i < 0 {
 			open = append(open, d)
 			continue
 		}
 		awaited = append(awaited, d)
-		earlier := prerequisites(g, d.Settlers[i]) // these cannot wait for it
+		earlier := prerequisites(g, d.Resolvers[i]) // these cannot wait for it
 		for k := range g.Synapses {
 			x := &g.Synapses[k]
 			if (x.Action == d.Promotion || announces(x.Action, d.Promotion)) && !earlier[x.Action.ID] {
-				x.Inputs = append(slices.Clip(x.Inputs), d.Settlers[i])
+				x.Inputs = append(slices.Clip(x.Inputs), d.Resolvers[i])
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func prerequisites(g *transition.Graph, id transition.ActionID) map[transition.A
 // withhold adds to the bans of the next attempt, and returns the doubts that are the reason; nil if the plan is safe.
 // It bans one promotion of each clone, because promoted-max may leave room for the others. The instance in doubt is
 // banned too, or it would take that place. Each attempt has more bans than the last, so the attempts end.
-func withhold(plan *scheduler.Result, open []audit.Doubt, banned map[command.Ban]bool) []audit.Doubt {
+func withhold(plan *scheduler.Result, open []audit.UncertainInstance, banned map[command.Ban]bool) []audit.UncertainInstance {
 	if len(open) == 0 {
 		return nil
 	}
@@ -126,16 +126,16 @@ func withhold(plan *scheduler.Result, open []audit.Doubt, banned map[command.Ban
 	for _, o := range audit.Check(s, plan.Graph) {
 		unsafe[o.Action] = o.Unforeseen
 	}
-	var reasons []audit.Doubt
+	var reasons []audit.UncertainInstance
 	chosen := map[string]*transition.Action{} // by clone
 	for _, d := range slices.Backward(open) {
 		clone := outermost(s, d.Resource).ID
-		promotion, rival := command.Ban{Resource: clone, Node: d.Promotion.Node}, command.Ban{Resource: clone, Node: d.Node.Name}
+		promotion, uncertain := command.Ban{Resource: clone, Node: d.Promotion.Node}, command.Ban{Resource: clone, Node: d.Node.Name}
 		if chosen[clone] == nil && unsafe[d.Promotion.ID] && !banned[promotion] {
 			chosen[clone] = d.Promotion
 		}
 		if chosen[clone] == d.Promotion {
-			banned[promotion], banned[rival] = true, true
+			banned[promotion], banned[uncertain] = true, true
 			reasons = slices.Insert(reasons, 0, d)
 		}
 	}

@@ -45,7 +45,7 @@ func TestFullFileSystem(t *testing.T) {
 		s, stop := solo(t, dir, testCIB())
 		active(t, s)
 		late := time.After(time.Minute)
-		for r := (room{}); r.spare < spareRoom*9/10; r, _ = roomIn(dir) {
+		for r := (diskSpace{}); r.spare < spareSpace*9/10; r, _ = diskSpaceIn(dir) {
 			select {
 			case <-time.After(time.Millisecond):
 			case <-late:

@@ -10,9 +10,9 @@ import (
 // is kept, and nothing happens as long as they are unmanaged. When a plan wants to start one of them on another node, the node
 // that left counts as lost first: it is fenced, or the cluster waits for the proof that it is silent.
 
-// claim finds the first resource that a plan starts or promotes although it still runs on a node that has left.
+// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has left.
 // Instances of a clone do not count: they may run on several nodes.
-func (c *Controller) claim(g *transition.Graph) (node, resource string) {
+func (c *Controller) claimLeftBehind(g *transition.Graph) (node, resource string) {
 	for r := range command.Records(c.cib) {
 		if !r.Behind || r.Expected {
 			continue

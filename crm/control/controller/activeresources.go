@@ -14,8 +14,8 @@ import (
 
 // This file says what a lost node may be running. The configuration may have changed since, and the node has not heard of that.
 
-// holding is a primitive that a node may be running.
-type holding struct {
+// activeResource is a primitive that a node may be running.
+type activeResource struct {
 	id         string
 	unprobed   bool
 	sharesData bool
@@ -23,19 +23,19 @@ type holding struct {
 	unpromoted bool
 }
 
-func (h holding) mayRunTwice() bool { return h.replica && !h.sharesData }
-func (h holding) writesData() bool  { return h.sharesData && !h.unpromoted }
+func (h activeResource) mayRunTwice() bool { return h.replica && !h.sharesData }
+func (h activeResource) writesData() bool  { return h.sharesData && !h.unpromoted }
 
-func (c *Controller) holdings(r command.NodeRecord) (all []holding) {
+func (c *Controller) activeResources(r command.NodeRecord) (all []activeResource) {
 	view := effective.Read(c.cib.Root(), c.now)
 	s := status.Unpack(c.cib.Root(), c.now)
 	if node, known := s.Node(r.Name); known {
 		for _, instance := range activity.Read(s).On(node) {
-			all = append(all, holdingOf(view, r, instance))
+			all = append(all, classifyResource(view, r, instance))
 		}
 	}
 	for _, id := range c.sentTo(r.Name) {
-		all = append(all, holdingOf(view, r, activity.Instance{ID: id, Activity: command.MayRun}))
+		all = append(all, classifyResource(view, r, activity.Instance{ID: id, Activity: command.MayRun}))
 	}
 	return all
 }
@@ -54,28 +54,28 @@ func (c *Controller) sentTo(node string) (ids []string) {
 	return ids
 }
 
-// holdingOf assumes the worst of a resource that has been deleted, or has another agent now.
-func holdingOf(view *effective.View, node command.NodeRecord, instance activity.Instance) holding {
+// classifyResource assumes the worst of a resource that has been deleted, or has another agent now.
+func classifyResource(view *effective.View, node command.NodeRecord, instance activity.Instance) activeResource {
 	id := instance.ID
 	history := node.History(id)
 	r, configured := view.Resource(id)
 	if !configured || history.Exists() && history.Agent().Type != r.Agent().Type {
-		return holding{id: id, unprobed: instance.Unprobed, sharesData: true}
+		return activeResource{id: id, unprobed: instance.Unprobed, sharesData: true}
 	}
 	clone, cloned := view.Cloned(r)
 	promoted := instance.Activity == command.MayBePromoted
-	evicted := history.Exists() && isBarred(view, r, node.Name)
+	evicted := history.Exists() && isBanned(view, r, node.Name)
 	if cloned && (clone.Unique || promoted || evicted) {
 		r.Within = nil // another node may take this instance's place, so it counts as if it were not cloned
 	}
 	holdsLocks := r.Agent().Type == "controld" // the others release the locks of a node that counts as stopped
-	h := holding{id: id, unprobed: instance.Unprobed, sharesData: holdsLocks || risk.MayShareData(view, r)}
+	h := activeResource{id: id, unprobed: instance.Unprobed, sharesData: holdsLocks || risk.MayShareData(view, r)}
 	h.unpromoted = clone.Promotable && !promoted
 	h.replica = cloned && clone.Max > 1 && !clone.Unique && (h.unpromoted || !clone.Promotable)
 	return h
 }
 
-func isBarred(view *effective.View, r effective.Resource, node string) bool {
+func isBanned(view *effective.View, r effective.Resource, node string) bool {
 	here := func(b effective.Ban) bool { return b.Node == node }
 	return cib.True(view.Node(node)["witness"]) || slices.ContainsFunc(view.Bans(r, view.Nodes()), here)
 }

@@ -25,11 +25,11 @@ func Ways(v *effective.View, target string, survivors []string, paired bool) (wa
 		way := forecast.Way{Discredited: s.discredited(l, target)}
 		for _, id := range l.Devices {
 			device := forecast.Device{ID: id}
-			for _, d := range s.ways(id) {
+			for _, d := range s.variants(id) {
 				device.Nodes = append(device.Nodes, d.Nodes...)
 			}
 			way.Devices = append(way.Devices, device)
-			delay += s.ways(id)[0].wait(target, 1)
+			delay += s.variants(id)[0].totalDelay(target, 1)
 		}
 		ways = append(ways, way)
 	}
@@ -39,7 +39,7 @@ func Ways(v *effective.View, target string, survivors []string, paired bool) (wa
 	return ways, delay
 }
 
-// wait is [Device.Delay] and the agent's own delay.
-func (d Device) wait(target string, share float64) time.Duration {
+// totalDelay is [Device.Delay] and the agent's own delay.
+func (d Device) totalDelay(target string, share float64) time.Duration {
 	return d.Delay(target, share) + interval(d.Params["delay"])
 }

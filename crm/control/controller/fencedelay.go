@@ -14,24 +14,24 @@ import (
 // fault: its machine stood still, a firewall drops its datagrams, or a switch lost those of several nodes. Such a DC must not
 // fence one healthy node after the other. A single node that is lost while the DC works well is fenced at once.
 
-// firstBeat is how long a node that joins may take until its first beat: it must first get the log and write it to its disk.
-const firstBeat = 5 * time.Second
+// firstBeatTimeout is how long a node that joins may take until its first beat: it must first get the log and write it to its disk.
+const firstBeatTimeout = 5 * time.Second
 
-// doubt is what a wanted fencing waits for.
-type doubt uint8
+// fenceStage is what a wanted fencing waits for.
+type fenceStage uint8
 
 const (
-	surveying   doubt = iota // the first [Hearing]
-	outnumbered              // beats from a majority of the voters
-	asking                   // an answer of the target, for a limited time
-	decided                  // nothing: the fencing begins
+	awaitingReport   fenceStage = iota // the first [Hearing]
+	awaitingMajority                   // beats from a majority of the voters
+	awaitingTarget                     // an answer of the target, for a limited time
+	readyToFence                       // nothing: the fencing begins
 )
 
 // pendingFence is a fencing that the transition has reached and the DC has not ordered yet.
 type pendingFence struct {
 	Fence
 	run   *run
-	doubt doubt
+	stage fenceStage
 	since time.Time // when the transition reached it
 	until time.Time // the end of asking
 }
@@ -55,75 +55,75 @@ func (c *Controller) startFencing(r *run, a *transition.Action) {
 	}
 	f.ForSilence = !c.record(a.Node).Online
 	c.pendingFences = append(c.pendingFences, &pendingFence{Fence: f, run: r, since: c.now})
-	c.surveyAt = c.now
-	if m.life.present() {
-		c.spare(a.Node) // it is back, and the CIB does not show that yet
+	c.heartbeatReportAt = c.now
+	if m.state.present() {
+		c.cancelPendingFence(a.Node) // it is back, and the CIB does not show that yet
 	}
 }
 
-// survey asks the driver what the DC hears, if a pending fencing waits for that.
-func (c *Controller) survey() {
+// requestHeartbeatReport asks the driver what the DC hears, if a pending fencing waits for that.
+func (c *Controller) requestHeartbeatReport() {
 	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool { return !p.run.Awaits(p.ID) })
-	if len(c.pendingFences) == 0 || c.now.Before(c.surveyAt) {
+	if len(c.pendingFences) == 0 || c.now.Before(c.heartbeatReportAt) {
 		return
 	}
 	var ask []string
 	for _, p := range c.pendingFences {
-		if p.doubt == asking {
+		if p.stage == awaitingTarget {
 			ask = append(ask, p.Target)
 		}
 	}
 	c.effects = append(c.effects, Survey{Ask: ask})
-	c.surveyAt = c.now.Add(holdOff) // the answer sets the real time
+	c.heartbeatReportAt = c.now.Add(holdOff) // the answer sets the real time
 }
 
-// heard orders the fencings that are beyond doubt now.
-func (c *Controller) heard(h Hearing) {
-	c.surveyAt = c.now.Add(h.Beat)
+// handleHeartbeatReport orders the fencings that are beyond doubt now.
+func (c *Controller) handleHeartbeatReport(h Hearing) {
+	c.heartbeatReportAt = c.now.Add(h.Beat)
 	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool {
 		if !p.run.Awaits(p.ID) {
 			return true
 		}
-		was := p.doubt
-		switch p.doubt = c.weigh(p, h); {
-		case p.doubt == decided:
+		was := p.stage
+		switch p.stage = c.nextFenceStage(p, h); {
+		case p.stage == readyToFence:
 			c.effects = append(c.effects, p.Fence)
-		case p.doubt == asking && was != asking:
-			c.surveyAt = c.now
-		case p.doubt == asking && c.now.Before(p.until):
-			c.surveyAt = earliest(c.surveyAt, p.until)
+		case p.stage == awaitingTarget && was != awaitingTarget:
+			c.heartbeatReportAt = c.now
+		case p.stage == awaitingTarget && c.now.Before(p.until):
+			c.heartbeatReportAt = earliest(c.heartbeatReportAt, p.until)
 		}
-		return p.doubt == decided
+		return p.stage == readyToFence
 	})
 }
 
-// weigh returns what a pending fencing waits for next.
-func (c *Controller) weigh(p *pendingFence, h Hearing) doubt {
+// nextFenceStage returns what a pending fencing waits for next.
+func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
 	switch {
 	case c.joinsWithStalledDisk(p, h):
-		p.until = c.now.Add(firstBeat)
-	case p.doubt == asking && c.now.Before(p.until):
-		return asking
-	case p.doubt == asking && p.ForSilence && h.hears(p.Target) && c.now.Before(p.until.Add(firstBeat)):
-		return asking // it answers, but it is only spared when it is ready
+		p.until = c.now.Add(firstBeatTimeout)
+	case p.stage == awaitingTarget && c.now.Before(p.until):
+		return awaitingTarget
+	case p.stage == awaitingTarget && p.ForSilence && h.hears(p.Target) && c.now.Before(p.until.Add(firstBeatTimeout)):
+		return awaitingTarget // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
-		if p.doubt != outnumbered {
+		if p.stage != awaitingMajority {
 			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this node (the DC). Check whether a firewall is blocking UDP to this node, and whether this node is overloaded", "target", p.Target)
 		}
-		return outnumbered
-	case p.doubt == asking:
-		return decided
+		return awaitingMajority
+	case p.stage == awaitingTarget:
+		return readyToFence
 	case !c.record(p.Target).Seen: // its daemon may be starting
-		p.until = c.now.Add(firstBeat)
-	case p.doubt == outnumbered: // the first beats of the others may be on their way
+		p.until = c.now.Add(firstBeatTimeout)
+	case p.stage == awaitingMajority: // the first beats of the others may be on their way
 		p.until = c.now.Add(h.DetectWithin)
-	case !p.ForSilence || h.NoDoubt || !c.doubtful(p.Target, h):
-		return decided
+	case !p.ForSilence || h.NoDoubt || !c.silenceIsAmbiguous(p.Target, h):
+		return readyToFence
 	default:
 		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", p.Target)
 		p.until = c.now.Add(h.DetectWithin)
 	}
-	return asking
+	return awaitingTarget
 }
 
 // joinsWithStalledDisk says whether a new node answers, and may still take time to store the log.
@@ -132,28 +132,28 @@ func (c *Controller) joinsWithStalledDisk(p *pendingFence, h Hearing) bool {
 	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.StallPatience
 }
 
-// spare takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
-func (c *Controller) spare(node string) {
+// cancelPendingFence takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
+func (c *Controller) cancelPendingFence(node string) {
 	for _, p := range c.pendingFences {
 		if p.Target == node && p.ForSilence && p.run.Awaits(p.ID) {
-			c.callOff(p.run, node, p.ID)
+			c.cancelFence(p.run, node, p.ID)
 		}
 	}
 }
 
-// callOff ends the action that was to fence a node. That is no failed attempt.
-func (c *Controller) callOff(r *run, node string, id transition.ActionID) {
+// cancelFence ends the action that was to fence a node. That is no failed attempt.
+func (c *Controller) cancelFence(r *run, node string, id transition.ActionID) {
 	c.logEvent(Info, "not fenced: the node is responding", "target", node)
 	if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
-		c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
+		c.report(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
 	}
-	c.want("node " + node + " answers")
+	c.requestPlan("node " + node + " answers")
 	c.confirm(r, id, transition.ActionFailed)
 }
 
-// doubtful says whether a node's silence may have another cause than the node: this DC was held up since it last heard
+// silenceIsAmbiguous says whether a node's silence may have another cause than the node: this DC was held up since it last heard
 // the node, or other nodes fell silent at the same moment.
-func (c *Controller) doubtful(target string, h Hearing) bool {
+func (c *Controller) silenceIsAmbiguous(target string, h Hearing) bool {
 	silence := h.silence(target)
 	if h.Punctual <= silence {
 		return true

@@ -27,7 +27,7 @@ func (c *Controller) cibChanged(e CIBChanged) {
 		return
 	}
 	c.cancelLeaving(old)
-	c.want(c.news(old, e.CIB))
+	c.requestPlan(c.diffCIB(old, e.CIB))
 	c.confirmFenced()
 }
 
@@ -44,13 +44,13 @@ func (c *Controller) noteWritten(e Written) {
 func (c *Controller) confirmWritten() {
 	for ; len(c.written) > 0 && (c.written[0].Index <= c.index || len(c.runs) == 0); c.written = c.written[1:] {
 		for _, result := range c.written[0].Results {
-			r, id := c.ordered(result.Key)
+			r, id := c.findAction(result.Key)
 			switch status := resources.Status(result.Status); {
 			case r == nil, result.IntervalMS > 0:
 			case status == resources.StatusPending:
 				r.Prolong(id, c.now)
 			case status == resources.StatusCancelled:
-				c.cancelled(r, id, cmp.Or(result.Reason, "cancelled"))
+				c.handleCancelled(r, id, cmp.Or(result.Reason, "cancelled"))
 			case result.Operation == string(resources.ActionNotify): // its exit code is ignored, as in Pacemaker
 				c.confirm(r, id, transition.Succeeded)
 			default:
@@ -60,15 +60,15 @@ func (c *Controller) confirmWritten() {
 	}
 }
 
-// news goes through all differences and describes the first that the DC did not expect; "" when there is none. It notes the origins among them.
-func (c *Controller) news(old, new *cib.CIB) (cause string) {
+// diffCIB goes through all differences and describes the first that the DC did not expect; "" when there is none. It notes the origins among them.
+func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 	note := func(o origin, outside bool) {
 		if cause = cmp.Or(cause, o.text); outside {
 			c.origins.add(o)
 		}
 	}
 	if old.Configuration() != new.Configuration() {
-		what := c.changes(old, new)
+		what := c.describeChange(old, new)
 		note(origin{text: cmp.Or(what, "the configuration was changed")}, what != "")
 		clear(c.fenceAttempts)
 		clear(c.misses)
@@ -82,23 +82,23 @@ func (c *Controller) news(old, new *cib.CIB) (cause string) {
 			continue
 		}
 		node := is.Name
-		what, outside := c.history(was, is)
+		what, outside := c.diffHistory(was, is)
 		if c.expectedDown(node) {
 			continue
 		}
 		stateChanged := was.Name != node || was.Seen != is.Seen || was.Online != is.Online || was.Expected != is.Expected || was.Unproven != is.Unproven
 		if stateChanged {
-			o := stateNews(was, is)
+			o := stateOrigin(was, is)
 			note(o, o.node != "")
 		}
 		// The history and the attributes of a node come and go with the node.
-		steady := !stateChanged && !slices.ContainsFunc(underWay[NodeState](c), func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) })
+		steady := !stateChanged && !slices.ContainsFunc(pendingChanges[NodeState](c), func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) })
 		if what.text != "" { // before the fail count that goes with it
 			note(what, outside && steady)
 		}
 		clearing := c.inFlight(node, transition.TaskClearFailCount) != nil
 		if name, changed := attributeChanged(was, is, new.Configuration(), clearing); changed {
-			o, outside := attributeNews(is, name)
+			o, outside := attributeOrigin(is, name)
 			note(o, outside && steady)
 		}
 	}
@@ -109,12 +109,12 @@ func (c *Controller) news(old, new *cib.CIB) (cause string) {
 }
 
 // expectedDown says whether the node is down, or going down, because the DC fenced it or told it to leave.
-func (c *Controller) expectedDown(node string) bool { return c.lifeOf(node).takenDown() }
+func (c *Controller) expectedDown(node string) bool { return c.stateOf(node).takenDown() }
 
 // cancelLeaving ends the departure of nodes that were about to leave and have withdrawn that wish.
 func (c *Controller) cancelLeaving(old *cib.CIB) {
 	for name, m := range c.nodes {
-		if m.life != leaving || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
+		if m.state != leaving || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
 			continue
 		}
 		m.apply(stays)
@@ -161,27 +161,27 @@ func mentions(e *cib.Element, value string) bool {
 	return slices.ContainsFunc(e.Children(), func(child *cib.Element) bool { return mentions(child, value) })
 }
 
-// history reads what is new in a node's operation history and describes the first
+// diffHistory reads what is new in a node's operation history and describes the first
 // entry that the DC did not expect; an origin goes before others.
-func (c *Controller) history(before, after command.NodeRecord) (news origin, outside bool) {
+func (c *Controller) diffHistory(before, after command.NodeRecord) (first origin, outside bool) {
 	node := after.Name
 	note := func(o origin, is bool) {
-		if news.text == "" || is && !outside {
-			news, outside = o, is
+		if first.text == "" || is && !outside {
+			first, outside = o, is
 		}
 	}
 	for was, is := range command.ChangedHistories(before, after) {
 		if !is.Exists() {
-			if !c.forgetting(node, was.Resource()) {
+			if !c.isDeletingHistory(node, was.Resource()) {
 				c.dropMonitors(node, was.Resource())
-				note(origin{text: "the history of " + was.Resource() + " was cleared"}, len(underWay[ForgetHistory](c)) == 0)
+				note(origin{text: "the history of " + was.Resource() + " was cleared"}, len(pendingChanges[ForgetHistory](c)) == 0)
 			}
 			continue
 		}
 		removed := slices.Collect(was.Operations())
 		for op := range is.Operations() {
-			if !slices.Contains(removed, op) && c.result(node, is.Resource(), op) {
-				note(resultNews(after, is.Resource(), op))
+			if !slices.Contains(removed, op) && c.handleResult(node, is.Resource(), op) {
+				note(resultOrigin(after, is.Resource(), op))
 			}
 			removed = slices.DeleteFunc(removed, func(old command.Operation) bool { return old.ID() == op.ID() })
 		}
@@ -195,7 +195,7 @@ func (c *Controller) history(before, after command.NodeRecord) (news origin, out
 			}
 		}
 	}
-	return news, outside
+	return first, outside
 }
 
 // dropMonitors is called when the history of a resource was removed, or when a node has stopped or demoted it by itself because
@@ -209,13 +209,13 @@ func (c *Controller) dropMonitors(node, resource string) {
 	}
 }
 
-// result takes one operation from the history. It confirms the action that this DC ordered, or says that a new plan is needed.
-func (c *Controller) result(node, resource string, op command.Operation) (unexpected bool) {
+// handleResult takes one operation from the history. It confirms the action that this DC ordered, or says that a new plan is needed.
+func (c *Controller) handleResult(node, resource string, op command.Operation) (unexpected bool) {
 	if op.Pending() {
 		return false
 	}
 	key, _ := transition.ParseKey(op.Key())
-	if r, id := c.ordered(op.Key()); r != nil {
+	if r, id := c.findAction(op.Key()); r != nil {
 		if op.Status() == resources.StatusDone && op.Code().Plain() == key.TargetRC {
 			awaited := c.confirm(r, id, transition.Succeeded)
 			return !awaited && r.superseded
@@ -241,15 +241,15 @@ func (c *Controller) confirmCancel(node, resource string, op command.Operation) 
 	return false
 }
 
-// forgetting says whether the transition itself asked for the removal of a resource's history.
-func (c *Controller) forgetting(node, resource string) bool {
-	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a flight) bool { return a.Resource.ID == resource })
+// isDeletingHistory says whether the transition itself asked for the removal of a resource's history.
+func (c *Controller) isDeletingHistory(node, resource string) bool {
+	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a inFlightAction) bool { return a.Resource.ID == resource })
 }
 
 // confirmFenced confirms fencings once the CIB shows that nothing is left of the target.
 func (c *Controller) confirmFenced() {
 	for r, p := range c.running() {
-		if p.Action.Task == transition.TaskFence && c.lifeOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
+		if p.Action.Task == transition.TaskFence && c.stateOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
 			c.confirm(r, p.Action.ID, transition.Succeeded)
 		}
 	}

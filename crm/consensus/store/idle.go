@@ -31,26 +31,26 @@ type appended struct {
 	last uint64 // index of the last entry in its log
 }
 
-// fresh is how old a peer's last answer may be. One answer may be lost.
-func (g *gate) fresh() time.Duration { return g.timing.Beat * 5 / 2 }
+// maxAnswerAge is how old a peer's last answer may be. One answer may be lost.
+func (g *gate) maxAnswerAge() time.Duration { return g.timing.Beat * 5 / 2 }
 
 const (
-	// One of beatsAhead renewals causes a real heartbeat. That is seldom enough to save work, and often enough for
+	// One of renewalsPerHeartbeat renewals causes a real heartbeat. That is seldom enough to save work, and often enough for
 	// raft, which waits for six beats.
-	beatsAhead = 2
-	// One of beatsIdle renewals lets a waiting append go on. It may have to tell the peer about
+	renewalsPerHeartbeat = 2
+	// One of renewalsPerAppend renewals lets a waiting append go on. It may have to tell the peer about
 	// an internal entry of raft that was committed.
-	beatsIdle = 20
+	renewalsPerAppend = 20
 )
 
-// answerFor answers a message to a peer itself, if the message has nothing new for the peer. Before it answers, it
+// answerLocally answers a message to a peer itself, if the message has nothing new for the peer. Before it answers, it
 // waits until the message may be needed, because raft sends the next one soon after the answer. If it returns false,
 // the message must be sent.
-func (g *gate) answerFor(id raft.ServerID, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) bool {
-	if len(q.Entries) > 0 || g.rules.chatty {
+func (g *gate) answerLocally(id raft.ServerID, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) bool {
+	if len(q.Entries) > 0 || g.rules.sendAll {
 		return false
 	}
-	if !g.upToDate(id, q) || !g.idle(q) || !g.upToDate(id, q) {
+	if !g.upToDate(id, q) || !g.waitUntilNeeded(q) || !g.upToDate(id, q) {
 		return false
 	}
 	// The header stays empty: raft writes the next answer into the same memory, so it must not share the header of q.
@@ -78,15 +78,15 @@ func (g *gate) sendHeartbeat(id raft.ServerID, a raft.ServerAddress, q raft.Appe
 	}
 }
 
-// idle waits until raft may send a message again; false when the store stops. It needs no timer: Renew
+// waitUntilNeeded waits until raft may send a message again; false when the store stops. It needs no timer: Renew
 // wakes it. If Renew is not called any more, this node must not lead any more either.
-func (g *gate) idle(q *raft.AppendEntriesRequest) bool {
-	bell := &g.work
-	if heartbeat(q) {
-		bell = &g.pulse
+func (g *gate) waitUntilNeeded(q *raft.AppendEntriesRequest) bool {
+	bell := &g.appendBell
+	if isHeartbeat(q) {
+		bell = &g.heartbeatBell
 	}
 	rung := bell.Wait()
-	if bell == &g.work && g.behind(q) {
+	if bell == &g.appendBell && g.hasMoreThan(q) {
 		return true
 	}
 	select {
@@ -99,12 +99,12 @@ func (g *gate) idle(q *raft.AppendEntriesRequest) bool {
 
 // wakeWaiting wakes all messages that wait in idle.
 func (g *gate) wakeWaiting() {
-	g.pulse.Ring()
-	g.work.Ring()
+	g.heartbeatBell.Ring()
+	g.appendBell.Ring()
 }
 
-// heartbeat says whether a message is a heartbeat: it has no entries and no position in the log.
-func heartbeat(q *raft.AppendEntriesRequest) bool {
+// isHeartbeat says whether a message is a heartbeat: it has no entries and no position in the log.
+func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 	return len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
@@ -113,11 +113,11 @@ func (g *gate) upToDate(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.contacts[id]
-	if c.term != q.Term || c.commit == 0 || g.clock()-c.sent > g.fresh() || g.shut() || q.Term <= g.silent {
+	if c.term != q.Term || c.commit == 0 || g.clock()-c.sent > g.maxAnswerAge() || g.sendingBlocked() || q.Term <= g.resignedTerm {
 		return false
 	}
 	a := g.appended[id]
-	return heartbeat(q) || a.term == q.Term && a.last == q.PrevLogEntry && c.commit >= q.LeaderCommitIndex
+	return isHeartbeat(q) || a.term == q.Term && a.last == q.PrevLogEntry && c.commit >= q.LeaderCommitIndex
 }
 
 // noteRenewed notes the newest answer of a peer. A peer that was restarted does not know what is
@@ -153,11 +153,11 @@ func lastOf(q *raft.AppendEntriesRequest) uint64 {
 // heartbeatForRaft hands this node's raft a heartbeat in place of some renewals, and returns its commit index. If raft
 // does not follow that leader yet, it does nothing and returns 0. If raft is busy, the heartbeat waits or is dropped.
 func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
-	addr, id, term, commit := g.follows()
+	addr, id, term, commit := g.followedLeader()
 	if string(id) != m.Leader || term != m.Term {
 		return 0
 	}
-	if g.renewals++; g.renewals%beatsAhead != 0 {
+	if g.renewals++; g.renewals%renewalsPerHeartbeat != 0 {
 		return commit
 	}
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, addr)}
@@ -181,24 +181,24 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 // before that it calls wakeRaft, so that raft sends its next heartbeats at once and they wait here again,
 // instead of waiting for a timer of raft. Such a timer costs an idle daemon more than everything else in a beat.
 func (g *gate) countRenewal() {
-	switch g.beats++; g.beats % beatsAhead {
+	switch g.beats++; g.beats % renewalsPerHeartbeat {
 	case 0:
-		g.pulse.Ring()
-	case beatsAhead - 1:
+		g.heartbeatBell.Ring()
+	case renewalsPerHeartbeat - 1:
 		g.wakeRaft()
 	}
-	if g.beats%beatsIdle == 0 {
-		g.work.Ring()
+	if g.beats%renewalsPerAppend == 0 {
+		g.appendBell.Ring()
 	}
 }
 
-// follows returns the leader that raft follows, its term, and raft's commit index.
-func (s *Store) follows() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64) {
+// followedLeader returns the leader that raft follows, its term, and raft's commit index.
+func (s *Store) followedLeader() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64) {
 	addr, id = s.raft.LeaderWithID()
 	return addr, id, s.raft.CurrentTerm(), s.raft.CommitIndex()
 }
 
-// moreThan says whether the log, or what is committed, has more than an append would tell.
-func (s *Store) moreThan(q *raft.AppendEntriesRequest) bool {
+// hasMoreThan says whether the log, or what is committed, has more than an append would tell.
+func (s *Store) hasMoreThan(q *raft.AppendEntriesRequest) bool {
 	return s.disk.last.Load() > q.PrevLogEntry || s.machine.reached.Load() > q.LeaderCommitIndex
 }

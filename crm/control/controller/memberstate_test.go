@@ -7,7 +7,7 @@ import (
 
 // Every event in every state. The columns are the events in their order; "." means that the state stays.
 func TestLife(t *testing.T) {
-	for l, row := range [lives]string{
+	for l, row := range [stateCount]string{
 		unheard:   "ready .       .     left      claimed suspected .      lost      .        .         .      fenced .",
 		ready:     ".     leaving .     left      .       suspected .      lost      .        .         .      fenced .",
 		leaving:   "ready .       ready dismissed .       dismissed .      dismissed .        .         .      fenced .",
@@ -22,9 +22,9 @@ func TestLife(t *testing.T) {
 		fenced:    "ready .       .     .         .       .         .      .         .        .         .      .      .",
 		excused:   "ready .       .     .         .       .         .      .         .        .         .      fenced .",
 	} {
-		for n := range lifeEvents {
-			if got, want := life(l).after(n).String(), strings.Replace(strings.Fields(row)[n], ".", life(l).String(), 1); got != want {
-				t.Errorf("event %d leads from %v to %s, want %s", n, life(l), got, want)
+		for n := range eventCount {
+			if got, want := memberState(l).after(n).String(), strings.Replace(strings.Fields(row)[n], ".", memberState(l).String(), 1); got != want {
+				t.Errorf("event %d leads from %v to %s, want %s", n, memberState(l), got, want)
 			}
 		}
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reserve keeps the log entries that are needed if the newest snapshot is damaged. Then the state is made from
+// retainingLog keeps the log entries that are needed if the newest snapshot is damaged. Then the state is made from
 // the snapshot before it, or from nothing, and the log from there on. Without reserve, raft would delete these entries.
-type reserve struct {
+type retainingLog struct {
 	raft.LogStore
 	snaps raft.SnapshotStore
 }
 
 // DeleteRange implements raft.LogStore. If the range reaches the end of the log, a new leader has replaced these
 // entries, and all are deleted. Otherwise a snapshot has replaced them, and those that the snapshot before it needs stay.
-func (r reserve) DeleteRange(first, last uint64) error {
+func (r retainingLog) DeleteRange(first, last uint64) error {
 	end, err := r.LastIndex()
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func dropDamaged(dir string, snaps raft.SnapshotStore, log raft.LogStore, logger
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		if err := leads(log, from, index); err != nil {
+		if err := checkContiguous(log, from, index); err != nil {
 			return corrupt(path, err)
 		}
 		damaged = append(damaged, path)
@@ -91,8 +91,8 @@ func snapshotIndex(name string) (index uint64, complete bool) {
 	return index, err == nil
 }
 
-// leads returns an error unless the log has every entry after one index up to another.
-func leads(log raft.LogStore, from, to uint64) error {
+// checkContiguous returns an error unless the log has every entry after one index up to another.
+func checkContiguous(log raft.LogStore, from, to uint64) error {
 	var entry raft.Log
 	for i := from + 1; i <= to; i++ {
 		if err := log.GetLog(i, &entry); err != nil {

@@ -15,10 +15,10 @@ import (
 	"systole/crm/consensus/transport"
 )
 
-// carrier lets memberlist use the daemon's Fabric as its network (memberlist.Transport). It copies what it
+// fabricTransport lets memberlist use the daemon's Fabric as its network (memberlist.Transport). It copies what it
 // sends, because memberlist reuses its buffers. It never blocks a sender because a
 // peer has stopped reading.
-type carrier struct {
+type fabricTransport struct {
 	fabric   transport.Fabric
 	listener net.Listener
 	packets  chan *memberlist.Packet
@@ -28,15 +28,15 @@ type carrier struct {
 	running  sync.WaitGroup
 }
 
-var _ memberlist.NodeAwareTransport = (*carrier)(nil)
+var _ memberlist.NodeAwareTransport = (*fabricTransport)(nil)
 
-// newCarrier returns a carrier that delivers nothing until listen is called.
-func newCarrier(f transport.Fabric) (*carrier, error) {
+// newFabricTransport returns a carrier that delivers nothing until listen is called.
+func newFabricTransport(f transport.Fabric) (*fabricTransport, error) {
 	if _, err := netip.ParseAddrPort(f.Addr()); err != nil {
 		return nil, fmt.Errorf("invalid cluster address %q: expected IP:PORT", f.Addr())
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	return &carrier{
+	return &fabricTransport{
 		fabric: f, listener: f.Listener(transport.ProtoGossip),
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		ctx: ctx, stop: stop,
@@ -44,12 +44,12 @@ func newCarrier(f transport.Fabric) (*carrier, error) {
 }
 
 // listen starts two goroutines, pumpPackets and pumpStreams; Shutdown ends them.
-func (c *carrier) listen() {
+func (c *fabricTransport) listen() {
 	c.running.Go(c.pumpPackets)
 	c.running.Go(c.pumpStreams)
 }
 
-func (c *carrier) pumpPackets() {
+func (c *fabricTransport) pumpPackets() {
 	queue := c.fabric.Datagrams(transport.ChannelGossip)
 	for {
 		select {
@@ -73,7 +73,7 @@ func (c *carrier) pumpPackets() {
 	}
 }
 
-func (c *carrier) pumpStreams() {
+func (c *fabricTransport) pumpStreams() {
 	for {
 		conn, err := c.listener.Accept()
 		if err != nil {
@@ -89,18 +89,18 @@ func (c *carrier) pumpStreams() {
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport: the address is that of the Fabric.
-func (c *carrier) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (c *fabricTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	a := netip.MustParseAddrPort(c.fabric.Addr()) // checked by newCarrier
 	return a.Addr().AsSlice(), int(a.Port()), nil
 }
 
 // WriteTo implements memberlist.Transport.
-func (c *carrier) WriteTo(b []byte, addr string) (time.Time, error) {
+func (c *fabricTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return c.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
 // WriteToAddress implements memberlist.NodeAwareTransport. What goes to an unknown node is lost.
-func (c *carrier) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+func (c *fabricTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	err := c.fabric.Send(c.nameOf(a), transport.ChannelGossip, slices.Clone(b))
 	if errors.Is(err, transport.ErrUnknownNode) {
 		err = nil
@@ -109,7 +109,7 @@ func (c *carrier) WriteToAddress(b []byte, a memberlist.Address) (time.Time, err
 }
 
 // nameOf is the node that memberlist means. The Fabric chooses the link, so the address counts only where memberlist gives no name.
-func (c *carrier) nameOf(a memberlist.Address) string {
+func (c *fabricTransport) nameOf(a memberlist.Address) string {
 	if a.Name != "" {
 		return a.Name
 	}
@@ -122,25 +122,25 @@ func (c *carrier) nameOf(a memberlist.Address) string {
 }
 
 // PacketCh implements memberlist.Transport.
-func (c *carrier) PacketCh() <-chan *memberlist.Packet { return c.packets }
+func (c *fabricTransport) PacketCh() <-chan *memberlist.Packet { return c.packets }
 
 // StreamCh implements memberlist.Transport.
-func (c *carrier) StreamCh() <-chan net.Conn { return c.streams }
+func (c *fabricTransport) StreamCh() <-chan net.Conn { return c.streams }
 
 // DialTimeout implements memberlist.Transport.
-func (c *carrier) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (c *fabricTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return c.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
-func (c *carrier) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (c *fabricTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	return c.fabric.Dial(ctx, c.nameOf(a), transport.ProtoGossip)
 }
 
 // Shutdown implements memberlist.Transport; it returns when both goroutines have ended.
-func (c *carrier) Shutdown() error {
+func (c *fabricTransport) Shutdown() error {
 	c.stop()
 	c.listener.Close()
 	c.running.Wait()

@@ -12,18 +12,18 @@ import (
 // This file keeps the other services where they are. Without stickiness, the scheduler would answer one move with
 // another, to balance the nodes.
 
-// steady adds pins to changed, a CIB that moves some services of s, if others would move with them and need not.
-func steady(s *status.Status, changed *cib.Element, moving Services) *cib.Element {
+// pinOthers adds pins to changed, a CIB that moves some services of s, if others would move with them and need not.
+func pinOthers(s *status.Status, changed *cib.Element, moving Services) *cib.Element {
 	others := bystanders(s, moving)
 	if len(moving) == 0 || len(others) == 0 {
 		return changed
 	}
-	unhindered := Running(atRest(changed, s.Now))
+	unhindered := Running(simulateToIdle(changed, s.Now))
 	if !slices.ContainsFunc(others, unhindered.hasElsewhere) {
 		return changed
 	}
 	stopsNothing := func(root *cib.Element) bool {
-		after := Running(atRest(root, s.Now))
+		after := Running(simulateToIdle(root, s.Now))
 		return !slices.ContainsFunc(unhindered, func(v Service) bool { return !after.has(v) })
 	}
 	if held := alsoPinned(changed, others...); stopsNothing(held) {
@@ -41,11 +41,11 @@ func steady(s *status.Status, changed *cib.Element, moving Services) *cib.Elemen
 func bystanders(s *status.Status, moving Services) Services {
 	return slices.DeleteFunc(Running(s), func(v Service) bool {
 		part := v.part(s)
-		return slices.Contains(moving.IDs(), v.ID) || !isManaged(part) || !servesOnce(part)
+		return slices.Contains(moving.IDs(), v.ID) || !isManaged(part) || !hasOneProvider(part)
 	})
 }
 
-func servesOnce(p catalog.Part) bool { return p.Clone == nil || p.Promotable }
+func hasOneProvider(p catalog.Part) bool { return p.Clone == nil || p.Promotable }
 
 func alsoPinned(root *cib.Element, services ...Service) *cib.Element {
 	return replaceIn(root, "constraints", func(*cib.Element) bool { return false }, pins(services)...)

@@ -5,21 +5,21 @@ import (
 	"systole/resources"
 )
 
-// motion is a set of the things that an action does to its resource.
-type motion uint8
+// effect is a set of the things that an action does to its resource.
+type effect uint8
 
 const (
-	up motion = 1 << iota
+	up effect = 1 << iota
 	down
-	tells   // it is a notification
-	tidies  // it ends a monitor, or deletes records
-	watches // it is a probe or a monitor
+	notifies // it is a notification
+	cleansUp // it ends a monitor, or deletes records
+	monitors // it is a probe or a monitor
 
-	anyChange = up | down | tells | tidies
-	anyMotion = anyChange | watches
+	anyChange = up | down | notifies | cleansUp
+	anyEffect = anyChange | monitors
 )
 
-func motionOf(a *transition.Action) motion {
+func effectOf(a *transition.Action) effect {
 	switch resources.Action(a.Task) {
 	case resources.ActionStart, resources.ActionPromote:
 		return up
@@ -28,12 +28,12 @@ func motionOf(a *transition.Action) motion {
 	case resources.ActionMigrateTo, resources.ActionMigrateFrom, resources.ActionReload, resources.ActionReloadAgent:
 		return up | down
 	case resources.ActionNotify:
-		return tells
+		return notifies
 	case transition.TaskCancel, transition.TaskDelete, transition.TaskClearFailCount:
-		return tidies
+		return cleansUp
 	}
-	return watches
+	return monitors
 }
 
 // Changes says whether the withheld action would start, stop, move or reload a resource, or change its role.
-func (w Wait) Changes() bool { return w.Action.Resource != nil && motionOf(w.Action)&(up|down) != 0 }
+func (w Wait) Changes() bool { return w.Action.Resource != nil && effectOf(w.Action)&(up|down) != 0 }

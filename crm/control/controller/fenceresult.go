@@ -21,22 +21,22 @@ const maxFenceWait = 16 * time.Second
 // fenceRetry is the trigger of a transition that only tries a fencing once more.
 const fenceRetry = "retrying fencing"
 
-// attempts describes the failed attempts to fence one node.
-type attempts struct {
+// fenceRetries describes the failed attempts to fence one node.
+type fenceRetries struct {
 	failures int
 	reason   string    // of the last failure
 	again    time.Time // when the next attempt may begin
 	due      bool      // the next attempt has not begun yet
 }
 
-// fenced notes the outcome of a fencing. A failure alone does not cause a new plan;
+// handleFenceDone notes the outcome of a fencing. A failure alone does not cause a new plan;
 // the next attempt or a new fact does.
-func (c *Controller) fenced(e FenceDone) {
-	r := c.numbered(e.Transition)
+func (c *Controller) handleFenceDone(e FenceDone) {
+	r := c.findRun(e.Transition)
 	awaited := r != nil && r.Awaits(e.Action)
 	if e.CalledOff {
 		if awaited {
-			c.callOff(r, e.Target, e.Action)
+			c.cancelFence(r, e.Target, e.Action)
 		}
 		return
 	}
@@ -66,12 +66,12 @@ func (c *Controller) fenced(e FenceDone) {
 		if c.wasLost(e.Target) {
 			c.origins.add(loss(e.Target))
 		}
-		frozen := m.life.ridesOut() // so the plan has left its resources alone
+		frozen := m.state.ridesOut() // so the plan has left its resources alone
 		m.apply(isFenced)
 		c.rememberOwned(e.Target)
-		c.abandon(e.Target)
+		c.abandonActions(e.Target)
 		if frozen || !awaited {
-			c.because(origin{text: "node " + e.Target + " was fenced", node: e.Target})
+			c.requestPlanFor(origin{text: "node " + e.Target + " was fenced", node: e.Target})
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
 	}
@@ -82,7 +82,7 @@ func (c *Controller) fenced(e FenceDone) {
 	}
 	switch {
 	case !awaited:
-	case e.On && m.life.present():
+	case e.On && m.state.present():
 		a := r.Action(e.Action)
 		c.proposeAction(r, a, Attributes{e.Target, a.Unfenced(c.now)})
 	default:
@@ -94,7 +94,7 @@ func (c *Controller) fenced(e FenceDone) {
 func (c *Controller) fenceFailed(e FenceDone) {
 	a := c.fenceAttempts[e.Target]
 	if a == nil {
-		a = &attempts{}
+		a = &fenceRetries{}
 		c.fenceAttempts[e.Target] = a
 	}
 	a.failures++
@@ -104,10 +104,10 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	switch {
 	case !a.due:
 		c.logEvent(Warn, "fencing has failed too many times; the cluster will try again after a configuration change or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
-		c.tellNotFenced(e, fmt.Sprintf("giving up after %d attempts; the cluster will try again after a configuration change or at the next recheck", a.failures))
+		c.reportNotFenced(e, fmt.Sprintf("giving up after %d attempts; the cluster will try again after a configuration change or at the next recheck", a.failures))
 	case e.Reason != a.reason:
 		c.logEvent(Warn, "fencing failed", "target", e.Target, "reason", e.Reason, "failures", a.failures, "again_in", wait)
-		c.tellNotFenced(e, "fencing will be retried")
+		c.reportNotFenced(e, "fencing will be retried")
 	default:
 		c.log(Debug, "fencing failed again", "target", e.Target, "failures", a.failures, "again_in", wait)
 	}
@@ -131,7 +131,7 @@ func (c *Controller) notFenced(r *run, id transition.ActionID) {
 	r.fenceFailed = true
 	r.Confirm(id, transition.ActionFailed)
 	if r.superseded || r.Counts().InFlight > len(r.notDue) {
-		c.want(fenceRetry)
+		c.requestPlan(fenceRetry)
 	}
 }
 
@@ -153,8 +153,8 @@ func (c *Controller) attemptDue(target string) bool {
 	return a == nil || a.failures < c.options().Count("stonith-max-attempts") && !c.now.Before(a.again)
 }
 
-// fenceAgain is when the next attempt is due; zero when none is.
-func (c *Controller) fenceAgain() (at time.Time) {
+// nextFenceAt is when the next attempt is due; zero when none is.
+func (c *Controller) nextFenceAt() (at time.Time) {
 	for _, a := range c.fenceAttempts {
 		if a.due {
 			at = earliest(at, a.again)
@@ -163,8 +163,8 @@ func (c *Controller) fenceAgain() (at time.Time) {
 	return at
 }
 
-// fenceDue says whether an attempt is due now. It says so once for each attempt.
-func (c *Controller) fenceDue() (due bool) {
+// takeDueAttempts says whether an attempt is due now. It says so once for each attempt.
+func (c *Controller) takeDueAttempts() (due bool) {
 	for _, a := range c.fenceAttempts {
 		if a.due && !c.now.Before(a.again) {
 			a.due, due = false, true

@@ -15,30 +15,30 @@ import (
 // majority would be lost at once.
 
 const (
-	// spareRoom is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
+	// spareSpace is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
 	// thousand small entries.
-	spareRoom = 16 << 20
+	spareSpace = 16 << 20
 	// minFree is the room, with the spare room, below which the node warns: a few snapshots and some growth of the log.
 	minFree = 32 << 20
-	// metadataRoom is the most that ext4 counts as free and does not even give to root.
-	metadataRoom = 16 << 20
-	// roomInterval is how often the spare room is filled up and the free space is checked.
-	roomInterval = 10 * time.Second
+	// metadataSpace is the most that ext4 counts as free and does not even give to root.
+	metadataSpace = 16 << 20
+	// spaceCheckInterval is how often the spare room is filled up and the free space is checked.
+	spaceCheckInterval = 10 * time.Second
 )
 
-// room is the space that a store has left, in bytes.
-type room struct {
+// diskSpace is the space that a store has left, in bytes.
+type diskSpace struct {
 	free  int64 // in the file system
 	spare int64 // allocated to the log's file beyond its end
 	// noInodes says that no file can be made, and so no snapshot.
 	noInodes bool
 }
 
-// roomIn measures the room of the store in dir; false if the file system does not tell.
-func roomIn(dir string) (r room, known bool) {
+// diskSpaceIn measures the room of the store in dir; false if the file system does not tell.
+func diskSpaceIn(dir string) (r diskSpace, known bool) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
-		return room{}, false
+		return diskSpace{}, false
 	}
 	r.free = freeFor(os.Geteuid(), fs)
 	r.noInodes = fs.Files > 0 && fs.Ffree == 0
@@ -55,11 +55,11 @@ func freeFor(uid int, fs unix.Statfs_t) int64 {
 	if uid != 0 {
 		return free
 	}
-	return max(free, int64(fs.Bfree)*int64(fs.Bsize)-metadataRoom)
+	return max(free, int64(fs.Bfree)*int64(fs.Bsize)-metadataSpace)
 }
 
 // short says that the node must warn.
-func (r room) short() bool { return r.free+r.spare < minFree }
+func (r diskSpace) short() bool { return r.free+r.spare < minFree }
 
 // allocateSpare gives the log's file its spare room, without changing its size.
 func allocateSpare(dir string) error {
@@ -72,18 +72,18 @@ func allocateSpare(dir string) error {
 	if err != nil {
 		return err
 	}
-	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, info.Size()+spareRoom)
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, info.Size()+spareSpace)
 }
 
-// keepRoom keeps the spare room filled up until ctx is done, and logs when the file system has become full.
-func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
+// maintainSpareSpace keeps the spare room filled up until ctx is done, and logs when the file system has become full.
+func maintainSpareSpace(ctx context.Context, dir string, log *slog.Logger) {
 	for warned := false; ; {
-		if r, _ := roomIn(dir); r.spare < spareRoom {
+		if r, _ := diskSpaceIn(dir); r.spare < spareSpace {
 			if err := allocateSpare(dir); err != nil {
 				log.Debug("could not allocate all of the spare disk space for the store", "err", err)
 			}
 		}
-		warning := roomWarning(dir)
+		warning := spaceWarning(dir)
 		if warning != "" && !warned {
 			log.Error(warning)
 		}
@@ -91,7 +91,7 @@ func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(roomInterval):
+		case <-time.After(spaceCheckInterval):
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (s *Store) DiskWarnings() (w []string) {
 	if s.stalled() {
 		w = append(w, fmt.Sprintf("A write to %s on this node is hanging: check the disk.", s.cfg.Dir))
 	}
-	if full := roomWarning(s.cfg.Dir); full != "" {
+	if full := spaceWarning(s.cfg.Dir); full != "" {
 		w = append(w, full)
 	}
 	return w
@@ -112,12 +112,12 @@ func (s *Store) DiskState() (state, mountPoint string) {
 	if s.stalled() {
 		return "hung", ""
 	}
-	r, _ := roomIn(s.cfg.Dir)
+	r, _ := diskSpaceIn(s.cfg.Dir)
 	return r.state(), mountPointOf(s.cfg.Dir)
 }
 
 // state describes a room that is short.
-func (r room) state() string {
+func (r diskSpace) state() string {
 	if r.noInodes || r.free < 1<<20 {
 		return "full"
 	}
@@ -136,8 +136,8 @@ func mountPointOf(dir string) string {
 	}
 }
 
-func roomWarning(dir string) string {
-	r, known := roomIn(dir)
+func spaceWarning(dir string) string {
+	r, known := diskSpaceIn(dir)
 	if r.noInodes {
 		return fmt.Sprintf("The file system containing %s on this node has no free inodes. Delete some small files.", dir)
 	}

@@ -18,11 +18,11 @@ import (
 
 // This file plays the loss of a node, stage by stage.
 
-// course is what the cluster does by itself after the loss of a node.
-type course struct {
+// timeline is what the cluster does by itself after the loss of a node.
+type timeline struct {
 	stages []stage
-	// obstacle is why the last stage is no proof of the loss; zero if it is one.
-	obstacle Cause
+	// blocker is why the last stage is no proof of the loss; zero if it is one.
+	blocker Cause
 }
 
 // stage is a moment at which more may start elsewhere.
@@ -34,7 +34,7 @@ type stage struct {
 }
 
 // Obstacle says why a cluster with quorum would get no proof of a node's loss; zero if it would.
-func (c *Cluster) Obstacle(node string) Cause { return c.course(node, c.survivors(node)).obstacle }
+func (c *Cluster) Obstacle(node string) Cause { return c.timeline(node, c.survivors(node)).blocker }
 
 // Without returns the cluster as it comes to rest after the loss of some nodes, if no administrator helps and quorum holds.
 func (c *Cluster) Without(lost ...string) *status.Status {
@@ -45,24 +45,24 @@ func (c *Cluster) Without(lost ...string) *status.Status {
 		}
 	}
 	for _, node := range lost {
-		for _, st := range c.course(node, c.survivors(lost...)).stages {
-			doc = c.play(doc, st)
+		for _, st := range c.timeline(node, c.survivors(lost...)).stages {
+			doc = c.simulateStage(doc, st)
 		}
 	}
 	return status.Unpack(doc.Root(), c.s.Now)
 }
 
-func (c *Cluster) course(lost string, survivors []string) course {
+func (c *Cluster) timeline(lost string, survivors []string) timeline {
 	switch {
 	case c.s.LacksFencing():
-		return course{obstacle: Cause{Reason: NoDevice}}
+		return timeline{blocker: Cause{Reason: NoDevice}}
 	case c.inPair(lost):
-		return c.pairCourse(lost)
+		return c.pairTimeline(lost)
 	}
-	return c.majorityCourse(lost, survivors)
+	return c.majorityTimeline(lost, survivors)
 }
 
-func (c *Cluster) majorityCourse(lost string, survivors []string) (k course) {
+func (c *Cluster) majorityTimeline(lost string, survivors []string) (k timeline) {
 	node, _ := c.s.Node(lost)
 	promise := command.RecordOf(c.doc, lost).Promise
 	proof := controller.ProofFor(c.doc, lost, c.s.Now)
@@ -79,7 +79,7 @@ func (c *Cluster) majorityCourse(lost string, survivors []string) (k course) {
 			k.stages = append(k.stages, c.verdictStage(lost, e.Kind, e.Silent))
 		case lease.NodeProven:
 			if proof == controller.ByConfirmation {
-				k.obstacle = Cause{Reason: Unconfirmed}
+				k.blocker = Cause{Reason: Unconfirmed}
 				return k
 			}
 			k.stages = append(k.stages, c.verdictStage(lost, e.Kind, e.Silent))
@@ -89,16 +89,16 @@ func (c *Cluster) majorityCourse(lost string, survivors []string) (k course) {
 	if !c.s.Options.Fencing {
 		switch {
 		case !c.configuredPolicy().Proves():
-			k.obstacle = Cause{Reason: Policy, Subject: c.configuredPolicy().String()}
+			k.blocker = Cause{Reason: Policy, Subject: c.configuredPolicy().String()}
 		case node.Maintenance:
-			k.obstacle = Cause{Reason: Maintenance, Node: lost}
+			k.blocker = Cause{Reason: Maintenance, Node: lost}
 		default: // the node has not promised the policy yet
-			k.obstacle = Cause{Reason: Joining}
+			k.blocker = Cause{Reason: Joining}
 		}
 		return k
 	}
-	f := c.fencing(lost, survivors)
-	k.obstacle = f.obstacle
+	f := c.fenceOutlook(lost, survivors)
+	k.blocker = f.blocker
 	if f.works() {
 		k.stages = append(k.stages, c.fenceStage(lost, f, lostAfter+c.view.Options().Span("priority-fencing-delay")))
 	}
@@ -109,26 +109,26 @@ func (c *Cluster) verdictStage(lost string, verdict lease.EventKind, after time.
 	return stage{after: after, enter: func(doc *cib.CIB) (_, _ *cib.CIB) { return controller.Foresee(doc, lost, verdict, c.s.Now) }}
 }
 
-func (c *Cluster) fenceStage(lost string, f fencing, begins time.Duration) stage {
+func (c *Cluster) fenceStage(lost string, f fenceOutlook, begins time.Duration) stage {
 	st := c.verdictStage(lost, lease.NodeProven, begins+f.delay)
 	st.ways = f.ways
 	return st
 }
 
-func (c *Cluster) pairCourse(lost string) (k course) {
-	survivor := c.partner[lost]
+func (c *Cluster) pairTimeline(lost string) (k timeline) {
+	survivor := c.peerOf[lost]
 	switch {
 	case !slices.Contains(c.online, survivor):
-		return course{obstacle: Cause{Reason: Offline, Node: survivor}}
+		return timeline{blocker: Cause{Reason: Offline, Node: survivor}}
 	case !c.bothArmed():
-		return course{obstacle: Cause{Reason: Joining}}
+		return timeline{blocker: Cause{Reason: Joining}}
 	}
 	settings := pair.Configure(c.doc.Root(), c.s.Now)
-	f := fencing{obstacle: c.unfencedPair(survivor)}
+	f := fenceOutlook{blocker: c.unfencedPair(survivor)}
 	if settings.Fencing {
-		f = c.fencing(lost, []string{survivor})
+		f = c.fenceOutlook(lost, []string{survivor})
 		settings.DeviceDelay = f.delay
-		settings.PeerDeviceDelay = c.fencing(survivor, []string{lost}).delay
+		settings.PeerDeviceDelay = c.fenceOutlook(survivor, []string{lost}).delay
 	}
 	settings.Fencing = f.works()
 	prospect := pair.Foresee(c.facts.Timing, settings, c.side(survivor), c.side(lost))
@@ -139,7 +139,7 @@ func (c *Cluster) pairCourse(lost string) (k course) {
 		}})
 	}
 	if prospect.Fences == 0 {
-		k.obstacle = cmp.Or(f.obstacle, Cause{Reason: Unconfirmed})
+		k.blocker = cmp.Or(f.blocker, Cause{Reason: Unconfirmed})
 		return k
 	}
 	k.stages = append(k.stages, c.fenceStage(lost, f, prospect.Fences))
@@ -174,12 +174,12 @@ func (c *Cluster) side(name string) pair.Side {
 	return side
 }
 
-// mostRounds is how many plans a stage may take to come to rest.
-const mostRounds = 6
+// maxRounds is how many plans a stage may take to come to rest.
+const maxRounds = 6
 
-// play returns the CIB at the end of a stage.
-func (c *Cluster) play(doc *cib.CIB, st stage) *cib.CIB {
-	for range mostRounds {
+// simulateStage returns the CIB at the end of a stage.
+func (c *Cluster) simulateStage(doc *cib.CIB, st stage) *cib.CIB {
+	for range maxRounds {
 		recorded, input := st.enter(doc)
 		if input == nil {
 			return recorded

@@ -13,26 +13,26 @@ import (
 // This file decides whether a machine that uses a member's name from elsewhere is that member with new addresses, or a copy of it.
 
 const (
-	// examination is how long the known addresses get to answer when another machine claims their name.
-	examination = time.Second
-	// vacancy is how long nothing must have come from them. A member that only stands still for a moment keeps its name.
-	vacancy = 5 * time.Second
-	// A copy is named until it has been silent for copyShown, and remembered for copyKept.
-	copyShown = 30 * time.Second
-	copyKept  = time.Hour
+	// claimWait is how long the known addresses get to answer when another machine claims their name.
+	claimWait = time.Second
+	// vacantAfter is how long nothing must have come from them. A member that only stands still for a moment keeps its name.
+	vacantAfter = 5 * time.Second
+	// A copy is named until it has been silent for duplicateShown, and remembered for copyKept.
+	duplicateShown = 30 * time.Second
+	duplicateKept  = time.Hour
 )
 
-// sighting is where and when a copy was last heard. addr is "" until it is heard after the verdict: only then is it sure that
+// duplicate is where and when a copy was last heard. addr is "" until it is heard after the verdict: only then is it sure that
 // both runs live at the same time, and that the daemon was not merely restarted twice.
-type sighting struct {
+type duplicate struct {
 	addr string
 	at   time.Time
 }
 
-// copy is the address of a copy that is heard, or "". The caller holds the lock.
-func (p *peer) copy() (addr string) {
-	for run, s := range p.copies {
-		if run != p.run && time.Since(s.at) < copyShown {
+// duplicateAddr is the address of a copy that is heard, or "". The caller holds the lock.
+func (p *peer) duplicateAddr() (addr string) {
+	for run, s := range p.duplicates {
+		if run != p.run && time.Since(s.at) < duplicateShown {
 			addr = max(addr, s.addr)
 		}
 	}
@@ -45,13 +45,13 @@ func (p *peer) heardSince(t time.Time) bool {
 }
 
 // vacant says whether the known addresses have been silent for long enough that others may replace them. The caller holds the lock.
-func (p *peer) vacant() bool { return !p.heardSince(time.Now().Add(-vacancy)) }
+func (p *peer) vacant() bool { return !p.heardSince(time.Now().Add(-vacantAfter)) }
 
-// takeClaim handles a probe with the peer's name from another run than the known one, and says whether that is a copy. The caller holds the lock.
-func (m *Mesh) takeClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy bool) {
+// handleClaim handles a probe with the peer's name from another run than the known one, and says whether that is a copy. The caller holds the lock.
+func (m *Mesh) handleClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy bool) {
 	run := d.Sender.Run
-	if s, known := p.copies[run]; known {
-		if p.copies[run] = (sighting{d.Addr, now}); s.addr == "" {
+	if s, known := p.duplicates[run]; known {
+		if p.duplicates[run] = (duplicate{d.Addr, now}); s.addr == "" {
 			wake.Nudge(m.changed)
 		}
 		return true
@@ -59,28 +59,28 @@ func (m *Mesh) takeClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy bo
 	switch l := p.linkFrom(d.Addr); {
 	case l != nil: // the daemon was restarted
 		if now.Sub(l.asked) > probeWait { // two nodes that do not know each other's runs must not probe without a pause
-			wake.Nudge(l.askNow)
+			wake.Nudge(l.probeNow)
 		}
-	case !p.examining:
-		p.examining = true
+	case !p.checkingClaim:
+		p.checkingClaim = true
 		p.probeNow()
-		m.start(func() { m.examine(p, run, q.addrs, now) })
+		m.start(func() { m.checkClaim(p, run, q.addrs, now) })
 	}
 	return false
 }
 
-// examine gives the peer the addresses that a run claims, if the known ones stay silent and a new one shows the peer's certificate.
-func (m *Mesh) examine(p *peer, run uint64, addrs []string, since time.Time) {
-	await(m.life, nil, examination)
+// checkClaim gives the peer the addresses that a run claims, if the known ones stay silent and a new one shows the peer's certificate.
+func (m *Mesh) checkClaim(p *peer, run uint64, addrs []string, since time.Time) {
+	await(m.ctx, nil, claimWait)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	defer func() { p.examining = false }()
+	defer func() { p.checkingClaim = false }()
 	if p.run == run {
 		return // it was restarted, and sends from another address than its own
 	}
 	if p.heardSince(since) {
-		maps.DeleteFunc(p.copies, func(_ uint64, s sighting) bool { return time.Since(s.at) > copyKept })
-		p.copies[run] = sighting{at: since}
+		maps.DeleteFunc(p.duplicates, func(_ uint64, s duplicate) bool { return time.Since(s.at) > duplicateKept })
+		p.duplicates[run] = duplicate{at: since}
 		return
 	}
 	fresh := slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return p.linkTo(a) != nil })
@@ -88,9 +88,9 @@ func (m *Mesh) examine(p *peer, run uint64, addrs []string, since time.Time) {
 		return
 	}
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(m.life, dialTimeout)
+	ctx, cancel := context.WithTimeout(m.ctx, dialTimeout)
 	defer cancel()
-	c, _, err := m.race(ctx, fresh, p.name, ProtoProbe)
+	c, _, err := m.dialFirst(ctx, fresh, p.name, ProtoProbe)
 	if err == nil {
 		c.Close()
 	}
@@ -100,15 +100,15 @@ func (m *Mesh) examine(p *peer, run uint64, addrs []string, since time.Time) {
 	}
 }
 
-// doorman is a listener that lets only members in.
-type doorman struct {
+// memberListener is a listener that lets only members in.
+type memberListener struct {
 	net.Listener
 	mesh  *Mesh
 	proto Proto
 }
 
 // Accept implements net.Listener.
-func (d doorman) Accept() (net.Conn, error) {
+func (d memberListener) Accept() (net.Conn, error) {
 	for {
 		c, err := d.Listener.Accept()
 		if err != nil || d.mesh.admits(c, d.proto) {
@@ -127,7 +127,7 @@ func (m *Mesh) admits(c net.Conn, proto Proto) bool {
 	if p == nil || run == 0 || run == p.run {
 		return true
 	}
-	if _, isCopy := p.copies[run]; isCopy {
+	if _, isCopy := p.duplicates[run]; isCopy {
 		return false
 	}
 	from := hostOf(c.RemoteAddr().String())

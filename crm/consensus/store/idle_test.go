@@ -38,7 +38,7 @@ func TestQuiet(t *testing.T) {
 		} {
 			q.RPCHeader = header
 			var r raft.AppendEntriesResponse
-			if got := g.answerFor(id, &q.AppendEntriesRequest, &r); got != q.spared || r.Success != q.spared {
+			if got := g.answerLocally(id, &q.AppendEntriesRequest, &r); got != q.spared || r.Success != q.spared {
 				t.Errorf("%s: spared %v, answer %+v", q.what, got, r)
 			}
 			// Raft decodes the peer's next answer into r, in place.
@@ -47,8 +47,8 @@ func TestQuiet(t *testing.T) {
 			}
 		}
 		peer.crash()
-		time.Sleep(g.fresh() + dc.cfg.Timing.Beat)
-		if g.answerFor(id, &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &raft.AppendEntriesResponse{}) {
+		time.Sleep(g.maxAnswerAge() + dc.cfg.Timing.Beat)
+		if g.answerLocally(id, &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &raft.AppendEntriesResponse{}) {
 			t.Error("a message to a dead peer was answered by the gate")
 		}
 	})
@@ -89,7 +89,7 @@ func TestQuietTimers(t *testing.T) {
 		time.Sleep(time.Second + time.Millisecond/2) // between the beats
 		for range time.Second / time.Millisecond {
 			time.Sleep(time.Millisecond)
-			if !dc.gate.pulse.Awaited() {
+			if !dc.gate.heartbeatBell.Awaited() {
 				t.Fatal("half a millisecond after a beat, heartbeats are not back")
 			}
 		}

@@ -26,7 +26,7 @@ func (c *Controller) noteHomes(r command.NodeRecord) {
 	}
 	for h := range r.Histories() {
 		id := h.Resource()
-		if c.homes[id] == "" && stoppedUnordered(h.Last()) && c.placeOf(id) == "" && c.promisedQuick(r).Has(id) {
+		if c.homes[id] == "" && stoppedUnordered(h.Last()) && c.nodeRunning(id) == "" && c.promisedQuick(r).Has(id) {
 			c.homes[id] = r.Name
 		}
 	}
@@ -40,8 +40,8 @@ func stoppedUnordered(op command.Operation) bool {
 	return key.UUID == NoTransition
 }
 
-// placeOf returns a node on which a primitive runs, or "".
-func (c *Controller) placeOf(id string) string {
+// nodeRunning returns a node on which a primitive runs, or "".
+func (c *Controller) nodeRunning(id string) string {
 	for r := range command.Records(c.cib) {
 		if r.History(id).Last().Running() {
 			return r.Name
@@ -52,26 +52,26 @@ func (c *Controller) placeOf(id string) string {
 
 // withBalanceKept adds the points to the input of a plan.
 func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
-	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.placeOf(id) == node || !c.record(node).Online })
+	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.nodeRunning(id) == node || !c.record(node).Online })
 	silence := false
 	for r := range command.Records(c.cib) {
 		c.noteHomes(r)
-		silence = silence || c.lifeOf(r.Name).ridesOut()
+		silence = silence || c.stateOf(r.Name).ridesOut()
 	}
-	if !silence && !c.exploring && len(c.homes) == 0 {
+	if !silence && !c.awaitingProbes && len(c.homes) == 0 {
 		return input
 	}
 	places := map[string]string{}
 	for _, id := range withoutStickiness(effective.Read(c.cib.Root(), c.now)) {
 		place := c.homes[id]
-		if !c.lifeOf(place).present() {
-			place = c.placeOf(id)
+		if !c.stateOf(place).present() {
+			place = c.nodeRunning(id)
 		}
 		if place != "" {
 			places[id] = place
 		}
 	}
-	c.exploring = c.exploring && len(places) > 0
+	c.awaitingProbes = c.awaitingProbes && len(places) > 0
 	return command.WithPreferences(input, places)
 }
 
@@ -85,10 +85,10 @@ func hasUnknownNode(doc *cib.CIB) bool {
 	return false
 }
 
-// endExploring asks for the plan that restores the balance, now that all probes have answered.
-func (c *Controller) endExploring() {
-	if c.exploring {
-		c.exploring = false
+// rebalanceAfterProbes asks for the plan that restores the balance, now that all probes have answered.
+func (c *Controller) rebalanceAfterProbes() {
+	if c.awaitingProbes {
+		c.awaitingProbes = false
 		c.cause = cmp.Or(c.cause, "all nodes were probed")
 	}
 }
@@ -110,7 +110,7 @@ func (c *Controller) forgetHomes(p Plan) {
 		goesBack := slices.ContainsFunc(p.Graph.Synapses, func(s transition.Synapse) bool {
 			return s.Action.Node == node && s.Action.Resource != nil && s.Action.Resource.ID == id
 		})
-		return c.lifeOf(node).present() && !goesBack
+		return c.stateOf(node).present() && !goesBack
 	})
 }
 
@@ -129,6 +129,6 @@ func (c *Controller) delayFailback(node string) {
 		}
 	}
 	if moved {
-		c.notUntil = c.member(node).lostAt.Add(holdOff)
+		c.planNotBefore = c.member(node).lostAt.Add(holdOff)
 	}
 }

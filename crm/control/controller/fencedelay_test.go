@@ -8,12 +8,12 @@ import (
 
 const detectWithin = 400 * time.Millisecond // of every script
 
-// suspecting returns a DC of five voters that has just lost b. doubt changes what it hears at that moment.
-func suspecting(t *testing.T, doubt func(h *Hearing)) *script {
+// suspecting returns a DC of five voters that has just lost b. adjust changes what it hears at that moment.
+func suspecting(t *testing.T, adjust func(h *Hearing)) *script {
 	s := newScript(t, "a b c d e")
 	s.hearing.Voters = []string{"a", "b", "c", "d", "e"}
 	s.elect("a", "b", "c", "d", "e")
-	doubt(&s.hearing)
+	adjust(&s.hearing)
 	s.next(chain("stonith b"))
 	s.step(NodeLost{Node: "b"})
 	s.commit()
@@ -36,10 +36,10 @@ func (s *script) fencesAfter(wait time.Duration) {
 
 func wasLate(h *Hearing) { h.Punctual = detectWithin / 2 }
 
-func TestDoubt(t *testing.T) {
+func TestRecheckBeforeFencing(t *testing.T) {
 	for name, c := range map[string]struct {
-		doubt func(*Hearing)
-		wait  time.Duration
+		adjust func(*Hearing)
+		wait   time.Duration
 	}{
 		"one node is silent":            {func(*Hearing) {}, 0},
 		"another has long been silent":  {func(h *Hearing) { h.Ages["c"] = time.Minute }, 0},
@@ -48,7 +48,7 @@ func TestDoubt(t *testing.T) {
 		"the DC was late before a beat": {func(h *Hearing) { h.Punctual = 2 * detectWithin }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := suspecting(t, c.doubt)
+			s := suspecting(t, c.adjust)
 			s.fencesAfter(c.wait)
 			if asked := slices.Contains(s.saw(), "ask b"); asked != (c.wait > 0) {
 				t.Errorf("b was asked for a beat: %v", asked)
@@ -70,7 +70,7 @@ func TestWhoAnswersIsSpared(t *testing.T) {
 }
 
 // When the network returns, one node is always heard before the other. The other still gets its second chance.
-func TestFirstAnswerDoesNotEndTheDoubtAboutOthers(t *testing.T) {
+func TestFirstAnswerDoesNotEndTheWaitForOthers(t *testing.T) {
 	for apart, wait := range map[time.Duration]time.Duration{detectWithin / 8: detectWithin, detectWithin * 3 / 4: 0} {
 		s := suspecting(t, wasLate)
 		s.pass(apart)
@@ -88,7 +88,7 @@ func TestFirstAnswerDoesNotEndTheDoubtAboutOthers(t *testing.T) {
 func TestWhoAnswersAndDoesNotGetReadyIsFenced(t *testing.T) {
 	s := suspecting(t, wasLate)
 	s.hearing.Ages["b"] = 0
-	s.fencesAfter(detectWithin + firstBeat)
+	s.fencesAfter(detectWithin + firstBeatTimeout)
 }
 
 func TestNoFencingWhileTheDCHearsAMinority(t *testing.T) {
@@ -102,5 +102,5 @@ func TestNodeThatWasNeverSeenGetsTimeForItsFirstBeat(t *testing.T) {
 	s := newScript(t, "a b", "dc-deadtime", "7s")
 	s.next(chain("stonith b"))
 	s.elect("a")
-	s.fencesAfter(7*time.Second + firstBeat)
+	s.fencesAfter(7*time.Second + firstBeatTimeout)
 }

@@ -19,31 +19,31 @@ import (
 // Most actions end within moments, and the end of each one that outlives its plan costs another plan. So news waits until the running
 // actions have had a moment. That is longer for a large transition, whose plans are costly.
 const (
-	shortestMoment  = 100 * time.Millisecond
-	momentPerAction = 2 * time.Millisecond
-	longestMoment   = 5 * time.Second
+	minSettleTime       = 100 * time.Millisecond
+	settleTimePerAction = 2 * time.Millisecond
+	maxSettleTime       = 5 * time.Second
 )
 
 // asideAfter is how long the instance of an independent clone may hold up the others.
 const asideAfter = time.Second
 
-// slowAt is when all running actions will have had their moment; zero if there are none.
-func (c *Controller) slowAt() (at time.Time) {
+// settleDeadline is when all running actions will have had their moment; zero if there are none.
+func (c *Controller) settleDeadline() (at time.Time) {
 	for r, p := range c.running() {
-		moment := min(shortestMoment+time.Duration(len(r.graph.Synapses))*momentPerAction, longestMoment)
-		at = latest(at, p.Since.Add(moment))
+		settleTime := min(minSettleTime+time.Duration(len(r.graph.Synapses))*settleTimePerAction, maxSettleTime)
+		at = latest(at, p.Since.Add(settleTime))
 	}
 	return at
 }
 
-// planBeside makes a plan without what must wait for the running actions, and returns it with its input.
-func (c *Controller) planBeside(input *cib.CIB) (Plan, *cib.CIB, error) {
+// planDuringActions makes a plan without what must wait for the running actions, and returns it with its input.
+func (c *Controller) planDuringActions(input *cib.CIB) (Plan, *cib.CIB, error) {
 	c.waits, c.asideAt = nil, time.Time{}
-	running := c.unanswered()
+	running := c.unansweredStarts()
 	if len(c.runs) == 0 && len(running) == 0 {
 		return c.planAroundMisses(input)
 	}
-	c.readTies()
+	c.refreshDependencies()
 	for r, p := range c.running() {
 		aside := c.setsAside(r, p)
 		if aside {
@@ -55,25 +55,25 @@ func (c *Controller) planBeside(input *cib.CIB) (Plan, *cib.CIB, error) {
 	if err != nil {
 		return p, input, err
 	}
-	p.Graph, c.waits = c.ties.Withhold(p.Graph, running, c.wasLost)
+	p.Graph, c.waits = c.dependencies.Withhold(p.Graph, running, c.wasLost)
 	p.Intents = withoutWithheld(p.Intents, c.waits)
 	return p, input, nil
 }
 
-// readTies reads the configuration, if it has changed since the last time.
-func (c *Controller) readTies() {
+// refreshDependencies reads the configuration, if it has changed since the last time.
+func (c *Controller) refreshDependencies() {
 	var known *effective.View
-	if c.ties != nil {
-		known = c.ties.View
+	if c.dependencies != nil {
+		known = c.dependencies.View
 	}
 	if view, same := known.Follow(c.cib.Root(), c.now); !same {
-		c.ties = interlock.Read(view)
+		c.dependencies = interlock.Read(view)
 	}
 }
 
 // setsAside is rule I11. If only the time speaks against it, it asks for another plan then.
 func (c *Controller) setsAside(r *run, p transition.Pending) bool {
-	if !p.Action.Is(resources.ActionStart, resources.ActionStop) || !c.isSpare(r, p.Action) {
+	if !p.Action.Is(resources.ActionStart, resources.ActionStop) || !c.isExpendable(r, p.Action) {
 		return false
 	}
 	if at := p.Since.Add(asideAfter); c.now.Before(at) {
@@ -83,21 +83,21 @@ func (c *Controller) setsAside(r *run, p transition.Pending) bool {
 	return true
 }
 
-// isSpare says whether the cluster can do without the instance that an action starts or stops.
-func (c *Controller) isSpare(r *run, a *transition.Action) bool {
+// isExpendable says whether the cluster can do without the instance that an action starts or stops.
+func (c *Controller) isExpendable(r *run, a *transition.Action) bool {
 	id := a.Resource.ID
-	clone := c.ties.IndependentClone(id)
+	clone := c.dependencies.IndependentClone(id)
 	if clone == nil {
 		return false
 	}
-	dependents := c.ties.Dependents.From(division.IDs{id: true})
+	dependents := c.dependencies.Dependents.From(division.IDs{id: true})
 	for _, member := range division.PrimitivesIn(clone) {
 		delete(dependents, member)
 	}
 	if slices.ContainsFunc(c.record(a.Node).MayRun(), func(other string) bool { return dependents[status.BaseName(other)] }) {
 		return false
 	}
-	for record := range command.Records(r.basis) {
+	for record := range command.Records(r.plannedFrom) {
 		if record.Name != a.Node && record.History(id).Last().Running() && !r.stops(id, record.Name) {
 			return true
 		}
@@ -107,11 +107,11 @@ func (c *Controller) isSpare(r *run, a *transition.Action) bool {
 
 // withoutInstance returns an input in which an action's clone is stopped on that node, and must stay so.
 func (c *Controller) withoutInstance(input *cib.CIB, a *transition.Action) *cib.CIB {
-	clone := c.ties.IndependentClone(a.Resource.ID)
+	clone := c.dependencies.IndependentClone(a.Resource.ID)
 	stops := command.OwnEntry(command.KindResult, c.node, c.now)
 	for _, id := range division.PrimitivesIn(clone) {
 		input, _ = command.Apply(input, command.ForgetHistory(command.NodeID(input, a.Node), id, command.OwnEntry("", c.node, c.now))) // there may be none
-		member, _ := c.ties.View.Resource(id)
+		member, _ := c.dependencies.View.Resource(id)
 		stop := command.ResultOf(resources.Op{Instance: id, Agent: member.Agent(), Action: resources.ActionStop}, transition.Key{UUID: NoTransition}.String())
 		stop.Node = a.Node
 		stops.Results = append(stops.Results, stop)

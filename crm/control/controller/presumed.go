@@ -45,13 +45,13 @@ func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
 	})
 }
 
-// writeSilence lets some resources of a lost node start elsewhere early. What the end of the lease has silenced is
+// writePresumedStops lets some resources of a lost node start elsewhere early. What the end of the lease has silenced is
 // recorded as stopped at once. Everything else, such as a systemd unit, may still be stopping and must wait until
 // the whole give-up bound has passed.
-func (c *Controller) writeSilence() {
+func (c *Controller) writePresumedStops() {
 	for _, name := range command.NodeNames(c.cib) {
 		ids := c.releasedOn(name)
-		if len(ids) == 0 || slices.ContainsFunc(underWay[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
+		if len(ids) == 0 || slices.ContainsFunc(pendingChanges[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
 			continue
 		}
 		m := c.nodes[name]
@@ -59,8 +59,8 @@ func (c *Controller) writeSilence() {
 			switch {
 			case !ok:
 				m.apply(silenceRefused)
-			case m.life.present():
-				c.reprobeTaken(name)
+			case m.state.present():
+				c.reprobePresumedStops(name)
 			}
 		})
 	}
@@ -69,10 +69,10 @@ func (c *Controller) writeSilence() {
 // releasedOn lists the resources of a silent node that may be recorded as stopped now.
 func (c *Controller) releasedOn(name string) []string {
 	var ids []string
-	switch life := c.lifeOf(name); {
-	case life == lapsed:
+	switch state := c.stateOf(name); {
+	case state == lapsed:
 		ids = c.quickOn(c.record(name))
-	case life == silenced && !c.fencing():
+	case state == silenced && !c.fencingEnabled():
 		ids = silencedOn(c.record(name))
 	}
 	return ids
