@@ -8,15 +8,15 @@ import (
 	"systole/resources"
 )
 
-// This file is the only reader of what a history says that its resource may be doing. It must never say less than what
-// is possible. crm/control/activity adds what has no history yet.
+// This file derives from an operation history what a resource may be doing on a node. The answer is an upper bound, on
+// which safety depends. crm/control/activity adds the resources that have no history yet.
 
 // Activity is the most that a resource may be doing on a node. Each value includes those before it.
 type Activity uint8
 
 // The activities.
 const (
-	Stopped       Activity = iota // a stop or a probe has said so, and nothing has happened since
+	Stopped       Activity = iota // a stop or a probe has shown that, and nothing has happened since
 	MayRun                        // it may be active, but is not promoted
 	MayBePromoted                 // it may be active in any role
 )
@@ -33,7 +33,8 @@ func Unknown(promotable bool) Activity {
 	return MayRun
 }
 
-// Activity reads the history. promotable is what the configuration says now; a recorded promotion counts without it.
+// Activity returns the most that the resource may be doing. promotable is the present configuration; a recorded
+// promotion counts without it.
 func (h History) Activity(promotable bool) Activity {
 	last, unknown := h.Last(), Unknown(promotable)
 	if presumed := last.Stopped() && last.Call() < 0; presumed { // a DC has recorded it, after all that the node did
@@ -49,7 +50,7 @@ func (h History) Activity(promotable bool) Activity {
 	return found
 }
 
-// monitoredActivity is what monitors and failures add to the last operation; Stopped if nothing.
+// monitoredActivity returns the activity that monitors and failures since the last operation show; Stopped if none.
 func (h History) monitoredActivity(last Operation, unknown Activity) (found Activity) {
 	for _, op := range h.currentFindings(last) {
 		switch {
@@ -83,7 +84,7 @@ func (h History) currentFindings(last Operation) (all []Operation) {
 	return all
 }
 
-// activityAfter is the activity after an operation that does not recur. unknown stands for a failure that says nothing.
+// activityAfter returns the activity after a non-recurring operation, or unknown after a failure that proves nothing.
 func (o Operation) activityAfter(unknown Activity) Activity {
 	action := o.Action()
 	succeeded := o.Status() == resources.StatusDone && o.Code().Plain() == resources.OK
@@ -102,7 +103,7 @@ func (o Operation) activityAfter(unknown Activity) Activity {
 	return unknown
 }
 
-// Unpromoted says whether the record has [AttrUnpromoted].
+// Unpromoted reports whether the record has [AttrUnpromoted].
 func (o Operation) Unpromoted() bool { return cib.True(o.get(AttrUnpromoted)) }
 
 func (o Operation) showsPromotion() bool {
@@ -110,7 +111,7 @@ func (o Operation) showsPromotion() bool {
 	return code == resources.RunningPromoted || code == resources.FailedPromoted
 }
 
-// FoundAbsent says that a probe has found that the resource cannot run on the node, and so does not: its programs
+// FoundAbsent reports whether a probe has found that the resource cannot run on the node, and so does not: its programs
 // are not installed there, or its parameters do not fit that node.
 func (o Operation) FoundAbsent() bool {
 	if o.Action() != resources.ActionMonitor || o.Interval() > 0 {

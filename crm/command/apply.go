@@ -7,10 +7,8 @@ import (
 	"systole/crm/exit"
 )
 
-// Apply makes one entry's change. A refused entry, and one that changes
-// nothing, gives back c itself. An entry that runs into a mistake of this
-// program is refused with [exit.Software] on every node alike: as a panic it
-// would stop all of them, and again on each start.
+// Apply returns the CIB after one entry; c itself if the entry is refused or changes nothing. A panic is turned into a
+// refusal with [exit.Software], on every node alike. Otherwise it would crash all nodes, and again at each start.
 func Apply(c *cib.CIB, e Entry) (next *cib.CIB, reply Reply) {
 	defer func() {
 		if mistake := recover(); mistake != nil {

@@ -401,7 +401,7 @@ func BenchmarkResult(b *testing.B) {
 	}
 }
 
-// BenchmarkFirstProbes is what each node of a cluster does when one of them has looked for many new resources.
+// BenchmarkFirstProbes is what each node of a cluster does when one of them has probed for many new resources.
 func BenchmarkFirstProbes(b *testing.B) {
 	var results []Result
 	for i := range 2000 {

@@ -7,7 +7,9 @@ import (
 	"systole/crm/score"
 )
 
-// apply makes the changes in the status of their node.
+// This file applies entries that change transient node attributes, such as fail counts and promotion scores.
+
+// apply returns the status section with the changes made.
 func (a *Attrs) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	if a.Node == "" {
 		return status, exit.Errorf(exit.DataErr, "the attribute entry does not name a node")
@@ -83,8 +85,7 @@ func (a AttrChange) value(have string) string {
 	return score.ParseOr(have, 0).Add(score.Of(int64(a.Add))).String()
 }
 
-// isFailureOf tells whether an attribute counts failures of the resource: all
-// of them, or those of one operation ("stop_0").
+// isFailureOf reports whether an attribute records failures of a resource and an operation ("stop_0"); "" matches any.
 func isFailureOf(attr, resource, operation string) bool {
 	f, ok := model.ParseFailureAttr(attr)
 	ofResource := resource == "" || f.Resource == resource

@@ -7,6 +7,8 @@ import (
 	"systole/crm/cib"
 )
 
+// This file adds temporary location constraints to a copy of the CIB, to steer one run of the scheduler.
+
 // Ban keeps a resource off a node.
 type Ban struct{ Resource, Node string }
 

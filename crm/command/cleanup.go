@@ -10,7 +10,9 @@ import (
 	"systole/resources"
 )
 
-// apply forgets what is asked for on each node that is meant.
+// This file applies a cleanup ("crm resource cleanup" or "refresh"), which deletes operation history and fail counts.
+
+// apply returns the status section after the cleanup of each selected node.
 func (cl *Cleanup) apply(status *cib.Element) *cib.Element {
 	for i, state := range status.Children() {
 		if state.Name() == "node_state" && (cl.Node == "" || state.Get("uname") == cl.Node || state.ID() == cl.Node) {
@@ -20,11 +22,11 @@ func (cl *Cleanup) apply(status *cib.Element) *cib.Element {
 	return status
 }
 
-// clean forgets what is asked for in one node's state.
+// clean deletes the selected history and fail counts from one node_state.
 func (cl *Cleanup) clean(state *cib.Element) *cib.Element {
 	failed := cl.failedResources(state)
 	state = cl.forgetFailures(state)
-	if state.Child("lrm") == nil || state.Child("lrm").Child("lrm_resources") == nil {
+	if state.Child("lrm").Child("lrm_resources") == nil {
 		return state
 	}
 	return editChild(state, "lrm", func(lrm *cib.Element) *cib.Element {
@@ -46,7 +48,7 @@ func (cl *Cleanup) clean(state *cib.Element) *cib.Element {
 	})
 }
 
-// operation is the asked-for operation as failcounts name it, "" for all.
+// operation returns the selected operation as fail counts name it ("monitor_10000"); "" for all.
 func (cl *Cleanup) operation() string {
 	if cl.Operation == "" {
 		return ""
@@ -54,7 +56,7 @@ func (cl *Cleanup) operation() string {
 	return cl.Operation + "_" + strconv.FormatInt(cl.IntervalMS, 10)
 }
 
-// isFailure tells whether an lrm_rsc_op records a failure that is asked for.
+// isFailure reports whether an lrm_rsc_op records a failure that the cleanup selects.
 func (cl *Cleanup) isFailure(op *cib.Element) bool {
 	return strings.HasSuffix(op.ID(), "_last_failure_0") &&
 		(cl.Operation == "" || op.Get("operation")+"_"+op.Get("interval") == cl.operation())
@@ -104,19 +106,20 @@ func (cl *Cleanup) forgetFailures(state *cib.Element) *cib.Element {
 	})
 }
 
-// NotArrived says whether the target of a migration is recorded as not running the resource.
+// NotArrived reports whether the target of a migration is recorded as not running the resource.
 func (r NodeRecord) NotArrived(resource string) bool {
 	h := r.History(resource)
 	return h.lastWithoutMigrations().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
 }
 
-// Doubtful is for whoever deletes a resource's history on a node on a person's behalf ("" is every resource). It returns what has to be
-// deleted first: a live migration, even a failed one, may have brought the resource to another node after that one was asked.
+// Doubtful returns the cleanups that must precede a user's cleanup of a resource ("" for all) on the node source. They
+// make the targets of its live migrations probe again: even a failed one may have arrived after the last probe there.
 func Doubtful(c *cib.CIB, source, resource string) (first []Cleanup) {
 	for h := range RecordOf(c, source).Histories() {
 		for op := range h.Operations() {
 			target := op.MigrationTarget()
-			if (resource == "" || h.Resource() == resource) && op.Action() == resources.ActionMigrateTo && RecordOf(c, target).NotArrived(h.Resource()) {
+			selected := resource == "" || h.Resource() == resource
+			if selected && op.Action() == resources.ActionMigrateTo && RecordOf(c, target).NotArrived(h.Resource()) {
 				if again := (Cleanup{Node: target, Resource: h.Resource()}); !slices.Contains(first, again) { // a failure is recorded twice
 					first = append(first, again)
 				}

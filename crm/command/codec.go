@@ -28,7 +28,7 @@ const (
 	maxUnpacked = 64 << 20
 )
 
-// ErrTooLarge: the entry is larger than [MaxEntry], compressed.
+// ErrTooLarge means that an entry is larger than [MaxEntry] even when compressed.
 var ErrTooLarge = errors.New("the change is larger than 1 MiB (the limit for one log entry) even when compressed: split it into smaller changes")
 
 // UnknownError is an entry this program is too old for. Applying anything after

@@ -109,7 +109,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// normal makes times that are the same instant and zone look the same to DeepEqual.
+// normal makes times that are the same instant and zone equal for DeepEqual.
 func normal(e Entry) Entry {
 	e.Time = e.Time.UTC()
 	for i := range e.Results {

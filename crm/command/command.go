@@ -1,5 +1,5 @@
-// Package command is what the replicated log holds: entries, their encoding,
-// and what each does to the CIB.
+// Package command defines the entries of the replicated (raft) log, their encoding, and what each does to the CIB. It
+// also reads the records that the entries leave in the CIB's status section.
 //
 // [Apply] is deterministic. Time, user and origin were stamped by the proposer;
 // nothing here reads a clock, draws a number or depends on the order of a map,
@@ -24,7 +24,7 @@ const (
 	KindNode    Kind = "node"    // Node: a node's state as the DC sees it
 	KindAttrs   Kind = "attrs"   // Attrs: transient attributes of one node
 	KindCleanup Kind = "cleanup" // Cleanup: forget operation history and failures
-	KindTold    Kind = "told"    // Told: what only the DC knows, for crm/service/events; ignorable, changes nothing
+	KindTold    Kind = "told"    // events for users (crm/service/events); ignorable, changes nothing
 )
 
 // Entry is one entry of the log.
@@ -48,8 +48,8 @@ type Entry struct {
 	Told    []Told   `json:"told,omitempty"`
 }
 
-// Told is something to remember that the CIB does not show: a decision with its cause, a fencing that failed.
-// Kind is a crm/api.EventKind.
+// Told is an event for users that the CIB does not show, such as a decision with its cause, or a failed fencing. Kind
+// is a crm/api.EventKind.
 type Told struct {
 	Kind      string    `json:"kind"`
 	Time      time.Time `json:"time"`
@@ -134,7 +134,7 @@ type Result struct {
 	Failure Failure `json:"failure,omitempty"`
 }
 
-// Node changes what the DC says of a node (its node_state).
+// Node changes the state that the DC has recorded for a node (its node_state).
 type Node struct {
 	Name string `json:"name"`
 	// ID is the node's id, used when the node_state is new; "" takes it from the
@@ -143,12 +143,11 @@ type Node struct {
 	// Set are attributes of the node_state to write: in_ccm, crmd, join,
 	// expected, unproven, no-quorum-policy, restart-grant… An empty value removes.
 	Set map[string]string `json:"set,omitempty"`
-	// Incarnation of the node, when it has joined: from here its results are taken.
-	// Setting join to member takes those of all incarnations known.
+	// Incarnation identifies a run of the node's daemon that has joined; its results are accepted from now on. Setting
+	// join to member accepts those of all known incarnations.
 	Incarnation string `json:"incarnation,omitempty"`
-	// Clear is the consequence of proof that the node runs nothing: operation
-	// history and transient attributes go, and results of the incarnations known so far are
-	// ignored until Incarnation says that one has joined.
+	// Clear follows proof that the node runs nothing. It deletes the operation history and the transient attributes.
+	// Results of the incarnations known so far are ignored until one joins again.
 	Clear bool `json:"clear,omitempty"`
 	// Forget removes the node_state altogether (the node has left for good).
 	Forget bool `json:"forget,omitempty"`
@@ -189,7 +188,7 @@ type Cleanup struct {
 	FailuresOnly bool `json:"failures_only,omitempty"`
 }
 
-// Reply is what came of an entry. All but the wording of Msg is the same on every node.
+// Reply is the outcome of applying an entry. It is the same on every node, except for the wording of Msg.
 type Reply struct {
 	Code    exit.Code   `json:"code"`
 	Msg     string      `json:"msg,omitempty"` // why not, when Code is not OK

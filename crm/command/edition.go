@@ -8,7 +8,8 @@ import (
 	"systole/crm/cib"
 )
 
-// This file stores which servers a node's release knows (crm/control/risk/DESIGN.md).
+// This file records in a node's state which edition of the table of agent risks its release has, so that nodes of
+// different releases classify resources alike (crm/control/risk/DESIGN.md).
 
 const (
 	attrRiskEdition = "risk-edition"
@@ -16,7 +17,7 @@ const (
 	attrAuxiliaries = "knows-auxiliaries"
 )
 
-// RiskEdition is an edition, and the run of the daemon that has recorded it. It is zero if there is none.
+// RiskEdition is the version of that table, and the run of the daemon that has recorded it. It is zero if there is none.
 type RiskEdition struct {
 	Number      int
 	Incarnation uint64
@@ -24,7 +25,7 @@ type RiskEdition struct {
 	Auxiliaries bool
 }
 
-// RiskEdition returns the one that the node has recorded.
+// RiskEdition returns the edition that the node has recorded.
 func (r NodeRecord) RiskEdition() RiskEdition {
 	first, second, _ := strings.Cut(r.state.Get(attrRiskEdition), " ")
 	number, _ := strconv.Atoi(first)

@@ -49,7 +49,7 @@ func ReadOperation(e *cib.Element) Operation { return Operation{e} }
 
 func (r NodeRecord) histories() *cib.Element { return r.state.Child("lrm").Child("lrm_resources") }
 
-// HasHistory says whether anything was recorded since the node was last probed from scratch.
+// HasHistory reports whether anything was recorded since the node was last probed from scratch.
 func (r NodeRecord) HasHistory() bool { return r.state.Child("lrm") != nil }
 
 // HistoryCount is the number of resources that have a history on the node.
@@ -104,7 +104,7 @@ func (r NodeRecord) SlowToStop() []string {
 	return slices.DeleteFunc(r.MayRun(), func(id string) bool { return r.History(id).SilencedBy(r.Incarnation) })
 }
 
-// RunsAnything says whether a resource is recorded as running on the node.
+// RunsAnything reports whether a resource is recorded as running on the node.
 func (r NodeRecord) RunsAnything() bool {
 	for h := range r.Histories() {
 		if h.Last().Running() {
@@ -119,10 +119,10 @@ func ForgetHistory(nodeID, resource string, stamp Entry) Entry {
 	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", nodeID, resource), stamp)
 }
 
-// Exists says whether the resource has a history on the node.
+// Exists reports whether the resource has a history on the node.
 func (h History) Exists() bool { return h.element != nil }
 
-// Empty says that no operation is recorded, as after a cleanup.
+// Empty reports whether no operation is recorded, as after a cleanup.
 func (h History) Empty() bool { return h.element.Child("lrm_rsc_op") == nil }
 
 // Resource is the id of the resource. The history must exist.
@@ -207,7 +207,7 @@ func (h History) Migration(half resources.Action) Operation {
 	return Operation{}
 }
 
-// SilencedBy says whether this run of the node's daemon has marked the resource with [AttrSilenced].
+// SilencedBy reports whether this run of the node's daemon has marked the resource with [AttrSilenced].
 func (h History) SilencedBy(incarnation uint64) bool {
 	run := strconv.FormatUint(incarnation, 10)
 	for op := range h.Operations() {
@@ -225,7 +225,7 @@ func (o Operation) get(name string) string {
 	return o.element.Get(name)
 }
 
-// number reads an attribute; what is missing or is no number gives otherwise.
+// number reads a numeric attribute. It returns otherwise if that is missing or invalid.
 func (o Operation) number(name string, otherwise int64) int64 {
 	n, err := strconv.ParseInt(o.get(name), 10, 64)
 	if err != nil {
@@ -234,7 +234,7 @@ func (o Operation) number(name string, otherwise int64) int64 {
 	return n
 }
 
-// Exists says whether there is such a record.
+// Exists reports whether there is such a record.
 func (o Operation) Exists() bool { return o.element != nil }
 
 // ID names the place of the record in its history: a newer operation with the same ID replaces it.
@@ -259,7 +259,7 @@ func (o Operation) Status() resources.Status {
 	return resources.Status(o.number("op-status", int64(resources.StatusError)))
 }
 
-// Degraded says that the agent has only warned: the resource runs.
+// Degraded reports whether the agent has only warned: the resource runs.
 func (o Operation) Degraded() bool { return o.Code() != o.Code().Plain() }
 
 // Code is the agent's exit status.
@@ -287,7 +287,7 @@ func (o Operation) Took() time.Duration {
 // Outcome has the status, the exit status and the transition key in one text, which changes with each new result.
 func (o Operation) Outcome() string { return o.get("transition-magic") }
 
-// Same says whether two records have the same content.
+// Same reports whether two records have the same content.
 func (o Operation) Same(other Operation) bool {
 	return o == other || o.Exists() && other.Exists() && cib.Equal(o.element, other.element)
 }
@@ -301,34 +301,34 @@ func (o Operation) Impact() resources.Impact { return resources.Impact(o.get(Att
 // Advice is the record's [AttrAdvice]. Releases up to 1.2 record none.
 func (o Operation) Advice() resources.Advice { return resources.Advice(o.get(AttrAdvice)) }
 
-// NeedsPerson says whether the record has [AttrNeedsPerson].
+// NeedsPerson reports whether the record has [AttrNeedsPerson].
 func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }
 
-// StoppedByLease says whether the record has [AttrLeaseStop].
+// StoppedByLease reports whether the record has [AttrLeaseStop].
 func (o Operation) StoppedByLease() bool { return cib.True(o.get(AttrLeaseStop)) }
 
 // MigrationTarget is the node that a live migration goes to.
 func (o Operation) MigrationTarget() string { return o.get("migrate_target") }
 
-// Pending says that the operation was ordered and has no result yet.
+// Pending reports whether the operation was ordered and has no result yet.
 func (o Operation) Pending() bool { return o.Status() == resources.StatusPending }
 
 func (o Operation) returned(a resources.Action, code resources.Code) bool {
 	return o.Action() == a && o.Status() == resources.StatusDone && o.Code() == code
 }
 
-// Stopped says that the operation left or found its resource stopped.
+// Stopped reports whether the operation left or found its resource stopped.
 func (o Operation) Stopped() bool {
 	return o.returned(resources.ActionStop, resources.OK) || o.returned(resources.ActionMonitor, resources.NotRunning)
 }
 
-// Running says that the operation left or found its resource running.
+// Running reports whether the operation left or found its resource running.
 func (o Operation) Running() bool {
 	a := o.Action()
 	return a != resources.ActionStop && a != resources.ActionMigrateTo && o.returned(a, resources.OK) || o.Promoted()
 }
 
-// Promoted says that the operation left or found its resource promoted.
+// Promoted reports whether the operation left or found its resource promoted.
 func (o Operation) Promoted() bool {
 	return o.returned(resources.ActionPromote, resources.OK) || o.returned(resources.ActionMonitor, resources.RunningPromoted)
 }

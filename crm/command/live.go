@@ -9,14 +9,14 @@ import (
 	"systole/crm/exit"
 )
 
-// Live is a person's entry as a running cluster takes it. What the nodes have
-// reported is theirs: a document, a patch or an erase from somewhere else changes the
-// configuration and not the status, and leaves the members in it. What would take
-// away the only sign that a node may still run something is refused, with the remedy.
+// This file guards a running cluster against edits by users that would falsify the status or drop a member.
+
+// Live adapts a user's entry before it is proposed, or refuses it. A replace, patch or erase may be made from an old
+// copy of the CIB, so it changes only the configuration, and keeps the members in the nodes section. An edit that would
+// delete the only sign that a node may still run something is refused, with the remedy.
 //
-// The rules are applied here, before the entry is in the log, and what comes out means the
-// same to [Apply] of every release. members are the names of those who hold a copy of the
-// log. When pin is true the entry is good for this CIB only: let it expect its version.
+// The result means the same to [Apply] in every release. members are the nodes that hold a copy of the log. If pin is
+// true, the entry is valid only for this version of the CIB, and the caller must set [Change.Expected].
 func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	switch {
 	case e.Kind == KindCIB && e.Change != nil:
@@ -30,7 +30,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	}
 	next, reply := Apply(c, e)
 	if reply.Code != exit.OK || next == c {
-		return e, false, nil // the log answers
+		return e, false, nil // applying the entry gives the reply
 	}
 	if err := checkReportsKept(c, next); err != nil {
 		return e, false, err
@@ -54,8 +54,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	return e, true, nil
 }
 
-// withoutStatusChanges is the change without what it would do to the nodes' reports merely
-// because they were in the document that somebody kept.
+// withoutStatusChanges returns the change without what it would do to the nodes' reported status by accident.
 func (ch *Change) withoutStatusChanges(c *cib.CIB) (*Change, error) {
 	out := *ch
 	out.Ops = slices.Clone(ch.Ops)
@@ -68,7 +67,7 @@ func (ch *Change) withoutStatusChanges(c *cib.CIB) (*Change, error) {
 			}
 		}
 		switch {
-		case op.Kind == cib.OpUpgrade && len(out.Ops) == 1: // as this release does it: in the log the word means what it always meant
+		case op.Kind == cib.OpUpgrade && len(out.Ops) == 1: // log a patch, because releases upgrade differently
 			next, _, err := cib.Upgrade(c.Root())
 			if err != nil {
 				return ch, nil
@@ -93,8 +92,7 @@ func (ch *Change) withoutStatusChanges(c *cib.CIB) (*Change, error) {
 	return &out, nil
 }
 
-// emptied is the CIB as an erase leaves it, except for the members; it has no status, so that the
-// one there is stays.
+// emptied returns the CIB after an erase, with its nodes kept. It has no status, so that a replace keeps the present one.
 func emptied(c *cib.CIB) *cib.Element {
 	empty := cib.Empty().Configuration()
 	if nodes := c.Section("nodes"); nodes != nil {
@@ -103,12 +101,11 @@ func emptied(c *cib.CIB) *cib.Element {
 	return c.Root().WithChildren(empty).With("admin_epoch", fmt.Sprint(c.Version().AdminEpoch+1))
 }
 
-// Spares says whether [Live] would leave out a part of a patch, because it changes what nodes reported.
+// Spares reports whether [Live] would leave out a part of a patch, because it changes what nodes reported.
 func Spares(p cib.Patch) bool { return len(withoutReports(p).Changes) < len(p.Changes) }
 
-// withoutReports is a patch without its changes of what nodes reported. A patch made of two
-// documents of different age has them by accident. One that changes nothing of it but transient
-// attributes means them: so does crmsh set a node on standby until its next start.
+// withoutReports removes a patch's changes to the nodes' status, which a diff of two versions contains by accident. If
+// they affect only transient attributes, they are intended and stay: crmsh sets a standby until reboot in that way.
 func withoutReports(p cib.Patch) cib.Patch {
 	reports := func(c cib.Change) bool {
 		in, created := strings.HasPrefix(c.Path, "/cib/status"), ""
@@ -127,14 +124,14 @@ func withoutReports(p cib.Patch) cib.Patch {
 		return !reports(c) || strings.Contains(c.Path, "/transient_attributes") ||
 			c.Kind == cib.ChangeCreate && c.Element.Name() == "transient_attributes"
 	}
-	if slices.IndexFunc(p.Changes, func(c cib.Change) bool { return !attributes(c) }) >= 0 {
+	if slices.ContainsFunc(p.Changes, func(c cib.Change) bool { return !attributes(c) }) {
 		p.Changes = slices.DeleteFunc(slices.Clone(p.Changes), reports)
 	}
 	return p
 }
 
-// checkReportsKept refuses what people cannot know better than the node: that something was done
-// there which it did not report, and that it runs nothing although nobody has proved it.
+// checkReportsKept refuses an edit that changes a node's state, invents an operation on it, or deletes history of a
+// node that is offline without proof that it has stopped.
 func checkReportsKept(c, next *cib.CIB) error {
 	if c.Status() == next.Status() {
 		return nil
@@ -164,7 +161,7 @@ func checkReportsKept(c, next *cib.CIB) error {
 	return nil
 }
 
-// sameNodeAttrs says whether the cluster's own word on a node is unchanged.
+// sameNodeAttrs reports whether two node_state elements have the same attributes, except for crm-debug-origin.
 func sameNodeAttrs(a, b *cib.Element) bool {
 	for _, attr := range slices.Concat(a.AttrList(), b.AttrList()) {
 		if attr.Name != "crm-debug-origin" && a.Get(attr.Name) != b.Get(attr.Name) {
@@ -174,7 +171,7 @@ func sameNodeAttrs(a, b *cib.Element) bool {
 	return true
 }
 
-// onlyRemoves says whether every resource's history after was there before.
+// onlyRemoves reports whether every history and operation in after is also in before.
 func onlyRemoves(before, after *cib.Element) bool {
 	for history := range after.Each("lrm_resource") {
 		i := before.IndexFunc(func(e *cib.Element) bool { return e.ID() == history.ID() })
@@ -190,7 +187,7 @@ func onlyRemoves(before, after *cib.Element) bool {
 	return true
 }
 
-// lostHistories are the resources whose history would be another, or gone.
+// lostHistories lists the resources whose history an edit changes or deletes.
 func lostHistories(before, after *cib.Element) []string {
 	var out []string
 	for history := range before.Path("lrm", "lrm_resources").Each("lrm_resource") {
@@ -205,8 +202,7 @@ func lostHistories(before, after *cib.Element) []string {
 	return out
 }
 
-// withMembers is a nodes section with all members that the present one has, under the ids that
-// their status has. All else is as in the new one.
+// withMembers returns the nodes section next with all members of the section now, under their present IDs.
 func withMembers(now, next *cib.Element, members []string) *cib.Element {
 	known := map[string]*cib.Element{}
 	ids := map[string]bool{}
@@ -228,7 +224,7 @@ func withMembers(now, next *cib.Element, members []string) *cib.Element {
 			n = n.With("id", member.ID())
 			delete(known, n.Get("uname"))
 		case ids[n.ID()]:
-			continue // it was another node, of another time
+			continue // an old node whose ID a member has now
 		}
 		out = append(out, n)
 	}
@@ -240,7 +236,7 @@ func withMembers(now, next *cib.Element, members []string) *cib.Element {
 	return next.WithChildren(out...)
 }
 
-// deletedMember is the member that the change names in order to delete it, "" for a document that merely lacks one.
+// deletedMember returns the member that a change deletes explicitly; "" if a replaced document merely lacks one.
 func (ch *Change) deletedMember(c, next *cib.CIB, members []string) string {
 	if slices.ContainsFunc(ch.Ops, func(op Op) bool { return op.Kind != cib.OpDelete && op.Kind != cib.OpDeleteAll }) {
 		return ""

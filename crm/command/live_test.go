@@ -32,7 +32,7 @@ var both = []string{"a", "b"}
 
 func change(ops ...Op) Entry { return Entry{Kind: KindCIB, Change: &Change{Ops: ops}} }
 
-// What people may do with the status of a running cluster, and what they are told instead.
+// What people may do with the status of a running cluster, and which error they get instead.
 func TestLive(t *testing.T) {
 	c := running(t)
 	for name, row := range map[string]struct {

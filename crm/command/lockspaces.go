@@ -7,7 +7,8 @@ import (
 	"systole/crm/cib"
 )
 
-// This file has the place of crm/service/lockspace's record in the status. Its entries must mean the same to every release.
+// This file stores the members of the DLM lockspaces (crm/service/lockspace) as one element in the CIB's status. Its
+// entries must mean the same to every release.
 
 const (
 	lockspacesTag  = "lockspaces"

@@ -9,9 +9,10 @@ import (
 	"systole/crm/cib"
 	"systole/crm/effective"
 	"systole/crm/model"
+	"systole/resources"
 )
 
-// This file says which nodes a configuration has.
+// This file reads and edits the nodes section of the configuration, including witnesses: nodes that only vote.
 
 // ClusterNodes yields the elements of the configured nodes that run a daemon: all except for remote and ping nodes.
 func ClusterNodes(c *cib.CIB) iter.Seq[*cib.Element] {
@@ -42,7 +43,7 @@ func NodeID(c *cib.CIB, name string) string {
 	return name
 }
 
-// IsWitness says whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed.
+// IsWitness reports whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed.
 // The daemon writes the mark into the node's own sets. It does not count if another of these sets can override it.
 func IsWitness(node *cib.Element) bool {
 	possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
@@ -62,7 +63,7 @@ func AddNode(c *cib.CIB, name string, witness bool) (_ Op, needed bool) {
 	return Op{Kind: kind, Section: "nodes", Data: AsWitness(node, witness).String()}, kind == cib.OpCreate || IsWitness(node) != witness
 }
 
-// MadeWitness says whether a node has the attributes that [AsWitness] adds.
+// MadeWitness reports whether a node has the attributes that [AsWitness] adds.
 func MadeWitness(node *cib.Element) bool { return node.Find(witnessSet(node)) != nil }
 
 // witnessAttrs are the attributes that keep resources and probes away from a witness.
@@ -105,4 +106,41 @@ func nextNodeID(c *cib.CIB) string {
 		}
 	}
 	return strconv.Itoa(most + 1)
+}
+
+// IsIdleWitness reports whether a node of a cib element is a witness that runs nothing, and that nobody has asked to fence.
+// A witness starts nothing, but may still have resources from before it became one. Each must be recorded as stopped.
+func IsIdleWitness(root *cib.Element, name string) bool {
+	if !onlyVotes(root, name) {
+		return false
+	}
+	for r := range RecordsIn(root) {
+		busy := r.Name == name && (r.FenceRequest() != "" || len(r.MayRun()) > 0)
+		if busy || r.migratesTo(name) {
+			return false
+		}
+	}
+	return true
+}
+
+// onlyVotes reports whether a node is a witness that is never probed. On any other node, a missing history means "unknown".
+func onlyVotes(root *cib.Element, name string) bool {
+	for node := range root.Path("configuration", "nodes").Each("node") {
+		if node.Get("uname") == name && IsWitness(node) {
+			possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
+			discovery := possible["resource-discovery-enabled"]
+			return len(discovery) > 0 && !slices.ContainsFunc(discovery, cib.True)
+		}
+	}
+	return false
+}
+
+// migratesTo reports whether a live migration from the node may have reached a target.
+func (r NodeRecord) migratesTo(target string) bool {
+	for h := range r.Histories() {
+		if h.Migration(resources.ActionMigrateTo).MigrationTarget() == target {
+			return true
+		}
+	}
+	return false
 }

@@ -10,8 +10,11 @@ import (
 	"systole/crm/exit"
 )
 
-// editNode returns status with f done to the node's node_state, which is made
-// if it is not there and make is true. The id is what the entry says, or the configuration's, or the name.
+// This file applies entries that change a node_state, and tracks there which results were applied, so that a result
+// that is sent twice, or by a node that was fenced, changes nothing.
+
+// editNode returns status with f applied to the node's node_state, which is created if it is missing. Its id is then
+// the given one, or else that in the configuration, or else the name.
 func editNode(c *cib.CIB, status *cib.Element, name, id string, f func(*cib.Element) *cib.Element) *cib.Element {
 	i := status.IndexFunc(func(e *cib.Element) bool { return e.Name() == "node_state" && e.Get("uname") == name })
 	if i >= 0 {
@@ -80,7 +83,7 @@ const attrResults = "results"
 // on its way, for a node delivers its results in order.
 const maxIncarnations = 4
 
-// appliedResults says which results of a node were applied.
+// appliedResults has the highest applied call number for each recent incarnation (run of the daemon) of a node.
 type appliedResults []incarnationProgress
 
 type incarnationProgress struct {
@@ -110,20 +113,15 @@ func (s appliedResults) write(state *cib.Element) *cib.Element {
 	if len(s) == 0 {
 		return state
 	}
-	var b strings.Builder
+	fields := make([]string, len(s))
 	for i, in := range s {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		b.WriteString(in.name + ":" + strconv.Itoa(in.last))
-		if in.closed {
-			b.WriteByte('!')
-		}
+		fields[i] = in.name + ":" + strconv.Itoa(in.last) + choose(in.closed, "!", "")
 	}
-	if b.String() == state.Get(attrResults) {
+	text := strings.Join(fields, " ")
+	if text == state.Get(attrResults) {
 		return state
 	}
-	return state.With(attrResults, b.String())
+	return state.With(attrResults, text)
 }
 
 func (s appliedResults) close() {
@@ -154,7 +152,7 @@ func (s *appliedResults) admit(incarnation string) *incarnationProgress {
 	return &(*s)[len(*s)-1]
 }
 
-// take tells whether a result is new, and remembers it.
+// take reports whether a result is new, and records it.
 func (s *appliedResults) take(incarnation string, call int) bool {
 	if incarnation == "" {
 		return true
@@ -173,7 +171,7 @@ func (s *appliedResults) take(incarnation string, call int) bool {
 	return true
 }
 
-// incarnationName is the incarnation without what the attribute's form needs.
+// incarnationName replaces the white space in an incarnation, because that separates the fields of attrResults.
 func incarnationName(incarnation string) string {
 	return strings.Map(func(r rune) rune {
 		if r == ' ' || r == '\t' || r == '\n' || r == '\r' {

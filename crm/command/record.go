@@ -40,7 +40,7 @@ const AttrTerminateFor = "#terminate-for"
 // NodeRecord is what the cluster has recorded about one node. A node without a record has the zero value, with its name.
 type NodeRecord struct {
 	Name, ID string
-	// Seen says that a DC has written the node's standing. Until then the record has attributes at most.
+	// Seen says that a DC has written the node's state. Until then the record has attributes at most.
 	Seen bool
 	Standing
 	// Incarnation names the run of the node's daemon; 0 if none has joined yet.
@@ -56,7 +56,7 @@ type NodeRecord struct {
 	state *cib.Element
 }
 
-// Standing is the DC's verdict on a node.
+// Standing is a node's membership state, as the DC has recorded it.
 type Standing struct {
 	// Online says that the node takes orders.
 	Online bool
@@ -66,7 +66,7 @@ type Standing struct {
 	Unproven bool
 	// Behind marks a node that left while an unmanaged resource ran there.
 	Behind bool
-	// ProofBy tells people when an unproven node will be proved silent, in whole seconds by the DC's clock. It is zero if
+	// ProofBy shows users when an unproven node will be proved silent, in whole seconds by the DC's clock. It is zero if
 	// only fencing or an administrator can prove that.
 	ProofBy time.Time
 }
@@ -160,22 +160,22 @@ func ReadRecord(state *cib.Element) NodeRecord {
 	return r
 }
 
-// Exists says whether the CIB has a record of the node.
+// Exists reports whether the CIB has a record of the node.
 func (r NodeRecord) Exists() bool { return r.state != nil }
 
 // Element is the record as the CIB stores it, for those who show, filter or edit the document.
 func (r NodeRecord) Element() *cib.Element { return r.state }
 
-// Dismissed says that the node was told to leave after everything had stopped there, or has left.
+// Dismissed reports whether the node was ordered to leave after everything had stopped there, or has left.
 func (r NodeRecord) Dismissed() bool { return r.Exists() && r.state.Get("expected") == "down" }
 
-// Silent says that nothing runs on the node: it was never seen, it has left, or its loss is proven. Such a node has had no
+// Silent reports whether nothing runs on the node: it was never seen, it has left, or its loss is proven. Such a node has had no
 // orders since, because a DC records a node as online before it orders anything there.
 func (r NodeRecord) Silent() bool {
 	return !r.Exists() || !model.ReadPresence(r.state).Member && !r.Online && !r.Expected && !r.Unproven && !r.Behind
 }
 
-// Gone says that the node runs nothing that the cluster manages: it is silent, or it left unmanaged resources behind that
+// Gone reports whether the node runs nothing that the cluster manages: it is silent, or it left unmanaged resources behind that
 // no plan wants to start elsewhere.
 func (r NodeRecord) Gone() bool { return r.Silent() || r.Behind && !r.Expected }
 
@@ -257,7 +257,7 @@ func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
 	return append(entries, stamp)
 }
 
-// Shows says whether the record has the update already.
+// Shows reports whether the record has the update already.
 func (r NodeRecord) Shows(u NodeUpdate) bool {
 	fenced := !u.Fenced.At.IsZero()
 	switch {
@@ -331,5 +331,5 @@ func readSecond(text string) time.Time {
 	return time.Unix(n, 0).UTC()
 }
 
-// Restarting says whether the node has a restart grant that still counts.
+// Restarting reports whether the node has a restart grant that still counts.
 func (r NodeRecord) Restarting() bool { return r.Promise.Restart > 0 && !r.Gone() }

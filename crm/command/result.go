@@ -13,8 +13,9 @@ import (
 	"systole/resources"
 )
 
-// results writes all outcomes of an entry, those of one node together: a node may have thousands of
-// histories, and the list of them is copied once, not for each.
+// This file writes the results of operations into the CIB's status, as lrm_rsc_op elements and fail counts.
+
+// results applies all results of an entry. It batches those of one node, whose list of histories may be very long.
 func (e Entry) results(c *cib.CIB, status *cib.Element) (_ *cib.Element, duplicates int, _ error) {
 	for _, r := range e.Results {
 		if err := r.check(); err != nil {
@@ -203,12 +204,12 @@ func (r Result) succeeded() bool {
 	return resources.Status(r.Status) == resources.StatusDone && resources.Code(r.RC) == resources.OK
 }
 
-// endsMonitors: a resource that has stopped has no recurring operations.
+// endsMonitors reports whether the result is a successful stop, which ends all recurring operations.
 func (r Result) endsMonitors() bool {
 	return r.succeeded() && r.Operation == string(resources.ActionStop)
 }
 
-// endsMigration: after a clean start or stop, migrations before it are history nobody needs.
+// endsMigration reports whether the result is a successful start or stop, which makes records of migrations obsolete.
 func (r Result) endsMigration() bool {
 	return r.succeeded() && (r.Operation == string(resources.ActionStop) || r.Operation == string(resources.ActionStart))
 }

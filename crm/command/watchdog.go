@@ -7,10 +7,11 @@ import (
 	"systole/crm/lease"
 )
 
-// This file stores how much a node adds to its watchdog's timeout for the ride-out. A DC of an earlier release waits for twice the
-// attribute watchdog, so that includes half of the addition.
+// This file stores a watchdog timeout that a node may extend by its ride-out, the time for which it may survive a silent DC.
+// An older DC knows only the attribute watchdog and waits twice that long, so that includes half of the ride-out.
 
-// attrWatchdogRideOut has the usual timeout and the addition. It counts only while they give the attribute watchdog, which a downgraded node rewrites.
+// attrWatchdogRideOut has the usual timeout and the ride-out. It counts only while they add up to the attribute
+// watchdog, which a downgraded node rewrites.
 const attrWatchdogRideOut = "watchdog-ride-out"
 
 func watchdogTotal(timeout, rideOut time.Duration) time.Duration {

@@ -1,6 +1,6 @@
 // Package membership reports which nodes can be reached, with their addresses and versions. It uses
 // the gossip library memberlist. What it says may be some seconds old: status shows it, and other packages
-// look up addresses in it. Nothing may ever be started, stopped or fenced because of it. Which nodes
+// read addresses from it. Nothing may ever be started, stopped or fenced because of it. Which nodes
 // are lost is decided by beats (crm/lease).
 //
 // A [Membership] runs memberlist's goroutines and a few of its own from Open to
@@ -32,7 +32,7 @@ const (
 	RoleWitness Role = "witness" // votes, runs nothing
 )
 
-// Meta is what a node tells the others about itself. As JSON it must not be longer than MaxMeta.
+// Meta is what a node announces about itself. As JSON it must not be longer than MaxMeta.
 type Meta struct {
 	ID       string `json:"id"`      // cluster.Identity.ID, new after each join
 	Version  string `json:"version"` // of the program
@@ -217,7 +217,7 @@ func (m *Membership) Members() []Member {
 // the present state. Close closes it.
 func (m *Membership) Events() <-chan Event { return m.view.events }
 
-// Update replaces this node's metadata and tells the others. It takes a few seconds at most.
+// Update replaces this node's metadata and notifies the others. It takes a few seconds at most.
 func (m *Membership) Update(meta Meta) error {
 	if err := m.view.setMeta(meta); err != nil {
 		return err
@@ -228,7 +228,7 @@ func (m *Membership) Update(meta Meta) error {
 	return nil
 }
 
-// broadcastTimeout is how long to wait until the others were told: a few gossip intervals.
+// broadcastTimeout is how long to wait until the others are notified: a few gossip intervals.
 const broadcastTimeout = 3 * time.Second
 
 // SetKeys replaces the keys. The first encrypts, each of them decrypts.
@@ -239,7 +239,7 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	return nil
 }
 
-// Leave tells the others that this node leaves on purpose, then calls Close. It takes
+// Leave announces that this node leaves on purpose, then calls Close. It takes
 // a few seconds at most. An error only means that other nodes may show this node as
 // failed. After Close it does nothing.
 func (m *Membership) Leave() error {
@@ -257,7 +257,7 @@ func (m *Membership) Leave() error {
 // there is no way to wait for them. A test in virtual time must let this much time pass.
 const Linger = 10 * time.Second
 
-// Close ends everything at once and does not tell the others.
+// Close ends everything at once without notifying the others.
 func (m *Membership) Close() (err error) {
 	m.once.Do(func() {
 		m.stop()

@@ -260,7 +260,7 @@ func TestEventQueueDropsOldest(t *testing.T) {
 	v.note(EventUpdated, node("late"), StateAlive) // must not panic
 }
 
-// watched is a Fabric that tells whether anyone reads its gossip.
+// watched is a Fabric that records whether anyone reads its gossip.
 type watched struct {
 	transport.Fabric
 	read atomic.Bool

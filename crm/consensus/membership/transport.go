@@ -30,7 +30,7 @@ type fabricTransport struct {
 
 var _ memberlist.NodeAwareTransport = (*fabricTransport)(nil)
 
-// newFabricTransport returns a carrier that delivers nothing until listen is called.
+// newFabricTransport returns a transport that delivers nothing until listen is called.
 func newFabricTransport(f transport.Fabric) (*fabricTransport, error) {
 	if _, err := netip.ParseAddrPort(f.Addr()); err != nil {
 		return nil, fmt.Errorf("invalid cluster address %q: expected IP:PORT", f.Addr())
@@ -90,7 +90,7 @@ func (c *fabricTransport) pumpStreams() {
 
 // FinalAdvertiseAddr implements memberlist.Transport: the address is that of the Fabric.
 func (c *fabricTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	a := netip.MustParseAddrPort(c.fabric.Addr()) // checked by newCarrier
+	a := netip.MustParseAddrPort(c.fabric.Addr()) // checked by newFabricTransport
 	return a.Addr().AsSlice(), int(a.Port()), nil
 }
 

@@ -57,7 +57,7 @@ func (v *view) members() []Member {
 	return slices.Collect(maps.Values(v.known))
 }
 
-// alive says whether there is a node at this address that is alive.
+// alive reports whether there is a node at this address that is alive.
 func (v *view) alive(addr string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

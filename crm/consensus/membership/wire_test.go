@@ -135,7 +135,7 @@ func (e *end) Send(name string, _ transport.Channel, payload []byte) error {
 	return nil
 }
 
-// Close disconnects this end and does not tell the others.
+// Close disconnects this end and does not notify the others.
 func (e *end) Close() error {
 	e.once.Do(func() {
 		e.wire.mu.Lock()

@@ -15,19 +15,20 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file has the steps of a pair that must be on the disk (crm/control/pair/DESIGN.md): going alone, giving up a log, and the pair's notes.
+// This file has the log operations of a two-node cluster, a pair (crm/control/pair/DESIGN.md): continuing as the only
+// voter ("going alone"), discarding a log that has diverged, and storing small values ("notes") beside the log.
 
-// termLeap is the least by which the term grows when a node goes alone. The peer may have been a candidate in some terms that this node does
-// not know, and would otherwise unseat it when it is back.
+// termLeap is the least by which the term grows when a node goes alone. The peer may have been a candidate in terms
+// that this node does not know, and would otherwise depose it when it is back.
 const termLeap = 1 << 10
 
-// randomTermLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then tell their logs apart by the terms.
+// randomTermLeap returns a multiple of termLeap. If both machines go alone, an auxiliary can then distinguish their logs by the terms.
 func randomTermLeap() uint64 { return termLeap * (1 + rand.Uint64N(1<<10)) }
 
-// GoAlone makes this secluded node the only voter and has it elect itself. The others stay as non-voters. The entries are written together with the
-// new configuration, all or nothing. Never call it without proof that the other voter cannot do the same.
+// GoAlone makes this disconnected node the only voter and has it elect itself. The others stay as non-voters. The entries
+// are written atomically with the new configuration. Never call it without proof that the other voter cannot do the same.
 //
-// Raft changes its configuration only on a leader, or from a leader's message. So the gate hands it such a message in this node's own name.
+// Raft changes its configuration only on a leader, or from a leader's message. So the gate injects such a message.
 func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.id), Addr: s.gate.EncodePeer(s.id, s.gate.LocalAddr())}
 	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + randomTermLeap()}
@@ -81,7 +82,7 @@ func (s *Store) BeforeServers() (uint64, error) {
 	return s.beforeNewestConfiguration(0)
 }
 
-// beforeNewestConfiguration also looks at the snapshot, which may have replaced that entry or a newer one.
+// beforeNewestConfiguration returns the index before the newest of a configuration entry and the snapshots' configurations.
 func (s *Store) beforeNewestConfiguration(index uint64) (uint64, error) {
 	snapshots, err := s.files.snaps.List()
 	if err != nil {
@@ -93,19 +94,20 @@ func (s *Store) beforeNewestConfiguration(index uint64) (uint64, error) {
 	return max(index, 2) - 1, nil
 }
 
-// LastIndex is that of the log, committed or not.
+// LastIndex returns the index of the last log entry, committed or not.
 func (s *Store) LastIndex() uint64 { return s.raft.LastIndex() }
 
-// Withhold keeps this leader's log from its peer, or ends that. Raft takes two entries of one index and term for equal, which those of a
-// restored disk need not be.
+// Withhold sets whether this leader keeps its log from its peer. Raft assumes that two entries with the same index and
+// term are equal, which need not be true after a disk was restored from a backup.
 func (s *Store) Withhold(on bool) { s.withheld.Store(on) }
 
-// withholds leaves out the auxiliaries, which check the log themselves.
+// withholds reports whether the log is kept from a server. Auxiliaries always get it, because they check it themselves.
 func (s *Store) withholds(from raft.ServerID) bool {
 	return s.withheld.Load() && !s.IsAuxiliary(nodeOf(from))
 }
 
-// Unbound returns when this secluded node's promise to a leader has run out, so that no other node has a DC lease; false if ctx ends first.
+// Unbound waits until this disconnected node's promise to a leader has expired, so that no other node has a DC lease.
+// It returns false if ctx ends first.
 func (s *Store) Unbound(ctx context.Context) bool {
 	for _, left := s.gate.currentPromise(); left > 0; _, left = s.gate.currentPromise() {
 		if !wake.Sleep(ctx, left) {
@@ -115,7 +117,7 @@ func (s *Store) Unbound(ctx context.Context) bool {
 	return true
 }
 
-// injectRPC gives raft a message and waits until it has taken it.
+// injectRPC passes a message to the local raft, and waits for its answer.
 func (g *gate) injectRPC(ctx context.Context, message any) error {
 	answer := make(chan raft.RPCResponse, 1)
 	select {

@@ -9,8 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file has the servers that only copy the log ("Auxiliaries" in crm/control/pair/DESIGN.md). A pair does not count them, so one
-// must never get a vote before both machines have stored that it is an auxiliary no more.
+// This file handles auxiliaries: nodes without a vote that only copy the log of a two-node cluster, a pair. The pair
+// does not count them, so one must never get a vote before both machines have stored that it is no longer an auxiliary.
+// The rules A1 to A5 are in crm/control/pair/DESIGN.md.
 
 // auxiliaryMark ends the address of an auxiliary. So it is part of raft's configuration, and earlier releases ignore it.
 const auxiliaryMark = "#auxiliary"
@@ -20,7 +21,7 @@ func Principals(servers []Server) []Server {
 	return slices.DeleteFunc(slices.Clone(servers), func(v Server) bool { return v.Auxiliary })
 }
 
-// IsAuxiliary says whether a node is one in the latest configuration.
+// IsAuxiliary reports whether a node is an auxiliary in the latest configuration.
 func (s *Store) IsAuxiliary(node string) bool {
 	return slices.ContainsFunc(s.members().all, func(v Server) bool { return v.Node == node && v.Auxiliary })
 }
@@ -35,7 +36,7 @@ func (s *Store) AddAuxiliary(ctx context.Context, id, addr string) error {
 	})
 }
 
-// VotesUnbound says whether this node is a voter of a pair, and its promise to the other one has run out. That one then has no DC lease,
+// VotesUnbound reports whether this node is a voter of a pair, and its promise to the other one has run out. That one then has no DC lease,
 // unless it has gone alone.
 func (s *Store) VotesUnbound() bool {
 	_, left := s.gate.currentPromise()
@@ -43,13 +44,14 @@ func (s *Store) VotesUnbound() bool {
 	return left == 0 && len(Principals(m.all)) == 2 && slices.Contains(m.voters, string(s.id))
 }
 
-// MissesLeap says whether this node is an auxiliary that has yet to store the term of a machine that has gone alone. It must not
-// acknowledge that term so far: the other machine may go on in a lower one, and only raft would tell it of the higher.
+// MissesLeap reports whether this node is an auxiliary that has not stored the much higher term of a machine that went
+// alone. It must not acknowledge that term yet: the other machine may go on in a lower one, and would learn of the
+// higher one only through raft.
 func (s *Store) MissesLeap(term uint64) bool {
 	return term >= s.raft.CurrentTerm()+termLeap && s.IsAuxiliary(s.cfg.Node)
 }
 
-// MayBeForgotten says that this node is an auxiliary or a newcomer, and hears no leader. The side of a pair that has
+// MayBeForgotten reports whether this node is an auxiliary or a newcomer, and hears no leader. The side of a pair that has
 // admitted it may have lost, so it should ask again (rule A5).
 func (s *Store) MayBeForgotten() bool {
 	_, leader := s.raft.LeaderWithID()

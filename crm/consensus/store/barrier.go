@@ -10,8 +10,9 @@ import (
 
 var errRefusesEntries = errors.New("the replicated log accepts no entries after an interrupted handover of the DC role; starting the daemon again repairs this")
 
-// passBarrier tells lead when everything before the term is applied. Raft refuses all entries while it believes that a hand-over
-// of an earlier term is still under way, which may be for ever. With any other error, raft has ended the term itself.
+// passBarrier commits a raft barrier, and notifies watchLeadership when all entries before the term are applied. Raft
+// refuses all entries while a handover of an earlier term seems unfinished, which may be for ever; this node then steps
+// down, or stops if nobody else can lead. After any other error, raft has ended the term itself.
 func (s *Store) passBarrier(r ownTerm) {
 	for s.raft.CurrentTerm() == r.term {
 		err := s.raft.Barrier(0).Error()

@@ -12,21 +12,22 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file lets a machine of a pair work without its peer and without the log (crm/control/pair/DESIGN.md). Nothing of a branch
-// reaches a disk, so it takes a change of the configuration only from a caller who has saved it.
+// This file lets a machine of a two-node cluster keep working while it cannot reach its peer, and so cannot commit
+// (crm/control/pair/DESIGN.md). It works on a branch: a private copy of the CIB in memory. A branch never reaches the
+// disk, so it accepts a configuration change only from a caller that has saved it.
 
 // branch is a copy of the CIB that only this node changes.
 type branch struct {
-	dc      DC
+	dc      DC // what [Store.DC] returns meanwhile
 	store   *Store
-	prepare func(command.Entry) error
+	prepare func(command.Entry) error // called before each entry; may refuse it
 
 	mu   sync.Mutex
 	snap Snapshot
-	over bool
+	over bool // EndBranch was called
 }
 
-// Seclude cuts this node's raft off from the others, or ends that. Meanwhile it has no DC lease and promises nothing.
+// Seclude cuts this node's raft off from the others, or reconnects it. Meanwhile it has no DC lease and grants none.
 func (s *Store) Seclude(on bool) {
 	s.gate.mu.Lock()
 	s.gate.disconnected = on
@@ -56,7 +57,7 @@ func (s *Store) Tail() (*cib.CIB, uint64, error) {
 	return c, last, nil
 }
 
-// Branch makes this secluded node the DC of a copy of the CIB, which begins at an index of the log. Snapshots, reads and proposals use that
+// Branch makes this disconnected node the DC of a copy of the CIB, which begins at an index of the log. Snapshots, reads and proposals use that
 // copy until [Store.EndBranch]. term is the newest one that the node has acknowledged. prepare is called before each entry, and may refuse it.
 func (s *Store) Branch(c *cib.CIB, index, term uint64, prepare func(command.Entry) error) {
 	b := &branch{store: s, prepare: prepare, snap: Snapshot{CIB: c, Index: index, Logged: index, Apart: true, Term: term},
@@ -127,6 +128,7 @@ func (s *Store) SetTextNote(name string, text []byte) error {
 
 func (b *branch) apply(e command.Entry) (command.Reply, error) { return b.applyEntry(e, false) }
 
+// applyEntry applies an entry to the branch. It may change the configuration only if saved is true.
 func (b *branch) applyEntry(e command.Entry, saved bool) (command.Reply, error) {
 	if err := b.prepare(e); err != nil {
 		return command.Reply{}, err

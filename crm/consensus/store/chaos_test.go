@@ -81,7 +81,7 @@ func chaos(t *testing.T, seed uint64, r rules) {
 	t.Logf("%d nodes, %d operations, faults %v", n, len(s.ops), s.faults)
 }
 
-// watch looks for two leases.
+// watch checks for two leases.
 func (s *storm) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		if l := s.leased(); len(l) > 1 {
@@ -178,7 +178,7 @@ var register = porcupine.Model{
 		st, in, out := state.(casState), input.(casInput), output.(casOutput)
 		if in.read {
 			if st.epoch == 0 {
-				st = casState{out.epoch, out.value} // the first read tells where we began
+				st = casState{out.epoch, out.value} // the first read shows where we began
 			}
 			return st.epoch == out.epoch && st.value == out.value, st
 		}

@@ -23,7 +23,7 @@ var errDamaged = errors.New("it has changed since it was written")
 // that earlier releases accept there, and no encoder of ours writes them.
 const (
 	binaryDigits = "\t\r"
-	checksumSize = 32
+	checksumSize = 32 // bytes, one for each bit of a CRC-32
 )
 
 const numberSize = 8

@@ -8,7 +8,7 @@ import (
 )
 
 // Boottime reads CLOCK_BOOTTIME: it cannot be set and counts suspended time, as a
-// lease must. It is the daemon's lease.Clock. It makes the system call without telling the Go scheduler, as the call
+// lease must. It is the daemon's lease.Clock. It makes the system call without notifying the Go scheduler, as the call
 // never waits. The usual way, hundreds of times a second, took a third of an idle daemon's CPU time.
 func Boottime() time.Duration {
 	var ts unix.Timespec

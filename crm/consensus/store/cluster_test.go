@@ -179,7 +179,7 @@ func renewing(s *Store) {
 	}
 }
 
-// crash cuts the power: nobody is told, the disk keeps what was written.
+// crash cuts the power: nobody is notified, the disk keeps what was written.
 func (n *node) crash() {
 	n = n.c.nodes[n.name] // not a copy
 	n.c.mu.Lock()

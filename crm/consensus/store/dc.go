@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file derives from raft's leadership and the DC lease whether this node is the DC, and may give orders.
+
 // DC is this node's part in the cluster's leadership.
 type DC struct {
 	// Leader is the leader as far as this node knows, "" for nobody. Addr is its address.
@@ -38,21 +40,17 @@ func (s *Store) LeaseEnd(term uint64) time.Duration {
 	if b := s.branch.Load(); b != nil && b.dc.Term == term {
 		return s.cfg.Clock() + s.cfg.Timing.DCLease
 	}
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	if r.term != term || !r.barrier || r.over {
 		return 0
 	}
 	return s.gate.leaseEnd(term, s.members().voters)
 }
 
-// Answered returns a time after which no majority of the voters answered an earlier leader. This node must lead in
-// the term. It returns false until enough voters have said when they last did.
+// Answered returns a time after which no majority of the voters answered an earlier leader. This node must lead in the
+// term. It returns false until enough voters have reported when they last did.
 func (s *Store) Answered(term uint64) (time.Duration, bool) {
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	if r.term == 0 || r.term != term { // the branch of a daemon that has never had a DC is in term 0
 		return 0, false
 	}
@@ -61,12 +59,19 @@ func (s *Store) Answered(term uint64) (time.Duration, bool) {
 
 // ownTerm is the term in which this node leads.
 type ownTerm struct {
-	term    uint64 // 0 when this node does not lead
-	elected time.Duration
-	barrier bool // everything committed before is applied
-	former  string
-	over    bool     // this node has handed over
-	voters  []string // the voters at the election
+	term    uint64        // 0 when this node does not lead
+	elected time.Duration // when this node noticed its election
+	barrier bool          // everything committed before is applied
+	former  string        // see [DC.Former]
+	over    bool          // this node has handed over
+	voters  []string      // the voters at the election
+}
+
+// leading returns a copy of the term in which this node leads.
+func (s *Store) leading() ownTerm {
+	s.ownTermMu.Lock()
+	defer s.ownTermMu.Unlock()
+	return s.ownTerm
 }
 
 // leadershipPollInterval is how often the leadership is checked when no event came.
@@ -137,7 +142,7 @@ func (s *Store) barrierPassed(term uint64) {
 	}
 }
 
-// formerDC is the DC of the previous term, if it has left its mark in that term. There cannot have been
+// formerDC returns the DC of the previous term, if it called [Store.MarkDC] in that term. There cannot have been
 // another DC since, because it would have left an entry in the log.
 func (s *Store) formerDC(term uint64) string {
 	m := s.machine.state().mark
@@ -147,7 +152,7 @@ func (s *Store) formerDC(term uint64) string {
 			return ""
 		}
 		if l.Term < term {
-			if m.Node != "" && m.Term == l.Term {
+			if m.Term == l.Term {
 				return m.Node
 			}
 			return ""
@@ -161,11 +166,10 @@ func (s *Store) formerDC(term uint64) string {
 func (s *Store) refreshDC() (again time.Duration) {
 	addr, id := s.knownLeader()
 	dc := DC{Leader: nodeOf(id), Addr: string(addr), Term: s.raft.CurrentTerm()}
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	again = leadershipPollInterval
-	if r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader && s.successor() == "" {
+	leads := r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader
+	if leads && s.successor() == "" {
 		dc.Elected = r.elected
 		left := s.LeaseEnd(r.term) - s.cfg.Clock()
 		if dc.Active = left > 0; dc.Active {

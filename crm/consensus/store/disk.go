@@ -27,10 +27,10 @@ type disk struct {
 
 	mu       sync.Mutex
 	started  map[int]time.Duration // when each unfinished write began
-	next     int
-	took     [256]time.Duration
-	writes   int
-	voteTerm uint64 // written with the candidate
+	next     int                   // key of the next write in started
+	took     [256]time.Duration    // ring buffer with the durations of the last writes
+	writes   int                   // number of finished writes
+	voteTerm uint64                // written with the candidate
 
 	long    chan time.Duration // one place: see Store.LongStalls
 	failing atomic.Bool        // the last entries could not be written
@@ -122,7 +122,7 @@ func (d *disk) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// raftLog is the log as raft reads it. Raft would panic at a damaged entry, so its goroutine ends, as in [disk.must].
+// raftLog is the log as raft reads it. Raft would panic at a damaged entry, so its goroutine ends, as in [disk.mustWrite].
 type raftLog struct{ *disk }
 
 func (r raftLog) GetLog(index uint64, l *raft.Log) error {
@@ -188,7 +188,7 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(vote), nil
 }
 
-// mustWrite writes a value that raft needs. Raft would panic if this failed, for example on a full disk. So must
+// mustWrite writes a value that raft needs. Raft would panic if this failed, for example on a full disk. So it
 // reports the error and ends raft's goroutine here; the store then stops in good order.
 func (d *disk) mustWrite(do func() error) error {
 	err := d.write(do)
@@ -208,7 +208,7 @@ func readUint64(s raft.StableStore, key []byte) (uint64, error) {
 	return n, err
 }
 
-// isNotFound says whether a key is missing. It compares the text, as raft does, because there is no error value for it.
+// isNotFound reports whether a key is missing. It compares the text, as raft does, because there is no error value for it.
 func isNotFound(err error) bool {
 	return err != nil && err.Error() == errNotFound.Error()
 }

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file keeps a store working for a while on a full file system. Logs fill the disks of all nodes alike, so the
-// majority would be lost at once.
+// This file preallocates disk space, so that the store keeps working for a while on a full file system, and warns of
+// that. Log files tend to fill the disks of all nodes alike, so the majority would otherwise be lost at once.
 
 const (
 	// spareSpace is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
@@ -34,7 +34,7 @@ type diskSpace struct {
 	noInodes bool
 }
 
-// diskSpaceIn measures the room of the store in dir; false if the file system does not tell.
+// diskSpaceIn measures the room of the store in dir; false if the file system does not report it.
 func diskSpaceIn(dir string) (r diskSpace, known bool) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
@@ -58,7 +58,7 @@ func freeFor(uid int, fs unix.Statfs_t) int64 {
 	return max(free, int64(fs.Bfree)*int64(fs.Bsize)-metadataSpace)
 }
 
-// short says that the node must warn.
+// short reports whether so little space is left that the node must warn.
 func (r diskSpace) short() bool { return r.free+r.spare < minFree }
 
 // allocateSpare gives the log's file its spare room, without changing its size.
@@ -107,7 +107,8 @@ func (s *Store) DiskWarnings() (w []string) {
 	return w
 }
 
-// DiskState says in a word what [Store.DiskWarnings] are about, and where the store's file system is mounted, unless it hangs.
+// DiskState returns "hung", "full" or "nearly full" for a store that has [Store.DiskWarnings], and its file system's
+// mount point unless it hangs.
 func (s *Store) DiskState() (state, mountPoint string) {
 	if s.stalled() {
 		return "hung", ""

@@ -12,9 +12,9 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the gate between raft and the network: all of raft's messages go through it. It keeps the voter's
-// promises and the DC lease (rules V1 to V4, D1 and D2 in crm/lease/DESIGN.md). Nothing may pass beside it: otherwise
-// two nodes could be DC at the same time.
+// This file has the gate, which wraps raft's transport to add leases. A voter that answers a leader promises not to
+// vote for another node for some time. While a majority is bound by such promises, the leader holds the DC lease and
+// may give orders. The rules V1 to V4 and D1 to D3 are in crm/lease/DESIGN.md.
 
 var (
 	errPromised     = errors.New("this voter cannot vote yet, because the lease that it granted to another leader has not expired")
@@ -26,45 +26,44 @@ var (
 	errNotReleased  = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
 )
 
-// A voter that was still bound to the old leader is asked again for a pre-vote. The pause begins short, because most
+// These pauses separate the pre-vote requests to a voter that is still bound. The first is short, because most
 // promises end together, and doubles up to maxRetryPause.
 const minRetryPause, maxRetryPause = time.Millisecond, 5 * time.Millisecond
 
-// gate stands between raft and the network. Every message from raft and to raft passes it. The gate checks the message
-// against the promises of crm/lease before raft or the peer sees it, under one lock. So two nodes can never
-// both hold a DC lease. No message may go around the gate.
+// gate checks every raft message, in both directions and under one lock, against the promises of crm/lease. No message
+// may bypass it, or two nodes could hold a DC lease at the same time.
 type gate struct {
 	*raft.NetworkTransport
 	self          raft.ServerID
 	clock         lease.Clock
 	rules         rules
 	stalled       func() bool          // a write to the disk hangs, and that is not tolerated
-	campaignDelay func() time.Duration // see Store.slot
+	campaignDelay func() time.Duration // see Store.campaignDelay
 	ch            chan raft.RPC        // messages for raft
-	granted       chan struct{}        // one place: an answer came while wake is set
-	leaseAwaited  atomic.Bool          // somebody waits for the lease
-	done          chan struct{}
+	granted       chan struct{}        // signalled when an answer comes while leaseAwaited is set
+	leaseAwaited  atomic.Bool          // watchLeadership waits for the lease
+	done          chan struct{}        // closed by Close
 	once          sync.Once
 	wg            sync.WaitGroup
 
 	timing  lease.Timing
 	longest func() time.Duration            // the longest promise allowed; see promise.go
-	leaseOf func(node string) time.Duration // the length of a node's DC lease, as it says on its streams
+	leaseOf func(node string) time.Duration // the length of a node's DC lease, as announced on its streams
 
 	ridesOutStall func() bool // see Store.RidesOutStall
 
 	// These fields keep raft from sending needless messages; see idle.go.
-	appendBell, heartbeatBell wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
-	answered                  wake.Bell     // rings for each answer by datagram
-	beats                     uint64        // renewals sent; used only by the goroutine that sends them
-	renewals                  uint64        // renewals received; used only by the goroutine that receives them
-	heartbeats                chan raft.RPC // one place: heartbeats made from datagrams
-	ending                    <-chan struct{}
+	appendBell, heartbeatBell wake.Bell       // wake the messages in waitUntilNeeded
+	answered                  wake.Bell       // rings for each answer by datagram
+	beats                     uint64          // renewals sent; used only by the goroutine that sends them
+	renewals                  uint64          // renewals received; used only by the goroutine that receives them
+	heartbeats                chan raft.RPC   // heartbeats for raft, made from datagrams; holds one
+	ending                    <-chan struct{} // closed when the store stops
 	followedLeader            func() (addr raft.ServerAddress, id raft.ServerID, term, commit uint64)
 	hasMoreThan               func(*raft.AppendEntriesRequest) bool // the log has more than this message says
 	wakeRaft                  func()                                // makes raft send its next heartbeats at once
 
-	// These fields tell how far the peers follow the log; see replication.go.
+	// These fields track how far the peers follow the log; see replication.go.
 	lastIndex  func() uint64 // of this node's log
 	leadsPeer  func(id raft.ServerID, term uint64) bool
 	onlyVoter  func() bool
@@ -78,17 +77,17 @@ type gate struct {
 
 	mu           sync.Mutex
 	followers    map[raft.ServerID]*follower
-	deferral     deferral
-	contacts     map[raft.ServerID]contact
-	appended     map[raft.ServerID]appended
-	voter        *lease.Voter
-	leader       *lease.Leader
-	disconnected bool          // no message passes; see Store.Seclude
-	broken       bool          // the store has failed: nothing may be sent any more
-	resignedTerm uint64        // no heartbeats may be sent for this term or older ones: this node has given up its leadership
-	asked        uint64        // the newest term for which this node has asked for pre-votes
-	unrecorded   time.Duration // longest DC lease of a leader of an older release, which says it on its streams only
-	yieldUntil   time.Duration // until when another candidate goes first; see yield.go
+	deferral     deferral                   // see stepdown.go
+	contacts     map[raft.ServerID]contact  // each peer's newest answer by datagram
+	appended     map[raft.ServerID]appended // each peer's newest accepted append
+	voter        *lease.Voter               // this node's promises as a voter
+	leader       *lease.Leader              // the promises that it has received as a leader
+	disconnected bool                       // no message passes; see Store.SetDisconnected
+	broken       bool                       // the store has failed: nothing may be sent any more
+	resignedTerm uint64                     // this node sends no heartbeats for this term or older ones
+	asked        uint64                     // the newest term for which this node has asked for pre-votes
+	unrecorded   time.Duration              // see Store.UnrecordedLease
+	yieldUntil   time.Duration              // until when another candidate goes first; see yield.go
 }
 
 func newGate(t *raft.NetworkTransport, self raft.ServerID, stored uint64, longest func() time.Duration, cfg *Config) *gate {
@@ -225,7 +224,7 @@ func (g *gate) promiseOnAppend(rpc *raft.RPC, c *raft.AppendEntriesRequest) {
 }
 
 // vote lets a request for a vote through if this voter is not bound by a promise (rule V2). It ignores the flags of the
-// request. Once raft has answered, it tells the voter the outcome.
+// request. Once raft has answered, it records the outcome.
 func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	g.mu.Lock()
 	now := g.clock()
@@ -253,13 +252,13 @@ func (g *gate) vote(rpc *raft.RPC, c *raft.RequestVoteRequest) bool {
 	return true
 }
 
-// mayVoteFor says whether this node's own DC lease allows it to vote for a candidate. After the beginning of that lease this
+// mayVoteFor reports whether this node's own DC lease allows it to vote for a candidate. While that lease lasts, this
 // voter is bound to itself, as to any other leader. The caller holds the lock.
 func (g *gate) mayVoteFor(now time.Duration, candidate raft.ServerID) bool {
 	return candidate == g.self || g.rules.votesAsDC || now >= g.leader.Bound(g.timing.Promise)
 }
 
-// intercept looks at raft's answer before the peer gets it.
+// intercept passes raft's answer to a message through rewrite before the peer gets it.
 func (g *gate) intercept(rpc *raft.RPC, rewrite func(raft.RPCResponse) raft.RPCResponse) {
 	in, out := make(chan raft.RPCResponse, 1), rpc.RespChan
 	rpc.RespChan = in
@@ -277,7 +276,7 @@ func (g *gate) intercept(rpc *raft.RPC, rewrite func(raft.RPCResponse) raft.RPCR
 	})
 }
 
-// appendOnce sends a message of the leader, unless it is needless.
+// appendOnce sends an append or a heartbeat, unless that is forbidden now, or the gate can answer it itself (idle.go).
 func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if g.stalled() {
 		return errStalled
@@ -354,8 +353,8 @@ func (g *gate) RequestVote(id raft.ServerID, a raft.ServerAddress, q *raft.Reque
 // maxPool is how many idle connections to a peer the transport keeps.
 const maxPool = 3
 
-// retryVoteRequest repeats a request for a vote if it fails at once. That happens after the peer's daemon was restarted: each old connection
-// to it fails once. Raft would take that for a refusal and wait for a whole election time-out.
+// retryVoteRequest repeats a request for a vote if it fails at once. After the peer's daemon was restarted, each old
+// connection to it fails once. Raft would take that for a refusal, and wait for a whole election timeout.
 func (g *gate) retryVoteRequest(do func() error) (err error) {
 	for range maxPool + 1 {
 		began := g.clock()
@@ -366,9 +365,8 @@ func (g *gate) retryVoteRequest(do func() error) (err error) {
 	return err
 }
 
-// RequestPreVote waits for this node's turn among the candidates. Then it asks the voter again and again until the voter is
-// no longer bound to the old leader. Otherwise the first candidate would be refused and a whole election
-// time-out would be lost.
+// RequestPreVote waits for this node's turn among the candidates. Then it repeats the request until the voter's promise
+// to the old leader has expired. Otherwise the first candidate would be refused, and an election timeout lost.
 func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
 	if !g.sleep(g.campaignDelay()) {
 		return ErrClosed
@@ -409,7 +407,7 @@ func (g *gate) sleep(d time.Duration) bool {
 	}
 }
 
-// mayRenew says whether this node may ask the voters to renew their promises.
+// mayRenew reports whether this node may ask the voters to renew their promises.
 func (g *gate) mayRenew(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -452,8 +450,8 @@ func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {
 	return lease.Renewed{Voter: string(g.self), Leader: m.Leader, Term: m.Term, Sent: m.Sent, Commit: g.heartbeatForRaft(m), Lease: m.Lease, Since: since}, true
 }
 
-// sinceOlder is how long ago this voter last answered a leader of an earlier term, which may have been this node
-// itself. It is 0 if that is so long ago that nobody needs it. The caller holds the lock.
+// sinceOlder returns how long ago this voter last answered a leader of an earlier term, possibly itself; 0 if that is
+// too long ago to matter. The caller holds the lock.
 func (g *gate) sinceOlder(term uint64, promise time.Duration) time.Duration {
 	since := g.clock() - max(g.voter.Answered(term), g.leader.Bound(0))
 	if since > 2*promise {
@@ -550,10 +548,11 @@ func (g *gate) currentPromise() (leader string, left time.Duration) {
 	return leader, max(0, until-g.clock())
 }
 
-// sendingBlocked says that nothing may be sent. The caller holds the lock.
+// sendingBlocked reports whether nothing may be sent. The caller holds the lock.
 func (g *gate) sendingBlocked() bool { return g.broken || g.disconnected }
 
-// rejectsIncoming says that no message of another node may reach raft. Whoever claims to lead the only voter has another log (rule P10 in crm/control/pair/DESIGN.md).
+// rejectsIncoming reports whether messages of other nodes must not reach raft. That includes an only voter: a node that
+// claims to be its leader has another log (rule P10 in crm/control/pair/DESIGN.md).
 func (g *gate) rejectsIncoming() bool {
 	g.mu.Lock()
 	disconnected := g.disconnected

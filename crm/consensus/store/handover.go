@@ -172,7 +172,7 @@ func (s *Store) serveRelease(c net.Conn) {
 		s.log.Warn("a DC handover request was refused, because it was sent in the name of another node", "peer", peer)
 		return
 	}
-	// Read before the release: raft stores entries that come after it too, but the leader is not told. It would wait for
+	// Read before the release: raft stores entries that come after it too, but the leader gets no answer. It would wait for
 	// ever for this voter to catch up.
 	last := s.raft.LastIndex()
 	answer := []byte{0}

@@ -64,7 +64,7 @@ func seed(t *testing.T, voter *node, peers ...*actor) {
 	}
 }
 
-// actor is a raft server that sends only what the test tells it to.
+// actor is a raft server that sends only what the test asks it to.
 type actor struct {
 	id      raft.ServerID
 	addr    raft.ServerAddress

@@ -8,16 +8,16 @@ import (
 	"systole/crm/lease"
 )
 
-// This file saves needless messages, so that an idle daemon uses little CPU time.
+// This file suppresses raft's redundant messages, so that an idle daemon uses little CPU time.
 //
 // Raft sends every peer a heartbeat and the commit index many times a second, on encrypted streams. But the voters
 // also answer the datagrams of renew.go, and these answers say the same: the promise, and what is committed. So as long as
 // a voter's last answer is recent, the gate itself answers raft's messages to it. What raft believes about
-// its peers may then be too old, by at most fresh. That is harmless: it only affects when raft steps down. The
+// its peers may then be too old, by at most maxAnswerAge. That is harmless: it only affects when raft steps down. The
 // right to give orders depends on the DC lease, which uses the datagrams (rule D1).
-// On the voter's side [gate.heartbeatForRaft] tells raft about its leader.
+// On the voter's side [gate.heartbeatForRaft] passes the leader's heartbeats to raft.
 
-// contact is the newest answer of a peer by datagram in a term.
+// contact is a peer's newest answer to a lease renewal by datagram.
 type contact struct {
 	term     uint64
 	sent     time.Duration // when the datagram was sent that it answered
@@ -35,11 +35,11 @@ type appended struct {
 func (g *gate) maxAnswerAge() time.Duration { return g.timing.Beat * 5 / 2 }
 
 const (
-	// One of renewalsPerHeartbeat renewals causes a real heartbeat. That is seldom enough to save work, and often enough for
+	// renewalsPerHeartbeat is how many renewals cause one real heartbeat. That saves work, and is often enough for
 	// raft, which waits for six beats.
 	renewalsPerHeartbeat = 2
-	// One of renewalsPerAppend renewals lets a waiting append go on. It may have to tell the peer about
-	// an internal entry of raft that was committed.
+	// renewalsPerAppend is after how many renewals a waiting append goes on. It may have to inform the peer that an
+	// internal entry of raft was committed.
 	renewalsPerAppend = 20
 )
 
@@ -78,7 +78,7 @@ func (g *gate) sendHeartbeat(id raft.ServerID, a raft.ServerAddress, q raft.Appe
 	}
 }
 
-// waitUntilNeeded waits until raft may send a message again; false when the store stops. It needs no timer: Renew
+// waitUntilNeeded waits until raft may send a message again; false if the store stops. It needs no timer, because Renew
 // wakes it. If Renew is not called any more, this node must not lead any more either.
 func (g *gate) waitUntilNeeded(q *raft.AppendEntriesRequest) bool {
 	bell := &g.appendBell
@@ -97,23 +97,24 @@ func (g *gate) waitUntilNeeded(q *raft.AppendEntriesRequest) bool {
 	}
 }
 
-// wakeWaiting wakes all messages that wait in idle.
+// wakeWaiting wakes all messages that wait in waitUntilNeeded.
 func (g *gate) wakeWaiting() {
 	g.heartbeatBell.Ring()
 	g.appendBell.Ring()
 }
 
-// isHeartbeat says whether a message is a heartbeat: it has no entries and no position in the log.
+// isHeartbeat reports whether an append is a heartbeat: it has no entries and no position in the log.
 func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 	return len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// upToDate says whether the peer has answered recently and already has what the message would tell it.
+// upToDate reports whether the peer has answered recently and already has all that the message contains.
 func (g *gate) upToDate(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.contacts[id]
-	if c.term != q.Term || c.commit == 0 || g.clock()-c.sent > g.maxAnswerAge() || g.sendingBlocked() || q.Term <= g.resignedTerm {
+	follows := c.term == q.Term && c.commit != 0 && g.clock()-c.sent <= g.maxAnswerAge()
+	if !follows || g.sendingBlocked() || q.Term <= g.resignedTerm {
 		return false
 	}
 	a := g.appended[id]
@@ -198,7 +199,7 @@ func (s *Store) followedLeader() (addr raft.ServerAddress, id raft.ServerID, ter
 	return addr, id, s.raft.CurrentTerm(), s.raft.CommitIndex()
 }
 
-// hasMoreThan says whether the log, or what is committed, has more than an append would tell.
+// hasMoreThan reports whether the log, or what is committed, has more than an append contains.
 func (s *Store) hasMoreThan(q *raft.AppendEntriesRequest) bool {
 	return s.disk.last.Load() > q.PrevLogEntry || s.machine.reached.Load() > q.LeaderCommitIndex
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // TestQuiet: while voters answer by datagram, raft's heartbeats and idle appends are
-// answered in their name; what would tell them something goes out.
+// answered in their name; what is new to them goes out.
 func TestQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, rules{})
@@ -55,7 +55,7 @@ func TestQuiet(t *testing.T) {
 }
 
 // TestQuietRestart: a voter that restarts within a promise has forgotten what is
-// committed; a quiet leader tells it all the same.
+// committed; a quiet leader sends it all the same.
 func TestQuietRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, rules{})

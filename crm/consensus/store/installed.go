@@ -57,7 +57,7 @@ func (s *Store) snapshotAnswered(r raft.RPCResponse) raft.RPCResponse {
 	return r
 }
 
-// joinToSnapshot lets raft accept an append that begins right after the snapshot. With a longer log, raft would look for the
+// joinToSnapshot lets raft accept an append that begins right after the snapshot. With a longer log, raft would search for the
 // previous entry there, and refuse for ever. Raft then replaces conflicting entries as usual, on the disk and in its memory.
 func (g *gate) joinToSnapshot(q *raft.AppendEntriesRequest) {
 	end := g.snapshotEnd.Load()

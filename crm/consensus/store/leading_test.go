@@ -190,7 +190,7 @@ func TestHandOverAlone(t *testing.T) {
 }
 
 // A DC that gave its own services a right helps no other candidate for a promise, not
-// even one that was told to hurry.
+// even one that was asked to hurry.
 func TestDCIsBoundToItself(t *testing.T) {
 	for _, r := range []rules{{}, {votesAsDC: true}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -271,7 +271,7 @@ func TestFormerDC(t *testing.T) {
 				t.Errorf("marked %v: former %q, want %q", marked, got, want)
 			}
 			if dc.DC().Elected-crashed > dc.cfg.Timing.Promise*3/2 {
-				old.reboot() // a second round of votes: what voters would tell is too long ago
+				old.reboot() // a second round of votes: what voters would report is too long ago
 				time.Sleep(time.Second)
 				continue
 			}
@@ -384,7 +384,7 @@ func TestNextChange(t *testing.T) {
 	}
 }
 
-// One survivor of three begins anew, with everything it had; the others join again.
+// One survivor of three begins again, with everything it had; the others join again.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, rules{})

@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file passes raft's log lines to the daemon's log, and suppresses repeated ones.
+
 // raftLogger writes raft's log lines to the daemon's log, each one level lower. What raft calls information is
 // of no use to an administrator; the store itself logs elections.
 func raftLogger(log *slog.Logger) hclog.Logger {
@@ -20,8 +22,8 @@ func raftLogger(log *slog.Logger) hclog.Logger {
 	return l
 }
 
-// Raft says the same about a dead peer again and again, at least every few seconds. That is logged when it begins: after it
-// was not said for quietAfter. A reminder follows every remindAfter.
+// Raft repeats its message about a dead peer every few seconds. A message is logged if it has not occurred for
+// quietAfter, and then again every remindAfter.
 const (
 	quietAfter  = time.Minute
 	remindAfter = time.Hour
@@ -35,7 +37,7 @@ type sink struct {
 
 type occurrence struct{ last, logged time.Time }
 
-// shouldLog says whether a line is worth logging.
+// shouldLog records an occurrence of a message, and reports whether to log it.
 func (s *sink) shouldLog(key string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft tells of a silent peer under a name that every line has already: readers would take
+// Raft logs a silent peer under a name that every line has already: readers would take
 // the one for the other.
 func TestRaftLineHasOneTime(t *testing.T) {
 	var b bytes.Buffer

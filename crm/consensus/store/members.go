@@ -30,13 +30,13 @@ func (s *Store) Servers() []Server { return slices.Clone(s.members().all) }
 // Voters names the nodes that vote in the latest configuration. The caller must not change the list.
 func (s *Store) Voters() quorum.Voters { return s.members().nodes }
 
-// OnlyVoter says whether nobody but this node votes in the latest configuration.
+// OnlyVoter reports whether nobody but this node votes in the latest configuration.
 func (s *Store) OnlyVoter() bool {
 	voters := s.members().voters
 	return len(voters) == 1 && voters[0] == string(s.id)
 }
 
-// Committed says whether this node knows that its whole log is committed, and so the latest configuration too.
+// Committed reports whether this node knows that its whole log is committed, and so the latest configuration too.
 func (s *Store) Committed() bool { return s.raft.CommitIndex() >= s.raft.LastIndex() }
 
 // voterIDs are the raft ids of the voters.
@@ -44,7 +44,7 @@ func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 
 // members has the servers of a configuration. It is kept until the configuration changes, because every beat needs it.
 type members struct {
-	source []raft.Server // raft never changes it
+	source []raft.Server // raft's own list, which it never changes
 	all    []Server
 	voters []string // raft ids
 	nodes  quorum.Voters
@@ -136,7 +136,8 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 	})
 }
 
-// changeMembers makes a membership change, after all earlier ones have ended. unvoted is the server that has no vote afterwards, if any.
+// changeMembers makes a membership change after all earlier ones have ended. unvoted is the server that loses its vote,
+// or "".
 func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func() raft.IndexFuture) error {
 	select {
 	case s.changes <- struct{}{}:
@@ -165,8 +166,8 @@ func (s *Store) changeMembers(ctx context.Context, what, unvoted string, do func
 	}
 }
 
-// keepsMajority returns an error unless a majority of the voters that remain without a server answers now and stores
-// a new entry. Raft uses a new configuration before it is committed, so a change that cannot be committed cannot be taken back either.
+// keepsMajority returns an error unless, without one server, a majority of the remaining voters answers and stores a
+// new entry. Raft uses a new configuration before it is committed, so one that cannot be committed cannot be undone.
 func (s *Store) keepsMajority(without string) error {
 	voters, asked := quorum.Voters(s.members().voters), s.cfg.Clock()
 	if !voters.Has(without) {

@@ -89,7 +89,7 @@ func checkDir(dir string) error {
 	return nil
 }
 
-// isEmpty says whether a file is missing or has no content.
+// isEmpty reports whether a file is missing or has no content.
 func isEmpty(path string) bool {
 	info, err := os.Stat(path)
 	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0

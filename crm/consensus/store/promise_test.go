@@ -72,7 +72,7 @@ func TestChangedDetectionHoldsTheLease(t *testing.T) {
 }
 
 // A voter keeps its promise for as long as the leader counts on its lease, by the leader's timing. The
-// leader may be of a release that tells it on streams only. A restart changes nothing.
+// leader may be of a release that sends it on streams only. A restart changes nothing.
 func TestPromiseLastsAsTheLeaderNeedsIt(t *testing.T) {
 	slow, err := lease.Derive(2 * time.Second)
 	if err != nil {
@@ -150,7 +150,7 @@ func TestPromiseByDatagramIsOnDisk(t *testing.T) {
 			{lease.Renew{Leader: "a/1", Term: 7, Lease: 2 * length}, false},
 			{lease.Renew{Leader: "a/1", Term: 7, Lease: math.MaxInt64}, false},
 			{lease.Renew{Leader: "b/1", Term: 8, Lease: length}, false},
-			{lease.Renew{Leader: "b/1", Term: 7}, false}, // no stream has told
+			{lease.Renew{Leader: "b/1", Term: 7}, false}, // no stream has sent it
 		} {
 			if _, got := voter.Promise(c.m); got != c.want {
 				t.Errorf("%+v is answered: %v, want %v", c.m, got, c.want)
@@ -188,7 +188,7 @@ func TestPledgeOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
-// A voter that does not tell its promise may have one that is too short. It refuses such a leader's streams,
+// A voter that does not report its promise may have one that is too short. It refuses such a leader's streams,
 // so its answers count only where its raft follows this one.
 func TestAnswerWithoutThePromiseLength(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

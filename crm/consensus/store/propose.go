@@ -67,10 +67,8 @@ func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
 	if s.raft.State() != raft.Leader || s.successor() != "" {
 		return nil, s.notLeader()
 	}
-	select {
-	case <-s.done:
+	if isDone(s.done) {
 		return nil, ErrClosed
-	default:
 	}
 	select {
 	case s.proposals <- struct{}{}:
@@ -160,8 +158,8 @@ func (s *Store) ReadIndex(ctx context.Context) (uint64, error) {
 	return s.lastAppliable(index), nil
 }
 
-// lastAppliable is the index of the last entry, up to a committed index, that machine gets. Raft does not hand over its
-// own internal entries.
+// lastAppliable returns the index of the last entry, up to a committed index, that the state machine gets. Raft does
+// not pass on its internal entries.
 func (s *Store) lastAppliable(index uint64) uint64 {
 	for applied := s.machine.state().index; index > applied; index-- {
 		var l raft.Log

@@ -8,13 +8,14 @@ import (
 	"systole/crm/lease"
 )
 
+// This file renews the DC lease by datagram. The leader asks each voter to extend its promise not to vote for another
+// node; gate.go keeps track of the promises.
+
 // Renew asks all voters by datagram to renew their promises, if this node leads. Its DC lease depends on
 // that. crm/node must call it every [lease.Timing.Beat], on every node: it also notices that no leader has been
 // heard for some time. It never waits.
 func (s *Store) Renew() {
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	stalled := s.RidesOutStall()
 	if r.term == 0 || stalled || s.LeaseEnd(r.term)-s.cfg.Clock() < s.twoBeats() {
 		wake.Nudge(s.recheck)

@@ -11,8 +11,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file brings the log to the peers of a leader, and notes how well each of them takes it. crm/lease decides from
-// that which nodes work.
+// This file sends the log to a leader's peers, and tracks how far each has stored it. crm/lease decides from that which
+// nodes work.
 
 // Replication says how a node follows this node, which leads in the term.
 func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
@@ -31,12 +31,10 @@ func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 	return r
 }
 
-// leadsPeer says whether this node leads the peer in the term. That ends when a hand-over begins: released voters refuse every
+// leadsPeer reports whether this node leads the peer in the term. That ends when a hand-over begins: released voters refuse every
 // append, and raft can hand over only between two of them.
 func (s *Store) leadsPeer(id raft.ServerID, term uint64) bool {
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	return r.term == term && !r.over && s.raft.State() == raft.Leader &&
 		slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID == string(id) })
 }
@@ -49,7 +47,7 @@ type follower struct {
 	snapshotBytes int64  // the most bytes of a snapshot that were sent since the peer last took anything
 }
 
-// follower needs the lock.
+// follower returns the record of a peer in a term, and creates it if needed. The caller holds the lock.
 func (g *gate) follower(id raft.ServerID, term uint64) *follower {
 	f := g.followers[id]
 	if f == nil || f.term != term {
@@ -66,7 +64,7 @@ func (g *gate) updateFollower(id raft.ServerID, term uint64, note func(*follower
 	note(g.follower(id, term))
 }
 
-// markOutstanding notes that the peer must answer something that is sent now, or that has just failed.
+// markOutstanding notes that the peer has yet to accept something that is sent now, or that has just failed.
 func (f *follower) markOutstanding(now time.Duration) {
 	if f.Stuck == 0 || f.Stuck > now {
 		f.Stuck = now
@@ -110,8 +108,8 @@ func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.App
 // snapshotLoadTimeout is how long a peer may take to store and load a snapshot that it has received: the largest take seconds.
 const snapshotLoadTimeout = 2 * time.Minute
 
-// InstallSnapshot sends a snapshot, unless this node's disk hangs. The peer owes nothing as long as the snapshot gets
-// further than it did before, and for a while after that.
+// InstallSnapshot sends a snapshot, unless this node's disk hangs. The peer does not count as stuck while the transfer
+// gets further than before, nor for snapshotLoadTimeout after that.
 func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
 	if g.stalled() {
 		return errStalled
@@ -137,7 +135,7 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	return err
 }
 
-// progressReader tells how many bytes were read so far.
+// progressReader reports after each read how many bytes were read so far.
 type progressReader struct {
 	io.Reader
 	read       int64

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// retainingLog keeps the log entries that are needed if the newest snapshot is damaged. Then the state is made from
-// the snapshot before it, or from nothing, and the log from there on. Without reserve, raft would delete these entries.
+// retainingLog wraps raft's log, and keeps the entries that are needed if the newest snapshot is damaged. The state is
+// then rebuilt from the snapshot before it, or from nothing, and those entries. Raft itself would delete them.
 type retainingLog struct {
 	raft.LogStore
 	snaps raft.SnapshotStore

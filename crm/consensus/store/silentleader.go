@@ -9,7 +9,7 @@ import (
 	"systole/crm/lease"
 )
 
-// This file makes raft replace a silent leader in time.
+// This file speeds up elections: it prompts raft as soon as the leader's heartbeats are overdue, and staggers candidates.
 
 // checkLeader makes raft act if its leader is silent, and returns after how long to check again. Raft's own timer
 // may notice a silent leader only after twice the heartbeat time-out. While messages of the leader come, no timer is

@@ -120,11 +120,7 @@ func (d *decoder) number() uint64 {
 }
 
 func (d *decoder) bytes() []byte {
-	n := d.number()
-	if n > uint64(len(d.rest)) {
-		d.err, d.rest = errMalformed, nil
-		return nil
-	}
+	n := d.count()
 	b := d.rest[:n:n]
 	d.rest = d.rest[n:]
 	return b

@@ -13,7 +13,8 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file keeps promises and the DC lease alive while a write to the disk hangs (rule D2 in crm/lease/DESIGN.md).
+// This file keeps the DC lease alive during a stall, in which a write to the disk hangs (rule D2 in crm/lease/DESIGN.md). A
+// stalled leader asks the voters for test writes, and resigns only if a majority of their disks work.
 
 // keyTest is the key of test writes. Nothing reads it.
 var keyTest = []byte("systole:test")
@@ -25,18 +26,18 @@ type stalls struct {
 	replaced  wake.Bell     // rings when a leader of a newer term is heard during a stall
 
 	mu            sync.Mutex
-	newest        lease.Renew   // of the highest term that was heard
-	leaderStalled time.Duration // when a leader, which may be this node, last said that its disk stalls
+	newest        lease.Renew   // the Renew with the highest term seen
+	leaderStalled time.Duration // when a leader, which may be this node, last reported that its disk stalls
 	first, last   time.Duration // the beginning and the end of an unbroken series of quick test writes
 }
 
 // TolerateStalls sets whether this node goes on promising and leading while its disk stalls. All nodes must know that rule.
 func (s *Store) TolerateStalls(on bool) { s.stalls.tolerated.Store(on) }
 
-// RidesOutStall says whether this node's disk stalls, and that is tolerated.
+// RidesOutStall reports whether this node's disk stalls, and that is tolerated.
 func (s *Store) RidesOutStall() bool { return s.stalls.tolerated.Load() && s.stalled() }
 
-// mutedByStall says whether this node's disk stalls, and that is not tolerated.
+// mutedByStall reports whether this node's disk stalls, and that is not tolerated.
 func (s *Store) mutedByStall() bool { return !s.stalls.tolerated.Load() && s.stalled() }
 
 // StalledAlone is for how long this node's disk has stalled while that of its leader has not.
@@ -46,10 +47,10 @@ func (s *Store) StalledAlone() time.Duration {
 	return min(s.disk.stalled(), s.cfg.Clock()-s.stalls.leaderStalled)
 }
 
-// RefusesLog says whether the last write to the log has failed. That is no stall.
+// RefusesLog reports whether the last write to the log has failed. That is no stall.
 func (s *Store) RefusesLog() bool { return s.disk.failing.Load() }
 
-// longStall is the shortest stall that people are told of.
+// longStall is the shortest stall that is reported to users.
 const longStall = time.Second
 
 // LongStalls gives the length of each long stall when it is over. Those that nobody waits for may be left out.
@@ -105,6 +106,7 @@ func (s *Store) testDisk(ctx context.Context) {
 	}
 }
 
+// noteTest records a test write. A failed or slow one ends the series of quick writes.
 func (s *Store) noteTest(began time.Duration, err error) {
 	continues := s.writable() > 0
 	now := s.cfg.Clock()
@@ -131,15 +133,13 @@ func (s *Store) writable() time.Duration {
 	return max(s.stalls.last-s.stalls.first, 1)
 }
 
-// minHealthyTime is how long the disks of the others must have worked before a stalled DC makes way. Shared storage does not stop and
-// return for all machines at the same instant, and an election that runs into a stall leaves the cluster without leases.
+// minHealthyTime is how long the disks of the others must have worked before a stalled DC resigns. Shared storage does
+// not stop and return for all machines at once, and an election during a stall leaves the cluster without leases.
 const minHealthyTime = time.Second
 
-// yieldIfStalled silences a stalled leader if the other voters can elect a successor. It goes on granting for the rest of its DC lease.
+// yieldIfStalled stops a stalled leader's heartbeats if the others can elect a successor. Its DC lease runs out as usual.
 func (s *Store) yieldIfStalled() {
-	s.ownTermMu.Lock()
-	r := s.ownTerm
-	s.ownTermMu.Unlock()
+	r := s.leading()
 	if r.term == 0 || !s.RidesOutStall() || !s.gate.mayRenew(r.term) {
 		return
 	}

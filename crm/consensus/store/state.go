@@ -23,16 +23,16 @@ type machine struct {
 	cib     *cib.CIB
 	index   uint64
 	term    uint64
-	mark    mark
+	mark    mark // see [Store.MarkDC]
 	history history
-	failed  bool
+	failed  bool // an entry could not be applied, so no later one is
 
-	out watched[Snapshot]
+	out watched[Snapshot] // what [Store.Snapshot] returns
 
-	mu             sync.Mutex // protects the fields below
-	published      state
-	branchSnapshot *Snapshot // of a branch; it is shown in place of seen
-	slow           time.Duration
+	mu             sync.Mutex    // protects the fields below
+	published      state         // the state after the last batch
+	branchSnapshot *Snapshot     // replaces published for readers while there is a branch
+	slow           time.Duration // the longest ApplyBatch or Restore so far
 }
 
 // state is the replicated state at one index; immutable.
@@ -120,7 +120,7 @@ func (m *machine) publish() {
 	m.onProgress()
 }
 
-// overlay shows a snapshot in place of the log's state; nil ends that.
+// overlay shows a branch's snapshot to readers in place of the log's state; nil ends that.
 func (m *machine) overlay(snapshot *Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,7 +128,7 @@ func (m *machine) overlay(snapshot *Snapshot) {
 	m.updateSnapshot()
 }
 
-// updateSnapshot needs the lock.
+// updateSnapshot publishes the current snapshot to readers. The caller holds the lock.
 func (m *machine) updateSnapshot() {
 	s := Snapshot{CIB: m.published.cib, Index: m.published.index, Logged: m.published.index, Term: m.published.term}
 	if m.branchSnapshot != nil {

@@ -10,24 +10,23 @@ import (
 // voter can (rule W5 in crm/lease/DESIGN.md).
 
 const (
-	// deferralFactor is for how many times Timing.Patience a voter lets the others go first: about a minute.
+	// deferralFactor multiplies the no-progress timeout of lease.Timing: a voter lets others go first for about a minute.
 	deferralFactor = 12
-	// maxDeferredTimeouts is after how many heartbeat time-outs without a leader it is a candidate anyway. The others have had
-	// three elections by then.
+	// maxDeferredTimeouts is after how many heartbeat timeouts without a leader such a voter is a candidate anyway. The
+	// others have had three elections by then.
 	maxDeferredTimeouts = 8
 	// maxDoublings limits how long a leader that nobody replaced keeps the role before it tries again.
 	maxDoublings = 4
 )
 
-// deferral says since when and until when this voter stays back.
+// deferral is the period in which this voter lets the others be candidates first.
 type deferral struct {
 	since, until time.Duration
 	times        int // how often it has stepped down and was elected again in a row
 }
 
-// StepDown ends this node's leadership of the term without a word to the others: they see a leader that has died, so it
-// works whatever is broken. It never waits. It returns false if it has done nothing, because the node does not lead, or
-// because it has stepped down not long ago and nobody else was elected.
+// StepDown ends this node's leadership of the term by stopping its heartbeats, which works whatever is broken. It never
+// waits. It returns false if the node does not lead, or has stepped down recently and nobody else was elected.
 func (s *Store) StepDown(term uint64) bool {
 	s.ownTermMu.Lock()
 	defer s.ownTermMu.Unlock()
@@ -41,7 +40,7 @@ func (s *Store) StepDown(term uint64) bool {
 	return true
 }
 
-// mayStepDown says whether the leader that was elected at that time may step down now, and counts it if so. Each time
+// mayStepDown reports whether the leader that was elected at that time may step down now, and counts it if so. Each time
 // that it was elected again it keeps the role twice as long, because services stop while there is no DC.
 func (g *gate) mayStepDown(elected time.Duration) bool {
 	g.mu.Lock()
@@ -65,7 +64,7 @@ func (g *gate) deferCandidacy() {
 	g.deferral.until = g.deferral.since + deferralFactor*g.timing.Patience
 }
 
-// defersCandidacy says whether this voter must not be a candidate for the term yet.
+// defersCandidacy reports whether this voter must not be a candidate for the term yet.
 func (g *gate) defersCandidacy(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -69,23 +69,23 @@ type Store struct {
 	gate           *gate
 	raft           *raft.Raft
 	stalls         stalls
-	forked         sync.Once // see refuseFork
+	forked         sync.Once // discards a diverged log only once; see refuseFork
 
 	notify      chan bool     // raft's leadership changes
-	barrierDone chan uint64   // a term in which everything that was committed before is applied
-	recheck     chan struct{} // one place: the lease ends soon, or the leader is silent
-	leader      watched[DC]
-	publishing  sync.Mutex // orders the changes of leader
+	barrierDone chan uint64   // gets a term once all earlier entries are applied
+	recheck     chan struct{} // wakes watchLeadership: the lease ends soon, or the leader is silent
+	leader      watched[DC]   // what [Store.DC] returns
+	publishing  sync.Mutex    // orders the changes of leader
 	ownTerm     ownTerm
 	ownTermMu   sync.Mutex
-	known       atomic.Pointer[members]
-	withheld    atomic.Bool            // see Withhold
-	branch      atomic.Pointer[branch] // nil while this node uses the log
+	known       atomic.Pointer[members] // caches members
+	withheld    atomic.Bool             // see Withhold
+	branch      atomic.Pointer[branch]  // nil while this node uses the log
 
 	proposals chan struct{} // has one item for each proposal under way
 	changes   chan struct{} // one place: membership changes are made one by one
 	failed    chan error    // one place: why the store stops by itself
-	done      chan struct{}
+	done      chan struct{} // closed when Run stops
 }
 
 const (
@@ -258,7 +258,7 @@ func isStoreError(err error) bool {
 	return entry || err == ErrDiscarded || err == errRefusesEntries || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
 }
 
-// stalled says whether a write to the disk hangs (rule D2).
+// stalled reports whether a write to the disk hangs (rule D2).
 func (s *Store) stalled() bool {
 	return !s.cfg.rules.noStall && s.disk.stalled() > s.cfg.Timing.Stall
 }

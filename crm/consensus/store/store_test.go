@@ -72,7 +72,7 @@ func TestFailover(t *testing.T) {
 	t.Error("no election was slow without the rule as well: nothing is proved")
 }
 
-// slowest crashes the DC five times and tells the longest time to a new one, and the most it may be.
+// slowest crashes the DC five times and returns the longest time to a new one, and the most it may be.
 func slowest(t *testing.T, voters int, r rules) (most, limit time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, voters, r)

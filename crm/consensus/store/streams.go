@@ -125,7 +125,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 	return b[1], nil
 }
 
-// leaseOf is the length of a node's DC lease, as it said on its open streams; 0 without a stream.
+// leaseOf is the length of a node's DC lease, as announced on its open streams; 0 without a stream.
 func (s *streams) leaseOf(node string) (longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file decides which nodes have a vote.
+// This file decides which nodes have a vote. It is pure: the DC calls [NextChange], and makes the change.
 
 // MemberChange is one change that the DC should make.
 type MemberChange struct {
@@ -29,13 +29,12 @@ func (s Step) String() string { return [...]string{"demote", "promote", "set asi
 
 // Peer is what the DC knows about a server's node.
 type Peer struct {
-	Dead    time.Duration // how long it has been lost; 0 if it is not lost
-	Behind  uint64        // how many entries it has not applied yet
-	Untried bool          // it has yet to show that it stores the log and hears the DC
-	Leaving bool          // it shuts down
-	DC      bool
-	// Voteless says that it is to be an auxiliary.
-	Voteless bool
+	Dead     time.Duration // how long it has been lost; 0 if it is not lost
+	Behind   uint64        // how many entries it has not applied yet
+	Untried  bool          // it has yet to show that it stores the log and hears the DC
+	Leaving  bool          // it shuts down
+	DC       bool
+	Voteless bool // it is to be an auxiliary (auxiliary.go)
 }
 
 func (p Peer) mayVote() bool { return p.Dead == 0 && !p.Leaving && !p.Untried && p.Behind <= caughtUp }
@@ -125,7 +124,7 @@ func nextAuxiliaryChange(servers []Server, peers map[string]Peer, want int) (Mem
 	return MemberChange{}, false
 }
 
-// keepPriority orders voters by how much the cluster would miss them.
+// keepPriority ranks voters; the one with the lowest value loses its vote first.
 func (p Peer) keepPriority() int {
 	switch {
 	case p.DC:

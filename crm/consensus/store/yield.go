@@ -14,8 +14,8 @@ import (
 // little before it becomes a candidate itself. It lets those go first that asked before it did. Among
 // those that asked at the same time, the one with the lowest raft id goes first.
 
-// yieldSlots is how long it waits, in slots: the answer to a pre-vote and the request
-// for the vote each take less than one.
+// yieldSlots is how long such a voter waits, in units of Timing.Slot. The answer to a pre-vote and the request for the
+// vote each take less than one.
 const yieldSlots = 3
 
 // notePreVote notes that raft gave its pre-vote to a candidate. The caller holds the lock.

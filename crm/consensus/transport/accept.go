@@ -61,9 +61,7 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.fabric.mu.Lock()
 	defer l.fabric.mu.Unlock()
-	select {
-	case <-l.done:
-	default:
+	if !isClosed(l.done) {
 		close(l.done)
 	}
 	return nil
@@ -121,10 +119,8 @@ func (s *Secure) handleConn(raw *net.TCPConn) {
 	}
 	select {
 	case l.queue <- c:
-		select { // checked after the queue, because a listener that was just closed does not read it any more
-		case <-l.done:
+		if isClosed(l.done) { // checked after the queue, because a listener that was just closed does not read it
 			c.Close()
-		default:
 		}
 	default:
 		s.log.Warn("a connection was closed because the daemon was too busy to accept it", "peer", c.peer)
@@ -132,7 +128,7 @@ func (s *Secure) handleConn(raw *net.TCPConn) {
 	}
 }
 
-// handshake verifies the peer and tells it the result. Before that, nobody else may read
+// handshake verifies the peer and sends it the result. Before that, nobody else may read
 // anything that the peer has sent.
 func (s *Secure) handshake(raw *net.TCPConn) (*conn, *listener, error) {
 	if err := s.prepare(raw); err != nil {
@@ -214,13 +210,17 @@ func (s *Secure) listenerOf(p Proto) *listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.listeners[p]
-	if l == nil {
+	if l == nil || isClosed(l.done) {
 		return nil
 	}
+	return l
+}
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-l.done:
-		return nil
+	case <-c:
+		return true
 	default:
-		return l
+		return false
 	}
 }

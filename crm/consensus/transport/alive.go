@@ -14,13 +14,13 @@ var ErrOldCA = errors.New("the cluster has replaced its CA")
 
 var errAnswered = errors.New("the node has answered")
 
-// Answered says whether the outcome of a dial, or of a request that needed one, shows that the node's daemon is running.
+// Answered reports whether the outcome of a dial, or of a request that needed one, shows that the node's daemon is running.
 // A refusal by either side does. An open TCP port does not, because the kernel accepts connections for a frozen daemon.
 func Answered(err error) bool {
 	return err == nil || errors.Is(err, errAnswered) || errors.Is(err, ErrDisowned)
 }
 
-// Alive says whether a node answers a new stream on any link, or has sent a datagram after the given time.
+// Alive reports whether a node answers a new stream on any link, or has sent a datagram after the given time.
 func Alive(ctx context.Context, f Fabric, node string, since time.Time) bool {
 	heard := func() bool { return f.Peer(node).Heard.After(since) }
 	if heard() {
@@ -41,7 +41,8 @@ type markedError struct {
 
 func (e markedError) Unwrap() []error { return []error{e.error, e.mark} }
 
-// markAnswer adds to the error of a dial what the peer's certificate shows. That need not be a trusted one.
+// markAnswer marks the error of a dial with errAnswered if the peer showed a certificate with the expected name, even
+// an untrusted one. It adds [ErrOldCA] if that certificate is from a newer, unknown CA.
 func markAnswer(err error, name string, peer *x509.Certificate, own *Credentials) error {
 	if peer == nil {
 		return err

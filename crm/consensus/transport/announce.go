@@ -10,7 +10,7 @@ import (
 
 // This file has the format of a probe, which also announces its sender's addresses:
 //
-//	kind 1 | number 8 | edition 4 | count 1 | count × (length 1 | "ip:port") | padding
+//	kind 1 | number 8 | addrsVersion 4 | count 1 | count × (length 1 | "ip:port") | padding
 //
 // A later release may use the padding, and other kinds.
 
@@ -21,11 +21,11 @@ const (
 	probeHead       = 14
 )
 
-// probe is a question, or the answer that repeats its number.
+// probe is a datagram that tests a link, or the answer to one. Both carry the sender's addresses.
 type probe struct {
 	kind         byte
-	number       uint64
-	addrsVersion uint32
+	number       uint64 // identifies the round of probes; the answer repeats it
+	addrsVersion uint32 // grows with each change of addrs
 	addrs        []string
 }
 
@@ -64,7 +64,9 @@ func ParseAddr(text string, defaultPort uint16) (string, error) {
 		a, err = netip.AddrPortFrom(ip, defaultPort), nil
 	}
 	const maxZone = 15 // the name of an interface
-	if ip := a.Addr().Unmap(); err == nil && a.Port() != 0 && !ip.IsUnspecified() && !ip.IsMulticast() && len(ip.Zone()) <= maxZone && !strings.ContainsAny(ip.Zone(), "[]:%") {
+	ip := a.Addr().Unmap()
+	validZone := len(ip.Zone()) <= maxZone && !strings.ContainsAny(ip.Zone(), "[]:%")
+	if err == nil && a.Port() != 0 && !ip.IsUnspecified() && !ip.IsMulticast() && validZone {
 		return netip.AddrPortFrom(ip, a.Port()).String(), nil
 	}
 	return "", fmt.Errorf("invalid node address %q: expected IP or IP:PORT, such as 192.168.1.11 or [fd00::11]:%d", text, defaultPort)

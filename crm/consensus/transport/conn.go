@@ -1,26 +1,29 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 )
 
-// This file has the streams between nodes, and how they are opened.
+// This file dials TLS connections ("streams") to other nodes, and keeps the list of open ones.
 
 // conn is one stream to a node that was verified. It embeds net.Conn and not *tls.Conn, because
 // net/http would otherwise try HTTP/2.
 type conn struct {
 	net.Conn
-	peer    string
-	run     uint64            // of the daemon that has dialled
+	peer    string            // the verified name of the other node
+	run     uint64            // the random ID of the daemon process that has dialled
 	cert    *x509.Certificate // nil on ProtoJoin
 	once    sync.Once
 	release func() // removes it from its Secure; nil before register
@@ -50,11 +53,9 @@ func (c *conn) Close() (err error) {
 func (s *Secure) register(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case <-s.closed:
+	if isClosed(s.closed) {
 		_ = c.Conn.Close()
 		return net.ErrClosed
-	default:
 	}
 	if c.cert == nil {
 		if s.joiners == maxJoiners {
@@ -93,11 +94,7 @@ var errJoiners = errors.New("too many unauthenticated connections are open")
 func (s *Secure) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		all = append(all, c)
-	}
-	return all
+	return slices.Collect(maps.Keys(s.conns))
 }
 
 // verdict is the first byte that the accepting node sends. In TLS 1.3 the handshake of the dialling node
@@ -202,7 +199,7 @@ func (c *conn) open(ctx context.Context, d dialConfig, addr string, cfg *tls.Con
 	var v [1]byte
 	if _, err := tc.Read(v[:]); err != nil {
 		raw.Close()
-		return fmt.Errorf("no answer after the handshake: %w", causeOr(context.Cause(ctx), err))
+		return fmt.Errorf("no answer after the handshake: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	if err := verdict(v[0]).err(); err != nil {
 		raw.Close()
@@ -213,14 +210,6 @@ func (c *conn) open(ctx context.Context, d dialConfig, addr string, cfg *tls.Con
 	}
 	c.Conn = tc
 	return nil
-}
-
-// causeOr returns why the context was cancelled, or else the error.
-func causeOr(cause, err error) error {
-	if cause != nil {
-		return cause
-	}
-	return err
 }
 
 // dialTimeout is for TCP, TLS and the verdict together; a healthy peer needs milliseconds.

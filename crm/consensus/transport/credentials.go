@@ -23,7 +23,7 @@ type Credentials struct {
 	// Revoked has the names of removed nodes with the trust generation of their removal. Certificates for
 	// such a name are refused if they were issued in that generation or before.
 	Revoked map[string]uint64
-	// Apart makes this node refuse all others. They are not told that they were removed, for they may not be.
+	// Apart makes this node refuse all others. They get the verdict "busy", because they were not removed.
 	Apart bool
 }
 
@@ -79,7 +79,7 @@ func (c *Credentials) Verify(cert *x509.Certificate) (name string, err error) {
 	return name, nil
 }
 
-// revoked says whether a certificate with this name and generation belongs to a removed node.
+// revoked reports whether a certificate with this name and generation belongs to a removed node.
 func (c *Credentials) revoked(name string, generation uint64) bool {
 	until, removed := c.Revoked[name]
 	return removed && generation <= until

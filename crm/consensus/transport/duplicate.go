@@ -10,26 +10,27 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file decides whether a machine that uses a member's name from elsewhere is that member with new addresses, or a copy of it.
+// This file handles a machine that uses a member's name from an unknown address. It may be that member with new
+// addresses, or a duplicate such as a cloned VM, which must be ignored. A run is the random ID of one daemon process.
 
 const (
 	// claimWait is how long the known addresses get to answer when another machine claims their name.
 	claimWait = time.Second
-	// vacantAfter is how long nothing must have come from them. A member that only stands still for a moment keeps its name.
+	// vacantAfter is how long the known addresses must have been silent. A member that only pauses keeps its name.
 	vacantAfter = 5 * time.Second
-	// A copy is named until it has been silent for duplicateShown, and remembered for copyKept.
+	// A duplicate is reported until it has been silent for duplicateShown, and remembered for duplicateKept.
 	duplicateShown = 30 * time.Second
 	duplicateKept  = time.Hour
 )
 
-// duplicate is where and when a copy was last heard. addr is "" until it is heard after the verdict: only then is it sure that
-// both runs live at the same time, and that the daemon was not merely restarted twice.
+// duplicate is where and when a duplicate last sent a probe. addr is "" until one arrives after checkClaim: only then
+// is it certain that both runs are alive, and that the daemon was not merely restarted twice.
 type duplicate struct {
 	addr string
 	at   time.Time
 }
 
-// duplicateAddr is the address of a copy that is heard, or "". The caller holds the lock.
+// duplicateAddr returns the address of an active duplicate, or "". The caller holds the lock.
 func (p *peer) duplicateAddr() (addr string) {
 	for run, s := range p.duplicates {
 		if run != p.run && time.Since(s.at) < duplicateShown {
@@ -39,12 +40,12 @@ func (p *peer) duplicateAddr() (addr string) {
 	return addr
 }
 
-// heardSince says whether anything has come from the peer's known addresses. The caller holds the lock.
+// heardSince reports whether anything has come from the peer's known addresses. The caller holds the lock.
 func (p *peer) heardSince(t time.Time) bool {
 	return slices.ContainsFunc(p.links, func(l *link) bool { return l.heard.After(t) })
 }
 
-// vacant says whether the known addresses have been silent for long enough that others may replace them. The caller holds the lock.
+// vacant reports whether the known addresses have been silent for long enough that others may replace them. The caller holds the lock.
 func (p *peer) vacant() bool { return !p.heardSince(time.Now().Add(-vacantAfter)) }
 
 // handleClaim handles a probe with the peer's name from another run than the known one, and says whether that is a copy. The caller holds the lock.
@@ -118,8 +119,8 @@ func (d memberListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admits says whether a stream comes from the member of its name. While the name is vacant, a machine elsewhere may send requests:
-// it may need the cluster key before it can announce itself. It may not speak to raft before it is found.
+// admits reports whether a stream comes from the member of its name. While the name is vacant, a machine elsewhere may send requests:
+// it may need the cluster key before it can announce itself. It may not open raft streams before that.
 func (m *Mesh) admits(c net.Conn, proto Proto) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,14 +1,12 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net"
-	"net/netip"
 )
 
 // This file is for a new node that wants to join: it has a token and no certificate yet.
@@ -34,7 +32,7 @@ func DialJoin(ctx context.Context, addr string, ca Fingerprint) (net.Conn, error
 			return pinned(cs.PeerCertificates, ca)
 		},
 	}
-	if err := c.open(ctx, dialConfig{local: netip.Addr{}, deadPeer: DefaultDeadPeer}, addr, cfg); err != nil {
+	if err := c.open(ctx, dialConfig{deadPeer: DefaultDeadPeer}, addr, cfg); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -45,8 +43,7 @@ func DialJoin(ctx context.Context, addr string, ca Fingerprint) (net.Conn, error
 func pinned(chain []*x509.Certificate, want Fingerprint) error {
 	leaf := chain[0]
 	for _, ca := range chain[1:] {
-		got := FingerprintOf(ca)
-		if bytes.Equal(got[:], want[:]) && !leaf.IsCA && leaf.CheckSignatureFrom(ca) == nil {
+		if FingerprintOf(ca) == want && !leaf.IsCA && leaf.CheckSignatureFrom(ca) == nil {
 			return nil
 		}
 	}

@@ -14,24 +14,25 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file turns names into addresses: it keeps the list of peers, and sends and receives their datagrams.
+// This file has the Mesh, which maps node names to addresses. A link is the path to one address of a peer. Heartbeats
+// ("beats") go over all links at once, so that the failure of one network loses none.
 
 // Mesh is a Fabric that reaches each peer over several links. It has two goroutines for each link (probe.go); Close ends them.
 type Mesh struct {
 	wire    Wire
 	name    string
 	rules   rules
-	onBeats atomic.Pointer[func([]Datagram)]
-	changed chan struct{}
-	ctx     context.Context // ends with Close
+	onBeats atomic.Pointer[func([]Datagram)] // the function given to Serve
+	changed chan struct{}                    // see [Mesh.Changed]
+	ctx     context.Context                  // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu           sync.Mutex // protects the fields below, and all peers and links; never held while waiting
-	own          []string
-	addrsVersion uint32 // counts the changes of own
-	number       uint64 // of the last round of probes
-	peers        map[string]*peer
+	mu           sync.Mutex       // protects the fields below, and all peers and links; never held while waiting
+	own          []string         // this node's addresses
+	addrsVersion uint32           // counts the changes of own
+	number       uint64           // of the last round of probes
+	peers        map[string]*peer // by name
 	marks        map[uint32]*peer // by MarkOf the name
 }
 
@@ -44,12 +45,12 @@ type peer struct {
 	recorded     string  // the address in raft's configuration
 	run          uint64  // of the daemon that answers at the links; 0 before the first answer, and for an older release
 	addrsVersion uint32  // of that run's addresses
-	disowns      bool    // it takes this machine for a copy
+	disowns      bool    // it ignores this machine as a duplicate
 
 	heard time.Time // see Peer.Heard
 
 	checkingClaim bool                 // another run claims the name; see duplicate.go
-	duplicates    map[uint64]duplicate // by run
+	duplicates    map[uint64]duplicate // other machines that use its name, by run
 }
 
 // MeshOptions of [OpenMesh].
@@ -155,7 +156,7 @@ func (m *Mesh) Own() []string {
 	return slices.Clone(m.own)
 }
 
-// Announce replaces this node's addresses and tells the peers at once. The Wire must listen on them.
+// Announce replaces this node's addresses and notifies the peers at once. The Wire must listen on them.
 func (m *Mesh) Announce(addrs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -292,7 +293,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 	return true
 }
 
-// noteReceived notes a datagram with the peer's name. The caller holds the lock.
+// noteReceived records a datagram with the peer's name, unless a duplicate has sent it. The caller holds the lock.
 func (p *peer) noteReceived(from Sender, now time.Time) {
 	if _, isCopy := p.duplicates[from.Run]; !isCopy {
 		p.heard = now

@@ -54,7 +54,7 @@ func (p Peer) Addr() string {
 	return p.Links[0].Addr
 }
 
-// AllSilent says whether the peer has two or more links, and nothing has come over any of them since the given time.
+// AllSilent reports whether the peer has two or more links, and nothing has come over any of them since the given time.
 func (p Peer) AllSilent(since time.Time) bool {
 	return len(p.Links) > 1 && !slices.ContainsFunc(p.Links, func(l Link) bool { return l.Heard.After(since) })
 }

@@ -32,7 +32,7 @@ func openPort(bind netip.AddrPort) (*port, error) {
 
 func (p *port) close() error { return errors.Join(p.tcp.Close(), p.udp.Close()) }
 
-// Covers says whether a listener gets what is sent to an address.
+// Covers reports whether a listener gets what is sent to an address.
 func Covers(listener, addr netip.AddrPort) bool {
 	return listener.IsValid() && listener.Port() == addr.Port() && (listener.Addr().IsUnspecified() || listener.Addr().Unmap() == addr.Addr().Unmap())
 }
@@ -47,10 +47,8 @@ func (s *Secure) serve(p *port) {
 func (s *Secure) ListenAlso(addrs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case <-s.closed:
+	if isClosed(s.closed) {
 		return net.ErrClosed
-	default:
 	}
 	before := *s.ports.Load()
 	after := []*port{before[0]}

@@ -10,7 +10,8 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file finds out which links work: with datagrams of full size, and with an echo over a stream.
+// This file finds out which links to a peer work. Each link is probed with UDP datagrams of full and of small size, and
+// with an echo over a TCP stream. That also detects MTU problems, and firewalls that block only one protocol.
 
 const (
 	// The pauses between two probes by datagram. A single link is probed less often, because no stream can leave it.
@@ -45,15 +46,15 @@ const (
 // link is the path to one address of a peer.
 type link struct {
 	addr     string
-	stop     context.CancelFunc
-	probeNow chan struct{}
-	echoNow  chan struct{}
-	answered chan struct{} // a full probe of the open round was answered
+	stop     context.CancelFunc // ends the link's goroutines
+	probeNow chan struct{}      // triggers a round of datagram probes
+	echoNow  chan struct{}      // triggers an echo
+	answered chan struct{}      // a full probe of the open round was answered
 
-	small, full, stream result
+	small, full, stream result // results of the small datagram, the full one, and the echo
 
-	source       string    // of the answers; another address than addr behind NAT
-	heard        time.Time // any datagram of the peer
+	source       string    // source address of the answers; differs from addr behind NAT
+	heard        time.Time // when the last datagram came
 	fullAnswerAt time.Time // the last answer of full size
 	asked        time.Time // when the last round of probes began
 	round        uint64    // its number
@@ -62,7 +63,7 @@ type link struct {
 	rtt          time.Duration
 	missed       int                // beats that have come over other links since the last one over this link
 	cancelEcho   context.CancelFunc // closes the stream of the echo
-	streams      map[*stream]bool
+	streams      map[*stream]bool   // the open streams that were dialled over this link
 }
 
 // newLink begins to probe an address. The caller holds the lock.
@@ -90,7 +91,7 @@ func (m *Mesh) newLink(p *peer, addr string) *link {
 	return l
 }
 
-// state is the table in DESIGN.md. The caller holds the lock.
+// state derives a link's state from its three probe results. The caller holds the lock.
 func (p *peer) state(l *link) LinkState {
 	switch {
 	case p.run == 0 || l.full == untried || l.full == passed && l.stream == untried:
@@ -132,7 +133,7 @@ func (l *link) redial() {
 	wake.Nudge(l.echoNow)
 }
 
-// countBeat notes a beat, and has those links probed over which the last ones have not come. The caller holds the lock.
+// countBeat records a heartbeat, and probes the other links if they have missed several. The caller holds the lock.
 func (p *peer) countBeat(over *link, now time.Time) {
 	over.noteReceived(now)
 	over.missed = 0
@@ -154,8 +155,8 @@ func (l *link) noteReceived(now time.Time) {
 	l.heard = now
 }
 
-// probeRound is one round of probes by datagram. If the link fails, its streams are closed, provided that another link has answered
-// before the last probe was sent. So a peer that only stood still keeps its streams.
+// probeRound sends datagram probes over a link until one of full size is answered. If none is, it closes the link's
+// streams, but only if another link has answered meanwhile. So a peer that was only paused keeps its streams.
 func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	m.mu.Lock()
 	m.number++
@@ -186,7 +187,7 @@ func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if l.fullRound == l.round || ctx.Err() != nil {
-		return // takeAnswer has noted it
+		return // handleAnswer has noted it
 	}
 	defer m.watchState(p, l)()
 	if l.full == passed {
@@ -201,7 +202,7 @@ func (m *Mesh) probeRound(ctx context.Context, p *peer, l *link) {
 	}
 }
 
-// hasAlternative says whether another link is up and has answered since begin. If not, it has the others probed.
+// hasAlternative reports whether another link is up and has answered since begin. If not, it has the others probed.
 func (m *Mesh) hasAlternative(p *peer, from *link, begin time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -215,7 +216,7 @@ func (m *Mesh) hasAlternative(p *peer, from *link, begin time.Time) bool {
 	return false
 }
 
-// watchState returns a function that signals Changed if the link's state is then another than now. The caller holds the lock.
+// watchState returns a function that signals Changed if the link's state has changed since. The caller holds the lock.
 func (m *Mesh) watchState(p *peer, l *link) func() {
 	before := p.state(l)
 	return func() {

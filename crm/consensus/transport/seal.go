@@ -3,7 +3,9 @@ package transport
 import (
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/hkdf"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/binary"
 	"sync/atomic"
 )
@@ -121,4 +123,17 @@ func newAEAD(clusterKey, salt []byte) cipher.AEAD {
 		panic("transport: cannot set up AES-GCM for heartbeats: " + err.Error())
 	}
 	return aead
+}
+
+// KeySize is the length of a cluster key in bytes.
+const KeySize = 32
+
+// DeriveKey makes the 32-byte key for one purpose from a cluster key (HKDF with
+// SHA-256, RFC 5869). Different purposes must never share a key. salt may be nil.
+func DeriveKey(clusterKey, salt []byte, purpose string) []byte {
+	k, err := hkdf.Key(sha256.New, clusterKey, salt, "systole v1 "+purpose, KeySize)
+	if err != nil {
+		panic("transport: hkdf refuses 32 bytes: " + err.Error()) // only lengths above 255 hashes are refused
+	}
+	return k
 }

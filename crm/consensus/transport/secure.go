@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,14 +97,11 @@ func Open(o Options) (*Secure, error) {
 		return nil, err
 	}
 	s := &Secure{
-		log: o.Log, sender: sender, deadPeer: o.DeadPeer,
+		log: o.Log, sender: sender, deadPeer: cmp.Or(o.DeadPeer, DefaultDeadPeer),
 		gossip: make(chan Datagram, gossipQueue), beats: make(chan Datagram, beatQueue),
 		closed:    make(chan struct{}),
 		listeners: map[Proto]*listener{}, conns: map[*conn]struct{}{},
 		seen: map[string]time.Time{}, warned: map[string]bool{},
-	}
-	if s.deadPeer == 0 {
-		s.deadPeer = DefaultDeadPeer
 	}
 	s.trust.Store(newTrust(o.Credentials, sender))
 	s.ports.Store(&[]*port{first})
@@ -199,13 +197,11 @@ func (s *Secure) CertificateEnds(peer string) (ends time.Time, ok bool) {
 	return ends, ok
 }
 
-// DialAddr opens a stream. If name is not empty, the certificate at the other end must be that node's. It returns after the other node has accepted this node's certificate. If that
-// refuses it, the error says why.
+// DialAddr opens a stream. If name is not empty, the certificate at the other end must be that node's. It returns after
+// the other node has accepted this node's certificate. If that node refuses it, the error says why.
 func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error) {
-	select {
-	case <-s.closed:
+	if isClosed(s.closed) {
 		return nil, fmt.Errorf("cannot connect to %s: %w", addr, net.ErrClosed)
-	default:
 	}
 	to, _ := netip.ParseAddrPort(addr) // dial reports a bad address
 	from := s.portFor(to.Addr()).bind.Addr()
@@ -222,11 +218,9 @@ func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.
 // Close implements Wire.
 func (s *Secure) Close() error {
 	s.mu.Lock()
-	select {
-	case <-s.closed:
+	if isClosed(s.closed) {
 		s.mu.Unlock()
 		return nil
-	default:
 	}
 	close(s.closed)
 	s.mu.Unlock()

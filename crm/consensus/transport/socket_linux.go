@@ -19,7 +19,7 @@ func keepAlive(deadPeer time.Duration) net.KeepAliveConfig {
 
 // userTimeout notices that a peer has died while data was on the way. Without it the kernel
 // repeats the data for a quarter of an hour (tcp(7), TCP_USER_TIMEOUT).
-func userTimeout(deadPeer time.Duration) func(byteOrder, address string, c syscall.RawConn) error {
+func userTimeout(deadPeer time.Duration) func(network, address string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) error {
 		var set error
 		err := c.Control(func(fd uintptr) {

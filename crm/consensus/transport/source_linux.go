@@ -78,7 +78,7 @@ func isUsableOn(device int, addr netip.Addr) bool {
 	return len(found) > 0 && found[0].Flags&unix.IFA_F_TENTATIVE == 0
 }
 
-// get is lookUp with a cache. It renews an entry in the background, because the kernel can hold up a lookup.
+// get is resolve with a cache. It renews an entry in the background, because a route lookup can block.
 func (c *sources) get(to netip.Addr) netip.Addr {
 	c.mu.Lock()
 	entry, known := c.cached[to]

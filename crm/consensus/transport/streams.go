@@ -25,7 +25,7 @@ func (p *peer) ranked() []*link {
 	})
 }
 
-// Dial implements Fabric. If the peer is silent, the address in raft's configuration is tried too, and is the peer's if it answers.
+// Dial implements Fabric. For a silent peer, it also tries the address in raft's configuration, and adopts it on success.
 func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, error) {
 	addrs, recorded := m.dialAddrs(node)
 	if len(addrs) == 0 {
@@ -143,7 +143,7 @@ func (s *stream) Close() error {
 // closeStreams closes the streams of a link, so that their users dial again. The caller holds the lock.
 func (m *Mesh) closeStreams(l *link) {
 	for s := range l.streams {
-		m.start(func() { s.Conn.Close() }) // TLS may wait to say good-bye
+		m.start(func() { s.Conn.Close() }) // TLS may block while it sends close_notify
 	}
 	clear(l.streams)
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpSocket makes its system calls without telling the Go scheduler; they never wait. The usual
+// udpSocket makes its system calls without notifying the Go scheduler; they never wait. The usual
 // way wakes a supervising thread of the Go runtime again and again, which alone took a third of an
 // idle daemon's CPU time.
 type udpSocket struct {

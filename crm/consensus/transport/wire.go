@@ -23,10 +23,10 @@ type Wire interface {
 	Close() error
 }
 
-// Sender says which run of which daemon has sent a sealed datagram. Older releases have random bits in its place.
+// Sender identifies the daemon process that has sent an encrypted datagram. Older releases have random bits in its place.
 type Sender struct {
 	Mark uint32 // MarkOf the node's name
-	Run  uint64 // random, and never 0
+	Run  uint64 // chosen at random when the daemon starts; never 0
 }
 
 // MarkOf is a short hash of a node's name.

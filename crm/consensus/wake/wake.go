@@ -1,4 +1,4 @@
-// Package wake has the ways in which the daemon's goroutines wait, and wake each other. Whoever wakes another never waits.
+// Package wake has small helpers with which goroutines sleep, poll and wake each other. Waking another never blocks.
 package wake
 
 import (
@@ -17,7 +17,7 @@ func Next(ctx context.Context, interval time.Duration) bool {
 	return Sleep(ctx, now.Truncate(interval).Add(interval).Sub(now))
 }
 
-// Doze is a [Sleep] that a [Nudge] ends early.
+// Doze is a [Sleep] that ends early, and returns true, when nudged is ready.
 func Doze(ctx context.Context, d time.Duration, nudged <-chan struct{}) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -44,7 +44,7 @@ func Until(ctx context.Context, pause time.Duration, done func() bool) bool {
 	return true
 }
 
-// Nudge sends on a channel with one place. If the place is taken, it does nothing.
+// Nudge does a non-blocking send on a channel with a buffer of one. If a signal is waiting already, it does nothing.
 func Nudge(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -52,7 +52,7 @@ func Nudge(c chan<- struct{}) {
 	}
 }
 
-// Bell wakes all goroutines that wait for it. The zero value can be used.
+// Bell is a broadcast signal, like a sync.Cond that can be used in a select. The zero value is ready.
 type Bell struct {
 	mu sync.Mutex
 	c  chan struct{}
@@ -68,7 +68,7 @@ func (b *Bell) Wait() <-chan struct{} {
 	return b.c
 }
 
-// Awaited says whether anybody has called Wait since the last Ring.
+// Awaited reports whether anybody has called Wait since the last Ring.
 func (b *Bell) Awaited() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

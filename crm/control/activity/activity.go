@@ -1,4 +1,4 @@
-// Package activity answers "what may this node be doing?", for the audit, the proof of a loss and health. A resource is
+// Package activity computes what a node may be running, for the audit, the proof of a loss and health. A resource is
 // stopped there, may run, or may be promoted.
 //
 // [command.History.Activity] reads what the node has recorded. This package adds what is not recorded: a resource that
@@ -62,7 +62,8 @@ func (r *Reader) Promoted() (all []Instance) {
 	return slices.DeleteFunc(all, func(i Instance) bool { return i.Activity < command.MayBePromoted || i.Resource == nil })
 }
 
-// knownOff is true also for a node that has left something behind, until the controller claims that for another node.
+// knownOff reports whether a node counts as off. One that left unmanaged resources running does too, until the
+// controller wants to start those elsewhere.
 func knownOff(node *status.Node) bool {
 	record := command.ReadRecord(node.State)
 	claimed := record.Behind && record.Expected
@@ -82,7 +83,8 @@ func (r *Reader) primitives(wanted func(*status.Resource) bool) (all []*status.R
 	return all
 }
 
-// list reads some histories of a node, and adds those of some primitives that have none.
+// list returns the instances that may be active on a node: by the histories that concerns selects, and those of the
+// primitives that have yet to be probed there.
 func (r *Reader) list(node *status.Node, primitives []*status.Resource, concerns func(command.History) bool) []Instance {
 	var all []Instance
 	recorded := map[string]bool{}
@@ -125,7 +127,7 @@ func (r *Reader) nameOf(p *status.Resource) string {
 	return p.ID
 }
 
-// probes says whether the cluster looks for a primitive on a node.
+// probes reports whether the cluster probes a primitive on a node.
 func (r *Reader) probes(p *status.Resource, node *status.Node) bool {
 	inContainer := p.Container != status.NoRes
 	if !r.s.Options.Probes || node.DiscoveryOff || node.Kind != status.Member || inContainer {

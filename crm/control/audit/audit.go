@@ -1,11 +1,11 @@
-// Package audit gives a second opinion on a plan. It knows what is believed to run (crm/status) and the finished graph, and nothing of how
-// the scheduler came to it: no scores, no constraints, no groups. It asks of each action only whether it can do harm, given what the action
-// waits for:
+// Package audit checks the scheduler's plan for unsafe actions before the controller carries it out. It uses only the
+// status and the finished graph: no scores, constraints or groups. It checks each action against these rules, given the
+// actions that it waits for:
 //
 //   - Nothing starts, arrives or is promoted while as many copies as are allowed may be active, or promoted, elsewhere.
 //   - Nothing that runs once starts before its probes have answered.
 //   - No history is deleted of what may still run on that node.
-//   - Nothing is done to what is not managed, except that it is watched.
+//   - Nothing is done to what is not managed, except that it is monitored.
 //
 // It does not judge whether a plan is good or complete. It believes the status, except that it asks crm/control/activity
 // what may be promoted. The package is pure.
@@ -22,12 +22,10 @@ import (
 
 // Objection is an action that must not be carried out.
 type Objection struct {
-	Action   transition.ActionID
-	Resource string
-	// Text names the action and what speaks against it.
-	Text string
-	// Unforeseen says that only a [Doubt] speaks against it, so the scheduler is not at fault.
-	Unforeseen bool
+	Action     transition.ActionID
+	Resource   string
+	Text       string // names the action and why it is unsafe
+	Unforeseen bool   // it is due only to an [UncertainInstance], so the scheduler is not at fault
 }
 
 // Check returns the objections to a graph, in its order; none for a safe one.
@@ -52,7 +50,7 @@ func Faults(s *status.Status, g *transition.Graph) []Objection {
 	return slices.DeleteFunc(Check(s, g), func(o Objection) bool { return o.Unforeseen })
 }
 
-// objection says what speaks against an operation, "" if nothing does.
+// objection returns why an operation is unsafe; "" if it is safe.
 func (a *auditor) objection(op operation) string {
 	switch {
 	case op.is(resources.ActionMonitor, transition.TaskCancel) || op.Interval() > 0:
@@ -70,6 +68,7 @@ func (a *auditor) objection(op operation) string {
 	return ""
 }
 
+// startObjection objects to a start or a migration if too many copies may be active, or a probe is not awaited.
 func (a *auditor) startObjection(op operation) string {
 	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
 		return "" // it repeats a start that is under way
@@ -87,11 +86,13 @@ func (a *auditor) startObjection(op operation) string {
 			}
 		}
 		for _, other := range a.operationsOf[c.Index] {
+			sameMigration := c == op.rsc && !op.is(resources.ActionStart) && other.is(resources.ActionMigrateFrom)
+			isProbe := other.is(resources.ActionMonitor) && other.Interval() == 0
 			switch {
-			case other.node == op.node || c == op.rsc && !op.is(resources.ActionStart) && other.is(resources.ActionMigrateFrom):
+			case other.node == op.node || sameMigration:
 			case other.is(resources.ActionStart, resources.ActionMigrateFrom):
 				held = append(held, other.Node)
-			case other.is(resources.ActionMonitor) && other.Interval() == 0 && len(copies) == 1 && !c.IsActive() && !a.waitsFor(op, other.ID):
+			case isProbe && len(copies) == 1 && !c.IsActive() && !a.waitsFor(op, other.ID):
 				return "the action does not wait for the probe on " + other.Node
 			}
 		}
@@ -99,7 +100,7 @@ func (a *auditor) startObjection(op operation) string {
 	return limitObjection(most, "active", held)
 }
 
-// limitObjection objects to one more copy if as many as are allowed are held already.
+// limitObjection objects to one more copy if held, the places that have one, reaches the limit.
 func limitObjection(most int, state string, held []string) string {
 	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
 		return ""

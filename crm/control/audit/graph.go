@@ -9,6 +9,8 @@ import (
 	"systole/resources"
 )
 
+// This file indexes a transition graph for the safety rules in audit.go, and answers which action waits for which.
+
 // operation is an action that a node carries out for a resource.
 type operation struct {
 	*transition.Action
@@ -20,10 +22,10 @@ func (op operation) is(tasks ...resources.Action) bool {
 	return slices.Contains(tasks, resources.Action(op.Task))
 }
 
-// auditor is a graph, sorted for the questions that the rules ask.
+// auditor holds a status and the indexes of its graph.
 type auditor struct {
 	s            *status.Status
-	inputs       map[transition.ActionID][]transition.ActionID
+	inputs       map[transition.ActionID][]transition.ActionID // the actions that each one waits for directly
 	operations   []operation
 	operationsOf map[status.ResID][]operation
 	fencings     map[string]transition.ActionID // by the name of the node
@@ -49,7 +51,7 @@ func read(s *status.Status, g *transition.Graph) *auditor {
 	return a
 }
 
-// copies are the primitives that one definition gives in all instances of a clone.
+// copies returns the instances of a primitive in all instances of its clone.
 func (a *auditor) copies(r *status.Resource) (all []*status.Resource) {
 	for _, instance := range a.s.Resources[a.s.Top(r.Index)].Children {
 		for _, i := range append([]status.ResID{instance}, a.s.Resources[instance].Children...) {
@@ -61,8 +63,8 @@ func (a *auditor) copies(r *status.Resource) (all []*status.Resource) {
 	return all
 }
 
-// ended tells whether, by the time of an operation, a resource has been through one of some tasks on a node, or that node is fenced. What
-// does not require fencing is given up with its node, unless the cluster waits for a proof in its place.
+// ended reports whether, before the operation by, a resource has run one of the tasks on a node, or that node is
+// fenced. A resource that needs no fencing ends with the loss of its node, unless the cluster waits for other proof.
 func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks ...resources.Action) bool {
 	node := &a.s.Nodes[n]
 	fencing, planned := a.fencings[node.Name]
@@ -73,7 +75,7 @@ func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks
 	return slices.ContainsFunc(a.operationsOf[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.waitsFor(by, op.ID) })
 }
 
-// waitsFor tells whether an operation waits for an action, directly or not. The search goes by distance, as the action is mostly near.
+// waitsFor reports whether an operation waits for an action, directly or not. It searches breadth first, as most are near.
 func (a *auditor) waitsFor(op operation, first transition.ActionID) bool {
 	seen := map[transition.ActionID]bool{}
 	for queue := []transition.ActionID{op.ID}; len(queue) > 0; queue = queue[1:] {

@@ -9,18 +9,18 @@ import (
 	"systole/resources"
 )
 
-// This file counts the instances that may be promoted when a promotion begins.
+// This file counts the instances that may be promoted when a promotion begins, so that promoted-max is never exceeded.
 
-// UncertainInstance is an instance that may be promoted when a promotion begins, although the scheduler does not take it for
-// promoted: its demote or its stop has failed, or it has yet to be probed.
+// UncertainInstance is an instance that may be promoted when a promotion begins, although the scheduler assumes that it
+// is not: its demote or its stop has failed, or it has yet to be probed.
 type UncertainInstance struct {
 	activity.Instance
 	Promotion *transition.Action
-	// Resolvers are the actions of the graph that would end the doubt. The promotion waits for none of them.
+	// Resolvers are the actions of the graph that would end the uncertainty. The promotion waits for none.
 	Resolvers []transition.ActionID
 }
 
-// UncertainInstances lists those of all promotions in a graph.
+// UncertainInstances lists the uncertain instances of all promotions in a graph.
 func UncertainInstances(s *status.Status, g *transition.Graph) (all []UncertainInstance) {
 	a := read(s, g)
 	for _, op := range a.operations {
@@ -31,6 +31,7 @@ func UncertainInstances(s *status.Status, g *transition.Graph) (all []UncertainI
 	return all
 }
 
+// promotionObjection objects to a promotion if promoted-max instances, including the uncertain ones, may be promoted.
 func (a *auditor) promotionObjection(op operation, uncertain []UncertainInstance) string {
 	if a.promotedAlready(op) {
 		return ""
@@ -87,7 +88,7 @@ func (a *auditor) mayBePromoted(primitive string) []activity.Instance {
 	return a.promoted[primitive]
 }
 
-// candidatesFor returns the resources that may stand for an instance in the graph.
+// candidatesFor returns the resources that may represent an instance in the graph.
 func (a *auditor) candidatesFor(i activity.Instance) []*status.Resource {
 	if i.Resource.Unique {
 		return []*status.Resource{i.Resource}
@@ -95,7 +96,7 @@ func (a *auditor) candidatesFor(i activity.Instance) []*status.Resource {
 	return a.copies(i.Resource)
 }
 
-// counted says whether the scheduler takes one of some copies for promoted on a node, or promotes it there.
+// counted reports whether the scheduler takes one of some copies for promoted on a node, or promotes it there.
 func (a *auditor) counted(copies []*status.Resource, n status.NodeID) bool {
 	promotes := func(op operation) bool { return op.node == n && op.is(resources.ActionPromote) }
 	return slices.ContainsFunc(copies, func(c *status.Resource) bool {

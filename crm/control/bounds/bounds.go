@@ -21,8 +21,8 @@ const (
 	// MaxString is the longest NAME=value a program can be started with, its closing zero
 	// byte included (Linux, MAX_ARG_STRLEN).
 	MaxString = 128 << 10
-	// MaxEnvironment bounds all parameters of a resource together: a quarter of the usual
-	// limit of the stack (execve(2)), less what else an agent is told.
+	// MaxEnvironment bounds all parameters of a resource together: a quarter of the usual stack limit (execve(2)), less
+	// the agent's other variables.
 	MaxEnvironment = 2<<20 - 256<<10
 	// MaxConfiguration bounds the configuration as text, in bytes. A node still reads it in
 	// a tenth of a second, and a request has room for it with its quotation marks escaped.
@@ -31,8 +31,8 @@ const (
 	MaxResources = 10_000
 )
 
-// Check complains of what makes the configuration after too large for its readers. Each
-// error names the object, its size, the limit and what to do.
+// Check returns an error for each limit that a change of the CIB exceeds. Each names the object, its size, the limit
+// and what to do.
 func Check(before, after *cib.Element) error {
 	errs := []error{checkCount(before, after), checkSize(before.Child("configuration"), after.Child("configuration"))}
 	v := effective.Read(after, time.Time{}) // only possible values count, whatever the time
@@ -88,7 +88,7 @@ func checkSize(before, after *cib.Element) error {
 	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s (%d bytes): store long values in files and refer to them by path", size, MaxConfiguration, name, most)
 }
 
-// usesEnvironment tells primitives whose agent is a program: parameters are its environment.
+// usesEnvironment reports whether a primitive's agent is a program that gets its parameters as environment variables.
 // Native agents and fence agents get theirs in other ways.
 func usesEnvironment(r effective.Resource) bool {
 	return r.Agent().Class == resources.ClassOCF && r.Provider != "systole"
@@ -123,7 +123,7 @@ func (env environment) size() (sum int) {
 	return sum
 }
 
-// checkGrowth complains of what is too large, and larger than it was.
+// checkGrowth returns an error for each variable, and for the total, that is too large and larger than it was.
 func (env environment) checkGrowth(was environment, id string) (errs []error) {
 	for v, length := range env {
 		if most := MaxString - v.overhead(); length > most && length > was[v] {

@@ -1,7 +1,7 @@
 // Package catalog says which resources, addresses and nodes make up each service of a cluster, whether a template has
 // set it up or somebody has written it by hand. It also has the names on which the templates and the daemon must agree.
 //
-// Health, readiness and the drill ask it, and never spell such a name themselves. It is pure. It only describes: no
+// Health, readiness and the drill use it, and never hard-code such a name. It is pure. It only describes: no
 // decision to start, stop or fence may depend on it, because an owner can rename or regroup any resource.
 package catalog
 
@@ -29,7 +29,7 @@ type Service struct {
 // Read returns the services of a cluster, in the order of their first parts. Each of its [Parts] is in exactly one.
 //
 // A site has the parts that its template made. Mandatory colocations add further parts to it, and join those that were
-// written by hand; see [grouping.follow].
+// written by hand; see [grouping.joinColocated].
 func Read(s *status.Status) (all []Service) {
 	parts := Parts(s)
 	g := newGrouping(s, parts)
@@ -66,13 +66,13 @@ func (v Service) name() string {
 	return v.Parts[0].ID
 }
 
-// nameIsTaken says that a resource outside the service has the name of its site.
+// nameIsTaken reports whether a resource outside the service has the name of its site.
 func (v Service) nameIsTaken() bool {
 	r, exists := v.s.Resource(v.Site.Name)
 	return exists && !r.Orphan && !slices.ContainsFunc(v.Parts, func(p Part) bool { return p.Index == v.s.Top(r.Index) })
 }
 
-// Primitives returns those of all its parts.
+// Primitives returns the primitives of all parts of the service.
 func (v Service) Primitives() (all []*status.Resource) {
 	for _, p := range v.Parts {
 		all = append(all, p.Primitives...)

@@ -9,24 +9,25 @@ import (
 	"systole/resources"
 )
 
-// This file finds the checks of servers that the cluster does not run, and what they place.
+// This file finds the health checks of servers that the cluster does not run itself, and the resources that follow
+// them. For example, a check sets a node attribute where a database is primary, and a rule keeps the virtual IP there.
 
 // Check is a resource of the agent [resources.CheckAgent]. Get all of them from [Checks].
 type Check struct {
 	// Resource is one of its instances.
 	Resource  *status.Resource
-	Attribute string
+	Attribute string // the node attribute that holds the result
 	// Primary says that it passes on one node by design.
 	Primary bool
 	// Placed are the primitives that a rule keeps off the nodes on which it fails. There is at least one.
 	Placed []string
-	// Followers are the IDs of their parts, and of all that must be on the same node.
+	// Followers are the IDs of the top-level resources that contain those, or must run on the same node.
 	Followers []string
 
 	s *status.Status
 }
 
-// Checks returns those that place something, in the order of the configuration.
+// Checks returns the checks on which the placement of some resource depends, in the order of the configuration.
 func Checks(s *status.Status) (all []Check) {
 	for i := range s.Resources {
 		r := &s.Resources[i]
@@ -83,7 +84,7 @@ func partsBeside(s *status.Status, primitives []string) (ids []string) {
 	return ids
 }
 
-// Nodes returns the online nodes on which the check has one of some standings, by name.
+// Nodes returns the names of the online nodes on which the check is in one of the given states.
 func (c Check) Nodes(states ...resources.Standing) (nodes []string) {
 	for _, id := range c.s.NodesByName {
 		n := &c.s.Nodes[id]
@@ -94,7 +95,7 @@ func (c Check) Nodes(states ...resources.Standing) (nodes []string) {
 	return nodes
 }
 
-// PassesOn says whether a node is online, and passes the check.
+// PassesOn reports whether a node is online, and passes the check.
 func (c Check) PassesOn(node string) bool { return slices.Contains(c.Nodes(resources.Passing), node) }
 
 // PrimaryChecks are the [Checks] that pass on one node by design.
@@ -102,7 +103,7 @@ func PrimaryChecks(s *status.Status) []Check {
 	return slices.DeleteFunc(Checks(s), func(c Check) bool { return !c.Primary })
 }
 
-// Followed returns the one of some checks that a part follows.
+// Followed returns the check that a top-level resource follows; false if it follows none of them.
 func Followed(checks []Check, part string) (Check, bool) {
 	for _, c := range checks {
 		if slices.Contains(c.Followers, part) {

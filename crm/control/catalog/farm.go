@@ -8,7 +8,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file says which machine of a farm does what at the moment.
+// This file reads the current role of each machine in a farm: a web site of the template lamp-pair in which one active
+// machine has the files and the database, and further machines run web servers or PHP against it.
 
 // Farm describes a lamp-pair site that several machines serve. Get it from [FarmOf]. Its lists are sorted, and have
 // only machines that are online.
@@ -28,7 +29,7 @@ type Farm struct {
 	eligible placement.Eligibility
 }
 
-// FarmOf returns false unless the cluster has a farm.
+// FarmOf returns the cluster's farm; false if it has none.
 func FarmOf(s *status.Status) (Farm, bool) {
 	if !isFarm(s, Lamp) || !hasLampMachines(s) {
 		return Farm{}, false
@@ -70,14 +71,13 @@ func (f Farm) runs(n *status.Node, oneOf ...Resource) bool {
 	return false
 }
 
-// substituteRoles are the roles that need each of the resources which stand in for the active machine's.
+// substituteRoles maps each resource that replaces one of the active machine's on other machines to the roles that need it.
 var substituteRoles = map[Resource][]Attribute{
 	FarmFiles: {WebRole, PHPRole}, FarmDatabase: {WebRole, PHPRole}, FarmGate: {WebRole, PHPRole},
 	FarmWeb: {WebRole}, FarmPHP: {PHPRole}, RealServer: {WebRole},
 }
 
-// Spares says that a machine has no use for an instance of one of the farm's clones: it lacks the role, or runs the
-// original.
+// Spares reports whether a machine needs no instance of one of the farm's clones: it lacks the role, or runs the original.
 func (f Farm) Spares(n *status.Node, primitive *status.Resource) bool {
 	if f.s == nil {
 		return false
@@ -90,7 +90,7 @@ func (f Farm) Spares(n *status.Node, primitive *status.Resource) bool {
 	return isPlacedByRule && !f.eligible.Allows(primitive.Index, n.Index)
 }
 
-// IsSpare says that no machine has a use for a primitive now, as when the only web machine is the active one.
+// IsSpare reports whether no machine has a use for a primitive now, as when the only web machine is the active one.
 func (f Farm) IsSpare(primitive *status.Resource) bool {
 	_, isSubstitute := substituteRoles[Resource(primitive.BaseID)]
 	needs := func(id status.NodeID) bool { return !f.Spares(&f.s.Nodes[id], primitive) }

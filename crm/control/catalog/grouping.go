@@ -10,13 +10,13 @@ import (
 	"systole/crm/status"
 )
 
-// This file decides which parts belong together.
+// This file groups top-level resources ("parts") into services, by their template and their mandatory colocations.
 
-// grouping is a union-find over the IDs of parts. Call claim for each site, then follow, then leader for each part.
+// grouping is a union-find over the IDs of parts. Call claim for each site, then joinColocated, then root for each part.
 type grouping struct {
 	partOf map[string]Part   // by the ID of a part, or of anything in it
-	parent map[string]string // leads from a part towards its leader
-	sites  map[string]Site   // by leader
+	parent map[string]string // leads from a part towards its root
+	sites  map[string]Site   // by root
 }
 
 func newGrouping(s *status.Status, parts []Part) *grouping {
@@ -31,7 +31,7 @@ func newGrouping(s *status.Status, parts []Part) *grouping {
 	return g
 }
 
-// root returns the part that stands for the service of another.
+// root returns the part that represents the service of the given part.
 func (g *grouping) root(part string) string {
 	next, follows := g.parent[part]
 	if !follows {
@@ -136,7 +136,7 @@ func colocations(s *status.Status) (all []colocation) {
 	return all
 }
 
-// pairsIn takes a constraint apart. In a set, a member follows the one before it; a set as a whole follows the next set.
+// pairsIn splits a constraint into pairs. In a set, a member follows the one before it; a whole set follows the next set.
 func pairsIn(c *model.Colocation) (pairs []colocation) {
 	add := func(dependent, primary, role string) {
 		pairs = append(pairs, colocation{dependent, primary, effective.ParseRole(role) == effective.RolePromoted})

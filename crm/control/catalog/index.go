@@ -6,7 +6,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file leads from the ID of a resource to its service.
+// This file maps the ID of a resource to the service that it belongs to.
 
 // Index has the services of a cluster. Get it from [NewIndex]; the zero value knows none.
 type Index struct {

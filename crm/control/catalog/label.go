@@ -99,7 +99,7 @@ func (v Service) isNamed() bool {
 	return v.Site.Name != "" || slices.ContainsFunc(v.Parts, func(p Part) bool { return p.Kind == model.Group })
 }
 
-// memberName tells a resource from the others of its service. A clone of one primitive goes by that.
+// memberName returns a short name that is unique in the service. A clone of one primitive gets that primitive's.
 func (v Service) memberName(id string) string {
 	primitives := v.Primitives()
 	i := slices.IndexFunc(primitives, func(r *status.Resource) bool {

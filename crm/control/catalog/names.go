@@ -20,8 +20,8 @@ const (
 	LampTemplate    Template = "lamp-pair"
 )
 
-// Site is one application of a template. Its methods spell the names of what the template sets up. The zero value
-// stands for a service that was written by hand.
+// Site is one service that a template has set up. Its methods return the names of what the template creates. The zero
+// value stands for a service that was written by hand.
 type Site struct {
 	Template Template
 	// Name is empty for a site that has none.
@@ -34,7 +34,7 @@ var Lamp = Site{Template: LampTemplate}
 // UnnamedGroup is the group, and the mirror, of a site that has no name.
 const UnnamedGroup = "site"
 
-// Key names the site's saved answers.
+// Key returns the name under which the answers to the template's questions are saved.
 func (s Site) Key() string {
 	if s.Name == "" {
 		return string(s.Template)
@@ -53,10 +53,10 @@ func (s Site) Prefix() string {
 	return s.Name + "-"
 }
 
-// ID is that of one of the site's resources.
+// ID returns the full ID of one of the site's resources.
 func (s Site) ID(r Resource) string { return s.Prefix() + string(r) }
 
-// ConstraintID is that of one of the site's constraints.
+// ConstraintID returns the full ID of one of the site's constraints.
 func (s Site) ConstraintID(c Constraint) string { return s.Prefix() + string(c) }
 
 // Group is the ID of the site's main group.
@@ -162,7 +162,7 @@ const (
 	BackupCommand = "crm site schedule --now"
 )
 
-// WatchesWebApp says whether an agent has the type of [App] or [WordPress], whose code another resource runs.
+// WatchesWebApp reports whether an agent has the type of [App] or [WordPress], whose code another resource runs.
 func WatchesWebApp(agent resources.AgentID) bool {
 	return agent.Type == "wordpress" || agent.Type == "website"
 }

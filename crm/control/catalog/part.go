@@ -18,7 +18,7 @@ type Part struct {
 	Primitives []*status.Resource
 }
 
-// Parts returns those that have such primitives, in the order of the configuration.
+// Parts returns the parts that have such primitives, in the order of the configuration.
 func Parts(s *status.Status) (all []Part) {
 	for _, i := range s.Listing {
 		if p := PartOf(s, i); p.Primitives != nil {
@@ -88,7 +88,7 @@ type Address struct {
 // addressParams has the parameter in which each agent for a virtual IP gets its address.
 var addressParams = map[string]string{"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 
-// IsAddress says whether a resource is a virtual IP.
+// IsAddress reports whether a resource is a virtual IP.
 func IsAddress(r *status.Resource) bool { return r.Config != nil && addressParams[r.Config.Type] != "" }
 
 // AddressOf returns the virtual IP of a resource, as it is on the node that runs it; false if it has no valid one.

@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file tells what concerns some services from what concerns only the others.
+// This file filters problems and resources by service, for commands that are asked about only some services.
 
 // Scope is all that matters to some services. It leaves out only what is known to belong to unrelated ones, so it
 // covers nodes and fence devices. The zero value covers everything.
@@ -53,13 +53,13 @@ func (x Index) NameServices(all []problem.Problem) {
 	}
 }
 
-// Covers is false for a resource of an unrelated service.
+// Covers reports whether a resource is in the scope, which it is unless it belongs to an unrelated service.
 func (c Scope) Covers(id string) bool {
 	v, owned := c.index.Of(id)
 	return !owned || c.related[v.Name]
 }
 
-// Concerns is false for a problem that only unrelated services have.
+// Concerns reports whether a problem is in the scope, which it is unless only unrelated services have it.
 func (c Scope) Concerns(p problem.Problem) bool {
 	switch {
 	case p.Kind.Traits().Topics != problem.OfResources:

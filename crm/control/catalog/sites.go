@@ -9,8 +9,8 @@ import (
 	"systole/crm/status"
 )
 
-// This file recognises the sites of the templates. No release has marked their resources, so each is known by names
-// that a configuration written by hand is unlikely to have together.
+// This file recognises the services that a template has set up ("sites"). No release has marked their resources, so
+// each is recognised by a combination of names that a hand-written configuration is unlikely to have.
 
 // members has, for each template, a resource of every part that a site may have.
 var members = map[Template][]Resource{
@@ -45,7 +45,7 @@ func sitesIn(s *status.Status) (sites []Site) {
 	return append(sites, vipSites(s, constraints)...)
 }
 
-// serviceSites are known by a node attribute and the storage.
+// serviceSites finds the sites of the template service by their node attribute and their storage.
 func serviceSites(s *status.Status) (sites []Site) {
 	names := map[string]bool{}
 	for i := range s.Nodes {
@@ -63,7 +63,7 @@ func serviceSites(s *status.Status) (sites []Site) {
 	return sites
 }
 
-// vipSites are known by an address that is tied to a clone, or is placed together with its unit or by itself.
+// vipSites finds the sites of the template vip by the constraint that places their address.
 func vipSites(s *status.Status, constraints map[string]bool) (sites []Site) {
 	for i := range s.Resources {
 		r := &s.Resources[i]
@@ -81,7 +81,7 @@ func vipSites(s *status.Status, constraints map[string]bool) (sites []Site) {
 	return sites
 }
 
-// hasLampLayout knows lamp-pair by its data directory and its constraint.
+// hasLampLayout recognises lamp-pair by its data directory and its location constraint.
 func hasLampLayout(s *status.Status) bool {
 	if !has(s, Lamp, Database) {
 		return false
@@ -91,7 +91,7 @@ func hasLampLayout(s *status.Status) bool {
 	return found && view.Params(db, nil)["datadir"] == LampDatabaseDir && constraintIDs(s)[Lamp.Placement()]
 }
 
-// hasLampMachines knows it by its node attribute, after the owner has changed one of those.
+// hasLampMachines recognises lamp-pair by its node attribute, in case the owner has changed the layout.
 func hasLampMachines(s *status.Status) bool {
 	return nodesWith(s, Lamp.Attribute()) != nil && (has(s, Lamp, Database) || isFarm(s, Lamp))
 }
@@ -113,7 +113,7 @@ func constraintIDs(s *status.Status) map[string]bool {
 	return ids
 }
 
-// Outdated says whether the service is a site of lamp-pair from before the third edition, which is the first to record
+// Outdated reports whether the service is a site of lamp-pair from before the third edition, which is the first to record
 // its number. No package upgrade changes such a site's web server.
 func (v Service) Outdated() bool {
 	if v.Site != Lamp {
@@ -123,12 +123,12 @@ func (v Service) Outdated() bool {
 	return found && group.Meta[EditionMeta] == "" && hasLampLayout(v.s)
 }
 
-// LacksStandby says whether the template service has been applied on one machine only.
+// LacksStandby reports whether the template service has been applied on one machine only.
 func (v Service) LacksStandby() bool {
 	return v.Site.Template == ServiceTemplate && len(v.Prepared()) == 1
 }
 
-// IsFarm says whether the service is a web site that several machines serve.
+// IsFarm reports whether the service is a web site that several machines serve.
 func (v Service) IsFarm() bool { return isFarm(v.s, v.Site) }
 
 // CannotShare returns the machines that could take a farm's site over, but are not prepared to share it with the others.

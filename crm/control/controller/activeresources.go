@@ -12,20 +12,22 @@ import (
 	"systole/resources"
 )
 
-// This file says what a lost node may be running. The configuration may have changed since, and the node has not heard of that.
+// This file lists what a lost node may be running, so that proof.go can decide whether the node must be fenced. It
+// assumes the worst, because the configuration may have changed since the node was lost.
 
 // activeResource is a primitive that a node may be running.
 type activeResource struct {
 	id         string
-	unprobed   bool
-	sharesData bool
+	unprobed   bool // the node has no history of it
+	sharesData bool // it may use data that other nodes use too
 	replica    bool // it is an anonymous instance of a clone, and is not promoted
-	unpromoted bool
+	unpromoted bool // it is promotable, and known not to be promoted
 }
 
 func (h activeResource) mayRunTwice() bool { return h.replica && !h.sharesData }
 func (h activeResource) writesData() bool  { return h.sharesData && !h.unpromoted }
 
+// activeResources lists the primitives that may be active on a node, including those that a migration sent there.
 func (c *Controller) activeResources(r command.NodeRecord) (all []activeResource) {
 	view := effective.Read(c.cib.Root(), c.now)
 	s := status.Unpack(c.cib.Root(), c.now)
@@ -54,7 +56,7 @@ func (c *Controller) sentTo(node string) (ids []string) {
 	return ids
 }
 
-// classifyResource assumes the worst of a resource that has been deleted, or has another agent now.
+// classifyResource describes one instance on a node. One that was deleted, or has another agent now, may share data.
 func classifyResource(view *effective.View, node command.NodeRecord, instance activity.Instance) activeResource {
 	id := instance.ID
 	history := node.History(id)
@@ -75,6 +77,7 @@ func classifyResource(view *effective.View, node command.NodeRecord, instance ac
 	return h
 }
 
+// isBanned reports whether the configuration keeps a resource off a node.
 func isBanned(view *effective.View, r effective.Resource, node string) bool {
 	here := func(b effective.Ban) bool { return b.Node == node }
 	return cib.True(view.Node(node)["witness"]) || slices.ContainsFunc(view.Bans(r, view.Nodes()), here)

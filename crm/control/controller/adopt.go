@@ -10,7 +10,8 @@ import (
 	"systole/resources"
 )
 
-// This file takes over the operations that a node is still running for an earlier DC, or from before a hiccup. It must never order one again.
+// This file lets the DC wait for operations that a node is still running for an earlier DC, or from before a short
+// outage. The DC asks each node for them when it becomes ready, and must never order one of them a second time.
 
 // Unfinished is an ordered operation that a node has accepted, and that has no result yet.
 type Unfinished struct {
@@ -23,13 +24,11 @@ type Unfinished struct {
 	Target string `json:"target,omitempty"`
 }
 
-// inquiry is an [Inquire] without an answer. No plan is made meanwhile.
+// inquiry is an [Inquire] that has no answer yet. No plan is made meanwhile.
 type inquiry struct {
-	id int
-	// abandoned says that this DC has given up its own orders to the node.
-	abandoned bool
-	// written are the results since then; the answer may still name their operations.
-	written []Written
+	id        int
+	abandoned bool      // this DC has given up its own orders to the node
+	written   []Written // results logged since the question; the answer may still list their operations
 }
 
 func (c *Controller) inquire(node string, abandoned bool) {
@@ -49,7 +48,7 @@ func (c *Controller) handleAnswer(e Answered) {
 	c.cancelOldRecords(e.Node, asked.abandoned)
 }
 
-// adopt waits for operations as for those of an aborted transition.
+// adopt tracks a node's unfinished operations as an aborted transition, so that later plans wait for them.
 func (c *Controller) adopt(node string, operations []Unfinished) {
 	g := &transition.Graph{Options: transition.Options{ClusterDelay: c.options().Text("cluster-delay"), MigrationLimit: -1}}
 	keys := map[string]transition.ActionID{}
@@ -81,10 +80,10 @@ func (u Unfinished) action(id transition.ActionID, node string) *transition.Acti
 		}}
 }
 
-// cancelOldRecords cancels what earlier DCs recorded as pending on a node, unless it is known to be running. The node has
-// acknowledged this term, so it refuses their orders from now on. An operation that was recorded
-// but not ordered will never run. One that the node could not tell of writes its result itself, or the probe that
-// follows finds out what it did. abandoned says that the same holds for the orders of this DC.
+// cancelOldRecords cancels the pending records that earlier DCs wrote for a node, except for adopted operations. The
+// node has acknowledged this term, so it refuses their orders from now on. An operation that runs although the node did
+// not list it writes its own result, or the following probe finds its effect. If abandoned is true, the pending records
+// of this DC are cancelled too.
 func (c *Controller) cancelOldRecords(node string, abandoned bool) {
 	for h := range c.record(node).Histories() {
 		for op := range h.Operations() {

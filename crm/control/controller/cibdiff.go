@@ -13,13 +13,11 @@ import (
 	"systole/resources"
 )
 
-// This file reads what has changed in the CIB since the last one the controller saw.
+// This file compares each new version of the CIB with the previous one. Results that the DC expects confirm its
+// actions. Any other change aborts the transition and requests a new plan; a missed change would be an error.
 
-// cibChanged compares a CIB with the one before. Results of actions that this DC ordered
-// confirm those actions; every other difference is a new fact and needs a new plan.
-//
-// Versions of the CIB share the elements that did not change, so equal pointers mean equal
-// elements, and only what has changed is compared. A false difference costs one more plan.
+// cibChanged takes a new version of the CIB. Versions share the elements that did not change, so only elements with
+// different pointers are compared. A false difference costs one more plan.
 func (c *Controller) cibChanged(e CIBChanged) {
 	old := c.cib
 	c.cib, c.index = e.CIB, e.Index
@@ -60,7 +58,8 @@ func (c *Controller) confirmWritten() {
 	}
 }
 
-// diffCIB goes through all differences and describes the first that the DC did not expect; "" when there is none. It notes the origins among them.
+// diffCIB describes the first change that the DC did not expect; "" if there is none. On the way, it confirms the
+// actions that have results, and records the changes from outside the cluster as origins.
 func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 	note := func(o origin, outside bool) {
 		if cause = cmp.Or(cause, o.text); outside {
@@ -108,10 +107,10 @@ func (c *Controller) diffCIB(old, new *cib.CIB) (cause string) {
 	return cause
 }
 
-// expectedDown says whether the node is down, or going down, because the DC fenced it or told it to leave.
+// expectedDown reports whether the node is down, or going down, because the DC fenced it or ordered it to leave.
 func (c *Controller) expectedDown(node string) bool { return c.stateOf(node).takenDown() }
 
-// cancelLeaving ends the departure of nodes that were about to leave and have withdrawn that wish.
+// cancelLeaving cancels the shutdown of nodes that have withdrawn their request to leave.
 func (c *Controller) cancelLeaving(old *cib.CIB) {
 	for name, m := range c.nodes {
 		if m.state != leaving || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
@@ -146,12 +145,12 @@ func attributeChanged(was, is command.NodeRecord, config *cib.Element, clearing 
 	return "", false
 }
 
-// onlyForDirectors says that a real server sets an attribute while it stops, and that no plan depends on it.
+// onlyForDirectors reports whether an attribute only notifies load balancers of a draining server, so no plan needs it.
 func onlyForDirectors(attribute string, config *cib.Element) bool {
 	return strings.HasPrefix(attribute, resources.DrainAttribute) && !mentions(config, attribute)
 }
 
-// mentions says whether any XML attribute in a tree has the value.
+// mentions reports whether any XML attribute in a tree has the value.
 func mentions(e *cib.Element, value string) bool {
 	for _, a := range e.Attrs() {
 		if a.Value == value {
@@ -161,8 +160,8 @@ func mentions(e *cib.Element, value string) bool {
 	return slices.ContainsFunc(e.Children(), func(child *cib.Element) bool { return mentions(child, value) })
 }
 
-// diffHistory reads what is new in a node's operation history and describes the first
-// entry that the DC did not expect; an origin goes before others.
+// diffHistory handles the changes in a node's operation history, and describes the first that the DC did not expect.
+// outside is true if that change is an origin (origin.go); such a change takes precedence over others.
 func (c *Controller) diffHistory(before, after command.NodeRecord) (first origin, outside bool) {
 	node := after.Name
 	note := func(o origin, is bool) {
@@ -198,9 +197,9 @@ func (c *Controller) diffHistory(before, after command.NodeRecord) (first origin
 	return first, outside
 }
 
-// dropMonitors is called when the history of a resource was removed, or when a node has stopped or demoted it by itself because
-// its lease had ended. Nothing may report the end of its monitors then, so the transition stops waiting for them. It goes on
-// waiting for starts and stops: the order may still be on its way to the node.
+// dropMonitors stops waiting for a resource's monitors after its history was deleted, or its node stopped or demoted it
+// when the lease expired. No result may come for them. Starts and stops are still awaited, because the order may be on
+// its way to the node.
 func (c *Controller) dropMonitors(node, resource string) {
 	for _, a := range c.inFlight(node, string(resources.ActionMonitor), transition.TaskCancel) {
 		if a.Resource != nil && a.Resource.ID == resource {
@@ -209,7 +208,7 @@ func (c *Controller) dropMonitors(node, resource string) {
 	}
 }
 
-// handleResult takes one operation from the history. It confirms the action that this DC ordered, or says that a new plan is needed.
+// handleResult confirms the action that a recorded operation belongs to. It returns true if a new plan is needed.
 func (c *Controller) handleResult(node, resource string, op command.Operation) (unexpected bool) {
 	if op.Pending() {
 		return false
@@ -241,7 +240,7 @@ func (c *Controller) confirmCancel(node, resource string, op command.Operation) 
 	return false
 }
 
-// isDeletingHistory says whether the transition itself asked for the removal of a resource's history.
+// isDeletingHistory reports whether the transition itself asked for the removal of a resource's history.
 func (c *Controller) isDeletingHistory(node, resource string) bool {
 	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a inFlightAction) bool { return a.Resource.ID == resource })
 }

@@ -5,8 +5,10 @@ import (
 	"systole/resources"
 )
 
-// This file keeps starts away from a node that is still a member, but is unlikely to carry them out.
+// This file keeps starts away from a node that is online but unlikely to carry them out: its disk has stalled, or it
+// gets no lease (permission to run resources).
 
+// nodeCondition records a node's new condition. When its disk recovers, the node may get starts again.
 func (c *Controller) nodeCondition(e NodeCondition) {
 	m := c.member(e.Node)
 	recovered := m.condition.Stalled && !e.Stalled
@@ -21,8 +23,9 @@ func (c *Controller) nodeCondition(e NodeCondition) {
 	}
 }
 
-// hasUnleasedNode says whether the next plan must wait until a node is either missed or gets leases again. The node may have reported
-// the stops at the end of its lease. A start there would be recorded as pending, and block the resource until the node is proved silent.
+// hasUnleasedNode reports whether an online node gets no leases. Planning then waits until the node is lost or has a
+// lease again. The node may have stopped its resources when its lease expired. A start ordered there would be recorded
+// as pending, and block the resource until there is proof that the node has stopped.
 func (c *Controller) hasUnleasedNode() bool {
 	for _, m := range c.nodes {
 		if m.condition.Unleased && m.state.present() {
@@ -32,7 +35,7 @@ func (c *Controller) hasUnleasedNode() bool {
 	return false
 }
 
-// avoidStalled counts all starts of a plan as missed by the nodes whose disks stall, so that other nodes are preferred.
+// avoidStalled records every start in a plan as missed by the nodes with stalled disks, so that others are preferred.
 func (c *Controller) avoidStalled(p Plan) {
 	for name, m := range c.nodes {
 		if !m.condition.Stalled {

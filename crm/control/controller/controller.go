@@ -49,8 +49,8 @@ const (
 // String is the word used in logs and the API.
 func (s State) String() string { return [...]string{"off", "waiting", "idle", "running"}[s] }
 
-// holdOff is the pause before the next plan after an order or a proposal was refused. Without it
-// a refusal could cause a new plan every millisecond. One second is still "at once" for people.
+// holdOff is the pause before the next plan after an order or a proposal was refused. Without it, a refusal could cause
+// a new plan every millisecond.
 const holdOff = time.Second
 
 // Controller is the DC's state machine. Make it with [New]; it does nothing before the event [Elected].
@@ -58,61 +58,56 @@ const holdOff = time.Second
 // Pass each event to [Controller.Step], and perform the effects in their order. Then ask [Controller.Wake] when the next [Tick] is due.
 // It never blocks or reads a clock, and belongs to one goroutine.
 type Controller struct {
-	node           string
+	node           string // this node's name
 	plan           Planner
 	describeChange Describer
 
 	state       State
-	term        uint64
-	uuid        string
-	apart       bool
-	auxiliaries []string // of a branch
-	cib         *cib.CIB
-	index       uint64
+	term        uint64   // the raft term in which this node is DC
+	uuid        string   // identifies this term in transition keys
+	apart       bool     // see [Elected]
+	auxiliaries []string // see [Elected]
+	cib         *cib.CIB // the newest CIB seen
+	index       uint64   // its index in the raft log
 	// nodes is what the DC has found out about each node in this term, by name.
 	nodes map[string]*member
 
-	transition int    // number of the newest graph of this term
-	completed  int    // and of the newest that was not aborted
-	runs       []*run // oldest first; see runs.go
-	trigger    string // the cause for which the running or last transition was planned
-	reason     string // what that goes back to, for people; see origin.go
-	// cause is why a new plan is needed; "" when none is.
-	cause         string
-	origins       origins
-	planNotBefore time.Time // no plan before this time, unless a new fact comes
-	urgent        bool      // a node is lost, so the plan gives running actions no moment to end
-	recheck       time.Time
+	transition    int       // number of the newest transition of this term
+	completed     int       // number of the newest one that was not aborted
+	runs          []*run    // the transitions that have not ended, oldest first
+	trigger       string    // the event that triggered the current or last transition
+	reason        string    // its root cause, as shown to users
+	cause         string    // why a new plan is needed; "" if none is
+	origins       origins   // the root causes that the cluster is responding to
+	planNotBefore time.Time // the earliest time for the next plan
+	urgent        bool      // a node is lost, so the next plan skips the settle time
+	recheck       time.Time // when to plan again even if nothing changes
 
-	// waits are what the newest plan has withheld, and asideAt is when the next could withhold less; see overlap.go.
-	waits        []interlock.Wait
-	asideAt      time.Time
-	dependencies *interlock.Ties
-	// written are results that the CIB seen last may not have yet; see confirmWritten.
-	written   []Written
-	inquiries map[string]*inquiry // by node; see adopt.go
-	inquiryID int
-	// pendingFences are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see fencedelay.go.
-	pendingFences     []*pendingFence
-	heartbeatReportAt time.Time
+	waits             []interlock.Wait    // the actions that the newest plan has withheld
+	asideAt           time.Time           // when a slow clone instance may be set aside
+	dependencies      *interlock.Ties     // the relations between resources, cached
+	written           []Written           // results in the log that cib may not show yet
+	inquiries         map[string]*inquiry // unanswered questions about unfinished operations, by node
+	inquiryID         int
+	pendingFences     []*pendingFence // fencings that are planned but not ordered yet
+	heartbeatReportAt time.Time       // when to request the next heartbeat report for them
 
-	proposals    map[int]proposal
-	proposalID   int
-	joinDeadline time.Time // nodes never seen count as lost after this time
-	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
-	fenceAttempts  map[string]*fenceRetries
-	misses         map[command.Ban]bool  // starts and probes that a node has not carried out; see missed.go
-	streaks        map[restartKey]streak // see restarts.go
-	homes          map[string]string     // by quick resource; see failback.go
-	awaitingProbes bool                  // from an election beside an unknown node until a transition completes; see failback.go
-	reprobed       map[string]bool       // the migrations whose target was probed again, by transition key
+	proposals      map[int]proposal // CIB changes that have no answer yet, by ID
+	proposalID     int
+	joinDeadline   time.Time                // nodes never seen count as lost after this time
+	fenceAttempts  map[string]*fenceRetries // consecutive failures to fence, by node
+	misses         map[command.Ban]bool     // starts and probes that a node has not carried out
+	streaks        map[restartKey]streak    // restarts in quick succession
+	homes          map[string]string        // the node to which each quick resource should fail back
+	awaitingProbes bool                     // a node had no history at the election, and no transition has completed
+	reprobed       map[string]bool          // migrations whose target was probed again, by transition key
 	watchdogWaits  []*watchdogWait
-	blocked        []string // what tellBlocked has reported already
-	faults         []string // and tellFaults
+	blocked        []string // what reportBlocked has reported already
+	faults         []string // what reportFaults has reported already
 	quick          quickSet
 
-	now     time.Time // of the Step under way
-	effects []Effect  // of the Step under way
+	now     time.Time // the time of the current Step
+	effects []Effect  // what the current Step will return
 }
 
 // proposal is a proposed change that has no answer yet.
@@ -248,9 +243,10 @@ func latest(a, b time.Time) time.Time {
 	return a
 }
 
-// reached says whether a time has come, where zero means never.
+// reached reports whether a time has come, where zero means never.
 func (c *Controller) reached(at time.Time) bool { return !at.IsZero() && !c.now.Before(at) }
 
+// elected resets all state for a new term, and records this node as the DC.
 func (c *Controller) elected(e Elected) {
 	if c.state != Off {
 		c.deposed("another term began")
@@ -277,8 +273,8 @@ func (c *Controller) deposed(cause string) {
 	*c = Controller{node: c.node, plan: c.plan, describeChange: c.describeChange, effects: c.effects, inquiryID: c.inquiryID}
 }
 
-// requestPlan notes that a new plan is needed, and why. If there is a cause already, that one is kept.
-// A running transition is aborted: it begins no new action.
+// requestPlan notes that a new plan is needed; the first cause is kept. Running transitions are aborted, which means
+// that they begin no new action.
 func (c *Controller) requestPlan(cause string) {
 	if cause == "" {
 		return
@@ -292,7 +288,7 @@ func (c *Controller) requestPlan(cause string) {
 	}
 }
 
-// maxPlansPerStep keeps a plan that ends at once, and asks for another, from occupying the DC for ever.
+// maxPlansPerStep keeps plans that end at once, and request another, from occupying the DC for ever.
 const maxPlansPerStep = 8
 
 // advance does everything that is possible now: it sends the next actions, ends transitions, and makes plans.
@@ -325,7 +321,7 @@ func (c *Controller) driveRuns() {
 	c.finishRuns()
 }
 
-// timeForPlan returns the cause of a plan that only the time asks for; "" if there is none.
+// timeForPlan returns the cause of a plan that a timer has made due; "" if there is none.
 func (c *Controller) timeForPlan() string {
 	switch replanCause, at := c.pendingReplan(); {
 	case c.reached(c.recheck):
@@ -350,7 +346,7 @@ func (c *Controller) planDue() time.Time {
 	return latest(c.planNotBefore, c.settleDeadline())
 }
 
-// mayPlan is false while the CIB is known to be out of date: such a plan would have to be made again at once.
+// mayPlan reports whether to plan now. It is false while the CIB is known to be out of date, or the plan is not due.
 func (c *Controller) mayPlan() bool {
 	outdated := len(pendingChanges[NodeState](c))+len(pendingChanges[Pending](c))+len(pendingChanges[CancelPending](c))+len(pendingChanges[ForgetHistory](c)) > 0
 	return !outdated && len(c.inquiries) == 0 && !c.hasUnleasedNode() && !c.now.Before(c.planDue())
@@ -444,7 +440,7 @@ func (c *Controller) handleProposed(e Proposed) {
 // record is what the CIB says about a node.
 func (c *Controller) record(node string) command.NodeRecord { return command.RecordOf(c.cib, node) }
 
-// fencingEnabled says whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
+// fencingEnabled reports whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
 func (c *Controller) fencingEnabled() bool { return c.options().Fencing() }
 
 func (c *Controller) options() options.Options { return options.Read(c.cib.Configuration(), c.now) }
@@ -454,7 +450,7 @@ func (c *Controller) log(level Level, message string, facts ...any) {
 	c.effects = append(c.effects, Decided{Level: level, Message: message, Facts: facts})
 }
 
-// logEvent logs what crm/service/events also reports to people as an event.
+// logEvent is log for a decision that crm/service/events also reports to users.
 func (c *Controller) logEvent(level Level, message string, facts ...any) {
 	c.effects = append(c.effects, Decided{Level: level, Told: true, Message: message, Facts: facts})
 }

@@ -1,6 +1,6 @@
-// Package controller makes the DC's decisions. It is a state machine without side effects: it takes
-// events and returns effects. It decides when to make a plan, carries out the transition, decides when a fencing begins,
-// and writes into the CIB which nodes are there, lost or proved silent.
+// Package controller is the state machine of the DC (designated controller), the elected node that makes the cluster's
+// decisions. It decides when to run the scheduler, sends the resulting actions (a transition) to the nodes as orders,
+// decides when fencing begins, and records the nodes' states in the CIB, the replicated configuration and status.
 //
 // [Controller.Step] is the whole interface: the driver (crm/node) feeds it one
 // event at a time, performs the effects it returns in their order, and calls it

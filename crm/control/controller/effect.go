@@ -9,7 +9,7 @@ import (
 	"systole/resources"
 )
 
-// Effect is something that the driver (crm/node) must do. All concrete types are below.
+// Effect is an output of [Controller.Step]: something that the driver (crm/node) must do, such as send an order.
 type Effect interface{ effect() }
 
 // Propose asks for one committed entry; the driver answers with [Proposed].
@@ -19,8 +19,7 @@ type Propose struct {
 	Change Change
 }
 
-// Change is what an entry changes. The concrete types are [NodeState],
-// [Pending], [Silenced], [CancelPending], [ForgetFailures], [ForgetHistory], [Attributes] and [NewDC].
+// Change is a change to the CIB that the controller proposes. The types below implement it.
 type Change interface{ change() }
 
 // NodeState writes what the DC knows about a node.
@@ -32,8 +31,8 @@ type Pending struct{ Orders []Order }
 // ForgetFailures clears the fail counts of a resource on a node.
 type ForgetFailures struct{ Node, Resource string }
 
-// Silenced records that resources of a lost node are stopped, because the end of the node's lease has
-// silenced them. The records look like those of ordinary stops.
+// Silenced records resources of a silent node as stopped, because the expiry of its lease has made them harmless. The
+// records are the same as those of ordinary stops.
 type Silenced struct {
 	Node      string
 	Resources []string
@@ -90,7 +89,7 @@ type Inquire struct {
 	Node string
 }
 
-// Recall drops the orders that a node has not accepted yet: it is gone.
+// Recall drops the orders that a node has not accepted yet, because the node is gone.
 type Recall struct{ Node string }
 
 // Withdraw takes back the orders up to this transition that a node has not accepted yet: it has stopped or demoted a resource on its own
@@ -100,10 +99,10 @@ type Withdraw struct {
 	Transition int
 }
 
-// WatchPower has the fence devices asked whether a node is off, for as long as it is suspect.
+// WatchPower asks the driver to poll the fence devices for a node's power state while the node is suspect.
 type WatchPower struct{ Node string }
 
-// Survey asks what the DC hears; the driver answers at once with [Hearing]. It also asks these nodes for a beat.
+// Survey asks for a [HeartbeatReport], which the driver returns at once. It also pings the nodes in Ask.
 type Survey struct{ Ask []string }
 
 // WatchdogDone answers [LeaseWithheld]. The node's watchdog has surely reset it if Err is nil.
@@ -120,8 +119,7 @@ type Fence struct {
 	ID             transition.ActionID
 	Timeout, Delay time.Duration
 	Reason         string
-	// ForSilence says that the fencing is to be called off if the target comes back.
-	ForSilence bool
+	ForSilence     bool // the target stopped responding, so the fencing is cancelled if it comes back
 }
 
 // SaveInput saves the input of a plan, so that "crm simulate" can repeat it.
@@ -134,18 +132,17 @@ type SaveInput struct {
 // Decided is a line for the log. The driver also measures from it how long each phase
 // of a failover took.
 type Decided struct {
-	Level Level
-	// Told says that crm/service/events reports the same to people.
-	Told    bool
+	Level   Level
+	Told    bool // crm/service/events reports the same to users
 	Message string
 	Facts   []any // pairs of key and value, in slog's manner
 }
 
-// Tell is something that people will ask about and that the CIB does not show. It goes into the replicated log, from
+// Tell adds an event for users that the CIB does not show, such as a decision. It goes into the replicated log, from
 // where crm/service/events reports it on every node.
 type Tell struct{ command.Told }
 
-// Level is how important a Decided is. The numbers are those of log/slog.
+// Level is how important a LogLine is. The numbers are those of log/slog.
 type Level int
 
 // The levels: Debug for what changes nothing, Info for decisions, Warn for what goes wrong and is being handled.

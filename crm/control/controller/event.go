@@ -10,24 +10,25 @@ import (
 	"systole/crm/transition"
 )
 
+// This file has the controller's inputs. A node sends heartbeats to the DC, which answers with a lease: a short-lived
+// permission to run resources. A silent node is first suspect, then lost, and counts as stopped only with proof.
+
 // Event is something that happened. The driver (crm/node) hands it to [Controller.Step]. All concrete types are below.
 type Event interface{ event() }
 
-// Elected: this node has won the election, has applied all earlier entries of the log and holds the DC lease.
+// Elected reports that this node has won the election, has applied all earlier log entries and holds the DC lease.
 type Elected struct {
-	Term uint64
-	// UUID is different in each term; every transition key contains it.
-	UUID string
-	CIB  *cib.CIB
-	// Index is the raft index CIB belongs to.
-	Index uint64
-	// Apart says that this node is only the DC of its own branch (crm/control/pair/DESIGN.md): it fences nobody, and its peer gets no orders.
-	Apart bool
-	// Auxiliaries are the nodes that a branch neither hears nor waits for.
-	Auxiliaries []string
+	Term  uint64
+	UUID  string // differs in each term; every transition key contains it
+	CIB   *cib.CIB
+	Index uint64 // the raft index of CIB
+	// Apart is true if this node of a pair has lost its peer, and is DC only of its own copy of the CIB, a branch. It
+	// fences nobody, and its peer gets no orders (crm/control/pair/DESIGN.md).
+	Apart       bool
+	Auxiliaries []string // the non-voting nodes of a pair; a branch does not wait for them
 }
 
-// Deposed: this node has lost the DC lease or the leadership. The controller forgets everything that is under way.
+// Deposed reports that this node has lost the DC lease or the leadership. The controller forgets all its state.
 type Deposed struct{ Cause string }
 
 // CIBChanged is the newest committed CIB; the driver may skip older ones.
@@ -36,80 +37,79 @@ type CIBChanged struct {
 	Index uint64
 }
 
-// NodeReady: the node sends beats and has acknowledged the term.
+// NodeReady reports that a node sends heartbeats and has acknowledged the term.
 type NodeReady struct {
 	Node        string
-	Incarnation uint64
+	Incarnation uint64 // identifies this run of the node's daemon; see [Boot]
 	// Promise is how the node behaves without a lease; its restart grant is the one that the node asks for.
-	Promise lease.Record
-	// QuorumWithout says that the cluster keeps its quorum while this node is down.
-	QuorumWithout bool
+	Promise       lease.Record
+	QuorumWithout bool // the cluster keeps its quorum while this node is down
 }
 
-// NodeRecord: the node says something new about itself, or asks for a restart grant. This must be
-// committed before the DC relies on it.
+// NodeRecord reports that a node has changed its promise, or asks for a restart grant. The DC relies on that only after
+// it is committed.
 type NodeRecord NodeReady
 
-// NodeLoad: how busy a node is. Nodes say so in their answers to orders.
+// NodeLoad reports how busy a node is. Nodes include that in their answers to orders.
 type NodeLoad struct {
 	Node string
 	Load Load
 }
 
-// NodeCondition: what speaks against starts on a node has changed.
+// NodeCondition reports a change in whether a node's disk stalls, or whether it gets leases.
 type NodeCondition struct {
 	Node string
 	lease.Condition
 }
 
-// NodeSuspect: the node has not answered for the detection time, but may still return within its ride-out.
+// NodeSuspect reports that a node has been silent for detect-within. It may still return within its ride-out time.
 type NodeSuspect struct{ Node string }
 
-// NodeLapsed: the lease of a suspect node has ended.
+// NodeLapsed reports that the lease of a suspect node has expired.
 type NodeLapsed struct{ Node string }
 
-// NodeLost: the node has not answered for the detection time and its ride-out, or it answers and does not work. That does not prove that it runs nothing.
+// NodeLost reports that a node has stayed silent past its ride-out, or answers but does not work. It may still be
+// running resources.
 type NodeLost struct {
-	Node string
-	// Trouble says in a sentence why the node counts as lost although it answers; "" if it is silent.
-	Trouble string
+	Node    string
+	Trouble string // why the node counts as lost although it answers; "" if it is silent
 	// Proof is how long the cluster must wait until it is certain that nothing runs there; 0 when waiting never proves it.
 	Proof time.Duration
 }
 
-// NodeSilenced: the addresses that the lost node's kernel guard silences are silent. Everything else waits for [NodeProven].
+// NodeSilenced reports that a lost node's kernel guard now blocks its virtual IPs. All else waits for [NodeProven].
 type NodeSilenced struct{ Node string }
 
-// NodeProven: the lost node's lease and the give-up bound are over, so nothing runs there any more.
+// NodeProven reports that a lost node's lease has expired, and that it has had the time to stop all its resources.
 type NodeProven struct{ Node string }
 
-// NodeLeft: the node has stopped everything and has left in good order.
+// NodeLeft reports that a node has stopped everything and shut down cleanly.
 type NodeLeft struct{ Node string }
 
-// NodeRemoved: somebody removed the node from the cluster; no more events about it will come.
+// NodeRemoved reports that a node was removed from the cluster. No more events about it will come.
 type NodeRemoved struct{ Node string }
 
 // Answered is the outcome of an [Inquire]. It comes after a CIB with the results of all other operations there. The list is
-// empty if the node could not tell.
+// empty if the node could not answer.
 type Answered struct {
 	Inquire
 	Unfinished []Unfinished
 }
 
-// OrderRefused: the node refused an order, so the order had no effect.
+// OrderRefused reports that a node has refused an order, which therefore had no effect.
 type OrderRefused struct {
 	Transition int
 	Action     transition.ActionID
 	Reason     string
 }
 
-// OrderWithdrawn: after a [Withdraw], the order is not sent any more, and it had no effect.
+// OrderWithdrawn confirms a [Withdraw]: the order is not sent any more, and had no effect.
 type OrderWithdrawn struct {
 	Transition int
 	Action     transition.ActionID
 }
 
-// Written: the log has these results, in the entry with this index. It comes before the first CIB that has them.
+// Written reports results that are in the log entry with this index. It comes before the first CIB that has them.
 type Written struct {
 	Index   uint64
 	Results []command.Result
@@ -132,26 +132,24 @@ type FenceDone struct {
 	By string
 }
 
-// Hearing is what the DC hears at this moment. It answers a [Survey].
+// Hearing says whose heartbeats reach the DC at this moment. It answers a [RequestHeartbeatReport].
 type Hearing struct {
 	// Ages has the time since the last sign of life for each node that was heard in this term. The beats of a node
 	// that does not work are no sign of life.
-	Ages map[string]time.Duration
-	// Stalled are the nodes whose last beat said that their disks stall.
-	Stalled []string
-	// InOffice is how long this node has been DC, Punctual how long ago it was last held up or without its lease.
+	Ages    map[string]time.Duration
+	Stalled []string // the nodes whose last heartbeat reported a stalled disk
+	// How long this node has been DC, and how long ago it was last stalled or without its lease.
 	InOffice, Punctual time.Duration
 	Voters             quorum.Voters
 	DetectWithin, Beat time.Duration
-	// NoDoubt switches off the rule that asks a node again. Only tests set it, to show that they notice the missing rule.
-	NoDoubt bool
+	NoDoubt            bool // skips the second check before fencing; only for tests of that rule
 }
 
-// LeaseWithheld: no fence device can reach the target, and it gets no more leases from now on, so that its watchdog
-// resets it. The controller answers with one [WatchdogDone], even while it is Off.
+// LeaseWithheld reports that no fence device can reach the target. It gets no more leases, so that its watchdog resets
+// it. The controller answers with one [WatchdogDone], even while it is Off.
 type LeaseWithheld struct {
 	Target string
-	Caller any // is handed back
+	Caller any // returned unchanged in WatchdogDone
 }
 
 // Proposed is the outcome of a [Propose]. If OK is false, Reason says why.
@@ -164,7 +162,7 @@ type Proposed struct {
 // Reconsider asks for a new plan although nothing in the CIB has changed.
 type Reconsider struct{ Cause string }
 
-// Tick: the time returned by [Controller.Wake] has come.
+// Tick reports that the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
 func (Elected) event()        {}

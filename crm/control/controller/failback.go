@@ -14,12 +14,12 @@ import (
 	"systole/resources"
 )
 
-// This file keeps a hiccup from upsetting the balance. The scheduler spreads resources without stickiness by their number, so an
-// address that leaves a silent node could push a database off a healthy one. Therefore such resources get one point for staying
-// while a node rides out, and the quick ones get one for going back afterwards. The same goes for the time in which a new DC has
-// yet to learn what a node runs, as when the two machines of a pair have met.
+// This file keeps a short outage of one node from reshuffling resources. The scheduler balances resources without stickiness
+// by their number, so a virtual IP that leaves a silent node could push a database off a healthy one. So each such resource
+// gets a score of 1 for its present node while any node is suspect, or a new DC still waits for probes. A quick resource
+// (rideout.go) that had to move gets that score for its former node, its home, so that it fails back.
 
-// noteHomes remembers where the end of a lease has stopped quick resources.
+// noteHomes records a node as the home of the quick resources that were stopped when its lease expired.
 func (c *Controller) noteHomes(r command.NodeRecord) {
 	if !r.Online || r.Promise.RideOut.Quick == 0 {
 		return
@@ -32,6 +32,7 @@ func (c *Controller) noteHomes(r command.NodeRecord) {
 	}
 }
 
+// stoppedUnordered reports whether an operation is a stop that no transition has ordered.
 func stoppedUnordered(op command.Operation) bool {
 	if op.Action() != resources.ActionStop {
 		return false
@@ -50,7 +51,7 @@ func (c *Controller) nodeRunning(id string) string {
 	return ""
 }
 
-// withBalanceKept adds the points to the input of a plan.
+// withBalanceKept adds those scores to the scheduler's input.
 func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
 	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.nodeRunning(id) == node || !c.record(node).Online })
 	silence := false
@@ -75,7 +76,7 @@ func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
 	return command.WithPreferences(input, places)
 }
 
-// hasUnknownNode says that some node has no history at all, so that the scheduler takes it for empty.
+// hasUnknownNode reports whether some node has no history at all, so that the scheduler assumes that it runs nothing.
 func hasUnknownNode(doc *cib.CIB) bool {
 	for r := range command.Records(doc) {
 		if len(slices.Collect(r.Histories())) == 0 {
@@ -93,7 +94,7 @@ func (c *Controller) rebalanceAfterProbes() {
 	}
 }
 
-// withoutStickiness lists such primitives, apart from those of clones.
+// withoutStickiness lists the primitives outside clones whose resource-stickiness is 0.
 func withoutStickiness(v *effective.View) (ids []string) {
 	for _, r := range v.Resources() {
 		_, cloned := v.Cloned(r)
@@ -104,7 +105,7 @@ func withoutStickiness(v *effective.View) (ids []string) {
 	return ids
 }
 
-// forgetHomes drops those to which a plan does not go back although it could.
+// forgetHomes forgets the home of each resource that a plan does not move back, although that node is ready.
 func (c *Controller) forgetHomes(p Plan) {
 	maps.DeleteFunc(c.homes, func(id, node string) bool {
 		goesBack := slices.ContainsFunc(p.Graph.Synapses, func(s transition.Synapse) bool {
@@ -114,8 +115,8 @@ func (c *Controller) forgetHomes(p Plan) {
 	})
 }
 
-// delayFailback keeps addresses from bouncing straight back to a node that was away for a moment, unless one of them has no new place yet.
-// Neighbours may ignore an announcement that follows another so closely.
+// delayFailback delays the next plan when a node returns, unless one of its quick resources runs nowhere. Neighbours
+// may ignore an announcement of an address that follows another too closely.
 func (c *Controller) delayFailback(node string) {
 	records := slices.Collect(command.Records(c.cib))
 	moved := false

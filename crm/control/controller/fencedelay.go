@@ -10,20 +10,20 @@ import (
 	"systole/crm/transition"
 )
 
-// This file decides when a fencing that the plan wants may begin. If the DC does not hear a node, that may be the DC's own
-// fault: its machine stood still, a firewall drops its datagrams, or a switch lost those of several nodes. Such a DC must not
-// fence one healthy node after the other. A single node that is lost while the DC works well is fenced at once.
+// This file decides when a planned fencing may begin. Missing heartbeats may be the DC's own fault: it was paused, a
+// firewall drops its datagrams, or a switch lost those of several nodes. Such a DC must not fence one healthy node
+// after the other, so it first checks again. A single node that is lost while the DC works well is fenced at once.
 
-// firstBeatTimeout is how long a node that joins may take until its first beat: it must first get the log and write it to its disk.
+// firstBeatTimeout is how long a joining node may take to send a heartbeat: it must first fetch and store the log.
 const firstBeatTimeout = 5 * time.Second
 
-// fenceStage is what a wanted fencing waits for.
+// fenceStage is what a planned fencing waits for.
 type fenceStage uint8
 
 const (
-	awaitingReport   fenceStage = iota // the first [Hearing]
-	awaitingMajority                   // beats from a majority of the voters
-	awaitingTarget                     // an answer of the target, for a limited time
+	awaitingReport   fenceStage = iota // the first heartbeat report, [HeartbeatReport]
+	awaitingMajority                   // heartbeats from a majority of the voters
+	awaitingTarget                     // an answer from the target, for a limited time
 	readyToFence                       // nothing: the fencing begins
 )
 
@@ -33,7 +33,7 @@ type pendingFence struct {
 	run   *run
 	stage fenceStage
 	since time.Time // when the transition reached it
-	until time.Time // the end of asking
+	until time.Time // when the stage awaitingTarget ends
 }
 
 // startFencing begins the action that fences or unfences a node.
@@ -61,7 +61,7 @@ func (c *Controller) startFencing(r *run, a *transition.Action) {
 	}
 }
 
-// requestHeartbeatReport asks the driver what the DC hears, if a pending fencing waits for that.
+// requestHeartbeatReport asks the driver whose heartbeats arrive, if a pending fencing waits for that.
 func (c *Controller) requestHeartbeatReport() {
 	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool { return !p.run.Awaits(p.ID) })
 	if len(c.pendingFences) == 0 || c.now.Before(c.heartbeatReportAt) {
@@ -77,7 +77,7 @@ func (c *Controller) requestHeartbeatReport() {
 	c.heartbeatReportAt = c.now.Add(holdOff) // the answer sets the real time
 }
 
-// handleHeartbeatReport orders the fencings that are beyond doubt now.
+// handleHeartbeatReport advances each pending fencing, and orders those that need not wait any longer.
 func (c *Controller) handleHeartbeatReport(h Hearing) {
 	c.heartbeatReportAt = c.now.Add(h.Beat)
 	c.pendingFences = slices.DeleteFunc(c.pendingFences, func(p *pendingFence) bool {
@@ -105,7 +105,7 @@ func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
 	case p.stage == awaitingTarget && c.now.Before(p.until):
 		return awaitingTarget
 	case p.stage == awaitingTarget && p.ForSilence && h.hears(p.Target) && c.now.Before(p.until.Add(firstBeatTimeout)):
-		return awaitingTarget // it answers, but it is only spared when it is ready
+		return awaitingTarget // it answers, but the fencing is cancelled only when it is ready
 	case h.minority(c.node):
 		if p.stage != awaitingMajority {
 			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this node (the DC). Check whether a firewall is blocking UDP to this node, and whether this node is overloaded", "target", p.Target)
@@ -126,13 +126,13 @@ func (c *Controller) nextFenceStage(p *pendingFence, h Hearing) fenceStage {
 	return awaitingTarget
 }
 
-// joinsWithStalledDisk says whether a new node answers, and may still take time to store the log.
+// joinsWithStalledDisk reports whether a new node answers, and may still take time to store the log.
 func (c *Controller) joinsWithStalledDisk(p *pendingFence, h Hearing) bool {
 	stalls := h.hears(p.Target) && slices.Contains(h.Stalled, p.Target)
 	return stalls && !c.record(p.Target).Seen && c.now.Sub(p.since) < lease.StallPatience
 }
 
-// cancelPendingFence takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
+// cancelPendingFence cancels a fencing that was planned because the node was lost, unless it has been ordered.
 func (c *Controller) cancelPendingFence(node string) {
 	for _, p := range c.pendingFences {
 		if p.Target == node && p.ForSilence && p.run.Awaits(p.ID) {
@@ -141,18 +141,18 @@ func (c *Controller) cancelPendingFence(node string) {
 	}
 }
 
-// cancelFence ends the action that was to fence a node. That is no failed attempt.
+// cancelFence ends the action that was to fence a node. That does not count as a failed attempt.
 func (c *Controller) cancelFence(r *run, node string, id transition.ActionID) {
 	c.logEvent(Info, "not fenced: the node is responding", "target", node)
-	if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
+	if c.member(node).losses > 0 { // else it has just joined, and no fencing was announced to users
 		c.report(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
 	}
 	c.requestPlan("node " + node + " answers")
 	c.confirm(r, id, transition.ActionFailed)
 }
 
-// silenceIsAmbiguous says whether a node's silence may have another cause than the node: this DC was held up since it last heard
-// the node, or other nodes fell silent at the same moment.
+// silenceIsAmbiguous reports whether a node's silence may have another cause than the node: this DC has stalled since
+// the node's last heartbeat, or other nodes fell silent at the same moment.
 func (c *Controller) silenceIsAmbiguous(target string, h Hearing) bool {
 	silence := h.silence(target)
 	if h.Punctual <= silence {
@@ -162,23 +162,24 @@ func (c *Controller) silenceIsAmbiguous(target string, h Hearing) bool {
 		if other == target || other == c.node || c.record(other).Gone() {
 			return false
 		}
-		return c.lostWithin(h.DetectWithin/2, target, other) || !h.hears(other) && (h.silence(other)-silence).Abs() < h.DetectWithin/2
+		silentAsLong := !h.hears(other) && (h.silence(other)-silence).Abs() < h.DetectWithin/2
+		return c.lostWithin(h.DetectWithin/2, target, other) || silentAsLong
 	})
 }
 
-// lostWithin says whether two nodes were lost within some time of each other, even if one of them is back by now.
+// lostWithin reports whether two nodes were lost within some time of each other, even if one of them is back by now.
 func (c *Controller) lostWithin(d time.Duration, one, other string) bool {
 	a, b := c.nodes[one], c.nodes[other]
 	return a != nil && b != nil && a.losses > 0 && b.losses > 0 && a.lostAt.Sub(b.lostAt).Abs() < d
 }
 
-// minority says whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so
+// minority reports whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so
 // the fault is then the DC's own.
 func (h Hearing) minority(dc string) bool {
 	return !h.Voters.Met(func(voter string) bool { return voter == dc || h.hears(voter) })
 }
 
-// hears says whether a node was heard in the last half of detect-within. It is half for this reason: if all datagrams stop,
+// hears reports whether a node was heard in the last half of detect-within. It is half for this reason: if all datagrams stop,
 // the last beats of all nodes came at nearly the same time. When the first node has been silent for the whole detect-within, the
 // others must already count as silent here. A healthy node would have to lose four beats in a row for that.
 func (h Hearing) hears(node string) bool {

@@ -9,6 +9,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/problem"
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 // This file handles the results of fencing: it confirms a success, and decides when a failed fencing is tried again. A
@@ -21,7 +22,7 @@ const maxFenceWait = 16 * time.Second
 // fenceRetry is the trigger of a transition that only tries a fencing once more.
 const fenceRetry = "retrying fencing"
 
-// fenceRetries describes the failed attempts to fence one node.
+// fenceRetries tracks the failed attempts to fence one node.
 type fenceRetries struct {
 	failures int
 	reason   string    // of the last failure
@@ -29,8 +30,7 @@ type fenceRetries struct {
 	due      bool      // the next attempt has not begun yet
 }
 
-// handleFenceDone notes the outcome of a fencing. A failure alone does not cause a new plan;
-// the next attempt or a new fact does.
+// handleFenceDone records the outcome of a fencing. A failure alone causes no new plan; the next attempt or a change does.
 func (c *Controller) handleFenceDone(e FenceDone) {
 	r := c.findRun(e.Transition)
 	awaited := r != nil && r.Awaits(e.Action)
@@ -66,7 +66,7 @@ func (c *Controller) handleFenceDone(e FenceDone) {
 		if c.wasLost(e.Target) {
 			c.origins.add(loss(e.Target))
 		}
-		frozen := m.state.ridesOut() // so the plan has left its resources alone
+		frozen := m.state.ridesOut() // it was suspect, so the plan has not moved its resources
 		m.apply(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandonActions(e.Target)
@@ -114,7 +114,7 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	a.reason = e.Reason
 }
 
-// failedFencings is for the list of problems.
+// failedFencings returns the failed attempts by node, for the list of problems.
 func (c *Controller) failedFencings() map[string]problem.Attempts {
 	if len(c.fenceAttempts) == 0 {
 		return nil
@@ -126,7 +126,8 @@ func (c *Controller) failedFencings() map[string]problem.Attempts {
 	return all
 }
 
-// notFenced marks a fencing as failed, which aborts its transition. That causes a plan only if other work must go on before the next attempt.
+// notFenced marks a fencing as failed, which aborts its transition. A new plan follows at once only if other work must
+// go on.
 func (c *Controller) notFenced(r *run, id transition.ActionID) {
 	r.fenceFailed = true
 	r.Confirm(id, transition.ActionFailed)
@@ -147,7 +148,7 @@ func (c *Controller) failNotDue(r *run) {
 	r.notDue = nil
 }
 
-// attemptDue says whether the next attempt to fence the target may begin now.
+// attemptDue reports whether the next attempt to fence the target may begin now.
 func (c *Controller) attemptDue(target string) bool {
 	a := c.fenceAttempts[target]
 	return a == nil || a.failures < c.options().Count("stonith-max-attempts") && !c.now.Before(a.again)
@@ -163,7 +164,7 @@ func (c *Controller) nextFenceAt() (at time.Time) {
 	return at
 }
 
-// takeDueAttempts says whether an attempt is due now. It says so once for each attempt.
+// takeDueAttempts reports whether a fencing should be retried now. It returns true only once for each attempt.
 func (c *Controller) takeDueAttempts() (due bool) {
 	for _, a := range c.fenceAttempts {
 		if a.due && !c.now.Before(a.again) {
@@ -179,4 +180,38 @@ func (c *Controller) logLevel() Level {
 		return Debug
 	}
 	return Info
+}
+
+// fenceCause returns a few words for users about why a node must be fenced.
+func (c *Controller) fenceCause(node string) string {
+	r := c.record(node)
+	switch m := c.member(node); {
+	case r.FenceRequest() != "": // the fencing itself can make the node fall silent before the device has answered
+		return r.FenceRequest()
+	case m.state.unproven() || m.state == proven:
+		return m.lossCause
+	case !r.Exists():
+		return "it has not joined since the cluster was started"
+	}
+	if resource, op := lastFailure(r); op.Exists() {
+		what := fmt.Sprintf("%s of %s failed there", op.Action(), resource)
+		if why := op.Reason(); why != "" {
+			what += " (" + why + ")"
+		}
+		return what
+	}
+	return "it is unclean"
+}
+
+// lastFailure returns the failure that most likely caused a fencing: a failed stop, or else the newest failure.
+func lastFailure(r command.NodeRecord) (resource string, worst command.Operation) {
+	for h := range r.Histories() {
+		switch op := h.LastFailure(); {
+		case !op.Exists():
+		case !worst.Exists(), op.Action() == resources.ActionStop && worst.Action() != resources.ActionStop,
+			op.Action() == worst.Action() && op.Changed().After(worst.Changed()):
+			resource, worst = h.Resource(), op
+		}
+	}
+	return resource, worst
 }

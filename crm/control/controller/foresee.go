@@ -8,17 +8,16 @@ import (
 	"systole/crm/lease"
 )
 
-// Foresee returns what a DC records on a verdict about a silent node, and the CIB that it then plans from; nil if the verdict releases nothing.
-// The verdict is NodeLapsed, NodeSilenced or NodeProven, which also stands for a fencing.
+// Foresee predicts, for the failover forecast, what a DC would do about a silent node. verdict is the stage that the
+// loss has reached: NodeLapsed, NodeSilenced, or NodeProven, which also stands for a fencing. recorded is the CIB with
+// what the DC would write. input is what it would plan from; nil if no resource may start elsewhere yet.
 func Foresee(doc *cib.CIB, node string, verdict lease.EventKind, now time.Time) (recorded, input *cib.CIB) {
 	states := map[lease.EventKind]memberState{lease.NodeLapsed: lapsed, lease.NodeSilenced: silenced, lease.NodeProven: fenced}
-	c := &Controller{}
-	c.cib = doc
-	c.now = now
+	c := &Controller{cib: doc, now: now}
 	c.nodes = map[string]*member{node: {state: states[verdict]}}
 	record := func(change Change) {
 		for _, e := range Entries(change, command.OwnEntry("", node, now)) {
-			c.cib, _ = command.Apply(c.cib, e) // what is refused releases nothing
+			c.cib, _ = command.Apply(c.cib, e) // a refused entry leaves the CIB as it is
 		}
 	}
 	state, known := c.desiredState(node)

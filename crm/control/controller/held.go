@@ -10,17 +10,18 @@ import (
 	"systole/resources"
 )
 
-// This file is for a node that is lost before its ride-out is over, for example because its fence device wrongly says "off". The plan starts
-// what has requires=quorum without waiting for the fencing. But the node keeps all that is not quick, and may come back with it.
+// This file delays starts after a node is declared lost before its ride-out time is over, for example because its fence
+// device wrongly reports "off". The plan starts resources with requires=quorum without waiting for the fencing. But
+// until the ride-out ends, the node keeps running all except its quick resources (rideout.go), and may return.
 
-// heldAction waits until a lost node is fenced, or until its policy is due.
+// heldAction is a start or a promotion that waits until a lost node is fenced, or its ride-out ends.
 type heldAction struct {
 	action *transition.Action
 	node   string
 	until  time.Time
 }
 
-// hold puts an action off if a lost node still has the right to keep its resource.
+// hold delays an action if a lost node may still be running its resource by right. It returns true if it has done so.
 func (c *Controller) hold(of *run, a *transition.Action) bool {
 	activates := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
 	if !activates || resources.Class(a.Resource.Class) == resources.ClassStonith {
@@ -39,7 +40,7 @@ func (c *Controller) hold(of *run, a *transition.Action) bool {
 	return false
 }
 
-// release ends a wait that is over. The next plan has the action again, if it is still right.
+// release ends a wait that is over, and returns true if so. The next plan repeats the action if it is still needed.
 func (c *Controller) release(r *run, h heldAction) bool {
 	if c.stateOf(h.node) == lost && c.now.Before(h.until) {
 		return false

@@ -6,12 +6,12 @@ import (
 	"systole/resources"
 )
 
-// A node that leaves in good order has stopped everything except unmanaged resources. Those go on running there. Their history
-// is kept, and nothing happens as long as they are unmanaged. When a plan wants to start one of them on another node, the node
-// that left counts as lost first: it is fenced, or the cluster waits for the proof that it is silent.
+// This file handles unmanaged resources that keep running on a node after its clean shutdown. Their history is kept. If
+// a plan later starts one on another node, the node that left first counts as lost: it is fenced, or the cluster waits
+// for other proof that the resource has stopped.
 
-// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has left.
-// Instances of a clone do not count: they may run on several nodes.
+// claimLeftBehind finds the first resource that a plan starts or promotes although it still runs on a node that has
+// left, and marks that node as claimed. Starts of clone instances do not count, because they may run on several nodes.
 func (c *Controller) claimLeftBehind(g *transition.Graph) (node, resource string) {
 	for r := range command.Records(c.cib) {
 		if !r.Behind || r.Expected {

@@ -29,8 +29,8 @@ const (
 	// busyBatch is the least that a node gets from a busy DC: several orders sent together cost the
 	// DC and the other nodes little more than one.
 	busyBatch = 16
-	// extraJobInterval is after how long a busy node gets one more job although none has ended. Its operations may
-	// only be waiting; its answer to the new order says how busy it is now.
+	// extraJobInterval is how long a busy node waits for one more job although none has ended. Its operations may only
+	// be waiting; its answer to the new order reports its present load.
 	extraJobInterval = time.Second
 )
 
@@ -70,7 +70,7 @@ func (c *Controller) nextJobAt(r *run) (at time.Time) {
 	return at
 }
 
-// percent reads load-threshold; what cannot be read is its default.
+// percent parses load-threshold. An invalid value gives the default.
 func percent(text string) int {
 	n, err := strconv.Atoi(strings.TrimSuffix(strings.TrimSpace(text), "%"))
 	if err != nil || n <= 0 {

@@ -1,24 +1,25 @@
 package controller
 
-// This file has the life of a member as a DC sees it within one term: its states, and the only ways from one to another.
+// This file has the state machine of one node, as the DC sees it within a term. A failure usually goes ready,
+// suspected, lost, and then fenced or proven. Only then, or when excused, may all the node's resources start elsewhere.
 
-// memberState is the state of a member.
+// memberState is the state of a node. It changes only by the table transitions.
 type memberState uint8
 
 const (
 	unheard    memberState = iota // nothing is known in this term: what the CIB says holds
 	ready                         // it has acknowledged the term and takes orders
-	leaving                       // it was told to leave, after everything had stopped there
-	dismissed                     // it was told to leave and is gone, with or without a last word
-	left                          // it has stopped everything by itself and said so
+	leaving                       // it was ordered to shut down, after everything had stopped there
+	dismissed                     // it was ordered to shut down and is gone, whether or not it confirmed that
+	left                          // it has stopped everything by itself and reported that
 	claimed                       // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
-	suspected                     // it does not answer, and the DC waits for its ride-out
+	suspected                     // it does not answer, and the DC waits for its ride-out time
 	lapsed                        // it is suspected, and its lease has ended
 	lost                          // it does not answer or does not work, and may still run everything
-	silenced                      // it is lost, and the addresses that its kernel guard silences are silent
-	proven                        // it is lost, and its lease and its give-up bound are over
+	silenced                      // it is lost, and its kernel guard (an nftables rule) blocks its virtual IPs
+	proven                        // it is lost, and has had the time to stop everything after its lease expired
 	fenced                        // a fence device, its watchdog or an administrator has confirmed that it is off
-	excused                       // it is lost, and nothing has to wait for its end
+	excused                       // it is lost, and runs nothing that needs proof of a stop
 	stateCount                    // the number of states
 )
 
@@ -35,7 +36,7 @@ const (
 	lapses                              // [NodeLapsed]
 	isLost                              // [NodeLost]
 	isSilenced                          // [NodeSilenced]
-	silenceRefused                      // the log did not take the record of what is silenced: that waits for the proof too
+	silenceRefused                      // the log refused the record of the presumed stops, so those wait for proof too
 	isProven                            // [NodeProven]
 	isFenced                            // a successful [FenceDone] for its present boot
 	isExcused                           // see proof.go
@@ -67,16 +68,16 @@ func (l memberState) after(e memberEvent) memberState {
 	return l
 }
 
-// present says whether the member takes orders.
+// present reports whether the member takes orders.
 func (l memberState) present() bool { return l == ready || l == leaving }
 
-// ridesOut says whether the member is silent, and not lost yet.
+// ridesOut reports whether the member is silent, and not lost yet.
 func (l memberState) ridesOut() bool { return l == suspected || l == lapsed }
 
-// unproven says whether the member is lost and may still run something.
+// unproven reports whether the member is lost and may still run something.
 func (l memberState) unproven() bool { return l == lost || l == silenced }
 
-// takenDown says whether the DC itself takes the member down, so that its going is no news.
+// takenDown reports whether the DC expects the node to go down, so that its going offline needs no new plan.
 func (l memberState) takenDown() bool {
 	return l == leaving || l == dismissed || l == fenced || l == excused
 }

@@ -9,8 +9,8 @@ import (
 	"systole/resources"
 )
 
-// This file lets a live migration that has begun come to its end, whatever the news. The scheduler restarts a guest that is wanted
-// elsewhere before all three steps are recorded.
+// This file lets a live migration finish even if its transition is aborted. Its steps are migrate_to, migrate_from and
+// a stop on the source. If the guest is wanted elsewhere before all three are recorded, the scheduler would restart it.
 
 // migrationEnded is a cause for a plan: the guest may be wanted elsewhere by now, or have arrived with old parameters.
 const migrationEnded = "a live migration has ended"
@@ -51,7 +51,7 @@ func (c *Controller) sentMigrations() (sent []sentMigration) {
 	return sent
 }
 
-// migrationPins keep each guest that was sent on its target, for the one plan that finishes a migration whose transition is gone.
+// migrationPins returns bans that keep each sent guest on its target, for the plan that finishes the migration.
 func (c *Controller) migrationPins(sent []sentMigration) (bans []command.Ban) {
 	for _, s := range sent {
 		id, target := s.history.Resource(), s.MigrationTarget()
@@ -69,8 +69,8 @@ func (c *Controller) migrationPins(sent []sentMigration) (bans []command.Ban) {
 	return bans
 }
 
-// forgetStaleMigrations has both ends probed if a probe has found the source empty. No stop would ever settle that record, and the
-// scheduler would take the guest for failed in every plan. It says whether there was one.
+// forgetStaleMigrations has source and target probed again if a probe has found the guest stopped on the source. No
+// stop would ever clear that record, so the guest would count as failed in every plan. It returns true if it found any.
 func (c *Controller) forgetStaleMigrations(sent []sentMigration) (found bool) {
 	for _, s := range sent {
 		if last := s.history.Last(); last.Stopped() && last.Call() > s.Call() {
@@ -103,4 +103,21 @@ func (c *Controller) reprobeAbandoned(sent []sentMigration, g *transition.Graph)
 		}
 	}
 	return found
+}
+
+// reprobeTargets has the targets of a node's live migrations probed again, before that node's history is deleted. Only
+// that history names them, and a resource may have arrived even after the target was probed or ordered to stop it.
+func (c *Controller) reprobeTargets(source string) {
+	for h := range c.record(source).Histories() {
+		if sent := h.Migration(resources.ActionMigrateTo); sent.Exists() {
+			c.reprobeTarget(h.Resource(), sent.MigrationTarget())
+		}
+	}
+}
+
+// reprobeTarget forgets what a migration's target has recorded as "not running", so that the next plan probes it again.
+func (c *Controller) reprobeTarget(resource, target string) {
+	if r := c.record(target); r.NotArrived(resource) {
+		c.propose(ForgetHistory{Node: target, NodeID: r.ID, Resource: resource}, nil)
+	}
 }

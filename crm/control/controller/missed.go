@@ -13,7 +13,7 @@ import (
 // This file keeps a resource off a node that has refused its start or probe, or has not answered it, while another node can
 // run it. It only changes where the scheduler puts the resource: what may run on that node is still probed or stopped first.
 
-// noteMissedOrder notes that a node has not carried out an order.
+// noteMissedOrder records that a node has not carried out a start or a probe.
 func (c *Controller) noteMissedOrder(o Order) {
 	if o.Op.Action == resources.ActionStart || o.Op.IsProbe() {
 		c.misses[command.Ban{Resource: o.Op.Resource, Node: o.Op.Node}] = true
@@ -25,8 +25,8 @@ func (c *Controller) forgetMisses(node string) {
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return b.Node == node })
 }
 
-// planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
-// has a ban for each miss. The misses of a resource that would then run less often are forgotten.
+// planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a missed start, it plans
+// again with a ban for each miss. It forgets the misses of a resource that would then have fewer instances.
 func (c *Controller) planAroundMisses(frozen *cib.CIB) (Plan, *cib.CIB, error) {
 	usual, err := c.callPlanner(frozen)
 	if err == nil {
@@ -62,7 +62,7 @@ func (c *Controller) wasMissed(a *transition.Action) bool {
 	return a.Resource != nil && c.misses[command.Ban{Resource: a.Resource.Name(), Node: a.Node}]
 }
 
-// instanceGains says for each resource how many more instances run after a plan than before. What a node has missed does not run yet.
+// instanceGains returns by resource how many more instances run after a plan. A missed start counts as not running.
 func (c *Controller) instanceGains(p Plan) map[string]int {
 	gains := map[string]int{}
 	for _, s := range p.Graph.Synapses {

@@ -10,26 +10,26 @@ import (
 	"systole/crm/transition"
 )
 
-// This file tracks the cluster's nodes: it notes who is ready, lost or has left, and writes that into the CIB.
+// This file tracks which nodes are ready, lost or have left, and keeps their records in the CIB in step with that.
 
 // member is what the DC has found out about one node in this term.
 type member struct {
 	state memberState
 
-	// What the node last said about itself; see [NodeReady].
+	// What the node last reported about itself; see [NodeReady].
 	incarnation   uint64
 	promise       lease.Record
 	quorumWithout bool
 	condition     lease.Condition
 	load          Load
-	loadAt        time.Time // when the node said so
+	loadAt        time.Time // when the node reported load
 
-	losses    int       // how often it was missed
-	lostAt    time.Time // when it was last missed
-	suspect   bool      // that was with [NodeSuspect], which nothing has followed yet
-	lossCause string    // what was seen of the last loss
-	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
-	proof     cachedProof
+	losses    int         // how often it has become suspect or lost
+	lostAt    time.Time   // when that last happened
+	suspect   bool        // the last loss began with [NodeSuspect], and nothing has followed yet
+	lossCause string      // the symptom of the last loss, for users
+	proofBy   time.Time   // when that loss will be proven; zero if waiting does not prove it
+	proof     cachedProof // caches proofFor
 	// ran is what a lost node may have been running; see owner.go.
 	ran map[string]bool
 
@@ -37,7 +37,7 @@ type member struct {
 	lastFenced command.Fencing
 }
 
-// apply is the only way to change a member's life.
+// apply is the only way to change a member's state.
 func (m *member) apply(e memberEvent) { m.state = m.state.after(e) }
 
 func (m *member) countLoss(now time.Time) {
@@ -62,6 +62,7 @@ func (c *Controller) member(node string) *member {
 	return m
 }
 
+// nodeReady handles a node that joins or returns. It has the node probed wherever the CIB may be out of date.
 func (c *Controller) nodeReady(e NodeReady) {
 	m := c.member(e.Node)
 	if m.state.unproven() || m.state == proven || m.state == fenced || m.state == excused {
@@ -129,8 +130,8 @@ func (c *Controller) nodeLeft(node string) {
 	}
 }
 
-// abandonActions ends the actions that are under way on a node that is no longer there. If the node was told
-// to leave, that has succeeded. Everything else counts as failed, because its outcome is unknown.
+// abandonActions ends the actions in flight on a node that is gone. An ordered shutdown has succeeded. Everything else
+// except a fencing counts as failed, because its outcome is unknown.
 func (c *Controller) abandonActions(node string) {
 	c.effects = append(c.effects, Recall{Node: node})
 	delete(c.inquiries, node)
@@ -145,8 +146,7 @@ func (c *Controller) abandonActions(node string) {
 	}
 }
 
-// desiredState is the state of a node that the CIB should show. It returns false if the DC knows nothing
-// new about the node.
+// desiredState returns the state that the CIB should show for a node; false if the DC has no verdict on it now.
 func (c *Controller) desiredState(name string) (NodeState, bool) {
 	m := c.nodes[name]
 	if c.stateOf(name) == unheard || m.state.ridesOut() {
@@ -154,7 +154,7 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 	}
 	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
 	cur := c.record(name)
-	// It went in good order, after everything that is managed had stopped. The record tells if an earlier DC arranged that.
+	// It shut down cleanly, after everything that is managed had stopped. The record shows if an earlier DC ordered that.
 	orderly := m.state == dismissed || m.state == left || m.state == claimed || cur.Dismissed()
 	switch {
 	case m.state.present():
@@ -173,7 +173,7 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 		if m.state == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencingEnabled()
 		}
-	case !orderly && c.proofFor(name) == NoProof: // see excuse
+	case !orderly && c.proofFor(name) == NoProof: // see skipProof
 		s.Expected = true
 	case orderly, m.state == proven && !cur.Online && c.proofFor(name) == ByTimeout: // the loss is committed first, for [Intact]
 		s.Clear = true
@@ -186,9 +186,9 @@ func (c *Controller) desiredState(name string) (NodeState, bool) {
 	return s, true
 }
 
-// restartGrant is the restart grant to commit for a node. A node gets the grant that it asks for only if no
-// other node is down for a restart, the cluster keeps its quorum without it, and it is not the DC, which
-// must hand over first. Otherwise it keeps what it has, goes on serving and asks again.
+// restartGrant returns the restart grant to commit for a node: a longer lease, under which its daemon can restart while
+// its resources run. The node gets it only if no other is restarting, the cluster keeps its quorum without it, and it
+// is not the DC. Otherwise it keeps what it has, and asks again.
 func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Duration {
 	asked, granted := m.promise.Restart, cur.Promise.Restart
 	if asked == 0 || asked == granted || m.quorumWithout && cur.Name != c.node && !c.othersAway(cur.Name) {
@@ -197,7 +197,7 @@ func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Durati
 	return granted
 }
 
-// othersAway says whether a node other than this one has a restart grant, or is about to.
+// othersAway reports whether a node other than this one has a restart grant, or is about to.
 func (c *Controller) othersAway(node string) bool {
 	for _, s := range pendingChanges[NodeState](c) {
 		if s.Node != node && s.Promise.Restart > 0 {
@@ -212,8 +212,8 @@ func (c *Controller) othersAway(node string) bool {
 	return false
 }
 
-// Boot is the boot of the machine that an incarnation belongs to. Within one boot, a later run of the daemon takes over the
-// running resources of the earlier one (crm/node: incarnation).
+// Boot returns the number of the machine's boot that an incarnation (one run of the daemon) belongs to. Within one
+// boot, a later run takes over the running resources of the earlier one.
 func Boot(incarnation uint64) uint64 { return incarnation >> RestartBits }
 
 // RestartBits is how many of the lowest bits of an incarnation count the daemon's restarts within one boot.
@@ -235,7 +235,7 @@ func (c *Controller) writeNodes() {
 	}
 }
 
-// proposing says whether this state is the last one proposed for the node, and not yet answered.
+// proposing reports whether this state is the last one proposed for the node, and not yet answered.
 func (c *Controller) proposing(s NodeState) bool {
 	for _, last := range slices.Backward(pendingChanges[NodeState](c)) {
 		if last.Node == s.Node {
@@ -275,8 +275,8 @@ func (c *Controller) waitingFor(now time.Time) []string {
 	return out
 }
 
-// unprovenSoon lists lost nodes of which it will soon be certain that they run nothing. Then their resources start elsewhere,
-// so until then the cluster is not settled, although there is nothing to do.
+// unprovenSoon describes the silent nodes that the DC is waiting for, until they return or their loss is proven by a
+// timeout. Until then the cluster is not settled, although there is nothing to do.
 func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {

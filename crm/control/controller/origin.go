@@ -14,8 +14,8 @@ import (
 	"systole/resources"
 )
 
-// This file finds the cause of a decision. What triggers a plan is often only a consequence: a new DC, a proof, the end of a
-// transition. People ask for what it goes back to: the lost node, the failure, the change that somebody made.
+// This file finds the root cause of a decision, for users. What triggers a plan is often only a consequence, such as a
+// new DC. Its origin is the outside event behind that: a lost node, a failure, or a change that somebody made.
 
 // origin is something that has happened to the cluster from outside, and that a plan has to answer.
 type origin struct {
@@ -25,7 +25,7 @@ type origin struct {
 	found, foundOn string
 }
 
-// harmless says that a probe has found a resource running, and that a plan leaves it alone.
+// harmless reports whether a probe has found a resource running, and that a plan leaves it alone.
 func (o origin) harmless(intents []transition.Intent) bool {
 	return o.found != "" && !slices.ContainsFunc(intents, func(i transition.Intent) bool {
 		return i.Resource == o.found || status.BaseName(i.Resource) == o.found && slices.Contains(i.Nodes, o.foundOn)
@@ -35,13 +35,13 @@ func (o origin) harmless(intents []transition.Intent) bool {
 func loss(node string) origin      { return origin{text: "node " + node + " lost", node: node} }
 func departure(node string) origin { return origin{text: "node " + node + " is leaving", node: node} }
 
-// maxOrigins is how many a decision names: the first, and the newest ones.
+// maxOrigins is how many origins a decision names: the first, and the newest ones.
 const maxOrigins = 3
 
 // origins are what the cluster is working on, oldest first.
 type origins struct {
 	list    []origin
-	planned int // so many of them were known to the last plan
+	planned int // how many of them were known to the last plan
 }
 
 func (all *origins) add(o origin) {
@@ -53,7 +53,8 @@ func (all *origins) add(o origin) {
 	}
 }
 
-// completed forgets the origins that a complete transition has answered. They stay if all that follows is a consequence of theirs.
+// completed forgets the origins that a complete transition has handled. followed is true if another plan follows; then
+// they stay as its cause, unless newer origins exist.
 func (all *origins) completed(followed bool) {
 	switch {
 	case !followed:
@@ -63,7 +64,7 @@ func (all *origins) completed(followed bool) {
 	}
 }
 
-// requestPlanFor asks for a new plan that answers an origin.
+// requestPlanFor records an origin, and requests a plan.
 func (c *Controller) requestPlanFor(o origin) {
 	c.origins.add(o)
 	c.requestPlan(o.text)
@@ -88,12 +89,13 @@ func (c *Controller) inheritOrigins() {
 // trace of the loss if a pair meets again before the fence device has answered.
 func (c *Controller) noteReboot(e NodeReady) {
 	r := c.record(e.Node)
-	if r.Online && r.Expected && r.Incarnation != 0 && Boot(r.Incarnation) != Boot(e.Incarnation) && !slices.Contains(c.origins.list, loss(e.Node)) {
+	rebooted := r.Incarnation != 0 && Boot(r.Incarnation) != Boot(e.Incarnation)
+	if r.Online && r.Expected && rebooted && !slices.Contains(c.origins.list, loss(e.Node)) {
 		c.origins.add(origin{text: loss(e.Node).text + " (it has since rebooted)", node: e.Node})
 	}
 }
 
-// explainPlan is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.
+// explainPlan returns the cause of a plan, with the nodes that it names. It falls back to the trigger.
 func (c *Controller) explainPlan(trigger string, intents []transition.Intent) (text string, nodes []string) {
 	c.origins.list = slices.DeleteFunc(c.origins.list, func(o origin) bool { return o.harmless(intents) })
 	for _, i := range intents {
@@ -110,13 +112,13 @@ func (c *Controller) explainPlan(trigger string, intents []transition.Intent) (t
 	return cmp.Or(strings.Join(texts, "; then "), trigger), nodes
 }
 
-// wasLost says whether a node that the cluster had counted on is lost, and not fenced yet.
+// wasLost reports whether a node that the cluster had counted on is lost, and not fenced yet.
 func (c *Controller) wasLost(node string) bool {
 	l, r := c.stateOf(node), c.record(node)
 	return (l.unproven() || l == proven) && r.Seen && !r.Gone()
 }
 
-// stateOrigin describes a change of a node's state. A change that is no origin has only the text.
+// stateOrigin describes a change of a node's state. The result names a node only if the change is a root cause.
 func stateOrigin(was, is command.NodeRecord) origin {
 	switch {
 	case is.Online && !was.Online:
@@ -127,8 +129,8 @@ func stateOrigin(was, is command.NodeRecord) origin {
 	return origin{text: "the state of node " + is.Name + " changed"}
 }
 
-// attributeOrigin describes the change of a transient attribute. Agents set promotion scores in answer to what the cluster does,
-// and failures are counted along with their results, so these are no origins.
+// attributeOrigin describes the change of a transient attribute; outside is true for a root cause. Promotion scores and
+// fail counts are none, because they follow from the cluster's own actions and their results.
 func attributeOrigin(r command.NodeRecord, name string) (o origin, outside bool) {
 	resource := model.AttrResource(name)
 	switch set := r.Attribute(name) != ""; {
@@ -146,7 +148,8 @@ func attributeOrigin(r command.NodeRecord, name string) (o origin, outside bool)
 	return origin{text: fmt.Sprintf("attribute %s of node %s changed", name, r.Name)}, true
 }
 
-// resultOrigin describes a result that the running transition did not expect. One that an earlier transition did expect is no origin.
+// resultOrigin describes a result that the running transition did not expect; outside is true for a root cause. A
+// result that an earlier transition expected is none.
 func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (o origin, outside bool) {
 	key, _ := transition.ParseKey(op.Key())
 	action, code, done := op.Action(), op.Code().Plain(), op.Status() == resources.StatusDone
@@ -173,7 +176,7 @@ func resultOrigin(r command.NodeRecord, resource string, op command.Operation) (
 	return describe("%s of %s failed on %s"), true
 }
 
-// actionText is an action as people call it.
+// actionText describes an action for users: "start of db on a".
 func actionText(a *transition.Action) string {
 	if a.Resource == nil {
 		return describe(a)

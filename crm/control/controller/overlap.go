@@ -14,10 +14,11 @@ import (
 	"systole/resources"
 )
 
-// This file makes a plan while actions of earlier ones are running. crm/control/interlock/DESIGN.md has the rules.
+// This file makes a plan while actions of earlier transitions are still running. It leaves out whatever could conflict
+// with them. crm/control/interlock/DESIGN.md has the rules I1 to I12.
 
-// Most actions end within moments, and the end of each one that outlives its plan costs another plan. So news waits until the running
-// actions have had a moment. That is longer for a large transition, whose plans are costly.
+// A new plan first waits a short settle time for the running actions, because each one that ends later costs another
+// plan. The time grows with the size of the transition, since large plans are expensive.
 const (
 	minSettleTime       = 100 * time.Millisecond
 	settleTimePerAction = 2 * time.Millisecond
@@ -27,7 +28,7 @@ const (
 // asideAfter is how long the instance of an independent clone may hold up the others.
 const asideAfter = time.Second
 
-// settleDeadline is when all running actions will have had their moment; zero if there are none.
+// settleDeadline returns when the settle time of all running actions ends; zero if none is running.
 func (c *Controller) settleDeadline() (at time.Time) {
 	for r, p := range c.running() {
 		settleTime := min(minSettleTime+time.Duration(len(r.graph.Synapses))*settleTimePerAction, maxSettleTime)
@@ -36,7 +37,7 @@ func (c *Controller) settleDeadline() (at time.Time) {
 	return at
 }
 
-// planDuringActions makes a plan without what must wait for the running actions, and returns it with its input.
+// planDuringActions makes a plan without the actions that must wait for running ones. It also returns its input.
 func (c *Controller) planDuringActions(input *cib.CIB) (Plan, *cib.CIB, error) {
 	c.waits, c.asideAt = nil, time.Time{}
 	running := c.unansweredStarts()
@@ -60,7 +61,7 @@ func (c *Controller) planDuringActions(input *cib.CIB) (Plan, *cib.CIB, error) {
 	return p, input, nil
 }
 
-// refreshDependencies reads the configuration, if it has changed since the last time.
+// refreshDependencies rereads the relations between resources if the configuration has changed.
 func (c *Controller) refreshDependencies() {
 	var known *effective.View
 	if c.dependencies != nil {
@@ -71,7 +72,8 @@ func (c *Controller) refreshDependencies() {
 	}
 }
 
-// setsAside is rule I11. If only the time speaks against it, it asks for another plan then.
+// setsAside reports whether the plan should ignore the clone instance that a slow start or stop works on (rule I11). If
+// the action is not slow yet, it schedules another plan for the time when it will be.
 func (c *Controller) setsAside(r *run, p transition.Pending) bool {
 	if !p.Action.Is(resources.ActionStart, resources.ActionStop) || !c.isExpendable(r, p.Action) {
 		return false
@@ -83,7 +85,8 @@ func (c *Controller) setsAside(r *run, p transition.Pending) bool {
 	return true
 }
 
-// isExpendable says whether the cluster can do without the instance that an action starts or stops.
+// isExpendable reports whether an action works on an instance of an independent clone, no dependent of it may run on
+// that node, and another instance keeps running elsewhere.
 func (c *Controller) isExpendable(r *run, a *transition.Action) bool {
 	id := a.Resource.ID
 	clone := c.dependencies.IndependentClone(id)
@@ -105,7 +108,7 @@ func (c *Controller) isExpendable(r *run, a *transition.Action) bool {
 	return false
 }
 
-// withoutInstance returns an input in which an action's clone is stopped on that node, and must stay so.
+// withoutInstance returns an input in which an action's clone is stopped on that node, and banned from it.
 func (c *Controller) withoutInstance(input *cib.CIB, a *transition.Action) *cib.CIB {
 	clone := c.dependencies.IndependentClone(a.Resource.ID)
 	stops := command.OwnEntry(command.KindResult, c.node, c.now)
@@ -120,7 +123,7 @@ func (c *Controller) withoutInstance(input *cib.CIB, a *transition.Action) *cib.
 	return command.WithBusyInstance(input, command.Ban{Resource: clone.ID, Node: a.Node})
 }
 
-// withoutWithheld leaves out the decisions that are not carried out yet.
+// withoutWithheld removes the descriptions of the decisions whose actions are withheld.
 func withoutWithheld(intents []transition.Intent, waits []interlock.Wait) []transition.Intent {
 	primitives, nodes := map[string]bool{}, map[string]bool{}
 	for _, w := range waits {

@@ -96,7 +96,7 @@ func TestNewDCAdoptsAStop(t *testing.T) {
 	s.wantOrders("order start r a")
 }
 
-// That is what a source of an earlier release, which cannot tell of its operations, leaves behind.
+// That is what a source of an earlier release, which cannot list its operations, leaves behind.
 func TestSpentMigrationIsForgotten(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.elect("a", "b")

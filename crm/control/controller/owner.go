@@ -6,15 +6,15 @@ import (
 	"systole/resources"
 )
 
-// This file decides whether a start may skip the check for another owner of its address, which makes a fail-over
-// faster. If anything is uncertain, the start must not skip it.
+// This file decides whether the start of a virtual IP may skip the check that no other machine has the address, which
+// makes a failover faster. If anything is uncertain, the start must not skip it.
 
 // metaOwnerGone is a meta attribute of a start. It says that no node of this cluster has the resource: the node that
 // had it has just stopped it, or is proved silent. agents/vip then does not ask the network whether somebody
 // else has the address.
 const metaOwnerGone = "owner_gone"
 
-// ownerGone says whether a start gets metaOwnerGone. It must be certain, and recent: if no node had the resource when this
+// ownerGone reports whether a start gets metaOwnerGone. It must be certain, and recent: if no node had the resource when this
 // transition was planned, a machine outside the cluster may have taken the address in the meantime.
 func (c *Controller) ownerGone(op resources.Op) bool {
 	if op.Action != resources.ActionStart || op.Meta["clone"] != "" {
@@ -35,7 +35,9 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 			key, _ := transition.ParseKey(last.Key())
 			ours := key.UUID == c.uuid && key.Transition > c.completed
 			m := c.nodes[name]
-			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.state == lapsed || m.state == silenced || m.state == proven) && m.ran[op.Instance]
+			justStopped := ours && last.Action() == resources.ActionStop
+			leaseExpired := m != nil && (m.state == lapsed || m.state == silenced || m.state == proven)
+			had = had || justStopped || leaseExpired && m.ran[op.Instance]
 		}
 	}
 	return had

@@ -17,8 +17,8 @@ import (
 
 // This file keeps a fault of the scheduler from doing harm: an unsafe action is left out, and a panic costs one plan.
 
-// Scheduler returns the planner of a running cluster: crm/scheduler under the rule of crm/control/promotion, with the
-// second opinion of crm/control/audit. It belongs to one goroutine.
+// Scheduler returns the planner of a running cluster. It runs crm/scheduler through crm/control/promotion, adds waits
+// for probes, and has crm/control/audit check the result. It belongs to one goroutine.
 func Scheduler() Planner {
 	var known status.Memory
 	return func(c *cib.CIB, now time.Time) (Plan, error) {
@@ -38,7 +38,7 @@ func Scheduler() Planner {
 	}
 }
 
-// audited is a plan without what the second opinion objects to.
+// audited removes the unsafe actions from a plan, and lists them as faults.
 func audited(p Plan, s *status.Status) Plan {
 	objections := audit.Check(s, p.Graph)
 	if len(objections) == 0 {
@@ -52,8 +52,8 @@ func audited(p Plan, s *status.Status) Plan {
 	return p
 }
 
-// callPlanner calls the planner. If that panics, the plan is to do nothing until the next change or recheck: the same input would panic again,
-// on any DC, while a daemon that goes on still holds its lease, monitors its resources and accepts the change that helps.
+// callPlanner calls the planner. After a panic, it returns an empty plan. The same input would crash any DC, whereas a
+// daemon that keeps running holds its lease, monitors its resources and accepts the change that fixes the problem.
 func (c *Controller) callPlanner(input *cib.CIB) (p Plan, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {

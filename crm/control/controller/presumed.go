@@ -10,23 +10,23 @@ import (
 	"systole/crm/status"
 )
 
-// This file lets resources of a lost node start elsewhere before the others, if the end of the node lease alone has
-// made them harmless.
+// This file records presumed stops. Some resources of a silent node are harmless once its lease has expired, such as
+// virtual IPs that its kernel guard blocks. The DC records those as stopped, so that they start elsewhere early.
 
 // NoTransition is the UUID in the keys of results that do not belong to a transition.
 const NoTransition = "00000000-0000-0000-0000-000000000000"
 
-// silencedReason tells people about a stop that the node has not reported.
+// silencedReason is the reason that users see for a presumed stop.
 const silencedReason = "the node's lease has expired, so the resource is no longer active there"
 
-// isPresumedStop says whether a DC has recorded a stop in the node's absence. No transition has ordered such a stop, and it
+// isPresumedStop reports whether a DC has recorded a stop in the node's absence. No transition has ordered such a stop, and it
 // has no call number, because no executor has run it.
 func isPresumedStop(op command.Operation) bool {
 	return stoppedUnordered(op) && op.Call() < 0
 }
 
-// Intact returns those of some nodes from which no DC has taken anything: they are online, no stop was recorded in their absence,
-// and none of their results was forgotten.
+// Intact returns those of the nodes whose resources no DC has taken over: they are online, have no presumed stop, and
+// have a history for each resource that needs a probe.
 func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
 	s := status.Unpack(doc.Root(), now)
 	reader := activity.Read(s)
@@ -45,9 +45,8 @@ func Intact(doc *cib.CIB, nodes []string, now time.Time) []string {
 	})
 }
 
-// writePresumedStops lets some resources of a lost node start elsewhere early. What the end of the lease has silenced is
-// recorded as stopped at once. Everything else, such as a systemd unit, may still be stopping and must wait until
-// the whole give-up bound has passed.
+// writePresumedStops proposes the records of those stops. All other resources, such as systemd units, may still be
+// stopping, and must wait for proof.
 func (c *Controller) writePresumedStops() {
 	for _, name := range command.NodeNames(c.cib) {
 		ids := c.releasedOn(name)
@@ -66,16 +65,15 @@ func (c *Controller) writePresumedStops() {
 	}
 }
 
-// releasedOn lists the resources of a silent node that may be recorded as stopped now.
+// releasedOn lists the resources of a silent node that may be recorded as stopped now, so that they can start elsewhere.
 func (c *Controller) releasedOn(name string) []string {
-	var ids []string
 	switch state := c.stateOf(name); {
 	case state == lapsed:
-		ids = c.quickOn(c.record(name))
+		return c.quickOn(c.record(name))
 	case state == silenced && !c.fencingEnabled():
-		ids = silencedOn(c.record(name))
+		return silencedOn(c.record(name))
 	}
-	return ids
+	return nil
 }
 
 // silencedOn lists the resources of a lost node that the end of its lease has silenced, and that are not

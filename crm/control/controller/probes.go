@@ -13,9 +13,10 @@ import (
 // This file keeps a cleanup from disturbing healthy resources. A resource without history counts as stopped, so the plan starts it,
 // restarts its dependents, and may stop what it needs. Its probe may find it running, which aborts that plan.
 
-// awaitProbes makes the stop or demotion of a healthy resource wait for the probes of every resource whose start precedes its own
-// start or promotion. The scheduler's graph, like Pacemaker's, has such waits only for stops, and only along a chain of starts:
-// not through a promotion, and not inside a cloned group. The graph must not be shared yet.
+// awaitProbes makes the stop or demotion of a healthy resource wait for the probes of every resource that starts before
+// it. Example: after a cleanup of a file system, the database on it is not stopped until the file system was probed.
+// The scheduler's graph has such waits only for stops, and only along a chain of starts: not through a promotion, and
+// not inside a cloned group. The graph must not be shared yet.
 func awaitProbes(g *transition.Graph, s *status.Status) {
 	synapses := indexed(g)
 	next := map[transition.ActionID][]transition.ActionID{}
@@ -137,7 +138,7 @@ func isProbe(a *transition.Action) bool {
 	return a.Task == string(resources.ActionMonitor) && a.Interval() == 0
 }
 
-// disturbs says whether an action is a stop, a demotion, or a notification that announces a change.
+// disturbs reports whether an action is a stop, a demotion, or a notification that announces a change.
 func disturbs(a *transition.Action) bool {
 	if a.Task == string(resources.ActionNotify) {
 		return a.Meta("notify_type") == "pre"

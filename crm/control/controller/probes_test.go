@@ -10,7 +10,7 @@ import (
 	"systole/integration/scheduler/world"
 )
 
-// beforeProbes plans for a cluster, and returns what the nodes are told to do while no probe has answered.
+// beforeProbes plans for a cluster, and returns what the nodes are ordered to do while no probe has answered.
 func beforeProbes(t *testing.T, text string) (done []string) {
 	t.Helper()
 	root, err := world.Parse("property stonith-enabled=false\nrsc_defaults resource-stickiness=100\n" + text)

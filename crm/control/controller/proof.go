@@ -11,17 +11,18 @@ import (
 	"systole/crm/status"
 )
 
-// This file says what it takes until a lost node counts as stopped. That depends on what the node may be running.
+// This file decides which proof the DC needs before it treats a lost node's resources as stopped and starts them
+// elsewhere. That depends on the configuration, and on what the node may be running (activeresources.go).
 
 // Proof is what the DC of three or more voters waits for. An administrator's confirmation is always enough.
 type Proof uint8
 
 // The proofs.
 const (
-	ByFencing      Proof = iota
-	ByTimeout            // the node has had the time to stop everything
-	ByConfirmation       // there is no fencing, and the cluster is told not to move data on a timeout
-	NoProof              // nothing that the node may be running has to wait for its end
+	ByFencing      Proof = iota // a fence device or the watchdog has switched the node off
+	ByTimeout                   // the node has had the time to stop everything
+	ByConfirmation              // an administrator must confirm: there is no fencing, and unfenced-takeover=confirm
+	NoProof                     // nothing that the node may be running needs proof
 )
 
 // NeedsFencing is the node attribute which, if false, allows [NoProof] for a node that is no witness.
@@ -32,18 +33,17 @@ func WantsFencing(node effective.Attributes) bool { return effective.TruthOr(nod
 
 // ProofFor says what the loss of a node would take now.
 func ProofFor(doc *cib.CIB, node string, now time.Time) Proof {
-	c := &Controller{}
-	c.cib = doc
-	c.now = now
+	c := &Controller{cib: doc, now: now}
 	return c.findProof(node)
 }
 
-// idleWitness is false on the branch of a pair, which may not have the peer's newest history.
+// idleWitness reports whether a node only votes and runs nothing. It is false in a pair that has lost contact, where
+// this node may lack the peer's newest history.
 func (c *Controller) idleWitness(node string) bool {
 	return !c.apart && command.IsIdleWitness(c.cib.Root(), node)
 }
 
-// cachedProof is the answer for one version of the CIB.
+// cachedProof is the result of findProof for one version of the CIB.
 type cachedProof struct {
 	of *cib.CIB
 	Proof
@@ -71,6 +71,7 @@ func (c *Controller) findProof(node string) Proof {
 	return ByTimeout
 }
 
+// needsNoFencing reports whether a node has needs-fencing=false, and may run nothing that needs proof.
 func (c *Controller) needsNoFencing(r command.NodeRecord) bool {
 	attributes := effective.Read(c.cib.Root(), c.now).Node(r.Name)
 	if c.apart || WantsFencing(attributes) || r.FenceRequest() != "" {
@@ -79,7 +80,7 @@ func (c *Controller) needsNoFencing(r command.NodeRecord) bool {
 	return len(c.needingProof(r)) == 0
 }
 
-// needingProof returns the holdings that cannot start elsewhere before the node is known to be off.
+// needingProof returns the node's resources that cannot start elsewhere before the node is known to be off.
 func (c *Controller) needingProof(r command.NodeRecord) []activeResource {
 	return slices.DeleteFunc(c.activeResources(r), func(h activeResource) bool {
 		movesAnyway := c.fencingEnabled() && !h.sharesData && c.promisedQuick(r).Has(h.id)
@@ -109,7 +110,8 @@ func (c *Controller) nodeTimedOut(node string) {
 	}
 }
 
-// skipProof treats a node that needs no proof as gone once its loss is recorded. Without that record, people would read that it was shut down.
+// skipProof marks a lost node that needs no proof as excused. It waits until the loss is recorded in the CIB, because
+// users would otherwise read that the node was shut down.
 func (c *Controller) skipProof(node string) {
 	l := c.stateOf(node)
 	missing := l.unproven() || l == proven

@@ -15,11 +15,11 @@ import (
 const (
 	// maxIntents is how many decisions one sentence lists.
 	maxIntents = 8
-	// maxParts is how many sentences a decision has. The last one is also found under the resources that it only counts.
+	// maxParts is how many events one decision may have. The last one lists the remaining resources only as its subjects.
 	maxParts = 32
 )
 
-// report has a sentence written into the replicated log.
+// report adds an event for users to the replicated log.
 func (c *Controller) report(t command.Told) {
 	t.Time = c.now
 	for _, names := range []*[]string{&t.Nodes, &t.Resources} {
@@ -28,8 +28,8 @@ func (c *Controller) report(t command.Told) {
 	c.effects = append(c.effects, Tell{t})
 }
 
-// reportDecision says what is going to be done, and why; nodes are those that the reason names. A large decision is told in
-// parts. A transition that only probes is not reported.
+// reportDecision reports what is going to be done, and why; nodes are those that the reason names. A large decision is
+// split into several events. A transition that only probes is not reported.
 func (c *Controller) reportDecision(intents []transition.Intent, nodes []string) {
 	intents = slices.DeleteFunc(slices.Clone(intents), func(i transition.Intent) bool {
 		return i.Blocked || i.Resource == "" && c.mayBeJoining(i.Nodes) // if it never comes, its fencing is reported
@@ -60,7 +60,7 @@ func (c *Controller) reportDecision(intents []transition.Intent, nodes []string)
 	}
 }
 
-// mayBeJoining says whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.
+// mayBeJoining reports whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.
 func (c *Controller) mayBeJoining(nodes []string) bool {
 	return !slices.ContainsFunc(nodes, func(n string) bool { return c.record(n).Seen })
 }
@@ -91,6 +91,7 @@ func (c *Controller) reportNotFenced(e FenceDone, next string) {
 		Text: fmt.Sprintf("Node %s could not be fenced: %s; %s", e.Target, e.Reason, next)})
 }
 
+// listOf returns a list with one name, or nil for "".
 func listOf(id string) []string {
 	if id == "" {
 		return nil

@@ -10,10 +10,10 @@ import (
 )
 
 // This file slows down a resource that fails again and again on one node. It only delays a start or a promotion there:
-// the plan stays the scheduler's, and any news ends the wait, so a stop or a move is never held up.
+// the plan stays the scheduler's, and any change ends the wait, so a stop or a move is never held up.
 
 const (
-	// promptRestarts are made without a pause. With migration-threshold=3, a failover thus takes no longer.
+	// promptRestarts is the number of restarts without a pause. With migration-threshold=3, a failover is thus not delayed.
 	promptRestarts = 2
 	// The pause counts from one order to the next, so it overlaps with that of failure-retry.
 	firstRestartPause, restartDoublings = time.Second, 4
@@ -45,7 +45,7 @@ type pausedAction struct {
 	until  time.Time
 }
 
-// pause puts an action off if it is a restart that comes too soon.
+// pause delays an action if it is a restart that comes too soon. It returns true if it has done so.
 func (c *Controller) pause(r *run, a *transition.Action) bool {
 	if !a.Is(resources.ActionStart, resources.ActionPromote) {
 		return false
@@ -68,7 +68,7 @@ func (c *Controller) pause(r *run, a *transition.Action) bool {
 	return false
 }
 
-// resume ends a pause that is over, or whose plan is. The next plan has the action again, if it is still right.
+// resume ends a pause that is over or whose transition is aborted, and returns true if so. The next plan repeats the action.
 func (c *Controller) resume(r *run, p pausedAction) bool {
 	if c.now.Before(p.until) && !r.aborted() {
 		return false

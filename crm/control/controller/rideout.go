@@ -13,8 +13,9 @@ import (
 	"systole/resources"
 )
 
-// This file is for a node that is silent, but not yet lost. The CIB still shows it online. Only its quick resources move,
-// and no plan may touch the others (rule R4 in crm/lease/DESIGN.md).
+// This file handles a suspect node: one that is silent, but may return within its ride-out time. The CIB still shows it
+// online. Only its quick resources move: those, such as virtual IPs, that it has promised to stop as soon as its lease
+// expires. No plan may touch the others (rule R4 in crm/lease/DESIGN.md).
 
 // nodeSuspect gives up the node's actions, so that they hold up no other plan.
 func (c *Controller) nodeSuspect(node string) {
@@ -40,7 +41,7 @@ func (c *Controller) suspectNodes() (names []string) {
 	return names
 }
 
-// withSuspectsFrozen is the CIB to plan from: a node that rides out is in maintenance there.
+// withSuspectsFrozen returns the CIB to plan from, in which each suspect node is in maintenance.
 func (c *Controller) withSuspectsFrozen() *cib.CIB {
 	input := c.cib
 	for _, name := range c.suspectNodes() {
@@ -51,7 +52,7 @@ func (c *Controller) withSuspectsFrozen() *cib.CIB {
 	return input
 }
 
-// unansweredStarts are the starts and promotions that the suspects have recorded as pending (rule I12 of the interlock).
+// unansweredStarts returns the starts and promotions that are pending on suspect nodes (rule I12 of the interlock).
 func (c *Controller) unansweredStarts() (all []interlock.Running) {
 	for _, node := range c.suspectNodes() {
 		for h := range c.record(node).Histories() {
@@ -66,14 +67,14 @@ func (c *Controller) unansweredStarts() (all []interlock.Running) {
 	return all
 }
 
-// quickSet is the quick resources of one configuration.
+// quickSet caches the quick resources of one configuration.
 type quickSet struct {
 	configuration *cib.Element
 	edition       risk.Edition
 	ids           lease.Primitives
 }
 
-// promisedQuick is what a node surely stops at the end of its lease.
+// promisedQuick returns the resources that a node is certain to stop when its lease expires.
 func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 	promised := r.Promise.RideOut.Quick
 	if promised == 0 || !r.Promise.Policy.Proves() {
@@ -117,7 +118,8 @@ func (c *Controller) reprobeAfterRestart(e NodeReady) {
 	}
 }
 
-// reprobePresumedStops has a node that is back probe what was recorded as stopped in its absence. If its clock stood still, it has stopped nothing.
+// reprobePresumedStops has a returning node probe the resources that the DC recorded as stopped in its absence. If the
+// node was paused, it has stopped nothing.
 func (c *Controller) reprobePresumedStops(node string) {
 	r := c.record(node)
 	c.noteHomes(r)

@@ -8,10 +8,11 @@ import (
 	"systole/resources"
 )
 
-// This file carries out a transition: it starts the actions that may start and notes their outcomes.
+// This file carries out a transition: it turns each action that is ready into an order for a node, a change of the CIB
+// or a fencing. A start or a promotion is always recorded in the CIB as pending before it is ordered.
 
-// driveRun marks overdue actions as failed and starts every action that may start now. Actions that end
-// at once allow others to start, so it repeats until nothing more can start.
+// driveRun fails the overdue actions of a transition, and starts every action that is ready. Actions that end at once
+// make others ready, so it repeats until nothing more can start.
 func (c *Controller) driveRun(r *run) {
 	for _, a := range r.Expire(c.now) {
 		c.log(Warn, "an action did not report a result in time", "action", describe(a), "transition", r.number)
@@ -57,13 +58,17 @@ func (c *Controller) sendRecorded(r *run, orders []Order) {
 	})
 }
 
-// start carries out one action. If the order must first be recorded as pending, start returns it instead of sending it.
+// observingActions neither start nor stop anything.
+var observingActions = []resources.Action{resources.ActionMonitor, resources.ActionCancel, resources.ActionNotify}
+
+// start begins one action. If its order must first be recorded as pending, it returns the order and true.
 func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) {
 	// A plan takes a resource without history for stopped. If a probe finds it running, the plan ends before it has done anything.
 	if a.Kind != transition.KindPseudo && !isProbe(a) {
 		c.reportDecision(r.unreported, r.causeNodes)
 		r.unreported = nil
 	}
+	onlyObserves := slices.Contains(observingActions, resources.Action(a.Task))
 	switch {
 	case a.Kind == transition.KindPseudo:
 		c.confirm(r, a.ID, transition.Succeeded)
@@ -71,8 +76,8 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 		c.startCluster(r, a)
 	case a.Task == transition.TaskDelete:
 		c.proposeAction(r, a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
-	case c.apart && a.Node != c.node && slices.Contains([]resources.Action{resources.ActionMonitor, resources.ActionCancel, resources.ActionNotify}, resources.Action(a.Task)):
-		c.confirm(r, a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
+	case c.apart && a.Node != c.node && onlyObserves:
+		c.confirm(r, a.ID, transition.Succeeded) // in a split pair, the peer must not hold up a restart here
 	case a.Task == transition.TaskCancel && c.stateOf(a.Node).ridesOut():
 		c.confirm(r, a.ID, transition.Succeeded) // its monitors go on
 	case c.hold(r, a), c.pause(r, a):
@@ -88,7 +93,7 @@ func (c *Controller) start(r *run, a *transition.Action) (o Order, record bool) 
 	return Order{}, false
 }
 
-// takesOrders says whether a node is there to carry out an action. If it is not, the action fails.
+// takesOrders reports whether a node is there to carry out an action. If it is not, the action fails.
 func (c *Controller) takesOrders(r *run, node string, a *transition.Action) bool {
 	present := c.stateOf(node).present()
 	if !present {
@@ -98,7 +103,7 @@ func (c *Controller) takesOrders(r *run, node string, a *transition.Action) bool
 	return present
 }
 
-// hasMonitorRecord says whether the CIB has a record of the recurring operation that an action cancels.
+// hasMonitorRecord reports whether the CIB has a record of the recurring operation that an action cancels.
 func (c *Controller) hasMonitorRecord(a *transition.Action) bool {
 	for op := range c.record(a.Node).History(a.Resource.ID).Operations() {
 		if op.Interval() > 0 && op.Interval() == a.Interval() {
@@ -108,6 +113,7 @@ func (c *Controller) hasMonitorRecord(a *transition.Action) bool {
 	return false
 }
 
+// startCluster begins an action that no agent carries out: a fencing, a shutdown, or clearing a fail count.
 func (c *Controller) startCluster(r *run, a *transition.Action) {
 	switch a.Task {
 	case transition.TaskFence:
@@ -126,8 +132,8 @@ func (c *Controller) startCluster(r *run, a *transition.Action) {
 	}
 }
 
-// orderShutdown tells a node to leave, and returns false while that must wait. A plan does not know what its own probes will find, and
-// a resource that they find on a node that has left could neither be stopped nor started elsewhere.
+// orderShutdown orders a node to leave. It returns false while that must wait for the node's probes: a resource that
+// they find after the node has left could neither be stopped nor started elsewhere.
 func (c *Controller) orderShutdown(r *run, a *transition.Action) (done bool) {
 	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && isProbe(p.Action) }
 	switch {
@@ -200,7 +206,7 @@ func (c *Controller) findOrder(number int, id transition.ActionID) (r *run, o Or
 	return r, o, ok
 }
 
-// failUnstarted ends an order that its node has not begun. Its pending record is wrong then.
+// failUnstarted fails an order that its node has not begun, and cancels its pending record.
 func (c *Controller) failUnstarted(r *run, o Order) {
 	if o.Op.Action.MayActivate() {
 		c.cancelPending(o)

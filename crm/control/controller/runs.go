@@ -11,38 +11,29 @@ import (
 	"systole/resources"
 )
 
-// This file keeps the transitions that have not ended. Only the newest may be unaborted. The others wait for their running actions,
-// and send the notifications that follow those.
+// This file tracks the transitions that have not ended. A transition is the graph of actions of one plan. All but the
+// newest are aborted: they only wait for their running actions, and send the notifications that follow those.
 
 // run is a transition that is being carried out.
 type run struct {
 	*transition.Run
 	number      int
 	graph       *transition.Graph
-	plannedFrom *cib.CIB // what it was planned for
-	level       Level    // of its lines in the log
+	plannedFrom *cib.CIB // the CIB at the time of the plan
+	level       Level    // the level of its log lines
 
-	// orders are the orders that were sent, by action; keys finds their actions by the transition key.
-	orders map[transition.ActionID]Order
-	keys   map[string]transition.ActionID
-	// superseded says that a later plan was made without its results, so each of them is news.
-	superseded bool
-	mayRetry   bool // see [Plan]
-	// replanCause is why its results so far need another plan, although they are as expected; "" if they do not.
-	replanCause string
-	// fenceFailed says that a fencing failed: the next attempt makes the next plan.
-	fenceFailed bool
-	// notDue are fencings whose next attempt may not begin yet; see failNotDue.
-	notDue []transition.ActionID
-	// shutdowns wait for the probes of their nodes; see dismiss.
-	shutdowns []*transition.Action
-	// held wait for a node that was lost early; see held.go.
-	held []heldAction
-	// paused are restarts that came too soon; see restarts.go.
-	paused []pausedAction
-	// unreported is the decision until it is reported, named are the nodes in its cause; see start.
-	unreported []transition.Intent
-	causeNodes []string
+	orders      map[transition.ActionID]Order  // the orders that were sent
+	keys        map[string]transition.ActionID // their actions, by transition key
+	superseded  bool                           // a later plan exists, so each further result needs another plan
+	mayRetry    bool                           // see [Plan]
+	replanCause string                         // why its expected results need another plan; "" if they do not
+	fenceFailed bool                           // a fencing has failed, so the next attempt triggers the next plan
+	notDue      []transition.ActionID          // fencings whose next attempt may not begin yet
+	shutdowns   []*transition.Action           // shutdowns that wait for the probes of their nodes
+	held        []heldAction                   // starts that wait for the ride-out of a lost node
+	paused      []pausedAction                 // restarts that came too soon
+	unreported  []transition.Intent            // the decisions, until they are reported to users
+	causeNodes  []string                       // the nodes that their cause names
 }
 
 // adopted is the number of a run whose actions this DC has not planned.
@@ -59,7 +50,7 @@ func (c *Controller) beginRun(g *transition.Graph, number int) *run {
 	return r
 }
 
-// finishRuns ends those that are over.
+// finishRuns removes the transitions that have ended.
 func (c *Controller) finishRuns() {
 	for _, r := range slices.Clone(c.runs) {
 		if r.State() != transition.Active {
@@ -124,7 +115,7 @@ func (c *Controller) confirm(r *run, id transition.ActionID, out transition.Outc
 	return true
 }
 
-// pendingReplan is the cause for which the newest transition wants another plan, and when it stops waiting for its slow actions; "" if there is none.
+// pendingReplan returns why the newest transition needs another plan, and when its settle time ends; "" if it needs none.
 func (c *Controller) pendingReplan() (cause string, at time.Time) {
 	if r := c.findRun(c.transition); r != nil && !r.superseded && r.replanCause != "" {
 		return r.replanCause, c.settleDeadline()
@@ -152,7 +143,7 @@ func (c *Controller) findAction(key string) (*run, transition.ActionID) {
 	return nil, 0
 }
 
-// awaits says whether the action with a transition key is in flight.
+// awaits reports whether the action with a transition key is in flight.
 func (c *Controller) awaits(key string) bool {
 	r, id := c.findAction(key)
 	return r != nil && r.Awaits(id)
@@ -187,7 +178,7 @@ func (c *Controller) inFlight(node string, tasks ...string) (flights []inFlightA
 	return flights
 }
 
-// onlyMonitors says that the transition changes no resource, so it cannot repair one whose monitor fails.
+// onlyMonitors reports whether the transition changes no resource, so it cannot repair one whose monitor fails.
 func (r *run) onlyMonitors() bool {
 	return !slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
 		return s.Action.Kind != transition.KindPseudo && !s.Action.Is(resources.ActionMonitor, resources.ActionCancel)
@@ -198,7 +189,7 @@ func (r *run) has(task resources.Action) bool {
 	return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool { return s.Action.Is(task) })
 }
 
-// stops says whether the transition stops a resource on a node.
+// stops reports whether the transition stops a resource on a node.
 func (r *run) stops(id, node string) bool {
 	return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
 		return s.Action.Is(resources.ActionStop) && s.Action.Resource.ID == id && s.Action.Node == node

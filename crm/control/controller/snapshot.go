@@ -10,7 +10,7 @@ import (
 	"systole/crm/transition"
 )
 
-// Snapshot describes the controller to people and to those who wait.
+// Snapshot is a copy of the controller's state, for status output and for callers that wait until the cluster is idle.
 type Snapshot struct {
 	State      State
 	Term       uint64
@@ -48,7 +48,7 @@ func (s Snapshot) HeldBack() map[*transition.Action][]string {
 	return held
 }
 
-// waitsInGraph names one cause for each action.
+// waitsInGraph pairs each action that waits within the current graph with one running action that it waits for.
 func (s Snapshot) waitsInGraph() (waits []interlock.Wait) {
 	if s.Graph == nil {
 		return nil
@@ -75,7 +75,7 @@ func (s Snapshot) waitsInGraph() (waits []interlock.Wait) {
 	return waits
 }
 
-// Settled says whether nothing is left to do for any CIB up to Index.
+// Settled reports whether nothing is left to do for any CIB up to Index.
 func (s Snapshot) Settled() bool { return s.State == Idle }
 
 // Snapshot is the present state.

@@ -21,8 +21,7 @@ import (
 type watchdogWait struct {
 	LeaseWithheld
 	since, until time.Time
-	// unleased is for how long the node had been without a grant by then.
-	unleased time.Duration
+	unleased     time.Duration // how long the node had been without a lease when the wait began
 }
 
 func (c *Controller) awaitWatchdog(e LeaseWithheld) {

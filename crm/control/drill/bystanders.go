@@ -12,7 +12,8 @@ import (
 // This file keeps the other services where they are. Without stickiness, the scheduler would answer one move with
 // another, to balance the nodes.
 
-// pinOthers adds pins to changed, a CIB that moves some services of s, if others would move with them and need not.
+// pinOthers adds pins to changed, a CIB that moves some services of s, for the other services that would move
+// needlessly. It adds no pin that would stop a service.
 func pinOthers(s *status.Status, changed *cib.Element, moving Services) *cib.Element {
 	others := bystanders(s, moving)
 	if len(moving) == 0 || len(others) == 0 {
@@ -37,7 +38,7 @@ func pinOthers(s *status.Status, changed *cib.Element, moving Services) *cib.Ele
 	return changed
 }
 
-// bystanders leaves out what no pin may hold: unmanaged services, and clones that happen to run on one node.
+// bystanders returns the other services that can be pinned: not unmanaged ones, nor clones that happen to run on one node.
 func bystanders(s *status.Status, moving Services) Services {
 	return slices.DeleteFunc(Running(s), func(v Service) bool {
 		part := v.part(s)
@@ -51,7 +52,7 @@ func alsoPinned(root *cib.Element, services ...Service) *cib.Element {
 	return replaceIn(root, "constraints", func(*cib.Element) bool { return false }, pins(services)...)
 }
 
-// Holds says whether a pin keeps a primitive from failing over.
+// Holds reports whether a pin keeps a primitive from failing over.
 func Holds(s *status.Status, primitive string) bool {
 	for i := range s.Resources {
 		if r := &s.Resources[i]; r.BaseID == primitive {

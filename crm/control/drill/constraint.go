@@ -9,19 +9,20 @@ import (
 	"systole/crm/status"
 )
 
-// This file makes and removes the constraints of a drill.
+// This file adds and removes the location constraints with which a drill, a test failover, moves services. A pin allows
+// a service on only one node, and a ban keeps it off one.
 
 // Pinned returns a CIB in which the drill's only constraints hold the services on their nodes.
 func Pinned(root *cib.Element, services Services) *cib.Element {
 	return constrained(root, pins(services))
 }
 
-// Moved is [Pinned], and keeps the other services [steady].
+// Moved is [Pinned], and also pins the other services if the scheduler would move them in response.
 func Moved(s *status.Status, services Services) *cib.Element {
 	return pinOthers(s, Pinned(s.Source, services), services)
 }
 
-// Emptied is [Moved] for the standbys of a round, and also bans all that still runs on the round's node.
+// Emptied is [Moved] to the standby nodes of a round, and also bans all that still runs on the round's node.
 func Emptied(s *status.Status, r Round) *cib.Element {
 	all := pins(r.Away)
 	n, known := s.Node(r.Node)
@@ -34,6 +35,7 @@ func Emptied(s *status.Status, r Round) *cib.Element {
 	return pinOthers(s, constrained(s.Source, all), r.Away)
 }
 
+// pins returns a location constraint for each service, which bans it from all nodes except its own.
 func pins(services Services) (all []*cib.Element) {
 	for _, v := range services {
 		elsewhere := cib.New("expression", "id", model.DrillPrefix+"node-"+v.ID, "attribute", "#uname", "operation", "ne", "value", v.Node)
@@ -54,11 +56,12 @@ func (v Service) inRole(e *cib.Element) *cib.Element {
 	return e
 }
 
+// constrained returns a CIB in which the given constraints replace those of an earlier step of the drill.
 func constrained(root *cib.Element, ours []*cib.Element) *cib.Element {
 	return replaceIn(root, "constraints", model.ByDrill, ours...)
 }
 
-// Constrains says whether a CIB has any constraint of a drill.
+// Constrains reports whether a CIB has any constraint of a drill.
 func Constrains(root *cib.Element) bool {
 	section := root.Path("configuration", "constraints")
 	return section != nil && section.IndexFunc(model.ByDrill) >= 0

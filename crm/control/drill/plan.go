@@ -1,4 +1,5 @@
-// Package drill plans a failover on request, and has the constraints and the record that a drill keeps in the CIB.
+// Package drill plans the test failover of "crm cluster drill", and edits the constraints and the record that a drill
+// keeps in the CIB.
 //
 // It is pure: crm/service/conductor carries a plan out. See DESIGN.md.
 package drill
@@ -38,14 +39,12 @@ type Round struct {
 
 // Options are the choices of a drill.
 type Options struct {
-	// Service is a word for [Choose]; empty for all services.
-	Service string
-	Fence   bool
-	// Node conducts the drill, so it is not fenced.
-	Node string
+	Service string // a name for [Choose]; empty for all services
+	Fence   bool   // also test the fence devices
+	Node    string // runs the drill, so it is not fenced
 }
 
-// Make plans a drill. Its error says why there can be none.
+// Make plans a drill. If none is possible, the error says why.
 func Make(root *cib.Element, now time.Time, o Options) (Plan, error) {
 	s := status.Unpack(root, now)
 	p := planner{s: s, eligible: placement.Eligible(s), all: Running(s), options: o}
@@ -91,19 +90,19 @@ type planner struct {
 	Plan
 	s        *status.Status
 	eligible placement.Eligibility
-	all      Services
+	all      Services // the services that run now
 	options  Options
 
 	index     catalog.Index
-	anchors   division.Edges
-	primaries []catalog.Check
+	anchors   division.Edges  // lead from a primitive to those that must run on its node
+	primaries []catalog.Check // checks that follow a primary outside the cluster's control
 }
 
 func (p *planner) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
 }
 
-// rounds plans those of a node. Its services move together, for a fencing, only after each has passed by itself.
+// rounds plans the rounds of one node. Its services move together, for a fencing, only after each has passed alone.
 func (p *planner) rounds(n *status.Node) error {
 	movable := p.movable(n)
 	var rounds []Round
@@ -130,7 +129,7 @@ func (p *planner) rounds(n *status.Node) error {
 	return nil
 }
 
-// movable returns what is to leave a node, and notes what cannot.
+// movable returns the services that are to leave a node, and adds a note for each that cannot.
 func (p *planner) movable(n *status.Node) (all Services) {
 	for _, v := range p.all {
 		chosen := p.Service == "" || p.Service == p.index.NameOf(v.ID)
@@ -163,7 +162,7 @@ func (p *planner) movingTogether(first Service) Services {
 	})
 }
 
-// round bans some services from their node on paper, and reads what moves.
+// round simulates a ban of some services from their node, and returns what moves.
 func (p *planner) round(n *status.Node, leaving Services) (Round, error) {
 	var bans []*cib.Element
 	for _, v := range leaving {
@@ -215,7 +214,7 @@ func (p *planner) withFencing(n *status.Node, rounds []Round, movable Services) 
 	return rounds, nil
 }
 
-// empties says whether a round leaves nothing on a node except for clones that the cluster can stop.
+// empties reports whether a round leaves nothing on a node except for clones that the cluster can stop.
 func (p *planner) empties(n *status.Node, r Round) bool {
 	unmanaged := slices.ContainsFunc(n.Active, func(id status.ResID) bool { return !p.s.Resources[id].Managed })
 	stays := slices.ContainsFunc(p.all, func(v Service) bool { return v.Node == n.Name && !r.Home.has(v) })
@@ -223,7 +222,7 @@ func (p *planner) empties(n *status.Node, r Round) bool {
 	return !unmanaged && !stays && !arrives
 }
 
-// tryReturn goes through a round on paper, so that no service is moved that could not come home.
+// tryReturn simulates a whole round, so that no service is moved that could not return.
 func (p *planner) tryReturn(r Round) error {
 	now := p.s.Now
 	away := simulateToIdle(Moved(p.s, r.Away), now)
@@ -256,7 +255,7 @@ func (p *planner) whyFixed(v Service, home *status.Node) string {
 // maxTransitions is enough for a stack of promotable clones, each of which may need a transition of its own.
 const maxTransitions = 10
 
-// simulateToIdle is the cluster after it has done, on paper, all that a CIB calls for.
+// simulateToIdle returns the status after the scheduler has done all that a CIB calls for, in a simulation.
 func simulateToIdle(root *cib.Element, now time.Time) *status.Status {
 	rounds := simulate.Settle(root, now, maxTransitions)
 	return status.Unpack(rounds[len(rounds)-1].CIB, now)

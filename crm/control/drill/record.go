@@ -9,7 +9,7 @@ import (
 	"systole/crm/cib"
 )
 
-// This file reads and writes the record of the current or last drill.
+// This file stores the record of the current or last drill (a test failover) in a property set of the CIB.
 
 // State is how far a drill has come.
 type State string
@@ -92,10 +92,10 @@ func (r Record) Into(root *cib.Element, results Results) *cib.Element {
 // clearedName begins the name of the property that has [Cleared].
 const clearedName = "drill-cleared-"
 
-// Cleared returns the suspicions about the standbys of a virtual IP that drills have disproved.
+// Cleared returns the warnings about a virtual IP's standby nodes that drills have disproved, separated by "; ".
 func Cleared(root *cib.Element, address string) string { return recorded(root)[clearedName+address] }
 
-// Clear returns a CIB, which must have a record, in which a suspicion is among those of [Cleared].
+// Clear returns a CIB in which a warning is added to [Cleared]. The CIB must have a record.
 func Clear(root *cib.Element, address, suspicion string) *cib.Element {
 	name, set := clearedName+address, cib.FindID(root, RecordID)
 	others := slices.DeleteFunc(slices.Collect(set.Each("nvpair")), func(e *cib.Element) bool { return e.Get("name") == name })

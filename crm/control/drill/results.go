@@ -12,7 +12,7 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file keeps the last result of each service, which outlasts the drills of the others.
+// This file stores the last drill result of each service in the CIB, so that it outlasts the drills of other services.
 
 // Result is how the last drill of one service has ended.
 type Result struct {
@@ -22,7 +22,7 @@ type Result struct {
 	Detail string
 }
 
-// Results are by the ID of a [Service]. One that has never been drilled has none.
+// Results maps the ID of a [Service] to its result. One that has never been drilled has none.
 type Results map[string]Result
 
 // resultName begins the name of the property that has a result.

@@ -8,7 +8,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file has what a drill moves, and says where that runs.
+// This file has the unit that a drill (a test failover) moves, and reads from the status where each one runs.
 
 // Service is a [catalog.Part] that runs, or is promoted, on exactly one node.
 type Service struct {
@@ -34,7 +34,7 @@ func isManaged(p catalog.Part) bool {
 // Services is a list of services.
 type Services []Service
 
-// IDs returns theirs.
+// IDs returns the IDs of the services.
 func (all Services) IDs() (ids []string) {
 	for _, v := range all {
 		ids = append(ids, v.ID)

@@ -2,7 +2,7 @@ package drill
 
 import "slices"
 
-// This file lists the steps of a plan.
+// This file expands a drill's plan into the steps that are shown to the user and carried out in order.
 
 // Action is what a step does.
 type Action int

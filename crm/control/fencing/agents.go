@@ -7,7 +7,7 @@ import (
 	"systole/resources"
 )
 
-// This file has what the metadata of fence agents does not say.
+// This file classifies fence agents by name, for the facts that their metadata lacks.
 
 // nonPowerAgents are agents whose status says nothing about a machine's power.
 var nonPowerAgents = []string{"fence_dummy", "fence_watchdog", "fence_kdump", "fence_heuristics_ping"}
@@ -21,17 +21,17 @@ var hypervisors = []string{
 	"ovm", "pve", "rhevm", "skalar", "vbox", "virsh", "virt", "vmware", "xenapi", "xvm", "zvm",
 }
 
-// isVirtual says that the device's "off" may also mean hibernated, or moved to another host.
+// isVirtual reports whether the device is a hypervisor, whose "off" may also mean hibernated, or moved to another host.
 func (d Device) isVirtual() bool {
 	return slices.ContainsFunc(hypervisors, func(name string) bool { return strings.HasPrefix(d.Agent, "fence_"+name) })
 }
 
-// switchesPower says that the device's "off" and "on" are those of a power switch.
+// switchesPower reports whether the device's "off" and "on" are those of a power switch.
 func (d Device) switchesPower() bool {
 	return !slices.Contains(nonPowerAgents, d.Agent) && !slices.Contains(irreversibleAgents, d.Agent)
 }
 
-// rebootSteps returns the two actions that a reboot consists of; false if the agent resets the machine in another way.
+// rebootSteps returns the off and on actions that a reboot consists of; false if the agent resets the machine otherwise.
 func (d Device) rebootSteps(agent *resources.Metadata) (off, on string, _ bool) {
 	method := d.Params["method"]
 	if p := agent.Parameter("method"); p != nil && method == "" {

@@ -11,13 +11,13 @@ import (
 	"systole/resources"
 )
 
-// This file lets an administrator replace parameters of a device for one fencing.
+// This file lets an administrator override parameters of a device for one fencing, such as a BMC's changed password.
 
 // Correction has the parameters that count instead of the configured ones. The zero value changes nothing.
 type Correction struct {
 	// Device may be empty if only one device can fence the target.
 	Device string
-	// Secrets are like Params, but their values are removed from all that the agent says.
+	// Secrets are like Params, but their values are removed from the agent's output.
 	Params, Secrets map[string]string
 }
 
@@ -36,7 +36,7 @@ func (c Correction) values() map[string]string {
 // synonyms are the present and former names of common parameters. An agent that gets both may use either.
 var synonyms = [][]string{{"password", "passwd"}, {"username", "login"}, {"ip", "ipaddr"}, {"plug", "port"}}
 
-// DeviceIn returns the device that is meant. A password must never be sent to another one.
+// DeviceIn returns the ID of the device to correct. It refuses to guess, so that no password goes to a wrong device.
 func (c Correction) DeviceIn(s Setup, target string) (string, error) {
 	if c.Device != "" {
 		if len(s.variants(c.Device)) == 0 {
@@ -78,6 +78,7 @@ func (c Correction) apply(s Setup) Setup {
 	return s
 }
 
+// replaces reports whether the correction overrides a configured parameter, under any of its synonyms.
 func (c Correction) replaces(configured string) bool {
 	names := []string{configured}
 	for _, same := range synonyms {

@@ -24,15 +24,15 @@ type Device struct {
 	// KeptFrom are the nodes that it is banned from by constraints about no other resource.
 	KeptFrom []string `json:"Banned"`
 
-	corrected bool // see Correction
-	exact     bool // see sameNode
+	corrected bool // Params include a [Correction]
+	exact     bool // node names are compared case-sensitively
 	storage   bool // it only cuts its target off from shared disks
 }
 
 // Knows says whether a device can fence a target by its configuration.
 type Knows uint8
 
-// The answers. Ask means that only the device itself can say.
+// The answers. Those that begin with Ask mean that the device must be queried.
 const (
 	No Knows = iota
 	Yes
@@ -41,7 +41,7 @@ const (
 	AskAgent  // by the best way that its agent offers
 )
 
-// Knows answers from pcmk_host_list, pcmk_host_map and pcmk_host_check.
+// Knows reports whether the device can fence a target, going by pcmk_host_list, pcmk_host_map and pcmk_host_check.
 func (d Device) Knows(target string) Knows {
 	list, mapped := names(d.Params["pcmk_host_list"]), hostMap(d.Params["pcmk_host_map"])
 	check := strings.ToLower(d.Params["pcmk_host_check"])
@@ -89,8 +89,8 @@ func names(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(" ,;\t\r\n", r) })
 }
 
-// hostMap reads "node:port;node:port1,port2", also with "=" and with blanks between pairs. A
-// backslash takes the meaning from what follows it.
+// hostMap parses "node:port;node:port1,port2", also with "=" and with blanks between pairs. A backslash escapes the
+// next character.
 func hostMap(s string) map[string]string {
 	out := map[string]string{}
 	var node string
@@ -126,7 +126,7 @@ func (d Device) Action(action string) string {
 	return cmp.Or(d.Params["pcmk_"+action+"_action"], action)
 }
 
-// Timeout of an action (pcmk_reboot_timeout…); whole is the request's default.
+// Timeout returns the timeout of an action, such as pcmk_reboot_timeout; whole is the request's default.
 func (d Device) Timeout(action string, whole time.Duration) time.Duration {
 	return cmp.Or(interval(d.Params["pcmk_"+action+"_timeout"]), max(0, whole), DefaultTimeout)
 }
@@ -152,7 +152,7 @@ func (d Device) Limit() int {
 // Delay is how long to wait before the device is used on the target:
 // pcmk_delay_base, for all or by node ("a:1s;b:5s"), and a share of what is
 // left up to pcmk_delay_max. The share is drawn from [0, 1) by the caller: two
-// nodes that shoot at each other must not draw the same.
+// nodes that fence each other must not draw the same.
 func (d Device) Delay(target string, share float64) time.Duration {
 	base := d.Params["pcmk_delay_base"]
 	if strings.ContainsAny(base, ":=") {

@@ -1,7 +1,6 @@
-// Package fencing makes sure that a node is down: it tries the configured devices
-// in the order of the topology, and says "fenced" only when a device said
-// so, and does not contradict that when asked for the status after "off". Nothing
-// here ever treats silence, a timeout or a missing device as success.
+// Package fencing switches failed nodes off with fence devices (STONITH), such as BMCs, PDUs and hypervisors. It tries
+// the devices in the order of the fencing topology. A node counts as fenced only if a device reports success, and does
+// not report "on" after an "off". Silence, a timeout or a missing device never counts as success.
 //
 // [Read] is pure, and asks crm/effective. [Fence] runs one request and blocks; the
 // caller owns its goroutine, the [History] and the [Limiter]. Devices are run by a [Runner],

@@ -12,25 +12,26 @@ import (
 	"systole/resources"
 )
 
+// This file runs one fencing request: it picks the devices that can fence the target, and tries them in order.
+
 // Call is one use of one device.
 type Call struct {
 	Device Device
-	// Action is the device's word: reboot, off, on, status, list, monitor.
-	Action string
+	Action string // the agent's action: reboot, off, on, status, list or monitor
 	// Target is the node, Port the device's name for it; empty for list and monitor.
 	Target, Port string
 	Timeout      time.Duration
 	// Reason is that of the request. Earlier releases refuse a field that they do not know, so it travels apart.
 	Reason string `json:"-"`
 
-	partOf string // the action whose timeout applies, if that is not Action
-	turn   PairTurn
+	partOf string   // the action whose timeout applies, if that is not Action
+	turn   PairTurn // see [Request.Turn]
 }
 
 // TimeoutParam names the device's parameter that sets the call's timeout.
 func (c Call) TimeoutParam() string { return "pcmk_" + cmp.Or(c.partOf, c.Action) + "_timeout" }
 
-// Runner uses a device on one of its Nodes, and says on which.
+// Runner runs a call on one of its device's Nodes, and returns the result and that node.
 type Runner func(ctx context.Context, c Call) (r resources.Result, node string)
 
 const actionMetadata = "metadata"
@@ -56,12 +57,11 @@ type Request struct {
 	Recheck func(context.Context) error
 }
 
-// ErrNoDevice: nothing is configured that can fence the target.
+// ErrNoDevice means that nothing is configured that can fence the target.
 var ErrNoDevice = errors.New("no fence device can fence the node; configure a device for it, or check that the node is off and then run stonith_admin --confirm NODE")
 
-// Fence runs one request to its end: nil is the devices' word that the target is
-// down (or, for "on", up). It blocks for as long as delays and retries take.
-// delegate is the node that ran the last successful device.
+// Fence carries out one request, and blocks through all delays and retries. It returns nil if the devices report that
+// the target is off (or, for "on", unfenced). delegate is the node that ran the last successful device.
 func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string, err error) {
 	s = r.Correction.apply(s)
 	f := fencing{Request: r, setup: s, run: r.Correction.redacting(run), wait: r.Delay}
@@ -114,14 +114,14 @@ type fencing struct {
 	Request
 	run       Runner
 	setup     Setup
-	wait      time.Duration // before the next device
-	delegate  string
-	cancelled error    // by Recheck
-	toRestore []Device // of the current level
+	wait      time.Duration // the delay before the next device
+	delegate  string        // the node that ran the last successful device
+	cancelled error         // the error of Recheck
+	toRestore []Device      // the devices of the current level that must switch the target on again
 }
 
-// unfence gives the target its disks back. It uses every device that can cut the target off, whatever the topology says, and
-// tells whether there is one.
+// unfence gives the target access to its disks again. It uses every storage device that can cut the target off,
+// whatever the topology says. used is true if there is one.
 func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
 	for _, own := range f.setup.storage {
 		ways := f.setup.variants(own.ID)
@@ -162,7 +162,7 @@ func (f *fencing) metadata(ctx context.Context, d Device) (*resources.Metadata, 
 	return resources.ParseMetadata(res.Stdout)
 }
 
-// canFence asks whether a device can fence the target. The error says what to configure where that stays open.
+// canFence reports whether a device can fence the target. If that cannot be determined, the error says what to configure.
 func (f *fencing) canFence(ctx context.Context, d Device) (bool, error) {
 	knows := d.Knows(f.Target)
 	if knows == AskAgent {
@@ -171,10 +171,9 @@ func (f *fencing) canFence(ctx context.Context, d Device) (bool, error) {
 	return knows == Yes || knows == AskList && f.listsTarget(ctx, d) || knows == AskStatus && f.reportsStatus(ctx, d, f.Target, d.Port(f.Target)), nil
 }
 
-// canFenceByAgent is for devices without pcmk_host_list, pcmk_host_map and pcmk_host_check: their agent's
-// list decides, else its status, else nothing (pacemaker-fenced(7)). But an agent without a list is
-// mostly one machine's own controller, which gives the same answer whoever it is asked for: it would
-// switch off one node, and another would count as fenced.
+// canFenceByAgent is canFence for a device without pcmk_host_list, pcmk_host_map and pcmk_host_check. The agent's "list"
+// decides, or else its "status" (pacemaker-fenced(7)). But an agent without "list" is usually one machine's BMC, which
+// ignores the target's name: it would switch off one node while another counted as fenced. So it needs more evidence.
 func (f *fencing) canFenceByAgent(ctx context.Context, d Device) (bool, error) {
 	agent, err := f.metadata(ctx, d)
 	if err != nil {
@@ -188,9 +187,9 @@ func (f *fencing) canFenceByAgent(ctx context.Context, d Device) (bool, error) {
 		return false, nil
 	}
 	switch {
-	case slices.Equal(d.KeptFrom, []string{f.Target}): // as one keeps a node from its own device
+	case slices.Equal(d.KeptFrom, []string{f.Target}): // a node is usually banned from its own device
 		return true, nil
-	case len(d.KeptFrom) == 0 && f.setup.Nodes <= 2: // who uses it is not the target, and would hit itself
+	case len(d.KeptFrom) == 0 && f.setup.Nodes <= 2: // a wrong device would hit the node that runs it
 		return true, nil
 	case status && f.distinguishesTargets(ctx, d):
 		return true, nil
@@ -198,8 +197,8 @@ func (f *fencing) canFenceByAgent(ctx context.Context, d Device) (bool, error) {
 	return false, errors.New("the device cannot list the nodes that it can fence: name them in pcmk_host_list")
 }
 
-// distinguishesTargets says whether a device that knows the target does not know a name that nobody has. It asks
-// twice, since a controller may also fail to answer just once.
+// distinguishesTargets reports whether a device has a status for the target, and none for an invented name. It asks
+// twice, because a BMC may also fail to answer just once.
 func (f *fencing) distinguishesTargets(ctx context.Context, d Device) bool {
 	const nobody = "no-such-node"
 	for range 2 {
@@ -210,13 +209,13 @@ func (f *fencing) distinguishesTargets(ctx context.Context, d Device) bool {
 	return true
 }
 
-// listsTarget says whether the device has the target in its list.
+// listsTarget reports whether the device has the target in its list.
 func (f *fencing) listsTarget(ctx context.Context, d Device) bool {
 	res := f.query(ctx, "list", Call{Device: d}, ok)
 	return ok(res) && slices.Contains(names(string(res.Stdout)), d.Port(f.Target))
 }
 
-// reportsStatus says whether the device knows if a target is on or off.
+// reportsStatus reports whether the device knows if a target is on or off.
 func (f *fencing) reportsStatus(ctx context.Context, d Device, target, port string) bool {
 	return onOrOff(f.query(ctx, "status", Call{Device: d, Target: target, Port: port}, onOrOff))
 }
@@ -235,9 +234,8 @@ func (f *fencing) query(ctx context.Context, question string, c Call, isAnswer f
 	return res
 }
 
-// useLevel runs all devices of a level. Rebooting by several devices means off by
-// all, then on by all: with two power supplies anything else is no reboot. Once
-// all have switched off the target is fenced, whatever comes of switching on.
+// useLevel runs all devices of a topology level. A reboot by several devices is "off" by all, then "on" by all, because
+// a machine with two power supplies would otherwise never lose power. The result of "on" does not affect success.
 func (f *fencing) useLevel(ctx context.Context, l Level) error {
 	if id := f.setup.discredited(l, f.Target); id != "" && f.Action != "on" {
 		return f.refuse(ctx, id)
@@ -258,7 +256,7 @@ func (f *fencing) useLevel(ctx context.Context, l Level) error {
 	return nil
 }
 
-// refuse is the failure of a device that has misreported the target, unless the fencing is no longer wanted.
+// refuse returns the error for a device that has misreported the target, unless the fencing is cancelled first.
 func (f *fencing) refuse(ctx context.Context, device string) error {
 	return cmp.Or(f.waitBeforeDevice(ctx, Device{}), errDiscredited(device, f.Target))
 }
@@ -277,7 +275,7 @@ func (f *fencing) mayRestore(ctx context.Context, off Call) bool {
 	return found == guestOn || found == noGuest && !off.Device.storage
 }
 
-// useNamedDevice uses a device that a level names. Where its parameters depend on the node, those that know the target count.
+// useNamedDevice uses a device by its ID. If its parameters depend on the node, it prefers those that know the target.
 func (f *fencing) useNamedDevice(ctx context.Context, id, action string) (err error) {
 	ways := f.setup.variants(id)
 	if knowing := slices.DeleteFunc(slices.Clone(ways), func(d Device) bool { return d.Knows(f.Target) == No }); len(knowing) > 0 {
@@ -307,7 +305,7 @@ func (f *fencing) waitBeforeDevice(ctx context.Context, d Device) error {
 	return f.cancelled
 }
 
-// useDevice tries one device as often as it is worth.
+// useDevice runs an action on one device, with its delays and retries.
 func (f *fencing) useDevice(ctx context.Context, d Device, action string) error {
 	if err := f.waitBeforeDevice(ctx, d); err != nil {
 		return err
@@ -339,8 +337,8 @@ func (f *fencing) useDevice(ctx context.Context, d Device, action string) error 
 	return fmt.Errorf("device %s: %s: %s", d.ID, call.Action, reason)
 }
 
-// stillOn asks a device that has switched the target off. Only its clear answer
-// "on" counts against its first word: many devices know no status.
+// stillOn reports whether a device shows the target as on after it has switched it off. Only a clear "on" counts,
+// because many devices have no status.
 func (f *fencing) stillOn(ctx context.Context, d Device) bool {
 	if d.isSBD() { // its status says nothing about power
 		return false
@@ -348,9 +346,10 @@ func (f *fencing) stillOn(ctx context.Context, d Device) bool {
 	return ok(f.query(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff))
 }
 
+// ok reports whether an agent ran and succeeded. For "status", that means that the power is on.
 func ok(r resources.Result) bool { return r.Status == resources.StatusDone && r.Code == resources.OK }
 
-// onOrOff says whether a status is an answer: 2 is "off" (fence agent API).
+// onOrOff reports whether a status is an answer: 2 is "off" (fence agent API).
 func onOrOff(r resources.Result) bool {
 	return ok(r) || r.Status == resources.StatusDone && r.Code == 2
 }

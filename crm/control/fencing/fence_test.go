@@ -21,7 +21,7 @@ type power struct {
 	fail  map[string]int // "device action" → how often it fails first
 	list  map[string]string
 	began time.Time
-	lies  bool // does nothing and says it did; its status tells the truth
+	lies  bool // does nothing and says it did; its status is correct
 	// offers are the actions in a device's metadata, "list status" if it is not here; outlets are
 	// the names its status knows, any if it is not here.
 	offers, outlets map[string]string

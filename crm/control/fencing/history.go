@@ -10,7 +10,7 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// Event is one fencing, asked for or done.
+// Event is one pending or finished fencing, as "stonith_admin --history" shows it.
 type Event = api.FenceEvent
 
 // The states of an event.
@@ -26,7 +26,7 @@ type Cancelled string
 
 func (c Cancelled) Error() string { return string(c) }
 
-// OnlyBecause says whether cause is all that went wrong in an error of [Fence], so that no device has failed by itself.
+// OnlyBecause reports whether every error inside an error of [Fence] is cause, so that no device has failed by itself.
 func OnlyBecause(err, cause error) bool {
 	switch e := err.(type) {
 	case interface{ Unwrap() []error }:
@@ -40,14 +40,14 @@ func OnlyBecause(err, cause error) bool {
 // historyKept bounds the events kept (Pacemaker's fencer keeps 500).
 const historyKept = 500
 
-// History remembers what this node, as DC, asked for, and what the others have [Shared]. The zero value is ready;
-// safe for concurrent use. It ends with the daemon: what was fenced is in the CIB.
+// History lists the fencings that this node has requested as DC, and those that others have [Shared]. The zero value is
+// ready, and it is safe for concurrent use. It is kept only in memory; the CIB records which nodes were fenced.
 type History struct {
 	mu     sync.Mutex
 	events []*Event
 
-	forgotten map[string]time.Time
-	version   int
+	forgotten map[string]time.Time // see [Shared.Forgotten]
+	version   int                  // counts this node's own changes
 	changed   wake.Bell
 }
 
@@ -71,10 +71,10 @@ func (h *History) Begin(e Event) (end func(delegate string, err error, at time.T
 	}
 }
 
-// trim needs the lock.
+// trim drops the oldest events beyond historyKept. The caller holds the lock.
 func (h *History) trim() { h.events = slices.Delete(h.events, 0, max(0, len(h.events)-historyKept)) }
 
-// List is newest first; an empty target means all.
+// List returns the events of a target, or of all for "", newest first.
 func (h *History) List(target string) []Event {
 	h.mu.Lock()
 	defer h.mu.Unlock()

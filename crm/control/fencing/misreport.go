@@ -8,8 +8,8 @@ import (
 	"systole/crm/effective"
 )
 
-// This file takes no proof from a device that has called a running node off. The standby checks record that in a transient node
-// attribute, so every node knows it, also after a reload.
+// This file distrusts a device that has reported a running node as off, because it may control another machine. The
+// periodic standby checks record that in a transient node attribute, so every node knows it, also after a reload.
 
 // Misreport is the fault of a device that reports a running node as off.
 type Misreport struct{ Target string }
@@ -21,8 +21,8 @@ func (m Misreport) Error() string {
 // machineParams are the parameters that select a machine.
 var machineParams = []string{"ip", "ipaddr", "ipport", "plug", "port", "target", "systems_uri", "pve_node", "nodename"}
 
-// MisreportAttribute returns the attribute that records a [Misreport], on any node. Its value stands for the machine that the device
-// controls, so a corrected device counts at once.
+// MisreportAttribute returns the node attribute that records a [Misreport]. Its value is a hash of the parameters that
+// select the machine, so the record no longer applies once those are corrected.
 func (d Device) MisreportAttribute(target string) (name, value string) {
 	h := fnv.New64a()
 	fmt.Fprintln(h, d.Agent, d.Port(target))
@@ -32,7 +32,7 @@ func (d Device) MisreportAttribute(target string) (name, value string) {
 	return "#misreported-" + target + "-by-" + d.ID, fmt.Sprintf("%x", h.Sum64())
 }
 
-// misreports says whether a [Misreport] of the device is on record.
+// misreports reports whether a [Misreport] of the device is on record.
 func (s Setup) misreports(d Device, target string) bool {
 	name, value := d.MisreportAttribute(target)
 	return slices.ContainsFunc(s.attributes, func(node effective.Attributes) bool { return node[name] == value })

@@ -11,7 +11,8 @@ import (
 	"systole/resources"
 )
 
-// This file has what two nodes that may fence each other must know of the devices.
+// This file computes the delays and timeouts of fencing in a two-node cluster (a pair), where each node may be fencing
+// the other at the same time. race.go has the turns that they take.
 
 // Share is the random part of a fencing delay, computed from the two names. So two nodes that fence each other
 // wait differently, each knows the other's wait, and a simulation gives the same result each time.
@@ -40,7 +41,7 @@ func PairTimeout(v *effective.View, from, target string) (longest time.Duration)
 	return longest
 }
 
-// pairDevices are those that an attempt to fence the peer may use.
+// pairDevices returns the devices that an attempt to fence the peer may use.
 func (s Setup) pairDevices(target string) (all []Device) {
 	s = s.ByPower()
 	for _, d := range s.Devices {
@@ -55,15 +56,15 @@ func (s Setup) pairDevices(target string) (all []Device) {
 	return all
 }
 
-// Suffices says whether a call is meant to cut its target's power, and needs no other device for that.
+// Suffices reports whether a call is meant to cut its target's power, and needs no other device for that.
 func (s Setup) Suffices(c Call) bool {
 	ways := s.variants(c.Device.ID)
 	alone := !s.Topology || slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Equal(l.Devices, []string{c.Device.ID}) })
 	return c.isFencing() && alone && len(ways) > 0 && !ways[0].storage
 }
 
-// LastWordWithin is how long a device may take to report a reboot when its target is back. An agent only has to see that the power is
-// on, but sbd waits for the whole of msgwait.
+// LastWordWithin returns how long a device may still take to report a reboot after its target is back. An agent only
+// has to see that the power is on, but sbd waits for the whole of msgwait.
 func (c Call) LastWordWithin() time.Duration {
 	if c.Device.isSBD() {
 		return c.Timeout
@@ -71,7 +72,8 @@ func (c Call) LastWordWithin() time.Duration {
 	return 15 * time.Second
 }
 
-// HasFenced judges the result of a call that [Setup.Suffices] as [Fence] would. It is for a node that has run the device for the target itself.
+// HasFenced reports whether the result of a call that [Setup.Suffices] proves the fencing, as [Fence] would judge it.
+// It is for a node that has run the device for a DC that is the target.
 func HasFenced(ctx context.Context, c Call, res resources.Result, run Runner) bool {
 	f := fencing{Request: Request{Target: c.Target, Timeout: c.Timeout}, run: run}
 	return ok(res) && (c.Action == c.Device.Action("reboot") || !f.stillOn(ctx, c.Device))

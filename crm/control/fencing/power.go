@@ -7,8 +7,8 @@ import (
 	"systole/resources"
 )
 
-// SeenOff says whether the devices report that a node has no power: all devices of one level, or without levels any device that can fence it.
-// That is a reason to fence the node at once, and never a proof.
+// SeenOff reports whether the devices show a node as powered off: all devices of one level or, without levels, any that
+// can fence it. That is a reason to fence the node at once, and never a proof.
 func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 	watching := func(ctx context.Context, c Call) (resources.Result, string) { return run(ctx, c.For(Watching)) }
 	f := fencing{Request: Request{Target: target}, setup: s, run: watching}
@@ -29,7 +29,7 @@ func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 	})
 }
 
-// SeenOn says whether a device reports that a node has power, and [SeenOff] does not contradict it.
+// SeenOn reports whether a device reports that a node has power, and [SeenOff] does not contradict it.
 func SeenOn(ctx context.Context, s Setup, target string, run Runner) bool {
 	on := false
 	noting := func(ctx context.Context, c Call) (resources.Result, string) {

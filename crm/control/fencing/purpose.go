@@ -2,7 +2,7 @@ package fencing
 
 import "maps"
 
-// Purpose tells the node that runs a device why it is used.
+// Purpose is the reason for a [Call], which the node that runs the device needs to know.
 type Purpose string
 
 // The purposes.

@@ -29,12 +29,13 @@ type restorer struct {
 	queue *wake.Queue[*restoration]
 
 	mu           sync.Mutex
-	pending      []*restoration
-	activeFences []*Call
+	pending      []*restoration // the "on" calls that have not finished
+	activeFences []*Call        // the fencings that are using a device now
 	changed      wake.Bell
 	leftOff      map[string]powerOnFailure // by node
 }
 
+// restoration is one "on" that ends a reboot.
 type restoration struct {
 	Call
 	interrupt context.CancelFunc // nil unless its agent is running
@@ -68,7 +69,7 @@ func (r *restorer) change(edit func()) {
 	r.changed.Ring()
 }
 
-// restore never waits.
+// restore queues an "on". It never waits.
 func (r *restorer) restore(on Call) {
 	job := &restoration{Call: on}
 	r.forget(on)
@@ -88,12 +89,12 @@ func (c Call) sameOutlet(job *restoration) bool {
 	return job.Device.ID == c.Device.ID && job.Target == c.Target
 }
 
-// excludes says whether a restoration must not run beside the call.
+// excludes reports whether a restoration must not run beside the call.
 func (c Call) excludes(job *restoration) bool {
 	return c.sameOutlet(job) || job.Device.ID == c.Device.ID && c.Device.Limit() == 1
 }
 
-// reserveDevice frees the device for a fencing.
+// reserveDevice interrupts the restorations that conflict with a fencing, and blocks them until release is called.
 func (r *restorer) reserveDevice(c Call) (release func()) {
 	r.change(func() {
 		r.activeFences = append(r.activeFences, &c)
@@ -110,6 +111,7 @@ func without[T comparable](all []T, one T) []T {
 	return slices.DeleteFunc(all, func(other T) bool { return other == one })
 }
 
+// carryOut runs one "on", with retries. A try that a fencing has interrupted does not count.
 func (r *restorer) carryOut(ctx context.Context, job *restoration) {
 	defer r.change(func() { r.pending = without(r.pending, job) })
 	for tries := job.Device.Tries("on"); tries > 0; {
@@ -139,6 +141,7 @@ func (r *restorer) carryOut(ctx context.Context, job *restoration) {
 	}
 }
 
+// awaitTurn waits until no conflicting call uses the device. wanted is false if the job was dropped meanwhile.
 func (r *restorer) awaitTurn(ctx context.Context, job *restoration) (turn context.Context, wanted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

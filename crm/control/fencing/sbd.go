@@ -9,14 +9,14 @@ import (
 	"systole/resources"
 )
 
-// This file has what is special about fencing through a shared disk (agents/fence/sbd/DESIGN.md).
+// This file has the special cases of sbd, which fences through a shared disk (agents/fence/sbd/DESIGN.md).
 
 func (d Device) isSBD() bool { return d.Agent == resources.FenceSBD }
 
 // paramBoot travels among the parameters, because earlier releases refuse a field that they do not know.
 const paramBoot = "pcmk_target_boot"
 
-// WithBoot tells a device that needs it which boot of the target is to end (rule B3).
+// WithBoot adds the target's boot number to a call of sbd, which then counts only disks that this boot has marked (rule B3).
 func (c Call) WithBoot(bootOf func(node string) uint64) Call {
 	if !c.Device.isSBD() || c.Target == "" {
 		return c

@@ -78,7 +78,8 @@ func readFor(v *effective.View, target string, online []string) Setup {
 	return s
 }
 
-// deviceVariants completes a device for the nodes that may run it. If there is none, it is still a device, and using it fails.
+// deviceVariants returns one copy of a device for each set of parameters that it has on the nodes that may run it. If
+// no node may, it returns one copy without nodes, whose use fails.
 func deviceVariants(v *effective.View, r effective.Resource, d Device, bans []effective.Ban, runners []effective.Attributes) (out []Device) {
 	for _, ban := range bans {
 		if ban.Alone && !slices.Contains(d.KeptFrom, ban.Node) {
@@ -126,7 +127,7 @@ func (s Setup) Storage() string {
 	return s.storage[0].ID
 }
 
-// ByPower keeps only the ways of fencing that end the target's boot. In a pair nothing else is proof.
+// ByPower returns the setup without the devices or levels that only cut off disks. In a pair, those are no proof.
 func (s Setup) ByPower() Setup {
 	byPower := func(id string) bool { return !s.variants(id)[0].storage }
 	if s.Topology {
@@ -137,13 +138,13 @@ func (s Setup) ByPower() Setup {
 	return s
 }
 
-// CutsPower says whether [Setup.ByPower] leaves a way to fence the target.
+// CutsPower reports whether [Setup.ByPower] leaves a way to fence the target.
 func (s Setup) CutsPower() bool {
 	by := s.ByPower()
 	return len(by.Devices) > 0 && (!by.Topology || len(by.Levels) > 0)
 }
 
-// variants are the entries of one device.
+// variants returns the entries of one device in Devices.
 func (s Setup) variants(id string) (out []Device) {
 	for _, d := range s.Devices {
 		if d.ID == id {
@@ -186,7 +187,7 @@ func matches(pattern, target string) bool {
 // sameNode compares the names of nodes: in any case of letters, as constraints do, unless exact.
 func sameNode(a, b string, exact bool) bool { return a == b || !exact && strings.EqualFold(a, b) }
 
-// caseMatters says whether two nodes differ only in the case of their names. Then a name must not stand for both.
+// caseMatters reports whether two nodes differ only in the case of their names. Then a name must not stand for both.
 func caseMatters(nodes []model.NodeConfig) bool {
 	names := map[string]bool{}
 	for _, n := range nodes {

@@ -80,7 +80,7 @@ func TestDevicesAreWhatTheSchedulerSees(t *testing.T) {
 	}
 }
 
-// A ban tells whose BMC a device is only if it is the one ban that is meant for this device alone.
+// A ban shows whose BMC a device is only if it is the one ban that is meant for this device alone.
 func TestABanNamesTheOwnerOfABMC(t *testing.T) {
 	for text, want := range map[string]bool{
 		"location l bmc rule -inf: #uname eq n3":           true,

@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// This file lets successful fencings outlive the DC that has run them: in a test of the fencing, each node is reset in turn.
+// This file merges the fencing histories of the nodes, so that a successful fencing is still listed after the DC that
+// ran it has rebooted. That happens in every test that fences each node in turn.
 
-// Shared is what nodes tell each other of their histories. It is never proof that a node is off.
+// Shared is the part of a [History] that nodes send each other. It is never proof that a node is off.
 type Shared struct {
 	Successes []Event
 	// Forgotten has, for each target, the completion of the newest event that was cleaned up.
 	Forgotten map[string]time.Time
 }
 
-// Empty says that there is nothing to tell.
+// Empty reports whether there is nothing to send.
 func (s Shared) Empty() bool { return len(s.Successes) == 0 && len(s.Forgotten) == 0 }
 
-// Shared also returns how often this node itself has changed that, and a channel that is closed by the next change.
+// Shared returns what to send, a count of this node's own changes, and a channel that the next change closes.
 func (h *History) Shared() (s Shared, version int, next <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -52,7 +53,7 @@ func (h *History) Merge(s Shared) {
 	h.changed.Ring()
 }
 
-// forgetUntil needs the lock.
+// forgetUntil marks a target's events up to a time as cleaned up. The caller holds the lock.
 func (h *History) forgetUntil(target string, until time.Time) {
 	if h.forgotten == nil {
 		h.forgotten = map[string]time.Time{}
@@ -62,7 +63,7 @@ func (h *History) forgetUntil(target string, until time.Time) {
 	}
 }
 
-// edited needs the lock.
+// edited counts a local change, and wakes those who wait for one. The caller holds the lock.
 func (h *History) edited() {
 	h.version++
 	h.changed.Ring()

@@ -10,17 +10,16 @@ import (
 // This file turns a reboot into an "off", which is the proof, and an "on" that nobody waits for. That happens on the node that runs the
 // device, because the DC may be the target.
 
-// Switchboard runs the fence devices of one node. Make it with [NewSwitchboard], keep its Run going, and pass each call to
-// [Switchboard.Use]. Run switches rebooted machines on again, and Problems lists those that have stayed off. It is safe for concurrent
-// use.
+// Switchboard runs the fence agents of one node. Make it with [NewSwitchboard], keep its Run going, and pass each call
+// to [Switchboard.Use]. Problems lists the machines that have stayed off. It is safe for concurrent use.
 type Switchboard struct {
 	agent     func(context.Context, Call) resources.Result
 	isRunning func(context.Context, Call) bool
 	*restorer
 }
 
-// NewSwitchboard makes one, which switches nothing on before its Run. agent runs a fence agent once, within the call's timeout.
-// refute is asked when a device has reported a call's target as off, and says whether that node is running.
+// NewSwitchboard returns a Switchboard. agent runs a fence agent once, within the call's timeout. isRunning checks
+// whether the target is in fact running when a device reports it as off.
 func NewSwitchboard(agent func(context.Context, Call) resources.Result, isRunning func(context.Context, Call) bool) *Switchboard {
 	return &Switchboard{agent, isRunning, newRestorer(agent)}
 }
@@ -46,11 +45,12 @@ func (s *Switchboard) Use(ctx context.Context, c Call) resources.Result {
 	return res
 }
 
-// isFencing says whether the call is meant to fence its target.
+// isFencing reports whether the call is meant to fence its target.
 func (c Call) isFencing() bool {
 	return c.Target != "" && (c.Action == c.Device.Action("off") || c.Action == c.Device.Action("reboot"))
 }
 
+// reboot splits a reboot into an "off" and a queued "on", unless the agent reboots in another way.
 func (s *Switchboard) reboot(ctx context.Context, c Call) resources.Result {
 	res := s.agent(ctx, Call{Device: c.Device, Action: actionMetadata, Timeout: c.Timeout})
 	if !ok(res) {
@@ -98,7 +98,7 @@ const (
 // guestStateWithin bounds the delay of a fencing by a status that hangs.
 const guestStateWithin = 20 * time.Second
 
-// guestState asks only once, and only a hypervisor: in a pair, the time until the power is cut is scarce.
+// guestState returns the power state of a virtual machine. It asks only once, because a pair has little time to fence.
 func guestState(ctx context.Context, c Call, agent func(context.Context, Call) resources.Result) guest {
 	if !c.Device.isVirtual() {
 		return noGuest
@@ -113,5 +113,6 @@ func guestState(ctx context.Context, c Call, agent func(context.Context, Call) r
 	return guestUnknown
 }
 
-// mayStart says whether a reboot may end with "on". That would resume a hibernated machine, or start a second copy of a migrated one.
+// mayStart reports whether a reboot may end with "on". For a guest that was not running, "on" could resume it from
+// hibernation, or start a second copy after a migration, so that takes a user's request.
 func (g guest) mayStart(c Call) bool { return g == noGuest || g == guestOn || c.Purpose() == Requested }

@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-// This file finds out whether the devices would fence a running node. It only asks them questions.
+// This file tests whether the devices could fence a running node. It only queries them, and never switches anything.
 
 // Verify returns the fault of one of the setup's devices for a target. Each question may take the timeout.
 // That the device does not know the target is a fault only if no other device does.
@@ -49,7 +49,7 @@ func (s Setup) DevicesFor(target string) (all []Device) {
 	return all
 }
 
-// verify says whether a device that works is one for the target.
+// verify tests one device. able is true if the device can fence the target.
 func (f *fencing) verify(ctx context.Context, d Device) (able bool, _ error) {
 	agent, err := f.metadata(ctx, d)
 	if err != nil {

@@ -17,18 +17,18 @@ import (
 	"systole/resources"
 )
 
-// This file names the cause for a service that would not fail over.
+// This file explains why a service would not fail over. It only names the cause, and never changes the verdict to ready.
 
-// search has what all losses of one cluster share.
+// search holds the data that the simulated losses of all nodes share.
 type search struct {
 	*Cluster
-	simulates    bool
-	dependencies division.Dependencies // only if it plays
-	allowed      constraints
+	simulates    bool                        // the cluster is small enough to simulate
+	dependencies division.Dependencies       // set only if simulates is true
+	allowed      constraints                 // where each resource may run now
 	running      map[string]*status.Resource // an instance of each primitive that does its work
 	unmanaged    map[string]*status.Resource // an instance of each primitive that the cluster leaves alone
-	workers      []*status.Node
-	variants     map[variant]constraints
+	workers      []*status.Node              // the nodes that can run resources
+	variants     map[variant]constraints     // caches constraintsFor
 }
 
 func newSearch(c *Cluster) *search {
@@ -56,10 +56,10 @@ func newSearch(c *Cluster) *search {
 	return x
 }
 
-// whyUnconfirmed is for a service that would start with proof of the loss.
+// whyUnconfirmed returns the cause for a service that would start only after an administrator has confirmed the loss.
 func (l *loss) whyUnconfirmed(s *Service) Cause {
 	takeover := pair.Read(l.view.Options()).Takeover
-	if l.blocker.Reason == Unconfirmed && takeover == pair.Everything { // data stays with an unmanaged user
+	if l.blocker.Reason == Unconfirmed && takeover == pair.Everything { // shared data does not move while an unmanaged resource uses it
 		users := reachableFrom(l.dependencies.Dependents, slices.Concat(s.Resources, s.Needs))
 		return cmp.Or(l.firstUnmanaged(slices.Concat(s.Needs, users)), l.blocker)
 	}
@@ -89,7 +89,7 @@ func (l *loss) whyUnconfirmed(s *Service) Cause {
 	return Cause{Reason: Unconfirmed, Subject: unknown}
 }
 
-// whyUnplaced is for primitives that would not start even with proof. Prerequisites come first in the list.
+// whyUnplaced returns the cause for a service that would not start even with proof. It examines prerequisites first.
 func (l *loss) whyUnplaced(s *Service) Cause {
 	missing := l.confirmed.lacking(slices.Concat(s.Needs, s.Resources))
 	var found Cause
@@ -109,7 +109,7 @@ func (l *loss) whyUnplaced(s *Service) Cause {
 	return cmp.Or(l.firstUnmanaged(s.Needs), Cause{Reason: NoPlace, Subject: missing[0]})
 }
 
-// placementBlocker is what keeps a primitive from all other nodes; zero if one of them is open to it.
+// placementBlocker returns what keeps a primitive off all other nodes; zero if one of them could take it.
 func (l *loss) placementBlocker(primitive string) Cause {
 	r := l.running[primitive]
 	candidates := l.candidates(l.allowed, r)
@@ -135,7 +135,7 @@ func (l *loss) placementBlocker(primitive string) Cause {
 // refusals are the answers of an agent that cannot work on a node, whatever the fail count.
 var refusals = []resources.Code{resources.ErrArgs, resources.ErrPerm, resources.ErrInstalled}
 
-// nodeBlocker is why a node that the constraints allow would not take a resource.
+// nodeBlocker returns why a node that the constraints allow would not take a resource; zero if it would.
 func (l *loss) nodeBlocker(r *status.Resource, n *status.Node) Cause {
 	switch {
 	case !n.Online, n.Unclean, n.Shutdown, n.Pending:
@@ -157,6 +157,7 @@ func (l *loss) nodeBlocker(r *status.Resource, n *status.Node) Cause {
 	return Cause{}
 }
 
+// promotionBlocker blames the promotion if a promoted primitive has a node that could otherwise take it.
 func (l *loss) promotionBlocker(primitive string) Cause {
 	r := l.running[primitive]
 	for _, n := range l.candidates(l.allowed, r) {
@@ -167,7 +168,7 @@ func (l *loss) promotionBlocker(primitive string) Cause {
 	return Cause{}
 }
 
-// antiColocated finds a mandatory anti-colocation, by which the owner has said that the resource gives way.
+// antiColocated finds a mandatory anti-colocation, by which the administrator has chosen that the resource gives way.
 func (l *loss) antiColocated(primitive string) Cause {
 	top := l.s.Top(l.running[primitive].Index)
 	for _, b := range l.allowed.Bonds {
@@ -200,13 +201,14 @@ func (l *loss) candidates(k constraints, r *status.Resource) (nodes []*status.No
 	return nodes
 }
 
-// variant is a CIB without its first few temporary constraints, in which all nodes may have the transient attributes of one.
+// variant describes a modified CIB, with which whyNotAllowed tests what keeps a resource off the other nodes.
 type variant struct {
-	lifted int
-	like   string
+	lifted int    // how many of the temporary constraints are removed
+	like   string // the node whose transient attributes all nodes get; "" for none
 }
 
-// whyNotAllowed tells the lasting constraints from those that hold for the moment, by trying without the latter.
+// whyNotAllowed finds out why constraints allow no other node. It removes the temporary ones, such as a "crm resource
+// ban", one by one, and then equalises the node attributes. If neither helps, the resource is confined on purpose.
 func (l *loss) whyNotAllowed(r *status.Resource) Cause {
 	if !l.simulates { // each variant costs as much as reading the CIB
 		return Cause{}
@@ -232,6 +234,7 @@ func (l *loss) whyNotAllowed(r *status.Resource) Cause {
 
 func isTemporary(e *cib.Element) bool { return model.ByHand(e) || isDRBDFence(e) }
 
+// isDRBDFence reports whether DRBD has added a constraint to keep an outdated disk from being promoted.
 func isDRBDFence(e *cib.Element) bool { return strings.HasPrefix(e.ID(), pair.HoldPrefix) }
 
 func (x *search) temporary() (all []*cib.Element) {

@@ -33,16 +33,16 @@ type Facts struct {
 	// Pair is set on a machine of a running pair.
 	Pair *pair.Report
 
-	// configOnly asks for the waits although no daemon has said how long its stops take.
-	configOnly bool
+	configOnly bool // report waits although no daemon has recorded how long its stops take
 }
 
+// apart reports whether this node is in a pair that waits because its machines have lost contact.
 func (f Facts) apart() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
 
 // Devices returns the ways in which some nodes could fence a target, and how long the devices are configured to wait.
 type Devices func(v *effective.View, target string, survivors []string, paired bool) (ways []Way, delay time.Duration)
 
-// Cluster is a cluster whose nodes can be lost on paper. It belongs to one goroutine.
+// Cluster is a snapshot of a cluster in which the loss of nodes can be simulated. It belongs to one goroutine.
 type Cluster struct {
 	facts  Facts
 	s      *status.Status
@@ -50,13 +50,13 @@ type Cluster struct {
 	doc    *cib.CIB
 	voters quorum.Voters
 	online []string
-	peerOf map[string]string // empty unless the cluster is a pair
-	until  time.Time
+	peerOf map[string]string // maps each machine of a pair to the other; empty without a pair
+	until  time.Time         // see [Forecast.Until]
 
 	members, auxiliaries []string
 }
 
-// Read fails if the document is no CIB.
+// Read returns the cluster that the facts describe. It fails if the document is no CIB.
 func Read(f Facts) (*Cluster, error) {
 	s := f.Status
 	doc, err := cib.FromRoot(s.Source)
@@ -96,7 +96,7 @@ func (c *Cluster) paired() bool { return len(c.peerOf) > 0 }
 
 func (c *Cluster) isAuxiliary(node string) bool { return slices.Contains(c.auxiliaries, node) }
 
-// inPair is false for an auxiliary, whose loss the pair handles as a majority would.
+// inPair reports whether a node is one of the two machines of a pair. An auxiliary is not.
 func (c *Cluster) inPair(node string) bool { return c.peerOf[node] != "" }
 
 // Pair returns the two machines, in order; nil unless the cluster has a pair.
@@ -104,7 +104,8 @@ func (c *Cluster) Pair() []string {
 	return slices.SortedFunc(maps.Keys(c.peerOf), status.CompareNames)
 }
 
-// bothArmed goes by the votes on an auxiliary, which does not hear the pair's pulses.
+// bothArmed reports whether both machines of a pair are ready to take over. An auxiliary gets no heartbeats of the
+// pair, so there it is enough that both vote.
 func (c *Cluster) bothArmed() bool {
 	if c.facts.Pair != nil {
 		return c.facts.Pair.BothArmed()
@@ -112,10 +113,10 @@ func (c *Cluster) bothArmed() bool {
 	return len(c.voters) == len(c.peerOf)
 }
 
-// assumedWatchdog stands for the timeout of a watchdog that only the option have-watchdog tells of.
+// assumedWatchdog is the timeout assumed for a watchdog that is known only from the option have-watchdog.
 const assumedWatchdog = 5 * time.Second
 
-// assumePromises records what the nodes would promise with this configuration.
+// assumePromises fills in, for a CIB file, how each node would behave without a lease under this configuration.
 func (c *Cluster) assumePromises() {
 	if c.paired() {
 		online := slices.DeleteFunc(c.Pair(), func(node string) bool { return !slices.Contains(c.online, node) })
@@ -145,7 +146,7 @@ func (c *Cluster) assumePromisesOf(nodes []string, layout division.Layout, budge
 
 func (c *Cluster) configuredPolicy() lease.Policy { return division.EndPolicy(c.view.Options(), false) }
 
-// applied ignores refusals: what is not recorded lets nothing start.
+// applied applies entries to a CIB. It ignores refusals, which only make the forecast more pessimistic.
 func applied(doc *cib.CIB, entries ...command.Entry) *cib.CIB {
 	for _, e := range entries {
 		doc, _ = command.Apply(doc, e)
@@ -165,7 +166,7 @@ func (c *Cluster) survivors(lost ...string) []string {
 	return slices.DeleteFunc(slices.Clone(c.online), func(node string) bool { return slices.Contains(lost, node) })
 }
 
-// Quorate says whether there is a DC after the loss of some nodes. Any goroutine may ask.
+// Quorate reports whether there is a DC after the loss of some nodes. Any goroutine may ask.
 func (c *Cluster) Quorate(lost ...string) bool {
 	left := c.survivors(lost...)
 	if c.paired() {

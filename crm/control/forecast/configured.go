@@ -17,7 +17,7 @@ import (
 
 // This file judges a configuration by itself, as if all nodes were online and nothing had failed.
 
-// Obstacles lists what keeps the loss of a node from being proven.
+// Obstacles lists what would keep the cluster from proving that a lost node has stopped, such as a missing fence device.
 func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
 	doc, err := allOnline(withoutServices(v), nil, v.Now)
 	if err != nil {
@@ -38,7 +38,7 @@ func Obstacles(v *effective.View, devices Devices) (causes []Cause) {
 	return causes
 }
 
-// withoutServices returns the configuration; a large one without its services, on which no obstacle depends.
+// withoutServices returns the configuration. From a large one it removes all resources except for fence devices.
 func withoutServices(v *effective.View) *cib.Element {
 	configuration := v.Config.Source.Child("configuration")
 	if canSimulate(len(v.Resources()), len(v.Config.Nodes)) || len(v.Resources()) == 0 {
@@ -55,7 +55,8 @@ func withoutServices(v *effective.View) *cib.Element {
 	return configuration.ReplaceChild(slices.Index(configuration.Children(), section), section.WithChildren(kept...))
 }
 
-// Configured is the forecast once everything has started. It is empty for a large configuration. Its waits lack the stop timeouts.
+// Configured returns the forecast for the time when everything has started; empty for a large configuration. Its waits
+// do not include the stop timeouts.
 func Configured(v *effective.View, devices Devices) Forecast {
 	if !canSimulate(len(v.Resources()), len(v.Config.Nodes)) {
 		return Forecast{}

@@ -10,15 +10,16 @@ import (
 
 // This file finds out whether a node could be fenced.
 
-// fenceOutlook is the prospect of fencing one node.
+// fenceOutlook says whether and how one node could be fenced.
 type fenceOutlook struct {
-	ways    []Way // those that are not known to fail; none for a watchdog
-	delay   time.Duration
-	blocker Cause
+	ways    []Way         // those that are not known to fail; none for a watchdog
+	delay   time.Duration // the configured delays, or the wait for the watchdog
+	blocker Cause         // why it could not; zero if it could
 }
 
 func (f fenceOutlook) works() bool { return f.blocker == Cause{} }
 
+// fenceOutlook finds the ways in which the survivors could fence a target, with its watchdog as the last resort.
 func (c *Cluster) fenceOutlook(target string, survivors []string) fenceOutlook {
 	if c.facts.Devices == nil {
 		return fenceOutlook{}
@@ -47,7 +48,7 @@ func (c *Cluster) fenceOutlook(target string, survivors []string) fenceOutlook {
 	return f
 }
 
-// unusable says that no survivor may run a device, or that it has failed on all of them and has not recovered.
+// unusable reports whether no survivor may run a device, or that it has failed on all of them and has not recovered.
 func (c *Cluster) unusable(d Device) bool {
 	return !slices.ContainsFunc(d.Nodes, func(name string) bool {
 		node, _ := c.s.Node(name)

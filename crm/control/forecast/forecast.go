@@ -1,6 +1,6 @@
 // Package forecast says whether each service would fail over if its node failed now: where to and after what wait, or why not.
 //
-// It is pure, and decides nothing itself: it plays the loss with the code that the daemon runs. See DESIGN.md.
+// It is pure, and has no rules of its own: it simulates the loss with the code that the daemon runs. See DESIGN.md.
 package forecast
 
 import (
@@ -52,7 +52,7 @@ type Service struct {
 // Whole is the name of the service that this is, or is part of.
 func (s Service) Whole() string { return cmp.Or(s.PartOf, s.Name) }
 
-// Wholes has one forecast for each whole service on a node: that of its worst part, and of those the slowest.
+// Wholes merges the forecasts of a service's parts on each node. The worst verdict wins, and then the longest wait.
 func Wholes(parts []Service) (all []Service) {
 	type key struct{ name, node string }
 	index := map[key]int{}
@@ -153,7 +153,7 @@ const (
 	DrillFailed Reason = "drill-failed"
 	NodeTrouble Reason = "node-trouble" // Node does not work properly, or is yet to be fenced
 
-	TooLarge  Reason = "too-large" // the loss was not played
+	TooLarge  Reason = "too-large" // the loss was not simulated
 	Unchecked Reason = "unchecked" // the check of Subject on Node did not finish; without Subject, none of its checks did
 )
 

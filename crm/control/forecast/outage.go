@@ -9,7 +9,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file says which nodes the services cannot do without: after a crash, and after a shutdown in good order.
+// This file finds the nodes that the services cannot do without, after a crash or after a clean shutdown.
 
 // vital returns the nodes without each of which there would be no quorum, if that stops the services of the others.
 func (c *Cluster) vital() (nodes []string) {
@@ -62,7 +62,7 @@ func anyOf(nodes []string) string {
 	return strings.Join(nodes[:last], ", ") + " or " + nodes[last]
 }
 
-// Departure is how nodes go away in good order.
+// Departure is a way in which nodes leave cleanly.
 type Departure uint8
 
 // The departures.
@@ -90,8 +90,8 @@ func (o Outage) String() string {
 	return "without " + Some(o.Nodes) + ", no node can run " + Some(o.Services)
 }
 
-// Depart says what would stop. That is nothing if all members go, which can only be meant, and in maintenance, in which
-// a node leaves its resources running. In a cluster that is too large to be played, it finds only a lack of quorum.
+// Depart returns what would stop if some nodes left. That is nothing if all members go, which must be intended, or in
+// maintenance mode, where resources keep running. In a cluster too large to simulate, it finds only a lack of quorum.
 func Depart(f Facts, how Departure, nodes ...string) Outage {
 	c, err := Read(f)
 	if err != nil || len(nodes) >= len(c.members) || c.s.Options.Maintenance {
@@ -115,7 +115,7 @@ func Depart(f Facts, how Departure, nodes ...string) Outage {
 	return o
 }
 
-// quorateAfter counts on the DC to give a vote to each node that stays and may have one.
+// quorateAfter reports whether quorum survives a departure. It assumes that the DC passes votes on to non-voters.
 func (c *Cluster) quorateAfter(how Departure, nodes []string) bool {
 	if c.paired() {
 		return c.Quorate(nodes...)

@@ -8,8 +8,8 @@ import (
 	"systole/resources"
 )
 
-// This file is about services that follow a primary which another program chooses. That program may choose any node, so
-// the loss is played as if the check passed wherever it runs. What still keeps the service from moving is a real cause.
+// This file handles services that follow a primary which another program chooses. That may be any node, so the
+// simulation lets the check for the primary pass everywhere. What still blocks the service is a real cause.
 
 // withAnyPrimary returns the cluster in which some checks pass on all nodes that have a result.
 func withAnyPrimary(s *status.Status, checks []catalog.Check) *status.Status {
@@ -29,7 +29,7 @@ func withAnyPrimary(s *status.Status, checks []catalog.Check) *status.Status {
 	return status.Unpack(doc.Root(), s.Now)
 }
 
-// leaveToPrimary takes back the promise of a node and a time, which the other program decides.
+// leaveToPrimary removes the target node and the wait from such a service's forecast, since the other program decides.
 func (s *Service) leaveToPrimary(checks []catalog.Check) {
 	if c, follows := catalog.Followed(checks, s.Name); follows && s.Cause.Reason == "" {
 		s.Cause = Cause{Reason: FollowsPrimary, Subject: c.Resource.BaseID}

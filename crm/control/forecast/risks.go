@@ -7,7 +7,8 @@ import (
 	"systole/crm/problem"
 )
 
-// This file takes in the open problems and the unfinished checks. That is cheap, so it is done for each answer.
+// This file downgrades a forecast by the cluster's open problems and unfinished standby checks. For example, a service
+// is at risk if its files differ on the target node. That is cheap, so it is done for each request.
 
 // TieBreakerSubject is the subject of the problem of a node that has no usable tie-breaker.
 const TieBreakerSubject = "tie-breaker"
@@ -33,8 +34,8 @@ func (f Forecast) Given(open []problem.Problem) Forecast {
 	return f
 }
 
-// Without returns the forecast without the promises that depend on a check that did not finish.
-// An empty resource stands for all checks of the node, and an empty node for all nodes.
+// Without marks the services as unchecked whose failover relies on a check that did not finish. An empty resource
+// stands for all checks of the node, and an empty node for all nodes.
 func (f Forecast) Without(resource, node string) Forecast {
 	f.Services = slices.Clone(f.Services)
 	for i := range f.Services {
@@ -47,10 +48,10 @@ func (f Forecast) Without(resource, node string) Forecast {
 	return f
 }
 
-// expectsFailover says whether the forecast is that the failover works.
+// expectsFailover reports whether the forecast is that the failover works.
 func (s Service) expectsFailover() bool { return s.Verdict == Ready || s.Verdict == Manual }
 
-// ReliesOnCheck says whether a check matters to the failover. Its arguments are those of [Forecast.Without].
+// ReliesOnCheck reports whether a check matters to the failover. Its arguments are those of [Forecast.Without].
 func (s Service) ReliesOnCheck(resource, node string) bool {
 	if resource == "" {
 		return node == "" || node == s.To
@@ -58,7 +59,7 @@ func (s Service) ReliesOnCheck(resource, node string) bool {
 	return s.involves(resource) || s.fencesWith(resource)
 }
 
-// involves says whether a resource is the service, a part of it, or a prerequisite.
+// involves reports whether a resource is the service, a part of it, or a prerequisite.
 func (s Service) involves(resource string) bool {
 	return resource == s.Name || slices.Contains(s.Resources, resource) || slices.Contains(s.Needs, resource)
 }
@@ -69,7 +70,7 @@ func (s Service) fencesWith(device string) bool {
 	})
 }
 
-// Endangers says whether a problem puts the failover at risk. One without a known target may go to any other node.
+// Endangers reports whether a problem puts the failover at risk. One without a known target may go to any other node.
 func (s Service) Endangers(p problem.Problem) bool {
 	return slices.ContainsFunc(append([]string{""}, p.Nodes...), func(node string) bool {
 		to := s
@@ -123,7 +124,7 @@ func causeIf(applies bool, c Cause) Cause {
 	return Cause{}
 }
 
-// fencingRisk is zero if there is a way to fence whose devices pass their checks. Any of a device's nodes may be the one that runs it.
+// fencingRisk returns a risk if every way to fence has a device that fails its check on a node that may run it.
 func (s Service) fencingRisk(open []problem.Problem) (risk Cause) {
 	for _, w := range s.Fencing {
 		i := slices.IndexFunc(open, func(p problem.Problem) bool {

@@ -13,7 +13,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file follows each service through the loss of its node.
+// This file builds the forecast: it lists the services that depend on one node, and simulates the loss of each such node.
 
 // Make returns the forecast from the CIB alone; see [Forecast.Given]. It is empty where the CIB is outdated: without quorum, and in a pair that is apart.
 func Make(f Facts) Forecast {
@@ -62,10 +62,10 @@ func canSimulate(resources, nodes int) bool {
 	return resources <= maxResources && resources*nodes*nodes <= maxWork
 }
 
-// providers has, for each primitive, the nodes on which it does its work.
+// providers maps each primitive to the nodes on which it runs or, in a promotable clone, is promoted.
 type providers map[string][]string
 
-// providersIn leaves out some nodes.
+// providersIn returns the providers in a status, without the lost nodes.
 func providersIn(s *status.Status, lost ...string) providers {
 	found := providers{}
 	for i := range s.Resources {
@@ -118,7 +118,7 @@ func (c *Cluster) services() (all []Service) {
 	return all
 }
 
-// loss is a course that has been played.
+// loss is the outcome of simulating the loss of one node.
 type loss struct {
 	*search
 	timeline
@@ -128,6 +128,7 @@ type loss struct {
 	confirmed providers
 }
 
+// simulateLoss runs the timeline of a node's loss and, if that ends without proof, an administrator's confirmation.
 func (x *search) simulateLoss(node string) *loss {
 	l := &loss{search: x, node: node, timeline: x.timeline(node, x.survivors(node))}
 	if !x.Quorate(node) && !x.paired() {
@@ -189,12 +190,13 @@ func (l *loss) forecastService(s *Service) {
 	}
 }
 
-// inMaintenance says that the lost node alone is, so that the cluster neither monitors nor recovers its resources.
+// inMaintenance reports whether the lost node, but not the whole cluster, is in maintenance, so nothing is recovered.
 func (l *loss) inMaintenance() bool {
 	n, known := l.s.Node(l.node)
 	return known && n.Maintenance && !l.s.Options.Maintenance
 }
 
+// markReady fills in the target, and the wait until the first stage from which the whole service runs.
 func (l *loss) markReady(s *Service) {
 	first := len(l.reached) - 1
 	for first > 0 && len(l.reached[first-1].lacking(s.Resources)) == 0 {
@@ -207,7 +209,7 @@ func (l *loss) markReady(s *Service) {
 	}
 }
 
-// estimate finds what is certain without a plan.
+// estimate is the forecast for a cluster too large to simulate. It finds only the blockers that need no plan.
 func (l *loss) estimate(s *Service) {
 	s.Cause = l.placementBlocker(s.Resources[0])
 	for _, id := range s.Resources[1:] {
@@ -225,7 +227,7 @@ func (l *loss) estimate(s *Service) {
 	s.Stuck = s.Resources
 }
 
-// reachableFrom returns the other primitives to which edges lead from some.
+// reachableFrom returns the other primitives that the edges lead to from the given ones, sorted.
 func reachableFrom(edges division.Edges, primitives []string) []string {
 	own := division.IDs{}
 	for _, id := range primitives {

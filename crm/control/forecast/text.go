@@ -12,9 +12,9 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file puts a forecast into words.
+// This file formats forecasts for users: the reason, the remedy and the summary line.
 
-// wording is what is said of a reason. SUBJECT and NODE stand for the fields of the cause, COMMAND for the command.
+// wording has the texts for a reason. SUBJECT and NODE stand for the fields of the cause, COMMAND for the command.
 type wording struct{ clause, remedy, command string }
 
 const pairChoices = "configure a fence device and set stonith-enabled=true, or set two-node-takeover"
@@ -82,7 +82,7 @@ func (c Cause) fill(text string) string {
 	return strings.NewReplacer("SUBJECT", c.Subject, "NODE", cmp.Or(c.Node, "a failed node")).Replace(text)
 }
 
-// String is a clause: "b is in standby".
+// String describes the cause as a clause: "b is in standby".
 func (c Cause) String() string {
 	if c.Reason == Unconfirmed && c.Subject != "" {
 		c.Reason = UnknownService
@@ -90,7 +90,7 @@ func (c Cause) String() string {
 	return c.fill(cmp.Or(c.wording().clause, string(c.Reason))) // a later release may have more reasons
 }
 
-// Command is the one that the remedy recommends; "" if there is none.
+// Command returns the command that the remedy recommends; "" if there is none.
 func (c Cause) Command() string { return c.fill(c.wording().command) }
 
 // Remedy says in sentences what to do for a service that is blocked.
@@ -104,7 +104,7 @@ var verdictWords = map[Verdict]string{
 	Blocked: "not possible", Unknown: "not checked",
 }
 
-// Outlook is a few words: "ready, to b (begins within 6 s)".
+// Outlook describes the forecast in a few words: "ready, to b (begins within 6 s)".
 func (s Service) Outlook() string {
 	switch s.Verdict {
 	case Ready:
@@ -115,7 +115,7 @@ func (s Service) Outlook() string {
 	return fmt.Sprintf("%s (%v)", verdictWords[s.Verdict], s.briefCause())
 }
 
-// briefCause blames a risk on the service instead of one of its resources, which the problem behind the risk names.
+// briefCause returns the cause, in which a risk names the whole service instead of one of its resources.
 func (s Service) briefCause() Cause {
 	cause := s.Cause
 	if s.Verdict == AtRisk && slices.Contains(s.Resources, cause.Subject) {
@@ -124,7 +124,7 @@ func (s Service) briefCause() Cause {
 	return cause
 }
 
-// within rounds up to whole seconds.
+// within formats a wait, rounded up to whole seconds; "" for none.
 func within(wait time.Duration) string {
 	if wait == 0 {
 		return ""
@@ -145,7 +145,7 @@ func Compare(a, b Service) int {
 	return slices.Index(worstFirst, a.Verdict) - slices.Index(worstFirst, b.Verdict)
 }
 
-// Summary is one short line, the worst first; "" if no service runs.
+// Summary describes all services in one line, the worst verdict first; "" if no service runs.
 func (f Forecast) Summary() string {
 	f.Services = Wholes(f.Services)
 	var parts []string
@@ -170,7 +170,7 @@ func (f Forecast) Summary() string {
 	return strings.Join(parts, "; ")
 }
 
-// detail is what services with the same verdict have in common.
+// detail describes what services with the same verdict have in common.
 func detail(services []Service) string {
 	slowest := slices.MaxFunc(services, func(a, b Service) int { return cmp.Compare(a.WaitMS, b.WaitMS) })
 	switch {

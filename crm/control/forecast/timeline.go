@@ -16,27 +16,28 @@ import (
 	"systole/crm/status"
 )
 
-// This file plays the loss of a node, stage by stage.
+// This file simulates the loss of a node as a timeline of stages, such as "its lease expires" and "it is fenced". At
+// each stage, it records what the daemon would record, and runs the scheduler until nothing is left to do.
 
-// timeline is what the cluster does by itself after the loss of a node.
+// timeline is the sequence of what the cluster does by itself after the loss of a node.
 type timeline struct {
-	stages []stage
-	// blocker is why the last stage is no proof of the loss; zero if it is one.
-	blocker Cause
+	stages  []stage
+	blocker Cause // why the last stage is no proof of the loss; zero if it is one
 }
 
-// stage is a moment at which more may start elsewhere.
+// stage is a moment at which more resources may start elsewhere.
 type stage struct {
-	after time.Duration
-	ways  []Way // set if it is a fencing by a device
-	// enter returns the CIB with what the DC records, and the CIB from which it plans. The latter is nil if nothing is released.
+	after time.Duration // the time since the failure
+	ways  []Way         // set if it is a fencing by a device
+	// enter returns the CIB with what the DC records, and the CIB that it plans from; nil if nothing may start yet.
 	enter func(*cib.CIB) (recorded, input *cib.CIB)
 }
 
-// Obstacle says why a cluster with quorum would get no proof of a node's loss; zero if it would.
+// Obstacle returns why a cluster with quorum would get no proof that a lost node has stopped; zero if it would.
 func (c *Cluster) Obstacle(node string) Cause { return c.timeline(node, c.survivors(node)).blocker }
 
-// Without returns the cluster as it comes to rest after the loss of some nodes, if no administrator helps and quorum holds.
+// Without returns the status after the loss of some nodes, once the cluster is idle. It assumes quorum, and no help
+// from an administrator.
 func (c *Cluster) Without(lost ...string) *status.Status {
 	doc := c.doc
 	if len(lost) > 1 { // none of them may take over from another
@@ -62,6 +63,7 @@ func (c *Cluster) timeline(lost string, survivors []string) timeline {
 	return c.majorityTimeline(lost, survivors)
 }
 
+// majorityTimeline is the timeline of a node that loses its lease from a DC with a majority.
 func (c *Cluster) majorityTimeline(lost string, survivors []string) (k timeline) {
 	node, _ := c.s.Node(lost)
 	promise := command.RecordOf(c.doc, lost).Promise
@@ -105,6 +107,7 @@ func (c *Cluster) majorityTimeline(lost string, survivors []string) (k timeline)
 	return k
 }
 
+// verdictStage is the stage at which the DC reaches a verdict, such as "lease expired", about the lost node.
 func (c *Cluster) verdictStage(lost string, verdict lease.EventKind, after time.Duration) stage {
 	return stage{after: after, enter: func(doc *cib.CIB) (_, _ *cib.CIB) { return controller.Foresee(doc, lost, verdict, c.s.Now) }}
 }
@@ -115,6 +118,7 @@ func (c *Cluster) fenceStage(lost string, f fenceOutlook, begins time.Duration) 
 	return st
 }
 
+// pairTimeline is the timeline of one machine of a two-node cluster.
 func (c *Cluster) pairTimeline(lost string) (k timeline) {
 	survivor := c.peerOf[lost]
 	switch {
@@ -146,7 +150,7 @@ func (c *Cluster) pairTimeline(lost string) (k timeline) {
 	return k
 }
 
-// unfencedPair tells a choice of manual failover from what an owner does not expect.
+// unfencedPair returns why a pair without fencing takes nothing over: by choice, or by a setting that may surprise.
 func (c *Cluster) unfencedPair(survivor string) Cause {
 	_, chosen := c.view.Options().Lookup("two-node-takeover")
 	node, _ := c.s.Node(survivor)
@@ -159,6 +163,7 @@ func (c *Cluster) unfencedPair(survivor string) Cause {
 	return Cause{Reason: Unconfirmed}
 }
 
+// side describes one machine of a pair for [pair.Foresee]: what it has promised, and what it runs.
 func (c *Cluster) side(name string) pair.Side {
 	record := command.RecordOf(c.doc, name)
 	side := pair.Side{Name: name, Promise: record.Promise, Own: map[string]bool{}}
@@ -177,7 +182,7 @@ func (c *Cluster) side(name string) pair.Side {
 // maxRounds is how many plans a stage may take to come to rest.
 const maxRounds = 6
 
-// simulateStage returns the CIB at the end of a stage.
+// simulateStage enters a stage, simulates plans until the cluster is idle, and returns the resulting CIB.
 func (c *Cluster) simulateStage(doc *cib.CIB, st stage) *cib.CIB {
 	for range maxRounds {
 		recorded, input := st.enter(doc)

@@ -35,6 +35,7 @@ var metaSwitches = []metaSwitch{
 	{"is-managed", false, MetaIsManaged, DefaultIsManaged},
 }
 
+// isSet reports whether a value of the attribute makes a resource unmanaged.
 func (m metaSwitch) isSet(text string) bool {
 	value, valid := cib.ParseBool(text)
 	return valid && value == m.unmanages

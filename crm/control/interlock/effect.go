@@ -5,15 +5,15 @@ import (
 	"systole/resources"
 )
 
-// effect is a set of the things that an action does to its resource.
+// effect is a bit set of what an action does to its resource.
 type effect uint8
 
 const (
-	up effect = 1 << iota
-	down
-	notifies // it is a notification
-	cleansUp // it ends a monitor, or deletes records
-	monitors // it is a probe or a monitor
+	up       effect = 1 << iota // it starts or promotes it
+	down                        // it stops or demotes it
+	notifies                    // it is a notification
+	cleansUp                    // it ends a monitor, or deletes records
+	monitors                    // it is a probe or a monitor
 
 	anyChange = up | down | notifies | cleansUp
 	anyEffect = anyChange | monitors
@@ -35,5 +35,5 @@ func effectOf(a *transition.Action) effect {
 	return monitors
 }
 
-// Changes says whether the withheld action would start, stop, move or reload a resource, or change its role.
+// Changes reports whether the withheld action would start, stop, move or reload a resource, or change its role.
 func (w Wait) Changes() bool { return w.Action.Resource != nil && effectOf(w.Action)&(up|down) != 0 }

@@ -1,5 +1,6 @@
-// Package interlock takes out of a plan what must wait for operations that earlier plans have begun. The controller calls it. It never adds
-// or reorders an action, and it is pure. DESIGN.md has the rules I1 to I12.
+// Package interlock removes from a new plan the actions that must wait for operations which earlier plans have begun.
+// For example, while a database is still starting, its file system is not stopped and its web server is not started.
+// The controller calls it. It is pure, and never adds or reorders an action. DESIGN.md has the rules I1 to I12.
 package interlock
 
 import (
@@ -14,10 +15,8 @@ import (
 // Running is an action that has begun and has no result yet.
 type Running struct {
 	*transition.Action
-	// Aside says that the plan was made without this instance of a clone.
-	Aside bool
-	// Unanswered says that it is a start or a promotion on a node that has fallen silent.
-	Unanswered bool
+	Aside      bool // the plan was made without this instance of a clone
+	Unanswered bool // it is a start or a promotion on a node that has fallen silent
 }
 
 // Wait is a withheld action, and the running one that is the cause.
@@ -47,14 +46,14 @@ func (t *Ties) Withhold(g *transition.Graph, running []Running, isLost func(node
 // anywhere stands for every node.
 const anywhere = ""
 
-// hold is a ban on some motions of a primitive on a node.
+// hold forbids the actions with certain effects on a primitive, on one node or anywhere.
 type hold struct {
 	id      string
 	node    string
 	effects effect
 }
 
-// filter is one call of Withhold.
+// filter is the state of one call of Withhold.
 type filter struct {
 	*Ties
 	isLost     func(node string) bool
@@ -62,8 +61,8 @@ type filter struct {
 	onNode     map[string][]*transition.Action
 	successors map[transition.ActionID][]*transition.Action
 
-	cause    *transition.Action                         // the running action whose turn it is
-	withheld map[transition.ActionID]*transition.Action // with the cause
+	cause    *transition.Action                         // the running action that is being examined
+	withheld map[transition.ActionID]*transition.Action // maps each withheld action to its cause
 	// The holds that are in force, and those that were passed on to dependents and to prerequisites.
 	held, passedDown, passedUp map[hold]bool
 }
@@ -92,7 +91,8 @@ func newFilter(t *Ties, g *transition.Graph, isLost func(string) bool) *filter {
 
 func primitiveOf(a *transition.Action) string { return status.BaseName(a.Resource.ID) }
 
-// besideOperation is rules I1 to I6.
+// besideOperation withholds what conflicts with a running operation: actions on the same resource, starts of its
+// dependents, stops of its prerequisites, and the shutdown of its node (rules I1 to I6).
 func (s *filter) besideOperation(r Running) {
 	id := primitiveOf(r.Action)
 	for _, node := range r.Nodes() {
@@ -122,7 +122,8 @@ func (s *filter) besideOperation(r Running) {
 	}
 }
 
-// besideUnanswered is rule I12. A clone's dependents on other nodes do not need one more instance.
+// besideUnanswered withholds the starts of what depends on an unanswered start or promotion (rule I12). After the start
+// of a clone instance, that applies only on its node.
 func (s *filter) besideUnanswered(a *transition.Action) {
 	id, reach := primitiveOf(a), anywhere
 	if r, configured := s.View.Resource(id); configured && a.Is(resources.ActionStart) {
@@ -133,7 +134,8 @@ func (s *filter) besideUnanswered(a *transition.Action) {
 	s.holdDependents(hold{id, reach, up})
 }
 
-// besideNodeAction is rule I9, for a node that may be back before its fence device has answered.
+// besideNodeAction withholds actions on a node that is being fenced, unfenced or shut down (rule I9). The node may be
+// back before its fence device has answered.
 func (s *filter) besideNodeAction(r *transition.Action) {
 	s.withholdOn(r.Node, func(a *transition.Action) bool {
 		if r.Unfences() {
@@ -143,7 +145,7 @@ func (s *filter) besideNodeAction(r *transition.Action) {
 	})
 }
 
-// adoptFencing is the rest of rule I9. What does not wait for the fencing goes on, as it would have in the first plan.
+// adoptFencing withholds a second fencing of the same node, and what waits for it (rule I9). All else goes on.
 func (s *filter) adoptFencing(r *transition.Action) {
 	if !r.Fences() {
 		return
@@ -177,7 +179,7 @@ func (s *filter) takeOut(a *transition.Action, then func(*transition.Action)) {
 	}
 }
 
-// besideWithheld is rule I8.
+// besideWithheld withholds what must not overtake a withheld start or stop of a resource (rule I8).
 func (s *filter) besideWithheld(a *transition.Action) {
 	if a.Kind != transition.KindResource || effectOf(a)&(up|down) == 0 {
 		return
@@ -190,7 +192,7 @@ func (s *filter) besideWithheld(a *transition.Action) {
 	}
 }
 
-// affectedNode is where the dependents of a withheld action's resource rely on it.
+// affectedNode returns where dependents rely on an action's resource: its node for a replicated one, or else anywhere.
 func (s *filter) affectedNode(a *transition.Action) string {
 	if r, configured := s.View.Resource(primitiveOf(a)); configured && s.Replicated(r) && len(a.Nodes()) == 1 {
 		return a.Node
@@ -220,7 +222,7 @@ func (s *filter) holdAll(ids []string, node string, effects effect) {
 func (s *filter) holdDependents(of hold)    { s.passOn(of, s.Dependents, s.passedDown) }
 func (s *filter) holdPrerequisites(of hold) { s.passOn(of, s.Needs, s.passedUp) }
 
-// passOn puts a hold on all that the edges lead to from its primitive.
+// passOn applies a hold to all primitives that the edges lead to, directly or not.
 func (s *filter) passOn(h hold, edges division.Edges, passed map[hold]bool) {
 	if passed[h] {
 		return

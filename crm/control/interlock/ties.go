@@ -13,7 +13,7 @@ type Ties struct {
 	consumers []string // the primitives whose utilization counts
 }
 
-// Read finds the ties.
+// Read returns the relations in a configuration.
 func Read(v *effective.View) *Ties {
 	t := &Ties{Dependencies: division.Read(v)}
 	if v.Options().Text("placement-strategy") == "default" {

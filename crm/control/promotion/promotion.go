@@ -2,7 +2,7 @@
 //
 // The scheduler decides as Pacemaker does. It takes an instance for unpromoted after a failed demote, and for stopped
 // while it has no history. So [Schedule] makes each promotion wait for the probe, stop or fencing that ends such a
-// doubt. If the plan has none, it plans again without that promotion, so that nothing is demoted or notified in vain.
+// uncertainty. If the plan has none, it plans again without that promotion, so nothing is demoted or notified in vain.
 //
 // The controller, health, explain and the forecast call it; crm_simulate does not. The package is pure.
 package promotion
@@ -25,8 +25,7 @@ import (
 // Wait is an instance that may be promoted, and that holds up the promotion of another one.
 type Wait struct {
 	activity.Instance
-	// Withheld says that the plan cannot end the doubt, and so lacks the promotion.
-	Withheld bool
+	Withheld bool // the plan cannot end the uncertainty, and so lacks the promotion
 }
 
 // String is a sentence without its full stop.
@@ -66,8 +65,8 @@ func appendWaits(waits []Wait, uncertain []audit.UncertainInstance, withheld boo
 	return waits
 }
 
-// awaitResolvers makes each promotion, and the notifications that announce it, wait for what ends its doubts. It returns
-// the doubts that end in this way, and the others.
+// awaitResolvers makes each promotion, and the notifications that announce it, wait for an action that resolves each
+// uncertain instance. It returns the instances for which there is such an action, and the others.
 func awaitResolvers(plan *scheduler.Result) (awaited, open []audit.UncertainInstance) {
 	g := plan.Graph
 	if !slices.ContainsFunc(g.Synapses, func(s transition.Synapse) bool { return s.Action.Is(resources.ActionPromote) }) {
@@ -114,9 +113,9 @@ func prerequisites(g *transition.Graph, id transition.ActionID) map[transition.A
 	return all
 }
 
-// withhold adds to the bans of the next attempt, and returns the doubts that are the reason; nil if the plan is safe.
-// It bans one promotion of each clone, because promoted-max may leave room for the others. The instance in doubt is
-// banned too, or it would take that place. Each attempt has more bans than the last, so the attempts end.
+// withhold adds bans for the next attempt, and returns the instances that are the reason; nil if the plan is safe. It
+// bans one promotion of each clone, because promoted-max may leave room for the others. The uncertain instance is
+// banned too, or it would be promoted instead. Each attempt has more bans than the last, so the attempts end.
 func withhold(plan *scheduler.Result, open []audit.UncertainInstance, banned map[command.Ban]bool) []audit.UncertainInstance {
 	if len(open) == 0 {
 		return nil

@@ -1,9 +1,7 @@
-// Package recheck saves the scheduler work that cannot lead to anything new: as
-// long as nothing it looks at has changed, and no moment has come at which time
-// alone changes its mind, a cluster with nothing to do has nothing to do.
+// Package recheck caches an empty plan, so that the periodic recheck of an idle cluster need not run the scheduler. The
+// plan stays valid until the scheduler's input changes, or a time-based rule becomes due.
 //
-// It is pure but for what a planner made by [Planner] remembers, which belongs
-// to whoever calls it: one goroutine.
+// It is pure, except for the cache inside a [Planner], which belongs to one goroutine.
 package recheck
 
 import (
@@ -14,10 +12,8 @@ import (
 	"systole/crm/control/controller"
 )
 
-// Same tells whether two documents are one to the scheduler: equal but for what it never looks at. A false answer may be
-// too careful, a true one is never wrong.
-//
-// It costs little where the documents share what did not change, as one CIB and the next do.
+// Same reports whether two CIBs are equal, except for attributes that the scheduler ignores. It may return false
+// needlessly, but never true wrongly. It is cheap where they share unchanged elements, as successive versions do.
 func Same(a, b *cib.Element) bool {
 	if a == b {
 		return true
@@ -36,7 +32,7 @@ func Same(a, b *cib.Element) bool {
 	return true
 }
 
-// ignored are the attributes that tell people what happened when, by element.
+// ignored lists by element the informational attributes that the scheduler does not read.
 var ignored = map[string][]string{
 	"cib": {"epoch", "num_updates", "admin_epoch", "cib-last-written", "update-origin", "update-client", "update-user"},
 	// How long an operation took decides nothing; when its result last changed does (failure-timeout).
@@ -44,7 +40,7 @@ var ignored = map[string][]string{
 	"node_state": {"crm-debug-origin"},
 }
 
-// sameAttrs compares the attributes in their order, which documents that were one keep.
+// sameAttrs compares the attributes that are not ignored, in order. Versions of one document keep that order.
 func sameAttrs(a, b *cib.Element) bool {
 	if cib.EqualAttrs(a, b) {
 		return true
@@ -69,14 +65,14 @@ func sameAttrs(a, b *cib.Element) bool {
 	}
 }
 
-// Rest is a moment at which a cluster had nothing to do. The zero value is none.
+// Rest is a cached empty plan with its input. The zero value is no plan.
 type Rest struct {
 	root *cib.Element
 	at   time.Time
 	plan controller.Plan
 }
 
-// After is what is worth remembering of a plan: one that does something is never made twice.
+// After returns the cache entry for a plan; the zero value unless the plan is empty.
 func After(root *cib.Element, at time.Time, p controller.Plan) Rest {
 	if p.Graph == nil || !p.Graph.Empty() {
 		return Rest{}
@@ -84,13 +80,13 @@ func After(root *cib.Element, at time.Time, p controller.Plan) Rest {
 	return Rest{root, at, p}
 }
 
-// Lasts tells whether the cluster still has nothing to do: the document is the same to the scheduler, and it is not yet
-// the moment from which the same one may mean something else. A clock that was set back ends it.
+// Lasts reports whether the cached plan is still valid: the CIB is the [Same], no time-based rule is due, and the clock
+// was not set back.
 func (r Rest) Lasts(root *cib.Element, now time.Time) bool {
 	return r.root != nil && !now.Before(r.at) && (r.plan.RecheckBy.IsZero() || now.Before(r.plan.RecheckBy)) && Same(r.root, root)
 }
 
-// Planner makes a planner that asks another one only when its answer may be new.
+// Planner wraps a planner, and calls it only when the cached plan is no longer valid.
 func Planner(ask controller.Planner) controller.Planner {
 	var rest Rest
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
