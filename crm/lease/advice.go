@@ -16,11 +16,11 @@ const (
 
 // Smallest returns the smallest detect-within that is safe with these measurements; 0 if none is.
 func Smallest(m Measured) time.Duration {
-	return firstWithout(MinDetectWithin, m, func(v Violation) bool { return !v.Warning })
+	return firstPassing(MinDetectWithin, m, func(v Violation) bool { return !v.Warning })
 }
 
-// firstWithout returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
-func firstWithout(from time.Duration, m Measured, matters func(Violation) bool) time.Duration {
+// firstPassing returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
+func firstPassing(from time.Duration, m Measured, matters func(Violation) bool) time.Duration {
 	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
 		t, err := Derive(d)
 		if err != nil {
@@ -40,7 +40,7 @@ func Remedy(t Timing, m Measured, rule string) string {
 	case ruleGiveUp:
 		return "configure fencing, or find out why timers fire late here; changing detect-within does not help"
 	}
-	if d := firstWithout(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
+	if d := firstPassing(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
 		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what is keeping this machine busy", d)
 	}
 	return "find out what is keeping this machine busy; even the largest allowed detect-within would be too short"

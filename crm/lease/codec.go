@@ -127,9 +127,9 @@ func Decode(b []byte) ([]Message, error) {
 	for len(r.rest) > 0 {
 		kind := r.byte()
 		m := r.message(kind)
-		since, told := sinceOf(m)
-		asks := m == unreached
-		if told || asks {
+		since, hasSince := sinceOf(m)
+		isUnreached := m == unreached
+		if hasSince || isUnreached {
 			m = r.message(r.byte())
 		}
 		if length, ok := leaseOf(m); ok {
@@ -147,12 +147,12 @@ func Decode(b []byte) ([]Message, error) {
 				r.bad = true
 			}
 		}
-		if told {
+		if hasSince {
 			next, ok := m.(Renewed)
 			next.Since = since
 			m, r.bad = next, r.bad || !ok
 		}
-		if asks {
+		if isUnreached {
 			next, ok := m.(Beat)
 			next.Unreached = true
 			m, r.bad = next, r.bad || !ok

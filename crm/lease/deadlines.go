@@ -12,7 +12,7 @@ type deadline struct {
 }
 
 // nextDeadline returns false if more silence changes nothing.
-func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
+func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	if n.gone {
 		return deadline{}, false
 	}
@@ -20,7 +20,7 @@ func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
 	lostAt := d.lostAt(n, suspectAt)
 	lapsedAt := leaseEnd + d.timing.GiveUp
 	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.Proves()
-	if hasQuick && n.standing == Broken && !d.fencing { // once the node is lost, they would wait for the whole ride-out
+	if hasQuick && n.verdict == Broken && !d.fencing { // once the node is lost, they would wait for the whole ride-out
 		lostAt = max(lostAt, lapsedAt+1)
 	}
 	silencedAt := d.policyDue(name, n) + d.timing.GiveUp
@@ -46,14 +46,14 @@ func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
 }
 
 // silence returns when a node that stays silent is missed, and when its lease has surely ended.
-func (d *Detector) silence(name string, n *watched) (suspectAt, leaseEnd time.Duration) {
+func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd time.Duration) {
 	longest := d.longest(n)
 	if name == d.former && n.beat.Seq == 0 {
 		end := d.elected + d.timing.FormerDC
 		if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
 			end = d.elected + Stretch(longest)
 		}
-		if d.told {
+		if d.answeredKnown {
 			end = min(end, d.answered+Stretch(longest))
 		}
 		if d.fencing {
@@ -65,30 +65,30 @@ func (d *Detector) silence(name string, n *watched) (suspectAt, leaseEnd time.Du
 	}
 	restart, last := n.record.Restart, n.last
 	if restart > 0 && n.acknowledged && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
-		restart, last = 0, max(last, n.cut) // the node has given its restart grant back, even if that is never committed
+		restart, last = 0, max(last, n.restartEnded) // the node has given its restart grant back, even if that is never committed
 	}
 	suspectAt = last + max(d.timing.DetectWithin, Stretch(restart))
 	// An earlier DC may have granted a longer lease until this DC was elected (rule N4). A node that
 	// comes back from a restart grant also keeps a lease of that length.
-	return suspectAt, max(suspectAt, n.cut+Stretch(max(longest, restart)))
+	return suspectAt, max(suspectAt, n.restartEnded+Stretch(max(longest, restart)))
 }
 
 // lostAt is when the DC stops waiting for a node. No proof depends on it.
-func (d *Detector) lostAt(n *watched, suspectAt time.Duration) time.Duration {
-	if n.writtenOff || n.seenOff || n.standing == Broken {
+func (d *Detector) lostAt(n *trackedNode, suspectAt time.Duration) time.Duration {
+	if n.writtenOff || n.seenOff || n.verdict == Broken {
 		return suspectAt
 	}
 	return max(suspectAt+n.record.RideOut.Span, n.stopping.until)
 }
 
 // policyDue is when a silent node has surely begun to act on its policy.
-func (d *Detector) policyDue(name string, n *watched) time.Duration {
+func (d *Detector) policyDue(name string, n *trackedNode) time.Duration {
 	_, leaseEnd := d.silence(name, n)
 	return leaseEnd + Stretch(n.record.RideOut.Span)
 }
 
 // giveUp is the node's give-up bound. A longer one counts as soon as a beat reports it.
-func (d *Detector) giveUp(n *watched) time.Duration {
+func (d *Detector) giveUp(n *trackedNode) time.Duration {
 	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
@@ -112,12 +112,12 @@ type stopNotice struct {
 	until time.Duration // the node is not fenced before
 }
 
-// hearStopping takes a beat that asks for no lease (rule R5).
-func (d *Detector) hearStopping(now time.Duration, b Beat, n *watched, valid bool) (answer Message, ok bool) {
+// takeStoppingBeat takes a beat that asks for no lease (rule R5).
+func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, valid bool) (answer Message, ok bool) {
 	if !d.isHeardBy(b) {
 		return Hello{DC: d.dc, Term: d.term}, valid
 	}
-	if !d.fencing || n.standing == Broken {
+	if !d.fencing || n.verdict == Broken {
 		return nil, false
 	}
 	if n.stopping.limit == 0 {

@@ -58,35 +58,35 @@ type Detector struct {
 	elected time.Duration
 	former  string
 	// answered is when the voters last answered an earlier leader; valid once told is true.
-	answered time.Duration
-	told     bool
-	earlier  time.Duration // longest lease that an earlier DC may have granted without recording it
-	looked   time.Duration // when Tick last ran
-	fencing  bool          // only fencing proves that a lost node is silent
-	nodes    map[string]*watched
-	names    []string // of nodes, sorted
-	events   []Event
+	answered      time.Duration
+	answeredKnown bool
+	earlier       time.Duration // longest lease that an earlier DC may have granted without recording it
+	lastTick      time.Duration // when Tick last ran
+	fencing       bool          // only fencing proves that a lost node is silent
+	nodes         map[string]*trackedNode
+	names         []string // of nodes, sorted
+	events        []Event
 }
 
-// watched is what the detector knows about one node.
-type watched struct {
-	record Record        // what is committed in the CIB
-	gone   bool          // the CIB says that the node runs nothing: it gets no lease, and nobody waits for it
-	change bool          // a new record is being committed
-	asked  Record        // that new record
-	since  time.Duration // when it was last asked for
+// trackedNode is what the detector knows about one node.
+type trackedNode struct {
+	record     Record        // what is committed in the CIB
+	gone       bool          // the CIB says that the node runs nothing: it gets no lease, and nobody waits for it
+	committing bool          // a new record is being committed
+	asked      Record        // that new record
+	since      time.Duration // when it was last asked for
 
-	last    time.Duration // when the last sign of life was received, or the start of the term
-	readyAt time.Duration // when a beat last found the node ready; 0 for never
-	cut     time.Duration // when a restart grant last ended, or the start of the term
-	beat    Beat          // the newest beat; its Seq is 0 before the first
-	fence   uint64        // the last incarnation that was ended by fencing
-	ended   uint64        // the newest incarnation that was heard before that
-	state   nodeState
+	last         time.Duration // when the last sign of life was received, or the start of the term
+	readyAt      time.Duration // when a beat last found the node ready; 0 for never
+	restartEnded time.Duration // when a restart grant last ended, or the start of the term
+	beat         Beat          // the newest beat; its Seq is 0 before the first
+	fencedRun    uint64        // the last incarnation that was ended by fencing
+	ended        uint64        // the newest incarnation that was heard before that
+	state        nodeState
 	// acknowledged says that a beat has acknowledged the term. Until then a beat may be older than a grant of an earlier DC.
 	acknowledged bool
-	// standing is the verdict of Health.
-	standing Standing
+	// verdict is the verdict of Health.
+	verdict Standing
 	// writtenOff and seenOff cut the ride-out short.
 	writtenOff, seenOff bool
 	stopping            stopNotice
@@ -118,7 +118,7 @@ func (s nodeState) missed() bool { return s != waiting && s != ready && s != lef
 // previous DC, or "" when the log does not name it (crm/consensus/store: DC.Former). The services of a former DC may
 // run for at most Timing.FormerDC after that election, because its lease comes from the voters' answers.
 func NewDetector(t Timing, dc string, term uint64, elected time.Duration, former string) *Detector {
-	return &Detector{timing: t, dc: dc, term: term, elected: elected, former: former, looked: elected, nodes: make(map[string]*watched)}
+	return &Detector{timing: t, dc: dc, term: term, elected: elected, former: former, lastTick: elected, nodes: make(map[string]*trackedNode)}
 }
 
 // Earlier sets the longest lease that a DC of an older release may have granted. Such releases do not record it.
@@ -126,7 +126,7 @@ func (d *Detector) Earlier(lease time.Duration) { d.earlier = lease }
 
 // Answered says that after this instant no majority of the voters answered an earlier leader ([Leader.Former]).
 // So the lease of the former DC's own services began before it.
-func (d *Detector) Answered(at time.Duration) { d.answered, d.told = at, true }
+func (d *Detector) Answered(at time.Duration) { d.answered, d.answeredKnown = at, true }
 
 // Expect sets what the CIB says about a node. Call it at the start and whenever the CIB changes. r is the
 // node's committed record. gone means that the node runs nothing: it has left, or it is proved silent.
@@ -135,13 +135,13 @@ func (d *Detector) Answered(at time.Duration) { d.answered, d.told = at, true }
 func (d *Detector) Expect(node string, r Record, gone bool) {
 	n := d.nodes[node]
 	if n == nil {
-		n = &watched{last: d.elected, cut: d.elected}
+		n = &trackedNode{last: d.elected, restartEnded: d.elected}
 		d.nodes[node] = n
 		d.names = slices.Sorted(maps.Keys(d.nodes))
 	}
 	n.record = r
-	if n.change && r == n.asked {
-		n.change = false
+	if n.committing && r == n.asked {
+		n.committing = false
 	}
 	n.gone = gone
 	if gone && (n.state == timedOut || n.state == fenced) {
@@ -154,7 +154,7 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 func (d *Detector) Fencing(on bool) { d.fencing = on }
 
 // proves says whether the end of the node's lease will prove that the node is silent.
-func (d *Detector) proves(n *watched) bool { return !d.fencing && n.record.Policy.Proves() }
+func (d *Detector) proves(n *trackedNode) bool { return !d.fencing && n.record.Policy.Proves() }
 
 // Forget drops a node that was removed from the cluster.
 func (d *Detector) Forget(node string) {
@@ -169,10 +169,10 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 	if n == nil {
 		return
 	}
-	n.fence = max(n.fence, incarnation)
-	n.ended = min(n.beat.Incarnation, n.fence)
-	if n.beat.Incarnation <= n.fence && n.state != left {
-		n.state, n.recordBy = fenced, d.looked+recordWithin
+	n.fencedRun = max(n.fencedRun, incarnation)
+	n.ended = min(n.beat.Incarnation, n.fencedRun)
+	if n.beat.Incarnation <= n.fencedRun && n.state != left {
+		n.state, n.recordBy = fenced, d.lastTick+recordWithin
 		if n.gone { // the CIB had it before this call
 			n.state, n.recordBy = waiting, 0
 		}
@@ -186,21 +186,21 @@ const recordWithin = 10 * time.Second
 // Ignores says whether the beats of this run of a node's daemon count for nothing: it was fenced, or a later run was heard.
 func (d *Detector) Ignores(node string, incarnation uint64) bool {
 	n := d.nodes[node]
-	return n != nil && (incarnation <= n.fence || incarnation < n.beat.Incarnation)
+	return n != nil && (incarnation <= n.fencedRun || incarnation < n.beat.Incarnation)
 }
 
 // Idle notes that a run of a node's daemon runs nothing, and has said so in a check that began after the last fencing.
 // So its beats are not late ones. They count from now on if the node is gone, unless this is the very run that was fenced (rule W4).
 func (d *Detector) Idle(node string, incarnation uint64) {
 	if n := d.nodes[node]; d.Ignores(node, incarnation) && n.gone && incarnation != n.ended {
-		n.fence, n.beat = min(n.fence, incarnation-1), Beat{}
+		n.fencedRun, n.beat = min(n.fencedRun, incarnation-1), Beat{}
 	}
 }
 
 // Stands sets the verdict of [Health] about a node. Until the first call it is [Working].
 func (d *Detector) Stands(node string, s Standing) {
 	if n := d.nodes[node]; n != nil {
-		n.standing = s
+		n.verdict = s
 	}
 }
 
@@ -210,24 +210,24 @@ func (d *Detector) Stands(node string, s Standing) {
 // instead of a Grant, so that it can show whether it hears the DC again. A broken node counts as silent too (rule W2).
 func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, ok bool) {
 	n := d.nodes[b.Node]
-	if n == nil || b.Incarnation <= n.fence || !newer(b, n.beat) {
+	if n == nil || b.Incarnation <= n.fencedRun || !newer(b, n.beat) {
 		return nil, false
 	}
 	if b.Stopping {
-		return d.hearStopping(now, b, n, valid)
+		return d.takeStoppingBeat(now, b, n, valid)
 	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
 	acknowledged, first := n.acknowledged || b.Term >= d.term, n.beat.Seq == 0
 	if acknowledged && b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart) {
-		n.cut = now
+		n.restartEnded = now
 	}
-	b.Record.Lease = d.record(now, n)
+	b.Record.Lease = d.leaseToRecord(now, n)
 	if b.Incarnation != n.beat.Incarnation && !n.state.missed() {
 		n.state = waiting // the daemon was started again
 	}
 	n.beat, n.acknowledged = b, acknowledged
 	hears := d.isHeardBy(b)
-	if (hears || first || d.timing.rules.deafLives) && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc {
+	if (hears || first || d.timing.rules.oneWayIsAlive) && n.verdict != Broken || b.Leaving || !valid || b.Node == d.dc {
 		n.last = now
 	}
 	switch {
@@ -236,21 +236,21 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	case b.Leaving:
 		if n.state != left {
 			n.state = left
-			d.say(NodeLeft, n)
+			d.emit(NodeLeft, n)
 		}
 		return nil, false
 	case !hears:
 		return Hello{DC: d.dc, Term: d.term}, valid
-	case n.standing == Broken, n.standing == Untried && n.gone && n.state != ready: // rules W2 and W3
+	case n.verdict == Broken, n.verdict == Untried && n.gone && n.state != ready: // rules W2 and W3
 		return nil, false
 	}
 	if n.state != ready {
-		d.welcome(now, n)
+		d.markReady(now, n)
 	}
 	n.readyAt = now
 	g := Grant{DC: d.dc, Term: d.term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: d.timing.NodeLease}
 	g.RidesOut = b.Record.RideOut.Supported
-	switch committed := d.commit(now, n); {
+	switch committed := d.ensureCommitted(now, n); {
 	case n.gone || !valid:
 		return nil, false
 	case committed:
@@ -266,8 +266,8 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 // isHeardBy says whether a beat shows that its node hears this DC.
 func (d *Detector) isHeardBy(b Beat) bool { return b.Term >= d.term && b.Unanswered == 0 }
 
-// welcome makes a node ready.
-func (d *Detector) welcome(now time.Duration, n *watched) {
+// markReady makes a node ready.
+func (d *Detector) markReady(now time.Duration, n *trackedNode) {
 	e := Event{Kind: NodeReady, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Record: n.beat.Record}
 	if n.state.ridesOut() && n.readyAt > 0 {
 		e.Silent = now - n.readyAt
@@ -278,50 +278,50 @@ func (d *Detector) welcome(now time.Duration, n *watched) {
 	n.stopping = stopNotice{}
 }
 
-// record is the lease length that the CIB must have for a node: what this DC grants. While a longer lease of an earlier
+// leaseToRecord is the lease length that the CIB must have for a node: what this DC grants. While a longer lease of an earlier
 // DC may still last, or the node may return to one after a restart grant, it is that longer length.
-func (d *Detector) record(now time.Duration, n *watched) time.Duration {
-	if before := n.record.Lease; before > d.timing.NodeLease && (n.record.Restart > 0 || now < n.cut+Stretch(before)) {
+func (d *Detector) leaseToRecord(now time.Duration, n *trackedNode) time.Duration {
+	if before := n.record.Lease; before > d.timing.NodeLease && (n.record.Restart > 0 || now < n.restartEnded+Stretch(before)) {
 		return before
 	}
 	return d.timing.NodeLease
 }
 
 // longest is the longest lease that this node may have from any DC, restart grants aside.
-func (d *Detector) longest(n *watched) time.Duration {
+func (d *Detector) longest(n *trackedNode) time.Duration {
 	return max(d.timing.NodeLease, n.record.Lease, d.earlier)
 }
 
-// commit says whether the node's record is committed. If not, commit asks for that with
+// ensureCommitted says whether the node's record is committed. If not, commit asks for that with
 // NodeRecord, and repeats it after a while. A node that only asks for a restart grant goes on getting
 // its usual leases until the DC has committed the grant, because the DC may delay that for long.
-func (d *Detector) commit(now time.Duration, n *watched) bool {
+func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
 	r := n.beat.Record
-	settled := !n.change || longer(n.asked, n.record)
+	settled := !n.committing || onlyLongerRestart(n.asked, n.record)
 	if r == n.record && settled {
-		if n.change { // the node does not ask for it any more
-			n.change = false
-			d.say(NodeRecord, n)
+		if n.committing { // the node does not ask for it any more
+			n.committing = false
+			d.emit(NodeRecord, n)
 		}
 		return true
 	}
 	again := now-n.since >= d.timing.NodeLease/2
-	if r != n.record && (!n.change || r != n.asked || again) || n.change && again {
-		n.asked, n.change, n.since = r, true, now
-		d.say(NodeRecord, n)
+	if r != n.record && (!n.committing || r != n.asked || again) || n.committing && again {
+		n.asked, n.committing, n.since = r, true, now
+		d.emit(NodeRecord, n)
 	}
-	return settled && longer(r, n.record)
+	return settled && onlyLongerRestart(r, n.record)
 }
 
-// longer says whether a record differs from the committed one only by a longer restart grant. It is safe if that is
+// onlyLongerRestart says whether a record differs from the committed one only by a longer restart grant. It is safe if that is
 // committed at this moment: the DC would only notice a loss later.
-func longer(r, committed Record) bool {
+func onlyLongerRestart(r, committed Record) bool {
 	same := r
 	same.Restart = committed.Restart
 	return same == committed && r.Restart > committed.Restart
 }
 
-func (d *Detector) say(k EventKind, n *watched) {
+func (d *Detector) emit(k EventKind, n *trackedNode) {
 	d.events = append(d.events, Event{Kind: k, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Record: n.beat.Record})
 }
 
@@ -337,14 +337,14 @@ func newer(b, than Beat) bool {
 // hand every received datagram to Beat. If this DC itself was held up, every node gets the time
 // of two more beats, so that no node counts as lost because of the DC's own delay.
 func (d *Detector) Tick(now time.Duration) []Event {
-	if now-d.looked > d.timing.DetectWithin/2 {
+	if now-d.lastTick > d.timing.DetectWithin/2 {
 		for _, n := range d.nodes {
 			n.last = max(n.last, now+2*d.timing.Beat-d.timing.DetectWithin)
 		}
 	}
-	d.looked = now
+	d.lastTick = now
 	// This call shows that the DC lives, however late its own beat is. Only a fencing says otherwise.
-	if self := d.nodes[d.dc]; self != nil && self.beat.Incarnation > self.fence {
+	if self := d.nodes[d.dc]; self != nil && self.beat.Incarnation > self.fencedRun {
 		self.last = now
 	}
 	for _, name := range d.names {
@@ -360,7 +360,7 @@ func (d *Detector) Tick(now time.Duration) []Event {
 }
 
 // passDeadlines takes a node through all states that are due.
-func (d *Detector) passDeadlines(now time.Duration, name string, n *watched) {
+func (d *Detector) passDeadlines(now time.Duration, name string, n *trackedNode) {
 	for {
 		next, ok := d.nextDeadline(name, n)
 		if !ok || now < next.at {

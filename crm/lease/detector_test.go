@@ -16,7 +16,7 @@ type dcTest struct {
 var stopping = Record{Policy: PolicyStop}
 
 func newDCTest(t *testing.T, former string) *dcTest {
-	d := &dcTest{t: t, Detector: NewDetector(derive(brief), "x", 7, hour, former)}
+	d := &dcTest{t: t, Detector: NewDetector(derive(proportionalUpTo), "x", 7, hour, former)}
 	d.Expect("n", stopping, false)
 	return d
 }
@@ -75,7 +75,7 @@ func TestDetectorHearsANode(t *testing.T) {
 		t.Errorf("unsettled %v, want n: it has not acknowledged the term", got)
 	}
 	m, ok := d.beat(hour, 7, stopping)
-	if want := (Grant{DC: "x", Term: 7, Node: "n", Incarnation: 1, Seq: 2, Length: derive(brief).NodeLease}); !ok || m != want {
+	if want := (Grant{DC: "x", Term: 7, Node: "n", Incarnation: 1, Seq: 2, Length: derive(proportionalUpTo).NodeLease}); !ok || m != want {
 		t.Errorf("granted %+v, want %+v", m, want)
 	}
 	d.want(d.kinds(hour), "ready")
@@ -95,7 +95,7 @@ func TestDetectorHearsANode(t *testing.T) {
 }
 
 func TestDetectorLoss(t *testing.T) {
-	D, G, F := derive(brief).DetectWithin, derive(brief).GiveUp, derive(brief).FormerDC
+	D, G, F := derive(proportionalUpTo).DetectWithin, derive(proportionalUpTo).GiveUp, derive(proportionalUpTo).FormerDC
 	frozen := Record{Policy: PolicyFreeze}
 	for _, c := range []struct {
 		name         string
@@ -107,7 +107,7 @@ func TestDetectorLoss(t *testing.T) {
 		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, ms + D, ms + D + G},
 		{"never heard", "", func(d *dcTest) {}, D, D + G},
 		{"the DC before", "n", func(d *dcTest) {}, F + G, F + G},
-		{"the DC before, to be fenced", "n", func(d *dcTest) { d.Fencing(true) }, D - derive(brief).Promise, 0},
+		{"the DC before, to be fenced", "n", func(d *dcTest) { d.Fencing(true) }, D - derive(proportionalUpTo).Promise, 0},
 		{"the DC before, heard since", "n", func(d *dcTest) { d.beat(hour+100*ms, 7, stopping) }, 100*ms + D, 100*ms + D + G},
 		{"freeze proves nothing", "", func(d *dcTest) { d.Expect("n", frozen, false); d.beat(hour+100*ms, 7, frozen) }, 100*ms + D, 0},
 		{"a longer give-up", "", func(d *dcTest) { d.Expect("n", Record{Policy: PolicyStop, GiveUp: time.Second}, false) }, D, D + time.Second},
@@ -124,9 +124,9 @@ func TestDetectorLoss(t *testing.T) {
 			c.prepare(d)
 			got := d.run(hour, hour+20*time.Second)
 			want := func(kind string, after time.Duration) {
-				at, said := got[kind]
-				if said != (after > 0) || said && (at < hour+after || at > hour+after+ms) {
-					t.Errorf("%s %v after the election (said: %v), want %v", kind, at-hour, said, after)
+				at, output := got[kind]
+				if output != (after > 0) || output && (at < hour+after || at > hour+after+ms) {
+					t.Errorf("%s %v after the election (said: %v), want %v", kind, at-hour, output, after)
 				}
 			}
 			want("lost", c.lost)
@@ -159,7 +159,7 @@ func TestDetectorWaitsForLeasesOfEarlierDCs(t *testing.T) {
 				d.beat(hour+ms, term, stopping)
 			}
 			got := d.run(hour, hour+5*time.Second)
-			if want := hour + Stretch(long) + derive(brief).GiveUp; got["proven"] < want || got["proven"] > want+ms {
+			if want := hour + Stretch(long) + derive(proportionalUpTo).GiveUp; got["proven"] < want || got["proven"] > want+ms {
 				t.Errorf("%s, heard with term %d: proven %v after the election, want %v", name, term, got["proven"]-hour, want-hour)
 			}
 		}
@@ -181,7 +181,7 @@ func TestDetectorRecordsItsLease(t *testing.T) {
 		d.want(d.kinds(now))
 	}
 	d.beat(hour+Stretch(long), 7, stopping)
-	if e := d.Tick(hour + Stretch(long)); len(e) != 1 || e[0].Kind != NodeRecord || e[0].Record.Lease != derive(brief).NodeLease {
+	if e := d.Tick(hour + Stretch(long)); len(e) != 1 || e[0].Kind != NodeRecord || e[0].Record.Lease != derive(proportionalUpTo).NodeLease {
 		t.Errorf("when the longer leases have ended: %+v", e)
 	}
 
@@ -195,14 +195,14 @@ func TestDetectorRecordsItsLease(t *testing.T) {
 
 // A node comes back from a restart grant with a lease of the length that an earlier DC granted.
 func TestDetectorAfterARestartGrantOfASlowerDC(t *testing.T) {
-	long, wish := 2*time.Second, promising(time.Minute)
+	long, restartRequest := 2*time.Second, promising(time.Minute)
 	d := newDCTest(t, "")
-	recorded := wish
+	recorded := restartRequest
 	recorded.Lease = long
 	d.Expect("n", recorded, false)
 	back := hour + 10*time.Second
 	for now := hour; now < back; now += 100 * ms {
-		d.beat(now, 7, wish)
+		d.beat(now, 7, restartRequest)
 		for _, e := range d.Tick(now) {
 			if e.Kind == NodeRecord {
 				t.Fatalf("%v after the election the record becomes %+v", now-hour, e.Record)
@@ -213,7 +213,7 @@ func TestDetectorAfterARestartGrantOfASlowerDC(t *testing.T) {
 	recorded.Restart = 0
 	d.Expect("n", recorded, false)
 	got := d.run(back, back+5*time.Second)
-	if want := back + Stretch(long) + derive(brief).GiveUp; got["proven"] < want || got["proven"] > want+ms {
+	if want := back + Stretch(long) + derive(proportionalUpTo).GiveUp; got["proven"] < want || got["proven"] > want+ms {
 		t.Errorf("proven %v after the node was back, want %v", got["proven"]-back, want-back)
 	}
 }
@@ -256,9 +256,9 @@ func TestDetectorWaitsForABoundThatIsNotCommitted(t *testing.T) {
 }
 
 // A node that waits for its restart grant keeps its services running, and may withdraw its request.
-func TestDetectorWishForARestart(t *testing.T) {
+func TestDetectorRestartRequest(t *testing.T) {
 	d := newDCTest(t, "")
-	have, wish := Record{Policy: PolicyStop}, Record{Policy: PolicyStop, Restart: time.Minute}
+	have, restartRequest := Record{Policy: PolicyStop}, Record{Policy: PolicyStop, Restart: time.Minute}
 	d.Expect("n", have, false)
 	length := func(now time.Duration, r Record) time.Duration {
 		m, _ := d.beat(now, 7, r)
@@ -267,7 +267,7 @@ func TestDetectorWishForARestart(t *testing.T) {
 	}
 	now := hour
 	for ; now < hour+10*time.Second; now += d.timing.Beat {
-		if got := length(now, wish); got != d.timing.NodeLease {
+		if got := length(now, restartRequest); got != d.timing.NodeLease {
 			t.Fatalf("%v after the wish the lease is %v, want %v", now-hour, got, d.timing.NodeLease)
 		}
 	}
@@ -276,9 +276,9 @@ func TestDetectorWishForARestart(t *testing.T) {
 		t.Errorf("after the wish was taken back the lease is %v, want %v", got, d.timing.NodeLease)
 	}
 	d.want(d.kinds(now), "record")
-	length(now+ms, wish)
-	d.Expect("n", wish, false)
-	if got := length(now+2*ms, wish); got != time.Minute {
+	length(now+ms, restartRequest)
+	d.Expect("n", restartRequest, false)
+	if got := length(now+2*ms, restartRequest); got != time.Minute {
 		t.Errorf("once committed the lease is %v, want a minute", got)
 	}
 	if got := length(now+3*ms, Record{Policy: PolicyIgnore, Restart: 2 * time.Minute}); got != d.timing.NodeLease {
@@ -411,7 +411,7 @@ func TestDetectorForgetsAFencingThatIsNotRecorded(t *testing.T) {
 
 // The CIB may say that a fenced node is gone before the detector hears of the fencing. The
 // node can come back all the same, although the CIB does not change again.
-func TestDetectorIsToldOfAFencingLate(t *testing.T) {
+func TestDetectorLearnsOfAFencingLate(t *testing.T) {
 	d := newDCTest(t, "")
 	d.beat(hour, 7, stopping)
 	d.kinds(hour)
@@ -445,10 +445,10 @@ func TestDetectorBlamesItselfFirst(t *testing.T) {
 	d.beat(hour, 7, stopping)
 	d.kinds(hour)
 	d.want(d.kinds(hour + time.Minute)) // held up for a minute: the node is given two beats
-	d.want(d.kinds(hour + time.Minute + 2*derive(brief).Beat - ms))
-	d.want(d.kinds(hour+time.Minute+2*derive(brief).Beat), "lost")
-	d.beat(hour+time.Minute+2*derive(brief).Beat, 7, stopping)
-	d.want(d.kinds(hour+time.Minute+2*derive(brief).Beat), "ready")
+	d.want(d.kinds(hour + time.Minute + 2*derive(proportionalUpTo).Beat - ms))
+	d.want(d.kinds(hour+time.Minute+2*derive(proportionalUpTo).Beat), "lost")
+	d.beat(hour+time.Minute+2*derive(proportionalUpTo).Beat, 7, stopping)
+	d.want(d.kinds(hour+time.Minute+2*derive(proportionalUpTo).Beat), "ready")
 }
 
 func TestDetectorNext(t *testing.T) {
@@ -456,11 +456,11 @@ func TestDetectorNext(t *testing.T) {
 	d.beat(hour, 7, stopping)
 	d.kinds(hour)
 	at, ok := d.Next()
-	if !ok || at != hour+derive(brief).DetectWithin {
+	if !ok || at != hour+derive(proportionalUpTo).DetectWithin {
 		t.Errorf("next %v, %v", at, ok)
 	}
 	d.run(hour, at)
-	if at, ok = d.Next(); !ok || at != hour+derive(brief).DetectWithin+derive(brief).GiveUp {
+	if at, ok = d.Next(); !ok || at != hour+derive(proportionalUpTo).DetectWithin+derive(proportionalUpTo).GiveUp {
 		t.Errorf("after the loss next %v, %v", at, ok)
 	}
 	d.run(at-ms, at)
@@ -471,7 +471,7 @@ func TestDetectorNext(t *testing.T) {
 
 // The node may have asked an earlier DC for a restart grant after it sent a beat that arrives only now.
 func TestDetectorRestartGrantIsGivenBack(t *testing.T) {
-	D := derive(brief).DetectWithin
+	D := derive(proportionalUpTo).DetectWithin
 	for term, want := range map[uint64]time.Duration{6: Stretch(9 * time.Second), 7: D} {
 		d := newDCTest(t, "")
 		d.Expect("n", Record{Policy: PolicyStop, Restart: 9 * time.Second}, false)
@@ -485,19 +485,19 @@ func TestDetectorRestartGrantIsGivenBack(t *testing.T) {
 // Rules W1 and W2: beats alone keep no node alive.
 func TestDetectorBeatsWithoutWork(t *testing.T) {
 	for name, c := range map[string]struct {
-		term     uint64
-		standing Standing
+		term    uint64
+		verdict Standing
 	}{"never hears the DC": {0, Working}, "broken": {7, Broken}} {
 		d := newDCTest(t, "")
-		d.Stands("n", c.standing)
-		var said []string
+		d.Stands("n", c.verdict)
+		var output []string
 		for now := hour; now <= hour+d.timing.DetectWithin+d.timing.GiveUp; now += ms {
 			if m, _ := d.beat(now, c.term, stopping); m != nil && m != (Hello{DC: "x", Term: 7}) {
 				t.Fatalf("%s: answered by %+v", name, m)
 			}
-			said = append(said, d.kinds(now)...)
+			output = append(output, d.kinds(now)...)
 		}
-		d.want(said, "lost", "proven")
+		d.want(output, "lost", "proven")
 	}
 }
 

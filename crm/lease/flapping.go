@@ -12,18 +12,18 @@ import (
 // that are further apart do not add up.
 const steadyFor = 30 * time.Second
 
-// attendance is what Health knows about the absences of one node.
-type attendance struct {
+// flapState is what Health knows about the absences of one node.
+type flapState struct {
 	absences Absences
 	contact  time.Duration // when datagrams last got through in both directions
 	returned time.Duration // when its last absence ended
 	flapping bool
 }
 
-func (n *examined) rideOut() time.Duration { return n.beat.Record.RideOut.Span }
+func (n *nodeHealth) rideOut() time.Duration { return n.beat.Record.RideOut.Span }
 
-// attend notes a contact with a node.
-func (h *Health) attend(n *examined, at time.Duration) {
+// noteContact notes a contact with a node.
+func (h *Health) noteContact(n *nodeHealth, at time.Duration) {
 	if sum, absent := h.absentUntil(n, at); absent {
 		n.absences = sum
 		n.returned = at
@@ -33,7 +33,7 @@ func (h *Health) attend(n *examined, at time.Duration) {
 
 // absentUntil returns a node's absences with the time since the last contact, and whether that is an absence. It is none
 // if the node has announced it, or as long as it may be the fault of this leader or of the whole network.
-func (h *Health) absentUntil(n *examined, at time.Duration) (Absences, bool) {
+func (h *Health) absentUntil(n *nodeHealth, at time.Duration) (Absences, bool) {
 	from := max(n.contact, h.cutOff)
 	announced := n.beat.Leaving || n.beat.Record.Restart > 0
 	absent := at-from >= h.timing.DetectWithin && !announced && !h.heldUp(at)
@@ -42,8 +42,8 @@ func (h *Health) absentUntil(n *examined, at time.Duration) (Absences, bool) {
 
 func (h *Health) heldUp(now time.Duration) bool { return now-h.judged > h.timing.DetectWithin/2 }
 
-// judgeAttendance decides which nodes flap. None does if the others are no majority without it.
-func (h *Health) judgeAttendance(now time.Duration, voters quorum.Voters, works func(node string) bool) {
+// judgeFlapping decides which nodes flap. None does if the others are no majority without it.
+func (h *Health) judgeFlapping(now time.Duration, voters quorum.Voters, works func(node string) bool) {
 	if h.heldUp(now) || !voters.Met(works) {
 		h.cutOff = now
 	}

@@ -15,7 +15,7 @@ func Foresee(t Timing, r Record, fencing, isDC bool) (events []Event) {
 	var now time.Duration
 	for next, ok := d.Next(); ok; next, ok = d.Next() {
 		now = max(now, next)
-		d.looked = now // this DC is never held up
+		d.lastTick = now // this DC is never held up
 		for _, e := range d.Tick(now) {
 			e.Silent = now
 			events = append(events, e)

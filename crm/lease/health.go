@@ -48,13 +48,13 @@ type Replication struct {
 // Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks that
 // [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once in each beat interval.
 type Health struct {
-	timing  Timing
-	self    string
-	term    uint64
-	elected time.Duration
-	nodes   map[string]*examined
-	unfit   time.Duration // since when the leader has had a reason to step down; 0 without one
-	greeted bool          // a beat has acknowledged the term; before that, every node looks deaf
+	timing    Timing
+	self      string
+	term      uint64
+	elected   time.Duration
+	nodes     map[string]*nodeHealth
+	unfit     time.Duration // since when the leader has had a reason to step down; 0 without one
+	termAcked bool          // a beat has acknowledged the term; before that, every node looks deaf
 
 	stalled    bool          // the leader's own disk
 	unwritable time.Duration // when there was last no majority that could write
@@ -62,10 +62,10 @@ type Health struct {
 	cutOff     time.Duration // when this leader was last held up, or without a working majority
 }
 
-// examined is what Health knows about one node.
-type examined struct {
+// nodeHealth is what Health knows about one node.
+type nodeHealth struct {
 	Replication
-	attendance
+	flapState
 	beat    Beat          // the last one received
 	beatAt  time.Duration // when
 	acked   time.Duration // when a beat last showed that the node hears this leader
@@ -86,16 +86,16 @@ type examined struct {
 
 // NewHealth makes the Health of a term in which the node self was elected at the given time.
 func NewHealth(t Timing, self string, term uint64, elected time.Duration) *Health {
-	return &Health{timing: t, self: self, term: term, elected: elected, nodes: map[string]*examined{}}
+	return &Health{timing: t, self: self, term: term, elected: elected, nodes: map[string]*nodeHealth{}}
 }
 
 // Term is the term that is judged.
 func (h *Health) Term() uint64 { return h.term }
 
-func (h *Health) node(name string) *examined {
+func (h *Health) node(name string) *nodeHealth {
 	n := h.nodes[name]
 	if n == nil {
-		n = &examined{}
+		n = &nodeHealth{}
 		h.nodes[name] = n
 	}
 	return n
@@ -107,9 +107,9 @@ func (h *Health) Forget(node string) { delete(h.nodes, node) }
 // Beat notes a beat of another node, and whether the detector ignores it.
 func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n := h.node(b.Node)
-	h.hear(n, now)
+	h.noteDatagram(n, now)
 	if b.Term >= h.term && b.Unanswered == 0 {
-		h.attend(n, now)
+		h.noteContact(n, now)
 	}
 	if b.Incarnation != n.beat.Incarnation {
 		n.wanted = now
@@ -118,7 +118,7 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 		n.acked = now
 	}
 	if b.Term >= h.term {
-		h.greeted = true
+		h.termAcked = true
 	}
 	if b.Stalled {
 		n.stalled = now
@@ -130,11 +130,11 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 func (h *Health) Observe(node string, r Replication) {
 	n := h.node(node)
 	n.Replication = r
-	h.hear(n, r.Renewed)
-	h.attend(n, r.Renewed)
+	h.noteDatagram(n, r.Renewed)
+	h.noteContact(n, r.Renewed)
 }
 
-func (h *Health) hear(n *examined, at time.Duration) {
+func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
 	if at > 0 && !h.recent(at, n.heard) {
 		n.back, n.wanted = at, max(n.wanted, at)
 	}
@@ -153,9 +153,9 @@ func (h *Health) Distrust(now time.Duration, node string) { h.node(node).wanted 
 // then call [Health.Checked]. There are none in the first D of a term, when a failover may be under way.
 func (h *Health) Due(now time.Duration, node string) bool {
 	n := h.node(node)
-	news := n.began < n.wanted
+	wanted := n.began < n.wanted
 	repeat := (n.again || n.failing > 0) && now-n.began >= h.timing.Patience/4
-	if n.checking || h.young(now) || !h.recent(now, n.heard) || now < n.wanted || !news && !repeat {
+	if n.checking || h.termIsNew(now) || !h.recent(now, n.heard) || now < n.wanted || !wanted && !repeat {
 		return false
 	}
 	n.checking, n.again, n.began = true, false, now
@@ -165,7 +165,7 @@ func (h *Health) Due(now time.Duration, node string) bool {
 	return true
 }
 
-func (h *Health) young(now time.Duration) bool { return now-h.elected < h.timing.DetectWithin }
+func (h *Health) termIsNew(now time.Duration) bool { return now-h.elected < h.timing.DetectWithin }
 
 // Checked notes what a check has found. It returns true if the node has passed, and the check is not void.
 func (h *Health) Checked(node string, found Trouble) bool {
@@ -177,9 +177,9 @@ func (h *Health) Checked(node string, found Trouble) bool {
 	return found == NoTrouble && n.passed >= n.wanted
 }
 
-// troubled is for how long a node has failed its checks or has not taken the log. Only time in which it was heard counts.
-func (h *Health) troubled(now time.Duration, n *examined) (span time.Duration) {
-	for _, since := range []time.Duration{n.failing, h.unexcused(n)} {
+// faultyFor is for how long a node has failed its checks or has not taken the log. Only time in which it was heard counts.
+func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration) {
+	for _, since := range []time.Duration{n.failing, h.logOverdueSince(n)} {
 		if since > 0 && h.recent(now, n.heard) {
 			span = max(span, now-max(since, n.back))
 		}
@@ -187,8 +187,8 @@ func (h *Health) troubled(now time.Duration, n *examined) (span time.Duration) {
 	return span
 }
 
-// unexcused is since when a node has owed an answer to the log without a stall to excuse it; 0 if it owes none.
-func (h *Health) unexcused(n *examined) time.Duration {
+// logOverdueSince is since when a node has owed an answer to the log without a stall to excuse it; 0 if it owes none.
+func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
 	if n.Stuck == 0 || n.Refuses {
 		return n.Stuck
 	}
@@ -209,14 +209,14 @@ func (h *Health) writes(now time.Duration, node string) bool {
 }
 
 // follows says whether a node answers in this term, on datagrams or on a stream, and does not refuse the log.
-func (h *Health) follows(now time.Duration, n *examined) bool {
+func (h *Health) follows(now time.Duration, n *nodeHealth) bool {
 	return !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
 }
 
 // couldVote says whether a voter could help to elect another leader. One that has missed the election cannot follow until a stream
 // has reached it, so its beats count too.
-func (h *Health) couldVote(now time.Duration, n *examined) bool {
-	deaf := h.greeted && !h.recent(now, n.acked)
+func (h *Health) couldVote(now time.Duration, n *nodeHealth) bool {
+	deaf := h.termAcked && !h.recent(now, n.acked)
 	stores := !n.Refuses && !n.beat.Stalled
 	listens := h.recent(now, n.beatAt) && !deaf
 	return h.follows(now, n) || listens && stores
@@ -238,19 +238,19 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	if h.stalled || !voters.Met(func(name string) bool { return h.writes(now, name) }) {
 		h.unwritable = now
 	}
-	patience := h.timing.Patience
-	flows := func(name string) bool { return h.troubled(now, h.node(name)) < patience/2 }
+	timeout := h.timing.Patience
+	flows := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 }
 	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
 	sound := voters.Met(works)
-	h.judgeAttendance(now, voters, works)
+	h.judgeFlapping(now, voters, works)
 	var suspicion time.Duration // the newest beginning of trouble that may be this node's own fault
 	for _, n := range h.nodes {
-		switch troubled := h.troubled(now, n); {
+		switch faultyFor := h.faultyFor(now, n); {
 		case n.broken:
 			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
-		case troubled >= patience && sound && !h.timing.rules.neverBroken:
+		case faultyFor >= timeout && sound && !h.timing.rules.neverBroken:
 			n.broken, n.wanted = true, now
-		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
+		case faultyFor > 0 && n.failing > 0 && now-n.failing >= timeout/4:
 			suspicion = max(suspicion, n.failing, n.back)
 		}
 	}
@@ -271,16 +271,16 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	case !sound && voters.Met(follows) && voters.Met(streams):
 		why, after = HearsNoMajority, h.timing.DetectWithin
 	case !sound && voters.Met(couldVote):
-		why, after = ReachesNoMajority, patience/2
+		why, after = ReachesNoMajority, timeout/2
 	case unleased && couldLead:
-		why, after = HasNoLease, patience
+		why, after = HasNoLease, timeout
 	}
 	if why == "" {
 		h.unfit = 0
 	} else if h.unfit == 0 {
 		h.unfit = now
 	}
-	if now-h.unfit < after || h.timing.rules.clings {
+	if now-h.unfit < after || h.timing.rules.neverStepsDown {
 		return ""
 	}
 	return why
@@ -291,7 +291,7 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 	switch n := h.node(node); {
 	case n.broken, n.flapping:
 		return Broken
-	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.young(now) && !n.beat.Unreached):
+	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.termIsNew(now) && !n.beat.Unreached):
 		return Working
 	}
 	return Untried
@@ -300,7 +300,7 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 // Trouble is what people should be told about a node, and for how long it has lasted. A node that stays silent has none.
 func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration) {
 	n := h.node(node)
-	troubled := h.troubled(now, n)
+	faultyFor := h.faultyFor(now, n)
 	switch {
 	case h.recent(now, n.beatAt) && n.ignored:
 		return Ignored, 0
@@ -308,19 +308,19 @@ func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration
 		return Flapping, 0
 	case h.recent(now, n.beatAt) && n.beatAt-n.acked >= h.timing.DetectWithin/2:
 		return Deaf, now - n.acked
-	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now) &&
+	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.termIsNew(now) &&
 		n.Streamed-n.heard >= h.timing.DetectWithin/2: // the last answer of a dead node may have come just after its last datagram
 		return NoDatagrams, now - max(n.heard, h.elected)
 	case h.recent(now, n.stalled) && n.Stuck > 0 && now-n.Stuck >= h.timing.Patience/2:
 		return DiskStalled, now - n.Stuck
-	case troubled < h.timing.Patience/2:
+	case faultyFor < h.timing.Patience/2:
 		return NoTrouble, 0
 	case n.found != NoTrouble:
-		return n.found, troubled
+		return n.found, faultyFor
 	case n.failing > 0 && now-n.failing >= h.timing.Patience/4:
-		return NoStreams, troubled
+		return NoStreams, faultyFor
 	case n.Refuses:
-		return LogRefused, troubled
+		return LogRefused, faultyFor
 	}
-	return LogUnheard, troubled
+	return LogUnheard, faultyFor
 }

@@ -102,42 +102,42 @@ func TestHealthVerdicts(t *testing.T) {
 	three, noTCP := []string{"a", "b", "c"}, ailment{noLog: true, check: NoStreams}
 	noWayBack := ailment{check: NoWayBack, unreached: true}
 	for _, c := range []struct {
-		name     string
-		voters   []string
-		b, c     ailment
-		unleased bool
-		broken   bool // b
-		trouble  Trouble
-		resigns  Resignation
+		name      string
+		voters    []string
+		b, c      ailment
+		unleased  bool
+		broken    bool // b
+		wantFault Trouble
+		resigns   Resignation
 	}{
 		{name: "all are well", voters: three},
 		{name: "one is off", voters: three, b: ailment{off: true}},
-		{name: "one takes no log", voters: three, b: ailment{noLog: true}, broken: true, trouble: LogUnheard},
-		{name: "one refuses the log", voters: three, b: ailment{refuses: true}, broken: true, trouble: LogRefused},
-		{name: "one takes no new streams", voters: three, b: ailment{check: NoStreams, unreached: true}, broken: true, trouble: NoStreams},
-		{name: "one opens no streams", voters: three, b: noWayBack, broken: true, trouble: NoWayBack},
-		{name: "one has no UDP", voters: three, b: ailment{noUDP: true}, trouble: NoDatagrams},
-		{name: "the leader has no UDP", voters: three, b: ailment{noUDP: true}, c: ailment{noUDP: true}, trouble: NoDatagrams, resigns: HearsNoMajority},
-		{name: "the leader has no TCP", voters: three, b: noTCP, c: noTCP, trouble: LogUnheard, resigns: ReachesNoMajority},
-		{name: "the leader takes no streams, and only one has noticed", voters: three, b: noWayBack, c: ailment{check: NoWayBack}, trouble: NoWayBack, resigns: ReachesNoMajority},
+		{name: "one takes no log", voters: three, b: ailment{noLog: true}, broken: true, wantFault: LogUnheard},
+		{name: "one refuses the log", voters: three, b: ailment{refuses: true}, broken: true, wantFault: LogRefused},
+		{name: "one takes no new streams", voters: three, b: ailment{check: NoStreams, unreached: true}, broken: true, wantFault: NoStreams},
+		{name: "one opens no streams", voters: three, b: noWayBack, broken: true, wantFault: NoWayBack},
+		{name: "one has no UDP", voters: three, b: ailment{noUDP: true}, wantFault: NoDatagrams},
+		{name: "the leader has no UDP", voters: three, b: ailment{noUDP: true}, c: ailment{noUDP: true}, wantFault: NoDatagrams, resigns: HearsNoMajority},
+		{name: "the leader has no TCP", voters: three, b: noTCP, c: noTCP, wantFault: LogUnheard, resigns: ReachesNoMajority},
+		{name: "the leader takes no streams, and only one has noticed", voters: three, b: noWayBack, c: ailment{check: NoWayBack}, wantFault: NoWayBack, resigns: ReachesNoMajority},
 		{name: "the leader has no lease", voters: three, unleased: true, resigns: HasNoLease},
-		{name: "the others could elect nobody", voters: three, b: noTCP, c: ailment{off: true}, trouble: LogUnheard},
-		{name: "the others' disks are full", voters: three, b: ailment{refuses: true}, c: ailment{refuses: true}, trouble: LogRefused},
-		{name: "two voters", voters: three[:2], b: noTCP, trouble: LogUnheard},
+		{name: "the others could elect nobody", voters: three, b: noTCP, c: ailment{off: true}, wantFault: LogUnheard},
+		{name: "the others' disks are full", voters: three, b: ailment{refuses: true}, c: ailment{refuses: true}, wantFault: LogRefused},
+		{name: "two voters", voters: three[:2], b: noTCP, wantFault: LogUnheard},
 		{name: "one voter", voters: three[:1], unleased: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWard(c.voters...)
 			w.ails["b"], w.ails["c"], w.unleased = c.b, c.c, c.unleased
 			w.run(2 * w.timing.Patience)
-			if trouble, _ := w.Trouble(w.now, "b"); w.broken["b"] != c.broken || w.broken["c"] || trouble != c.trouble || w.resigns != c.resigns {
-				t.Errorf("broken %v, trouble %d, resigns %q; want b broken %v, %d, %q", w.broken, trouble, w.resigns, c.broken, c.trouble, c.resigns)
+			if wantFault, _ := w.Trouble(w.now, "b"); w.broken["b"] != c.broken || w.broken["c"] || wantFault != c.wantFault || w.resigns != c.resigns {
+				t.Errorf("broken %v, trouble %d, resigns %q; want b broken %v, %d, %q", w.broken, wantFault, w.resigns, c.broken, c.wantFault, c.resigns)
 			}
 			clear(w.ails)
 			w.run(w.timing.Patience / 2)
 			for _, name := range c.voters[1:] {
-				if trouble, _ := w.Trouble(w.now, name); w.Standing(w.now, name) != Working || trouble != NoTrouble {
-					t.Errorf("after the repair %s has the standing %d and the trouble %d", name, w.Standing(w.now, name), trouble)
+				if wantFault, _ := w.Trouble(w.now, name); w.Standing(w.now, name) != Working || wantFault != NoTrouble {
+					t.Errorf("after the repair %s has the standing %d and the trouble %d", name, w.Standing(w.now, name), wantFault)
 				}
 			}
 		})
@@ -178,7 +178,7 @@ func TestHealthCountsVotersThatMissedTheElection(t *testing.T) {
 }
 
 // TCP may stand still for some seconds, also for all nodes, and also just after a node was away for long.
-func TestHealthIsPatient(t *testing.T) {
+func TestHealthToleratesBriefFaults(t *testing.T) {
 	for _, nodes := range [][]string{{"b"}, {"b", "c"}} {
 		w := newWard("a", "b", "c")
 		for _, away := range []time.Duration{0, 0, time.Minute} {
@@ -220,7 +220,7 @@ func TestHealthCheckBeforeAFencingIsVoid(t *testing.T) {
 	}
 }
 
-func TestDeadNodeHasNoTrouble(t *testing.T) {
+func TestDeadNodeHasNoFault(t *testing.T) {
 	w := newWard("a", "b", "c")
 	last := w.now
 	w.Observe("b", Replication{Renewed: last, Streamed: last + w.timing.Beat, Complete: true})

@@ -51,18 +51,18 @@ func (l *Leader) Told(voter string, term uint64, answered time.Duration) {
 // Former returns a time after which no majority of the voters answered an older leader. voters must be those of this
 // node's election. It returns false while too few voters have said when they last did ([Leader.Told]).
 func (l *Leader) Former(term uint64, voters []string) (time.Duration, bool) {
-	var told []time.Duration
+	var times []time.Duration
 	for _, v := range voters {
 		if at, ok := l.older[v]; ok {
-			told = append(told, at)
+			times = append(times, at)
 		}
 	}
 	majority := quorum.Of(len(voters))
-	if term != l.term || len(told) < majority {
+	if term != l.term || len(times) < majority {
 		return 0, false
 	}
-	slices.Sort(told)
-	return told[majority-1], true
+	slices.Sort(times)
+	return times[majority-1], true
 }
 
 // Seen ends the lease for good if the term is newer: this node has voted in it or has heard of it.

@@ -8,9 +8,9 @@ import (
 )
 
 func TestLeaderLease(t *testing.T) {
-	l := NewLeader(derive(brief), "a")
+	l := NewLeader(derive(proportionalUpTo), "a")
 	voters := []string{"a", "b", "c", "d", "e"}
-	length := derive(brief).DCLease
+	length := derive(proportionalUpTo).DCLease
 	end := func() time.Duration {
 		e, _ := l.End(hour, 7, voters)
 		return e
@@ -67,8 +67,8 @@ func TestLeaderLease(t *testing.T) {
 }
 
 func TestLeaderAlone(t *testing.T) {
-	l := NewLeader(derive(brief), "a")
-	if e, ok := l.End(hour, 3, []string{"a"}); !ok || e != hour+derive(brief).DCLease {
+	l := NewLeader(derive(proportionalUpTo), "a")
+	if e, ok := l.End(hour, 3, []string{"a"}); !ok || e != hour+derive(proportionalUpTo).DCLease {
 		t.Errorf("a single voter's lease: %v, %v", e, ok)
 	}
 }
@@ -78,7 +78,7 @@ func TestLeaderAgainstCounting(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		voters := []string{"a", "b", "c", "d", "e", "f", "g"}[:1+rng.IntN(7)]
-		l := NewLeader(derive(brief), "a")
+		l := NewLeader(derive(proportionalUpTo), "a")
 		sent := map[string]time.Duration{"a": hour}
 		for _, v := range voters[1:] {
 			if rng.IntN(4) > 0 {
@@ -95,7 +95,7 @@ func TestLeaderAgainstCounting(t *testing.T) {
 				}
 			}
 			if n > len(voters)/2 {
-				want = max(want, s+derive(brief).DCLease)
+				want = max(want, s+derive(proportionalUpTo).DCLease)
 			}
 		}
 		if got, _ := l.End(hour, 5, voters); got != want {
@@ -107,7 +107,7 @@ func TestLeaderAgainstCounting(t *testing.T) {
 
 // A DC helps no other candidate for P after the sending that its newest lease counts from.
 func TestLeaderIsBoundToItself(t *testing.T) {
-	timing := derive(brief)
+	timing := derive(proportionalUpTo)
 	l := NewLeader(timing, "a")
 	voters := []string{"a", "b", "c"}
 	if l.Bound(timing.Promise) > 0 {

@@ -11,11 +11,11 @@ func Break(t *Timing, rule string) {
 	case "a late grant outlasts the newest beat":
 		t.rules.lateGrants = true
 	case "a deaf node is alive":
-		t.rules.deafLives = true
+		t.rules.oneWayIsAlive = true
 	case "a node that does no work is alive":
 		t.rules.neverBroken = true
 	case "a DC never steps down":
-		t.rules.clings = true
+		t.rules.neverStepsDown = true
 	default:
 		panic(fmt.Sprintf("no such rule: %q", rule))
 	}

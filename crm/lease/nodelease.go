@@ -29,9 +29,9 @@ type NodeLease struct {
 	node        string
 	incarnation uint64
 	seq         uint64
-	asked       []asked          // beats without an answer, oldest first
-	recent      [keepAsked]asked // the last beats, answered or not, by sequence number
-	end         time.Duration    // of the lease; 0 before the first grant
+	asked       []sentBeat             // beats without an answer, oldest first
+	recent      [maxSentBeats]sentBeat // the last beats, answered or not, by sequence number
+	end         time.Duration          // of the lease; 0 before the first grant
 	dc          string
 	term        uint64        // highest acknowledged
 	dcEnd       time.Duration // of the DC lease
@@ -39,7 +39,7 @@ type NodeLease struct {
 	usual       time.Duration // length of the last lease that was not a restart grant; before the first, the shortest possible
 	usualTerm   uint64        // term of the last grant
 	promise     Record        // sent in every beat
-	act         Policy        // what the node does when its lease ends; the DC may rely on it
+	policy      Policy        // what the node does when its lease ends; the DC may rely on it
 	askedSince  uint64        // first beat that carried promise.Policy
 	heard       time.Duration // when the last message of a DC came; 0 before the first
 	ordered     uint64        // the newest beat that an order of this term has named
@@ -47,25 +47,25 @@ type NodeLease struct {
 	rideOut     Reprieve // in force
 }
 
-// asked is a beat that was sent.
-type asked struct {
+// sentBeat is a beat that was sent.
+type sentBeat struct {
 	seq     uint64
 	sent    time.Duration
 	asks    bool          // it asked for a restart grant
 	restart time.Duration // the shortest restart grant asked for in this beat and all later ones
 }
 
-// keepAsked is how many unanswered beats are kept. An answer to an older beat would
+// maxSentBeats is how many unanswered beats are kept. An answer to an older beat would
 // only grant a lease that has nearly ended.
-const keepAsked = 64
+const maxSentBeats = 64
 
 // NewNodeLease starts without a lease. incarnation must be larger than in every earlier run of this node's
 // daemon. Until the first grant the node's policy is "stop", or "suicide" if r says so, because a DC may still
 // rely on the policy of an earlier run.
 func NewNodeLease(t Timing, node string, incarnation uint64, r Record) *NodeLease {
-	n := &NodeLease{timing: t, node: node, incarnation: incarnation, promise: r, act: PolicyStop, usual: derive(MinDetectWithin).NodeLease}
+	n := &NodeLease{timing: t, node: node, incarnation: incarnation, promise: r, policy: PolicyStop, usual: derive(MinDetectWithin).NodeLease}
 	if r.Policy.Proves() {
-		n.act = r.Policy
+		n.policy = r.Policy
 	}
 	return n
 }
@@ -79,7 +79,7 @@ func (n *NodeLease) Adopt(end, usual time.Duration, act Policy) {
 		n.usual = min(usual, n.usual)
 	}
 	if act != NoPolicy {
-		n.act, n.promise.Policy = act, act
+		n.policy, n.promise.Policy = act, act
 	}
 }
 
@@ -89,7 +89,7 @@ func (n *NodeLease) Promise(r Record) {
 	if r.Policy != n.promise.Policy {
 		n.askedSince = n.seq + 1
 		if r.Policy.Proves() {
-			n.act = r.Policy
+			n.policy = r.Policy
 		}
 	}
 	n.promise = r
@@ -100,15 +100,15 @@ func (n *NodeLease) Promise(r Record) {
 // beat. In that case set the kernel guard to Remaining before you send the beat.
 func (n *NodeLease) Beat(now time.Duration, applied uint64) Beat {
 	n.seq++
-	if len(n.asked) == keepAsked {
+	if len(n.asked) == maxSentBeats {
 		n.asked = n.asked[1:]
 	}
 	for i := range n.asked {
 		n.asked[i].restart = min(n.asked[i].restart, n.promise.Restart)
 	}
-	b := asked{n.seq, now, n.promise.Restart > 0, n.promise.Restart}
+	b := sentBeat{n.seq, now, n.promise.Restart > 0, n.promise.Restart}
 	n.asked = append(n.asked, b)
-	n.recent[n.seq%keepAsked] = b
+	n.recent[n.seq%maxSentBeats] = b
 	n.end = min(n.end, now+max(n.usual, n.promise.Restart))
 	var unanswered time.Duration
 	if missed := now - n.heard; n.heard > 0 && !n.isDC && missed > n.timing.DetectWithin/2 {
@@ -148,7 +148,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 		length = min(length, max(n.usual, answered.restart))
 	}
 	if g.Seq >= n.askedSince && !g.Interim {
-		n.act = n.promise.Policy
+		n.policy = n.promise.Policy
 	}
 	n.confirmRideOut(g)
 	if n.isDC {
@@ -214,7 +214,7 @@ func (n *NodeLease) Order(now time.Duration, term, beat uint64) error {
 	if n.Remaining(now) == 0 {
 		return ErrNoLease
 	}
-	b := n.recent[beat%keepAsked]
+	b := n.recent[beat%maxSentBeats]
 	overtaken := beat < n.ordered // this shows its age even if the clock has stood still
 	if beat == 0 && n.isDC || beat > 0 && b.seq == beat && now < b.sent+n.granted() && !overtaken {
 		n.ordered = beat
@@ -244,7 +244,7 @@ func (n *NodeLease) End() time.Duration {
 func (n *NodeLease) Remaining(now time.Duration) time.Duration { return max(0, n.End()-now) }
 
 // Policy is what the node must do when the lease ends: the DC may rely on it (rule N2).
-func (n *NodeLease) Policy() Policy { return n.act }
+func (n *NodeLease) Policy() Policy { return n.policy }
 
 // DC returns the DC that this node follows, and its term.
 func (n *NodeLease) DC() (dc string, term uint64) { return n.dc, n.term }

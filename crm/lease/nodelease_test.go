@@ -6,11 +6,13 @@ import (
 	"time"
 )
 
-func testNode() *NodeLease { return NewNodeLease(derive(brief), "n", 5, Record{Policy: PolicyStop}) }
+func testNode() *NodeLease {
+	return NewNodeLease(derive(proportionalUpTo), "n", 5, Record{Policy: PolicyStop})
+}
 
 // answer grants a beat.
 func answer(b Beat, term uint64) Grant {
-	return Grant{DC: "x", Term: term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: max(derive(brief).NodeLease, b.Record.Restart)}
+	return Grant{DC: "x", Term: term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: max(derive(proportionalUpTo).NodeLease, b.Record.Restart)}
 }
 
 func TestNodeLeaseCountsFromTheSending(t *testing.T) {
@@ -22,7 +24,7 @@ func TestNodeLeaseCountsFromTheSending(t *testing.T) {
 	if !n.Granted(hour+100*ms, answer(b, 7)) {
 		t.Fatal("the grant was not taken")
 	}
-	if want := hour + derive(brief).NodeLease; n.End() != want {
+	if want := hour + derive(proportionalUpTo).NodeLease; n.End() != want {
 		t.Errorf("end %v, want %v", n.End(), want)
 	}
 	if n.Granted(hour+110*ms, answer(b, 7)) {
@@ -31,7 +33,7 @@ func TestNodeLeaseCountsFromTheSending(t *testing.T) {
 	if err := n.Order(hour+100*ms, 7, 1); err != nil {
 		t.Error(err)
 	}
-	if err := n.Order(hour+derive(brief).NodeLease, 7, 1); !errors.Is(err, ErrNoLease) {
+	if err := n.Order(hour+derive(proportionalUpTo).NodeLease, 7, 1); !errors.Is(err, ErrNoLease) {
 		t.Errorf("an order after the end: %v", err)
 	}
 }
@@ -67,7 +69,7 @@ func TestNodeLeaseRefusesWhatIsNotItsOwn(t *testing.T) {
 
 // A policy that proves binds when promised; another one when granted.
 func TestNodeLeasePolicy(t *testing.T) {
-	n := NewNodeLease(derive(brief), "n", 5, Record{Policy: PolicyFreeze})
+	n := NewNodeLease(derive(proportionalUpTo), "n", 5, Record{Policy: PolicyFreeze})
 	if n.Policy() != PolicyStop {
 		t.Errorf("a new run acts on %v, want stop: the DC may rely on what the last one promised", n.Policy())
 	}
@@ -100,13 +102,13 @@ func TestNodeLeaseRestart(t *testing.T) {
 	if n.End() != hour+time.Minute {
 		t.Errorf("end %v, want a minute after the beat", n.End())
 	}
-	next := NewNodeLease(derive(brief), "n", 6, Record{Policy: PolicyStop})
+	next := NewNodeLease(derive(proportionalUpTo), "n", 6, Record{Policy: PolicyStop})
 	next.Adopt(n.End(), n.Usual(), n.Policy())
 	if next.Remaining(hour+10*time.Second) != 50*time.Second {
 		t.Error("the adopted lease does not hold")
 	}
 	next.Beat(hour+10*time.Second, 1)
-	if want := hour + 10*time.Second + derive(brief).NodeLease; next.End() != want {
+	if want := hour + 10*time.Second + derive(proportionalUpTo).NodeLease; next.End() != want {
 		t.Errorf("after a beat without the wish the lease ends %v, want %v", next.End(), want)
 	}
 }
@@ -115,7 +117,7 @@ func TestNodeLeaseRestart(t *testing.T) {
 // has received the beat without the request.
 func TestLateGrantOfAWithdrawnRestart(t *testing.T) {
 	for _, broken := range []bool{false, true} {
-		timing := derive(brief)
+		timing := derive(proportionalUpTo)
 		timing.rules.lateGrants = broken
 		n := NewNodeLease(timing, "n", 5, Record{Policy: PolicyStop, Restart: time.Minute})
 		asked := n.Beat(hour, 1)
@@ -146,8 +148,8 @@ func TestNodeLeaseUnderAFasterDC(t *testing.T) {
 	next := NewNodeLease(slow, "n", 6, promising(0))
 	next.Adopt(n.End(), n.Usual(), n.Policy())
 	next.Beat(hour+10*time.Second, 1)
-	if left := next.Remaining(hour + 10*time.Second); left != derive(brief).NodeLease {
-		t.Errorf("the next run has %v left of the restart grant, want %v", left, derive(brief).NodeLease)
+	if left := next.Remaining(hour + 10*time.Second); left != derive(proportionalUpTo).NodeLease {
+		t.Errorf("the next run has %v left of the restart grant, want %v", left, derive(proportionalUpTo).NodeLease)
 	}
 
 	// Without an ordinary grant nobody knows what the DC counts on.
@@ -170,7 +172,7 @@ func TestNodeBeatsAtThePaceOfItsDC(t *testing.T) {
 		t.Errorf("beats every %v, want %v", n.Pace(), slow.Beat)
 	}
 	n.Granted(hour, answer(n.Beat(hour, 1), 7))
-	if n.Pace() != derive(brief).Beat || n.End() != hour+derive(brief).NodeLease {
+	if n.Pace() != derive(proportionalUpTo).Beat || n.End() != hour+derive(proportionalUpTo).NodeLease {
 		t.Errorf("beats every %v with a lease until %v", n.Pace(), n.End())
 	}
 }
@@ -179,23 +181,23 @@ func TestNodeLeaseOfTheDC(t *testing.T) {
 	n := testNode()
 	n.Granted(hour, answer(n.Beat(hour, 1), 7))
 	sent := hour - 190*ms
-	n.Lead(8, sent+derive(brief).DCLease)
-	if n.End() != sent+derive(brief).DCLease {
+	n.Lead(8, sent+derive(proportionalUpTo).DCLease)
+	if n.End() != sent+derive(proportionalUpTo).DCLease {
 		t.Errorf("a DC's services end %v, before N is on record for it; want them to end with the DC lease", n.End())
 	}
 	if n.Granted(hour, answer(n.Beat(hour, 1), 8)) {
 		t.Error("the DC takes a node lease")
 	}
-	if n.End() != sent+derive(brief).NodeLease {
+	if n.End() != sent+derive(proportionalUpTo).NodeLease {
 		t.Errorf("a DC's services end %v, want N after the sending its lease counts", n.End())
 	}
 	n.Follow()
-	if n.End() != sent+derive(brief).NodeLease {
+	if n.End() != sent+derive(proportionalUpTo).NodeLease {
 		t.Errorf("after leading the lease ends %v, want as before", n.End())
 	}
 	n.Follow()
 	n.Granted(hour+60*ms, answer(n.Beat(hour+60*ms, 1), 9))
-	if n.End() != hour+60*ms+derive(brief).NodeLease {
+	if n.End() != hour+60*ms+derive(proportionalUpTo).NodeLease {
 		t.Error("a follower again, and no lease from the new DC")
 	}
 }
@@ -216,7 +218,7 @@ func TestOrderEndsWithItsBeat(t *testing.T) {
 		{400 * ms, first.Seq, ErrStale},
 		{400 * ms, first.Seq + 1, nil},
 		{400 * ms, first.Seq + 2, ErrStale}, // a beat that was never sent
-		{400 * ms, first.Seq + keepAsked, ErrStale},
+		{400 * ms, first.Seq + maxSentBeats, ErrStale},
 		{400 * ms, 0, ErrStale}, // only a DC orders itself
 	} {
 		if err := n.Order(hour+c.at, 7, c.beat); !errors.Is(err, c.want) {

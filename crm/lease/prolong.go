@@ -15,7 +15,7 @@ func Prolong(b Beat, t Timing) Grant {
 func (g Grant) Prolongs() bool { return g.DC == "" }
 
 // prolong lets a lease last longer, by no more than a DC has granted. It confirms nothing, and is no sign of a DC.
-func (n *NodeLease) prolong(now time.Duration, answered asked, g Grant) bool {
+func (n *NodeLease) prolong(now time.Duration, answered sentBeat, g Grant) bool {
 	end := answered.sent + min(g.Length, n.usual)
 	staysEnded := n.end == 0 || n.end <= now && g.Interim
 	if staysEnded || end <= n.end {
@@ -28,6 +28,6 @@ func (n *NodeLease) prolong(now time.Duration, answered asked, g Grant) bool {
 // Prolonged says that somebody else may have answered the beats of a node until now. Its silence counts from now.
 func (d *Detector) Prolonged(now time.Duration, node string) {
 	if n := d.nodes[node]; n != nil {
-		n.last, n.cut = now, now
+		n.last, n.restartEnded = now, now
 	}
 }

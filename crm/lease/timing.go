@@ -27,10 +27,10 @@ type Timing struct {
 // rules are the safety rules that a test may switch off, to check that it notices the missing rule. The zero value keeps
 // all of them. They are part of Timing because every type here is made with a Timing.
 type rules struct {
-	lateGrants  bool // a late grant may last longer than the newest beat asks
-	deafLives   bool // W1: a beat is a sign of life although its node does not hear the DC
-	neverBroken bool // W2: a node keeps its lease although it does no work
-	clings      bool // W5: a leader never steps down
+	lateGrants     bool // a late grant may last longer than the newest beat asks
+	oneWayIsAlive  bool // W1: a beat is a sign of life although its node does not hear the DC
+	neverBroken    bool // W2: a node keeps its lease although it does no work
+	neverStepsDown bool // W5: a leader never steps down
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.
@@ -44,8 +44,8 @@ const (
 	DefaultDetectWithin = 350 * time.Millisecond
 )
 
-// brief is the detect-within up to which all times grow in proportion; see derive.
-const brief = 500 * time.Millisecond
+// proportionalUpTo is the detect-within up to which all times grow in proportion; see derive.
+const proportionalUpTo = 500 * time.Millisecond
 
 // GuardGiveUp is the give-up bound of a node if the kernel guard silences everything that may run
 // only once: how late the guard may act, and one late wake-up.
@@ -76,7 +76,7 @@ func Derive(d time.Duration) (Timing, error) {
 }
 
 func derive(d time.Duration) Timing {
-	start := min(d, brief)
+	start := min(d, proportionalUpTo)
 	p := (start*6 + (d-start)*3) / 10
 	return Timing{
 		DetectWithin:  d,
@@ -90,13 +90,13 @@ func derive(d time.Duration) Timing {
 		Slot:          max(minSlot, d/slotShare),
 		Stall:         d / 2,
 		GiveUp:        GuardGiveUp,
-		Patience:      busy + 2*d,
+		Patience:      busyAllowance + 2*d,
 	}
 }
 
-// busy is for how long a machine that is merely busy may take no log and answer no request: a few retransmissions of
+// busyAllowance is for how long a machine that is merely busy may take no log and answer no request: a few retransmissions of
 // TCP, or a slow write to its disk.
-const busy = 5 * time.Second
+const busyAllowance = 5 * time.Second
 
 // StallPatience takes the place of Patience for a node that says that its disk stalls. A SAN may need that long to change its path.
 const StallPatience = time.Minute
@@ -126,7 +126,7 @@ func LongestDCLease() time.Duration { return derive(MaxDetectWithin).DCLease }
 // NodeLeaseOf is the length of the node leases that a DC grants whose own DC lease has the given length. Both are derived from
 // its detect-within, and older releases tell the others only their DC lease.
 func NodeLeaseOf(dcLease time.Duration) time.Duration {
-	p, start := PromiseFor(dcLease), derive(brief).Promise
+	p, start := PromiseFor(dcLease), derive(proportionalUpTo).Promise
 	d := min(p, start)*10/6 + max(0, p-start)*10/3
 	return d*8/10 + 1
 }

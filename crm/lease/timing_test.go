@@ -54,7 +54,7 @@ func TestDerivedTimingsAreSafe(t *testing.T) {
 
 func TestCheckNamesTheInequality(t *testing.T) {
 	with := func(change func(*Timing)) Timing {
-		timing := derive(brief)
+		timing := derive(proportionalUpTo)
 		change(&timing)
 		return timing
 	}
@@ -68,18 +68,18 @@ func TestCheckNamesTheInequality(t *testing.T) {
 		{"I1", with(func(t *Timing) { t.DCLease = 330 * ms }), Measured{}, "300ms is less than 409.4", false},
 		{"I2", with(func(t *Timing) { t.Heartbeat = 299 * ms }), Measured{}, "299ms is less than 300ms", false},
 		{"I3", with(func(t *Timing) { t.NodeLease = 420 * ms }), Measured{}, "500ms is less than 513.", false},
-		{"I4", derive(brief), Measured{RTT: 91 * ms}, "240.454545ms is less than 241ms", false},
+		{"I4", derive(proportionalUpTo), Measured{RTT: 91 * ms}, "240.454545ms is less than 241ms", false},
 		{"I5", with(func(t *Timing) { t.Beat = 100 * ms; t.DCLease = 305 * ms }), Measured{WakeLag: 1 * ms}, "400ms is less than 401ms", false},
-		{"I6", derive(brief), Measured{Fsync: 90 * ms}, "300ms is less than 410ms", false},
-		{"I7", derive(brief), Measured{Voters: 15}, "620ms is more than 600ms", true},
-		{"I8", derive(brief), Measured{WakeLag: 25 * ms}, "30ms is less than 35ms", false},
-		{"I8", derive(brief), Measured{Watchdog: 10 * time.Second}, "30ms is less than 10s", false},
-		{"I9", derive(brief), Measured{Fsync: 26 * ms}, "250ms is less than 260ms", false},
-		{"I10", derive(brief), Measured{Apply: 76 * ms}, "75ms is less than 76ms", false},
-		{"I11", derive(brief), Measured{Voters: 4}, "add a voter or a witness", true},
-		{"I11", derive(brief), Measured{Pausable: true}, "there is no fencing", false},
+		{"I6", derive(proportionalUpTo), Measured{Fsync: 90 * ms}, "300ms is less than 410ms", false},
+		{"I7", derive(proportionalUpTo), Measured{Voters: 15}, "620ms is more than 600ms", true},
+		{"I8", derive(proportionalUpTo), Measured{WakeLag: 25 * ms}, "30ms is less than 35ms", false},
+		{"I8", derive(proportionalUpTo), Measured{Watchdog: 10 * time.Second}, "30ms is less than 10s", false},
+		{"I9", derive(proportionalUpTo), Measured{Fsync: 26 * ms}, "250ms is less than 260ms", false},
+		{"I10", derive(proportionalUpTo), Measured{Apply: 76 * ms}, "75ms is less than 76ms", false},
+		{"I11", derive(proportionalUpTo), Measured{Voters: 4}, "add a voter or a witness", true},
+		{"I11", derive(proportionalUpTo), Measured{Pausable: true}, "there is no fencing", false},
 		{"I13", with(func(t *Timing) { t.FormerDC = 188 * ms }), Measured{}, "488ms is less than 488.88", false},
-		{"I12", derive(brief), Measured{WakeLag: 31 * ms}, "400ms is less than 401ms", true},
+		{"I12", derive(proportionalUpTo), Measured{WakeLag: 31 * ms}, "400ms is less than 401ms", true},
 	} {
 		found := false
 		for _, v := range Check(c.timing, c.m) {
@@ -89,14 +89,14 @@ func TestCheckNamesTheInequality(t *testing.T) {
 			t.Errorf("%s with %+v: %v, want one with %q", c.name, c.m, Check(c.timing, c.m), c.text)
 		}
 	}
-	if v := Check(derive(brief), Measured{Pausable: true, Waiver: true, Voters: 1}); len(v) > 0 {
+	if v := Check(derive(proportionalUpTo), Measured{Pausable: true, Waiver: true, Voters: 1}); len(v) > 0 {
 		t.Errorf("waived: %v", v)
 	}
 }
 
 func TestFit(t *testing.T) {
 	m := Measured{RTT: 10 * ms, Fsync: 5 * ms, WakeLag: 40 * ms}
-	got := derive(brief).Fit(m)
+	got := derive(proportionalUpTo).Fit(m)
 	if got.Slot != 60*ms || got.GiveUp != 50*ms {
 		t.Errorf("slot %v, give-up %v; want 60ms and 50ms", got.Slot, got.GiveUp)
 	}

@@ -9,14 +9,14 @@ import (
 const hour = time.Hour
 
 func newTestVoter() *testVoter {
-	return &testVoter{NewVoter(derive(brief).Promise, 6, hour-time.Second)}
+	return &testVoter{NewVoter(derive(proportionalUpTo).Promise, 6, hour-time.Second)}
 }
 
 // testVoter hears leaders with the default timing.
 type testVoter struct{ *Voter }
 
 func (v testVoter) Heard(now time.Duration, leader string, term uint64) bool {
-	return v.Voter.Heard(now, leader, term, derive(brief).Promise)
+	return v.Voter.Heard(now, leader, term, derive(proportionalUpTo).Promise)
 }
 
 func TestVoterKeepsItsPromise(t *testing.T) {
@@ -24,7 +24,7 @@ func TestVoterKeepsItsPromise(t *testing.T) {
 	if !v.Heard(hour, "x", 7) {
 		t.Fatal("a leader of a new term was refused")
 	}
-	p := derive(brief).Promise
+	p := derive(proportionalUpTo).Promise
 	if v.Vote(hour+p-1, "y", 8) {
 		t.Error("voted for another before the promise ended")
 	}
@@ -51,8 +51,8 @@ func TestVoterKeepsItsPromise(t *testing.T) {
 }
 
 func TestVoterAfterAStartIsBoundToNobody(t *testing.T) {
-	v := testVoter{NewVoter(derive(brief).Promise, 6, hour)}
-	p := derive(brief).Promise
+	v := testVoter{NewVoter(derive(proportionalUpTo).Promise, 6, hour)}
+	p := derive(proportionalUpTo).Promise
 	if v.Vote(hour+p-1, "x", 9) || v.Vote(hour+p-1, "", 9) {
 		t.Error("voted within one promise of its start")
 	}

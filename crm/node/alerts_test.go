@@ -14,8 +14,8 @@ import (
 	"systole/crm/service/alerts"
 )
 
-// told notes the alerts of a node.
-func (c *testCluster) told(by string) func(context.Context, alerts.Call) error {
+// reported notes the alerts of a node.
+func (c *testCluster) reported(by string) func(context.Context, alerts.Call) error {
 	return func(_ context.Context, call alerts.Call) error {
 		c.world.mu.Lock()
 		defer c.world.mu.Unlock()

@@ -29,18 +29,18 @@ const (
 	longestRest = 10 * time.Second
 )
 
-// watch is what a node answers for, beside the problems that only it sees.
-type watch uint8
+// responsibility is what a node answers for, beside the problems that only it sees.
+type responsibility uint8
 
 const (
-	following watch = iota // nothing else
-	leading                // all that is in the CIB
-	cutOff                 // that it has no quorum, or has lost the other machine of its pair, and its own outages
+	following responsibility = iota // nothing else
+	leading                         // all that is in the CIB
+	cutOff                          // that it has no quorum, or has lost the other machine of its pair, and its own outages
 )
 
-func (l *lookout) watch() watch {
+func (l *problemMonitor) responsibility() responsibility {
 	switch {
-	case l.regime().Waits, !l.view.sight.hasQuorum():
+	case l.mode().Waits, !l.view.local.hasQuorum():
 		return cutOff
 	case l.store.DC().Active:
 		return leading
@@ -59,7 +59,7 @@ type verdict struct {
 }
 
 // run announces problems until ctx is done.
-func (l *lookout) run(ctx context.Context) {
+func (l *problemMonitor) run(ctx context.Context) {
 	journalGrown := l.inherit()
 	var last, timing verdict
 	var absent []string
@@ -71,10 +71,10 @@ func (l *lookout) run(ctx context.Context) {
 		default:
 		}
 		l.view.liveness.poll(ctx, l.lost())
-		if l.view.right.RidesOut() || l.regime().RidingOut { // a hiccup wakes nobody
+		if l.view.permit.RidesOut() || l.mode().RidingOut { // a hiccup wakes nobody
 			continue
 		}
-		if now := l.watch(); now != w {
+		if now := l.responsibility(); now != w {
 			l.change(w, now)
 			w, last = now, verdict{}
 		}
@@ -85,29 +85,29 @@ func (l *lookout) run(ctx context.Context) {
 		l.noteQuorum(ctx)
 		l.noteServing(ctx)
 		l.noteClock(ctx)
-		last = l.look(w, last)
+		last = l.evaluate(w, last)
 		if time.Since(timing.at) >= judgeEvery {
 			timing.found = l.slow()
 			timing.at = time.Now()
 		}
-		found := slices.Concat(l.named(l.own()), timing.found, last.found)
-		unanswered := l.unanswered(ctx, down, found)
+		found := slices.Concat(l.withServices(l.localProblems()), timing.found, last.found)
+		unanswered := l.notYetServing(ctx, down, found)
 		l.mu.Lock()
 		l.book.Prolong(slices.Concat(found, unanswered), time.Now())
-		news := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
+		changes := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
 		l.mu.Unlock()
-		if news != nil {
+		if changes != nil {
 			l.history.events.CatchUp()
-			before := l.named(l.history.events.OpenProblems())
-			l.teller.Announce(incident.Update{At: time.Now(), Before: before, Changed: news, Open: l.shown(found)})
+			before := l.withServices(l.history.events.OpenProblems())
+			l.notifier.Announce(incident.Update{At: time.Now(), Before: before, Changed: changes, Open: l.shown(found)})
 		}
-		l.history.announce(ctx, news, w != cutOff)
+		l.history.announce(ctx, changes, w != cutOff)
 	}
 }
 
 // lost returns the nodes that an administrator might be asked to confirm as off.
-func (l *lookout) lost() (nodes []string) {
-	if r := l.regime(); r.Waits {
+func (l *problemMonitor) lost() (nodes []string) {
+	if r := l.mode(); r.Waits {
 		return []string{r.Report.Peer}
 	}
 	for r := range command.Records(l.cib()) {
@@ -121,7 +121,7 @@ func (l *lookout) lost() (nodes []string) {
 func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
 
 // change hands the problems in the CIB from one DC to the next.
-func (l *lookout) change(from, to watch) {
+func (l *problemMonitor) change(from, to responsibility) {
 	switch leading {
 	case to:
 		l.takeOver(inCIB)
@@ -134,14 +134,14 @@ func (l *lookout) change(from, to watch) {
 
 // inherit takes over what an earlier run of the daemon has announced. After a power cut or with a full disk, the journal gets
 // that only later, so inherit must be called again when the channel is closed.
-func (l *lookout) inherit() <-chan struct{} {
+func (l *problemMonitor) inherit() <-chan struct{} {
 	_, grown := l.history.events.List(api.EventQuery{Last: 1}, nil)
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name && !l.history.handled[p.ID()] })
 	return grown
 }
 
 // absent returns the nodes for whose outages the DC answers, because they cannot announce that these have ended.
-func (l *lookout) absent(w watch) (nodes []string) {
+func (l *problemMonitor) absent(w responsibility) (nodes []string) {
 	for r := range command.Records(l.cib()) {
 		if w == leading && !r.Online && r.Name != l.name {
 			nodes = append(nodes, r.Name)
@@ -151,7 +151,7 @@ func (l *lookout) absent(w watch) (nodes []string) {
 }
 
 // answerFor takes over the outages that absent nodes have announced, and gives back those of the others.
-func (l *lookout) answerFor(absent []string) {
+func (l *problemMonitor) answerFor(absent []string) {
 	l.mu.Lock()
 	l.book.Forget(func(p problem.Problem) bool { return !inCIB(p) && p.SeenBy != l.name })
 	l.mu.Unlock()
@@ -161,18 +161,18 @@ func (l *lookout) answerFor(absent []string) {
 }
 
 // takeOver goes on with problems that the history shows as open, so that they are not announced again.
-func (l *lookout) takeOver(mine func(problem.Problem) bool) {
-	open := l.named(l.history.takeOver(mine))
+func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
+	open := l.withServices(l.history.takeOver(mine))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.book.Adopt(open)
 }
 
-func (l *lookout) noteQuorum(ctx context.Context) {
+func (l *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
-	quorate := l.view.sight.hasQuorum()
+	quorate := l.view.local.hasQuorum()
 	switch {
-	case !quorate || l.view.sight.unled() != nil:
+	case !quorate || l.view.local.pairWithoutDC() != nil:
 		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Voter })
 	case l.store.DC().Apart:
 		silent = l.whoIsSilent(ctx, func(s store.Server) bool { return s.Auxiliary })
@@ -182,8 +182,8 @@ func (l *lookout) noteQuorum(ctx context.Context) {
 	l.silent, l.quorate = silent, l.quorate || quorate
 }
 
-// look judges the cluster, unless the last verdict still holds.
-func (l *lookout) look(w watch, last verdict) verdict {
+// evaluate judges the cluster, unless the last verdict still holds.
+func (l *problemMonitor) evaluate(w responsibility, last verdict) verdict {
 	l.mu.Lock()
 	idle := w == following && !l.book.AwaitsRepair()
 	l.mu.Unlock()
@@ -206,7 +206,7 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}
-	v.judgement = l.judge(l.view.sight.of(s), forecastEvery)
+	v.judgement = l.judge(l.view.local.shownCIB(s), forecastEvery)
 	v.took = time.Since(v.at)
 	return v
 }

@@ -20,9 +20,9 @@ type reply struct {
 
 // receive handles the datagrams that have arrived; those that cannot be read are ignored. Each node gets only its newest
 // grant. A DC that has fallen behind would otherwise spend its time on leases that have already ended, and never catch up.
-func (h *heart) receive(all []transport.Datagram) {
+func (h *heartbeater) receive(all []transport.Datagram) {
 	for _, d := range all {
-		if h.pulses.Hear(d.From, d.Payload) {
+		if h.pairLoop.Receive(d.From, d.Payload) {
 			continue
 		}
 		messages, err := lease.Decode(d.Payload)
@@ -31,11 +31,11 @@ func (h *heart) receive(all []transport.Datagram) {
 		}
 		for _, m := range messages {
 			b, _ := m.(lease.Beat)
-			h.pulses.Overhear(cmp.Or(d.From, senderOf(m)), b.Incarnation)
+			h.pairLoop.NoteTraffic(cmp.Or(d.From, senderOf(m)), b.Incarnation)
 			if b.Node != "" {
 				h.prolong(b)
 			}
-			if !h.regime().Secluded && (!fromDC(m) || !h.store.OnlyVoter()) {
+			if !h.mode().Disconnected && (!fromDC(m) || !h.store.OnlyVoter()) {
 				h.take(m)
 			}
 		}
@@ -73,21 +73,21 @@ func fromDC(m lease.Message) bool {
 	return false
 }
 
-func (h *heart) take(m lease.Message) {
+func (h *heartbeater) take(m lease.Message) {
 	switch m := m.(type) {
 	case lease.Beat:
 		h.answer(m)
 	case lease.Grant:
 		if m.Prolongs() {
-			h.right.Granted(m)
+			h.permit.Granted(m)
 			return
 		}
 		h.contact = h.clock()
 		h.meter.granted(m.Seq, h.contact)
-		h.right.Granted(m)
+		h.permit.Granted(m)
 		h.noteGrant(m)
 	case lease.Hello:
-		if !h.store.MissesLeap(m.Term) && h.right.Hello(m) {
+		if !h.store.MissesLeap(m.Term) && h.permit.Hello(m) {
 			h.contact = 0 // beats go to all nodes until the new DC has answered
 			h.beat()
 		}
@@ -102,7 +102,7 @@ func (h *heart) take(m lease.Message) {
 }
 
 // learnAnswered tells the detector when the former DC lost its lease, if enough voters have said when they last answered it.
-func (h *heart) learnAnswered() {
+func (h *heartbeater) learnAnswered() {
 	if h.detector == nil {
 		return
 	}
@@ -113,28 +113,28 @@ func (h *heart) learnAnswered() {
 
 // promiseTo answers a leader that asks for this voter's promise. If the leader is also this node's DC, the
 // next beat is sent in the same datagram. That saves both nodes a wake-up.
-func (h *heart) promiseTo(m lease.Renew) {
+func (h *heartbeater) promiseTo(m lease.Renew) {
 	promise, ok := h.store.Promise(m)
 	if !ok {
 		return
 	}
-	dc, term := h.right.DC()
+	dc, term := h.permit.DC()
 	from := store.NodeOf(m.Leader)
 	isOwnDC := h.detector == nil && term == m.Term && dc == from
-	if !isOwnDC || h.keepsGrant || h.right.MustSettle() {
+	if !isOwnDC || h.keepsGrant || h.permit.MustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}
 	h.contact = h.clock() // if its grants are late, beats to all nodes would only add to its work
-	h.next.Set(h.right.Pace() * 3 / 2)
+	h.next.Set(h.permit.Pace() * 3 / 2)
 	h.send(from, lease.Encode(promise, h.nextBeat()))
 }
 
 // answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
-func (h *heart) answer(b lease.Beat) {
+func (h *heartbeater) answer(b lease.Beat) {
 	now := h.clock()
 	b.Stalled = b.Stalled && h.rideOut > 0
-	h.admit(now, b)
+	h.updateHealth(now, b)
 	if h.detector == nil || h.withheld[b.Node] > 0 {
 		return
 	}

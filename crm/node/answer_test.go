@@ -22,7 +22,7 @@ func (o *outbox) Send(_ string, _ transport.Channel, payload []byte) error {
 }
 
 // answers returns what a heart sends when messages arrive together. The caller holds its lock.
-func (h *heart) answers(from string, messages ...lease.Message) []lease.Message {
+func (h *heartbeater) answers(from string, messages ...lease.Message) []lease.Message {
 	o := &outbox{Fabric: h.fabric}
 	var all []transport.Datagram
 	for _, m := range messages {
@@ -38,9 +38,9 @@ func TestOnlyTheNewestBeatGetsAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		h, b := c.dc().heart, c.nodes["b"]
+		h, b := c.dc().heartbeater, c.nodes["b"]
 		h.do(func() {
-			old, other, newest := b.right.Beat(0), c.nodes["c"].right.Beat(0), b.right.Beat(0)
+			old, other, newest := b.permit.Beat(0), c.nodes["c"].permit.Beat(0), b.permit.Beat(0)
 			var got []uint64
 			for _, m := range h.answers(b.addr(), old, other, newest) {
 				got = append(got, m.(lease.Grant).Seq)
@@ -56,7 +56,7 @@ func TestNodeThatHearsItsDCBeatsToItAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		h, dc := c.nodes["b"].heart, c.dc()
+		h, dc := c.nodes["b"].heartbeater, c.dc()
 		h.do(func() {
 			h.contact = 0 // no grant has come for long
 			sent := h.answers(dc.addr(), lease.Renew{Leader: dc.Store().ID(), Term: dc.Store().DC().Term, Sent: dc.cfg.Clock(), Lease: h.timing.DCLease})

@@ -109,8 +109,8 @@ func TestCleanupAsksTheTargetOfAMigration(t *testing.T) {
 		if _, err := b.Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1", Node: from.name}); err != nil {
 			t.Fatal(err)
 		}
-		if told := strings.Join(c.dc().story(t), "\n"); strings.Count(told, "refreshed the state of r1 on node "+to.name) != 1 {
-			t.Errorf("%s is not asked again:\n%s", to.name, told)
+		if reported := strings.Join(c.dc().story(t), "\n"); strings.Count(reported, "refreshed the state of r1 on node "+to.name) != 1 {
+			t.Errorf("%s is not asked again:\n%s", to.name, reported)
 		}
 	})
 }

@@ -27,7 +27,7 @@ type attributes struct {
 	log    *slog.Logger
 	store  replica
 	cib    func() *cib.CIB
-	regime func() pair.Regime
+	mode   func() pair.Mode
 
 	gateway *gateway
 
@@ -51,10 +51,10 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 		in.Dampen = &d
 	}
 	current, has := a.committedAttrs(ctx, u.Node, u.Name)[attrs.Key{Node: u.Node, Name: u.Name}]
-	wish := attrWish{in, current, has}
+	request := attrRequest{in, current, has}
 	var out attrOutcome
-	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(in.User), wish, &out) {
-		out = a.apply(wish)
+	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(in.User), request, &out) {
+		out = a.apply(request)
 	}
 	switch {
 	case out.Invalid != "":
@@ -74,8 +74,8 @@ const (
 	pathAttributes = "/rpc/attributes" // answered with what is not in the CIB
 )
 
-// attrWish is an update, with the value that the asking node has read in the CIB.
-type attrWish struct {
+// attrRequest is an update, with the value that the asking node has read in the CIB.
+type attrRequest struct {
 	Update  attrs.Update
 	Current string
 	Has     bool
@@ -87,7 +87,7 @@ type attrOutcome struct {
 	Invalid string
 }
 
-func (a *attributes) apply(w attrWish) attrOutcome {
+func (a *attributes) apply(w attrRequest) attrOutcome {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change, commit, err := a.table.Apply(w.Update, w.Current, w.Has, time.Now())

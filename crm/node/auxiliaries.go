@@ -13,13 +13,13 @@ import (
 // crm/control/pair/DESIGN.md). It runs under the heart's lock, and must never wait.
 
 // prolong answers the beat of an auxiliary if no DC can.
-func (h *heart) prolong(b lease.Beat) {
+func (h *heartbeater) prolong(b lease.Beat) {
 	isDC := h.detector != nil && !h.dc.Apart
 	asksForLease := !b.Leaving && !b.Stopping
 	if isDC || !asksForLease || h.withheld[b.Node] > 0 || !h.store.IsAuxiliary(b.Node) {
 		return
 	}
-	if h.regime().Prolongs && h.store.VotesUnbound() {
+	if h.mode().Prolongs && h.store.VotesUnbound() {
 		g := lease.Prolong(b, h.timing)
 		g.Interim = !h.mayResume(b.Node)
 		h.replies = append(h.replies, reply{b.Node, true, g})
@@ -33,7 +33,7 @@ type intactNodes struct {
 }
 
 // mayResume says whether an auxiliary may go on after a gap in its lease. Only a branch is sure to have the whole log.
-func (h *heart) mayResume(auxiliary string) bool {
+func (h *heartbeater) mayResume(auxiliary string) bool {
 	snap := h.store.Snapshot()
 	if !snap.Apart {
 		return false
@@ -45,7 +45,7 @@ func (h *heart) mayResume(auxiliary string) bool {
 }
 
 // allowForProlonging makes the detector wait anew for the auxiliaries if the DC lease may have had a gap since the last call.
-func (h *heart) allowForProlonging() {
+func (h *heartbeater) allowForProlonging() {
 	end := h.store.LeaseEnd(h.term) // before the clock is read, or a pause between the two could hide a gap
 	now := h.clock()
 	hadGap := now >= h.leasedUntil
@@ -58,6 +58,6 @@ func (h *heart) allowForProlonging() {
 	}
 }
 
-func (h *heart) auxiliaries() []string {
+func (h *heartbeater) auxiliaries() []string {
 	return slices.DeleteFunc(slices.Clone(h.nodes), func(name string) bool { return !h.store.IsAuxiliary(name) })
 }

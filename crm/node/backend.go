@@ -17,7 +17,7 @@ type backend struct {
 	*history
 	*documents
 	*overview
-	*lookout
+	*problemMonitor
 	*fences
 	*intake
 	*inputs

@@ -186,7 +186,7 @@ func TestLostQuorum(t *testing.T) {
 		c.nodes["b"].powerOff()
 		c.nodes["c"].powerOff()
 		b := c.nodes["a"].backend()
-		c.until("the DC lease ended", func() bool { return b.overview.right.Remaining() == 0 })
+		c.until("the DC lease ended", func() bool { return b.overview.permit.Remaining() == 0 })
 		value := "1"
 		err := b.UpdateAttr(t.Context(), api.AttrUpdate{Name: "x", Value: &value})
 		if api.ExitCode(err) != api.CodeQuorum && api.ExitCode(err) != api.CodeTemporary {
@@ -195,7 +195,7 @@ func TestLostQuorum(t *testing.T) {
 		if _, err := b.CIB(t.Context(), false); api.ExitCode(err) != api.CodeQuorum {
 			t.Errorf("fresh read: %v", err)
 		}
-		b.documents.sight.gossip = func() map[string]string { return map[string]string{"a": "alive", "b": "failed", "c": "alive"} }
+		b.documents.local.gossip = func() map[string]string { return map[string]string{"a": "alive", "b": "failed", "c": "alive"} }
 		r, err := b.CIB(t.Context(), true)
 		if err != nil {
 			t.Errorf("local read: %v", err)

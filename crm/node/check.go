@@ -74,8 +74,8 @@ func (c *checker) begin(node string) (end func(error)) {
 	}
 }
 
-// doubt notes a failed request to a node's API. Those may take any time, so they are not watched while they are open.
-func (c *checker) doubt(node string) {
+// noteFailure notes a failed request to a node's API. Those may take any time, so they are not watched while they are open.
+func (c *checker) noteFailure(node string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failed[node] = true
@@ -101,13 +101,13 @@ func (c *checker) unreached(dc string) bool {
 	return last || c.suspects(dc)
 }
 
-// watched is a transport whose requests the checker watches.
-type watched struct {
+// watchedTransport is a transport whose requests the checker watches.
+type watchedTransport struct {
 	*http.Transport
 	by *checker
 }
 
-func (w watched) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w watchedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	end := w.by.begin(r.URL.Hostname())
 	resp, err := w.Transport.RoundTrip(r)
 	end(err)

@@ -20,7 +20,7 @@ type clockSkew struct {
 }
 
 // noteClock compares the clocks if that is due.
-func (l *lookout) noteClock(ctx context.Context) {
+func (l *problemMonitor) noteClock(ctx context.Context) {
 	now := clockSkew{dc: l.store.DC().Leader, at: time.Now()}
 	l.mu.Lock()
 	last := l.skew
@@ -57,7 +57,7 @@ func (c caller) aheadOf(ctx context.Context, node string) time.Duration {
 }
 
 // wrongClock is the problem of a node whose clock differs from that of the DC. Neither knows which one is right.
-func (l *lookout) wrongClock() []problem.Problem {
+func (l *problemMonitor) wrongClock() []problem.Problem {
 	l.mu.Lock()
 	skew := l.skew
 	l.mu.Unlock()

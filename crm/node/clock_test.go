@@ -28,13 +28,13 @@ func TestWrongClockIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		real := c.nodes["b"].api.lookout
+		real := c.nodes["b"].api.problemMonitor
 		for shift, want := range map[time.Duration]string{
 			20 * time.Second:     "",
 			365 * 24 * time.Hour: "The clock of node a is 365 days ahead of that of b",
 			-3 * time.Hour:       "The clock of node b is 3 h 0 min ahead of that of a",
 		} {
-			l := &lookout{name: "b", store: real.store, peers: caller{&http.Client{Transport: shiftedClock{real.peers.Transport, shift}}}}
+			l := &problemMonitor{name: "b", store: real.store, peers: caller{&http.Client{Transport: shiftedClock{real.peers.Transport, shift}}}}
 			l.noteClock(t.Context())
 			got := ""
 			for _, p := range l.wrongClock() {

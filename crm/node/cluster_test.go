@@ -407,7 +407,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
-		Alerts:  n.c.told(n.name),
+		Alerts:  n.c.reported(n.name),
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
 		FlushGuard: n.flushGuard, Deputy: n.note, Wire: testWire{n}, Events: n.journal,

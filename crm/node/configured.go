@@ -17,9 +17,9 @@ import (
 	"systole/resources"
 )
 
-// configured shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
+// configCache shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
 // times a second, so the view is made only when the configuration has changed. The zero value is ready.
-type configured struct {
+type configCache struct {
 	mu       sync.Mutex // guards the rest: a view belongs to one goroutine at a time
 	view     *effective.View
 	root     *cib.Element             // of the last call
@@ -30,7 +30,7 @@ type configured struct {
 }
 
 // with lends the view of a CIB to a function that does not block.
-func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
+func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.followEdition(c.Root())
@@ -43,7 +43,7 @@ func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
 }
 
 // followEdition discards the view when the nodes have come to know other servers.
-func (k *configured) followEdition(root *cib.Element) {
+func (k *configCache) followEdition(root *cib.Element) {
 	if root == k.root {
 		return
 	}
@@ -54,7 +54,7 @@ func (k *configured) followEdition(root *cib.Element) {
 }
 
 // stopTimeout is the timeout that the scheduler gives the stop of an operation's resource; 0 if the resource is not configured.
-func (k *configured) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Duration) {
+func (k *configCache) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Duration) {
 	k.with(c, func(v *effective.View) {
 		var known bool
 		if timeout, known = k.stops[op.Instance]; known {
@@ -69,7 +69,7 @@ func (k *configured) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Dura
 }
 
 // maxStartTime is how long a start may take while it shows progress. It is 0 once a stop or a shutdown is waiting for the start.
-func (k *configured) maxStartTime(c *cib.CIB, node, instance string) (limit time.Duration) {
+func (k *configCache) maxStartTime(c *cib.CIB, node, instance string) (limit time.Duration) {
 	if command.RecordOf(c, node).Attribute("shutdown") != "" {
 		return 0
 	}
@@ -83,7 +83,7 @@ func (k *configured) maxStartTime(c *cib.CIB, node, instance string) (limit time
 }
 
 // isManaged says whether the cluster may start and stop an instance. One that is no longer configured is managed: it will be stopped.
-func (k *configured) isManaged(c *cib.CIB, instance string) (managed bool) {
+func (k *configCache) isManaged(c *cib.CIB, instance string) (managed bool) {
 	k.with(c, func(v *effective.View) {
 		var known bool
 		if managed, known = k.managed[instance]; known {
@@ -97,13 +97,13 @@ func (k *configured) isManaged(c *cib.CIB, instance string) (managed bool) {
 }
 
 // inMaintenance says whether a node is in maintenance.
-func (k *configured) inMaintenance(c *cib.CIB, node string) (in bool) {
+func (k *configCache) inMaintenance(c *cib.CIB, node string) (in bool) {
 	k.with(c, func(v *effective.View) { in = effective.InMaintenance(v.Node(node)) })
 	return in
 }
 
-// own returns the names of the parameters that the configuration gives to the operation itself, not to its resource.
-func (k *configured) own(c *cib.CIB, op resources.Op) (names []string) {
+// opParamNames returns the names of the parameters that the configuration gives to the operation itself, not to its resource.
+func (k *configCache) opParamNames(c *cib.CIB, op resources.Op) (names []string) {
 	k.with(c, func(v *effective.View) {
 		if r, ok := v.Resource(op.Instance); ok {
 			if o := effective.FindOp(r.Resource, string(op.Action), uint32(op.Interval.Milliseconds()), true); o != nil && len(o.Source.Children()) > 0 {
@@ -116,7 +116,7 @@ func (k *configured) own(c *cib.CIB, op resources.Op) (names []string) {
 
 // operation completes an operation, of which instance, action and node are given, as the scheduler would order it. It returns
 // false if the instance is not a configured primitive.
-func (k *configured) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok bool) {
+func (k *configCache) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok bool) {
 	k.with(c, func(v *effective.View) {
 		var r effective.Resource
 		if r, ok = v.Resource(op.Instance); !ok || r.Kind != model.Primitive {
@@ -131,7 +131,7 @@ func (k *configured) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok 
 }
 
 // rideOut is the ride-out that the configuration asks for.
-func (k *configured) rideOut(c *cib.CIB, layout division.Layout) (r lease.Reprieve) {
+func (k *configCache) rideOut(c *cib.CIB, layout division.Layout) (r lease.Reprieve) {
 	k.with(c, func(v *effective.View) {
 		if _, ok := k.rideOuts[layout]; !ok {
 			k.rideOuts[layout] = division.Reprieve(v, layout)

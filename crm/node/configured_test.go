@@ -13,7 +13,7 @@ import (
 // The node's answers about an operation do not depend on how the configuration spells them.
 func TestOperationsInAllSpellings(t *testing.T) {
 	const r, monitor = "primitive r ocf:test:Toy params ip=1", " op monitor interval=0 depth=1"
-	var k configured // one for all: it must notice each change
+	var k configCache // one for all: it must notice each change
 	for _, c := range []struct {
 		text string
 		stop time.Duration
@@ -34,8 +34,8 @@ func TestOperationsInAllSpellings(t *testing.T) {
 			t.Fatal(err)
 		}
 		op, ok := k.operation(doc, resources.Op{Instance: "r:0", Action: resources.ActionMonitor, Node: "a"})
-		if !ok || op.Agent.Type != "Toy" || op.Params["ip"] != "1" || !slices.Equal(k.own(doc, op), []string{"depth"}) {
-			t.Errorf("%s\n%+v, its own parameters %q", c.text, op, k.own(doc, op))
+		if !ok || op.Agent.Type != "Toy" || op.Params["ip"] != "1" || !slices.Equal(k.opParamNames(doc, op), []string{"depth"}) {
+			t.Errorf("%s\n%+v, its own parameters %q", c.text, op, k.opParamNames(doc, op))
 		}
 		if got := k.stopTimeout(doc, op); got != c.stop {
 			t.Errorf("%s\nthe stop has %v, want %v", c.text, got, c.stop)

@@ -20,16 +20,16 @@ import (
 // This file brings the DC's orders to the nodes. What waits for a node goes in one message. The node then carries it out together, and the
 // results come together too: each entry in the log costs every node of the cluster more than the operation itself.
 
-// courier delivers the orders of the present term. Only the driver's goroutine calls begin, order, withdraw and recall.
-type courier struct {
+// dispatcher delivers the orders of the present term. Only the driver's goroutine calls begin, order, withdraw and recall.
+type dispatcher struct {
 	name string
 	cib  func() *cib.CIB
 
-	rpc        caller
-	heard      *hearings
-	configured *configured
-	here       func(context.Context, []orderMessage) ordersAnswer // takes the orders for this node
-	post       func(controller.Event)                             // to the driver
+	rpc    caller
+	heard  *beatInfos
+	config *configCache
+	here   func(context.Context, []orderMessage) ordersAnswer // takes the orders for this node
+	post   func(controller.Event)                             // to the driver
 
 	term    context.Context
 	routes  map[string]*route // by node
@@ -41,12 +41,12 @@ type courier struct {
 // route has the orders that one node has not accepted yet. They are dropped when the node is lost.
 type route struct {
 	cancel    context.CancelFunc
-	waiting   *wake.Queue[*parcel]
+	waiting   *wake.Queue[*pendingOrder]
 	validFrom atomic.Int64 // the orders of earlier transitions are withdrawn
 }
 
 // withdraws says whether an order must not be sent any more. One that may have arrived cannot be taken back.
-func (r *route) withdraws(p *parcel) bool {
+func (r *route) withdraws(p *pendingOrder) bool {
 	outdated := int64(p.Transition) < r.validFrom.Load()
 	return outdated && p.dependsOnWhatRuns() && !p.unanswered
 }
@@ -60,8 +60,8 @@ func (m orderMessage) dependsOnWhatRuns() bool {
 	return !m.Shutdown && !m.Op.IsProbe()
 }
 
-// parcel is an order that a node has neither accepted nor refused for good.
-type parcel struct {
+// pendingOrder is an order that a node has neither accepted nor refused for good.
+type pendingOrder struct {
 	orderMessage
 	losses     int       // of the node, when the order was planned; see relyOn
 	deadline   time.Time // set with the first attempt
@@ -79,10 +79,10 @@ const (
 )
 
 // begin begins a term. All deliveries end with it.
-func (c *courier) begin(term context.Context) { c.term, c.routes = term, map[string]*route{} }
+func (c *dispatcher) begin(term context.Context) { c.term, c.routes = term, map[string]*route{} }
 
 // recall stops sending orders to a node that is gone.
-func (c *courier) recall(node string) {
+func (c *dispatcher) recall(node string) {
 	if r, ok := c.routes[node]; ok {
 		r.cancel()
 		delete(c.routes, node)
@@ -90,28 +90,28 @@ func (c *courier) recall(node string) {
 }
 
 // withdraw stops sending a node the orders of a plan that its own stops have made wrong.
-func (c *courier) withdraw(w controller.Withdraw) {
+func (c *dispatcher) withdraw(w controller.Withdraw) {
 	c.routeTo(w.Node).validFrom.Store(int64(w.Transition) + 1)
 }
 
 // order hands an order to the goroutine that delivers it.
-func (c *courier) order(o controller.Order) {
+func (c *dispatcher) order(o controller.Order) {
 	doc := c.cib()
 	delay, _ := strconv.ParseInt(o.Op.Meta["start_delay"], 10, 64)
-	c.routeTo(o.Node).waiting.Post(&parcel{losses: o.Losses, orderMessage: orderMessage{
+	c.routeTo(o.Node).waiting.Post(&pendingOrder{losses: o.Losses, orderMessage: orderMessage{
 		Incarnation: command.RecordOf(doc, o.Node).Incarnation,
 		DC:          c.name, Term: o.Term, Transition: o.Transition, Action: int(o.Action), Key: o.Key.String(),
-		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: c.configured.stopTimeout(doc, o.Op),
+		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: c.config.stopTimeout(doc, o.Op),
 		StartDelay: time.Duration(delay) * time.Millisecond,
 	}})
 }
 
 // routeTo returns the route to a node, and opens one if there is none.
-func (c *courier) routeTo(node string) *route {
+func (c *dispatcher) routeTo(node string) *route {
 	r, ok := c.routes[node]
 	if !ok {
 		ctx, cancel := context.WithCancel(c.term)
-		r = &route{cancel: cancel, waiting: wake.NewQueue[*parcel]()}
+		r = &route{cancel: cancel, waiting: wake.NewQueue[*pendingOrder]()}
 		c.routes[node] = r
 		c.wait.Go(func() { c.deliver(ctx, node, r) })
 	}
@@ -120,10 +120,10 @@ func (c *courier) routeTo(node string) *route {
 
 // deliver sends a node its orders again and again until it accepts them or refuses them for good. It ends when the node is
 // lost or this node is no longer DC; then the controller need not be told.
-func (c *courier) deliver(ctx context.Context, node string, r *route) {
+func (c *dispatcher) deliver(ctx context.Context, node string, r *route) {
 	for left := range r.waiting.Batches(ctx) {
 		for ctx.Err() == nil {
-			var again []*parcel
+			var again []*pendingOrder
 			for together := range slices.Chunk(c.dropWithdrawn(r, left), ordersTogether) {
 				again = append(again, c.send(ctx, node, together)...)
 			}
@@ -141,8 +141,8 @@ func (c *courier) deliver(ctx context.Context, node string, r *route) {
 }
 
 // dropWithdrawn tells the controller which orders are withdrawn, and returns the others.
-func (c *courier) dropWithdrawn(r *route, parcels []*parcel) (valid []*parcel) {
-	for _, p := range parcels {
+func (c *dispatcher) dropWithdrawn(r *route, orders []*pendingOrder) (valid []*pendingOrder) {
+	for _, p := range orders {
 		if r.withdraws(p) {
 			c.post(controller.OrderWithdrawn{Transition: p.Transition, Action: transition.ActionID(p.Action)})
 		} else {
@@ -153,18 +153,18 @@ func (c *courier) dropWithdrawn(r *route, parcels []*parcel) (valid []*parcel) {
 }
 
 // send makes one attempt, and returns what must be sent again.
-func (c *courier) send(ctx context.Context, node string, parcels []*parcel) (again []*parcel) {
+func (c *dispatcher) send(ctx context.Context, node string, orders []*pendingOrder) (again []*pendingOrder) {
 	select {
 	case c.sending <- struct{}{}:
 		defer func() { <-c.sending }()
 	case <-ctx.Done():
 		return nil
 	}
-	refusals, err := c.attempt(ctx, node, parcels)
+	refusals, err := c.attempt(ctx, node, orders)
 	if ctx.Err() != nil {
 		return nil
 	}
-	for i, p := range parcels {
+	for i, p := range orders {
 		if p.deadline.IsZero() {
 			p.deadline = time.Now().Add(orderRetryFor)
 		}
@@ -183,11 +183,11 @@ func (c *courier) send(ctx context.Context, node string, parcels []*parcel) (aga
 
 // attempt returns for each order why it was refused. Such an order had no effect. After an error this is not known of the others;
 // sending them again does no harm, because the executor recognizes the key.
-func (c *courier) attempt(ctx context.Context, node string, parcels []*parcel) ([]*refusal, error) {
-	refusals := make([]*refusal, len(parcels))
+func (c *dispatcher) attempt(ctx context.Context, node string, orders []*pendingOrder) ([]*refusal, error) {
+	refusals := make([]*refusal, len(orders))
 	var valid []int
 	var messages []orderMessage
-	for i, p := range parcels {
+	for i, p := range orders {
 		if refusals[i] = c.relyOn(&p.orderMessage, node, p.losses); refusals[i] == nil {
 			valid, messages = append(valid, i), append(messages, p.orderMessage)
 		}
@@ -208,7 +208,7 @@ func (c *courier) attempt(ctx context.Context, node string, parcels []*parcel) (
 
 // relyOn puts the node's newest beat into an order. It refuses if the node was lost since the order was planned, even
 // if the node is back: such an order must not be sent any more.
-func (c *courier) relyOn(m *orderMessage, node string, losses int) *refusal {
+func (c *dispatcher) relyOn(m *orderMessage, node string, losses int) *refusal {
 	if node == c.name {
 		return nil
 	}
@@ -226,7 +226,7 @@ type ordersAnswer struct {
 }
 
 // sendOrders sends orders to a node, one after the other if it runs an older release.
-func (c *courier) sendOrders(ctx context.Context, node string, messages []orderMessage) (a ordersAnswer, err error) {
+func (c *dispatcher) sendOrders(ctx context.Context, node string, messages []orderMessage) (a ordersAnswer, err error) {
 	if node == c.name {
 		return c.here(ctx, messages), nil
 	}
@@ -247,18 +247,18 @@ func (c *courier) sendOrders(ctx context.Context, node string, messages []orderM
 }
 
 // noteLoad tells the controller how busy a node is, if that has changed.
-func (c *courier) noteLoad(node string, l controller.Load) {
+func (c *dispatcher) noteLoad(node string, l controller.Load) {
 	now := time.Now()
 	old, _ := c.loads.Load(node)
-	if was, told := old.(toldLoad); l.Processors == 0 || told && was.Load == l && now.Sub(was.at) < loadRepeat {
+	if was, reported := old.(reportedLoad); l.Processors == 0 || reported && was.Load == l && now.Sub(was.at) < loadRepeat {
 		return
 	}
-	c.loads.Store(node, toldLoad{l, now})
+	c.loads.Store(node, reportedLoad{l, now})
 	c.post(controller.NodeLoad{Node: node, Load: l})
 }
 
-// toldLoad is what the controller was last told about a node's load, and when.
-type toldLoad struct {
+// reportedLoad is what the controller was last told about a node's load, and when.
+type reportedLoad struct {
 	controller.Load
 	at time.Time
 }

@@ -19,16 +19,16 @@ import (
 
 // documents answers the API's requests that read or change the CIB.
 type documents struct {
-	name   string
-	log    *slog.Logger
-	store  documentsStore
-	cib    func() *cib.CIB
-	regime func() pair.Regime
+	name  string
+	log   *slog.Logger
+	store documentsStore
+	cib   func() *cib.CIB
+	mode  func() pair.Mode
 
-	gateway    *gateway
-	configured *configured
-	sight      sight
-	amend      func(context.Context, command.Entry) (command.Reply, error) // changes a branch
+	gateway *gateway
+	config  *configCache
+	local   localView
+	amend   func(context.Context, command.Entry) (command.Reply, error) // changes a branch
 }
 
 // CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
@@ -36,7 +36,7 @@ type documents struct {
 func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
 		s := d.gateway.caughtUp(ctx)
-		s.CIB = d.sight.of(s)
+		s.CIB = d.local.shownCIB(s)
 		return cibReply(s, s.CIB.Root(), false), nil
 	}
 	return d.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {
@@ -91,8 +91,8 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 		}, there)
 		return err == nil || api.PeerFrom(ctx).Node != ""
 	})
-	if err != nil && waitsAlone(d.regime()) {
-		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.regime())
+	if err != nil && waitsAlone(d.mode()) {
+		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.mode())
 	}
 	if err != nil {
 		remedy := d.gateway.noDCRemedy()
@@ -125,9 +125,9 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 		_, reply := command.Apply(c, live)
 		return replyOf(proposal{Reply: reply}), nil
 	}
-	regime := d.regime()
-	if regime.RefusesChanges || waitsAlone(regime) {
-		return d.proposeApart(ctx, e, regime)
+	mode := d.mode()
+	if mode.RefusesChanges || waitsAlone(mode) {
+		return d.proposeApart(ctx, e, mode)
 	}
 	out, err := d.gateway.write(ctx, e)
 	if err != nil {

@@ -29,20 +29,20 @@ func (c *testCluster) others(dc *testNode) (out []*testNode) {
 // Two of five nodes fall silent at once for a little longer than detect-within. That is probably a fault of the
 // network, so neither is fenced.
 func TestNodesSilentAtOnceAreAskedAgain(t *testing.T) {
-	for _, noDoubt := range []bool{false, true} {
+	for _, fencesAtOnce := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 5, 1)
 			c.until("settled", c.settled)
 			time.Sleep(5 * time.Second)
 			dc := c.dc()
-			dc.heart.rules.noDoubt = noDoubt
+			dc.heartbeater.rules.fencesAtOnce = fencesAtOnce
 			o := c.others(dc)
 			c.net.Partition([]string{dc.addr()}, []string{o[0].addr(), o[1].addr()})
 			time.Sleep(halfSecond().DetectWithin + 300*time.Millisecond)
 			c.net.HealAll()
 			time.Sleep(5 * time.Second)
-			if fenced := c.shot() > 0; fenced != noDoubt {
-				t.Errorf("without the rule: %v; fenced %d nodes that answer", noDoubt, c.shot())
+			if fenced := c.shot() > 0; fenced != fencesAtOnce {
+				t.Errorf("without the rule: %v; fenced %d nodes that answer", fencesAtOnce, c.shot())
 			}
 		})
 	}
@@ -50,13 +50,13 @@ func TestNodesSilentAtOnceAreAskedAgain(t *testing.T) {
 
 // A DC whose own lease had ended must not fence a node because of the silence since then.
 func TestLapsedDCAsksAgain(t *testing.T) {
-	for _, noDoubt := range []bool{false, true} {
+	for _, fencesAtOnce := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 5, 1)
 			c.until("settled", c.settled)
 			time.Sleep(5 * time.Second)
 			dc := c.dc()
-			dc.heart.rules.noDoubt = noDoubt
+			dc.heartbeater.rules.fencesAtOnce = fencesAtOnce
 			term := dc.Store().DC().Term
 			o := c.others(dc)
 			for _, n := range o {
@@ -74,15 +74,15 @@ func TestLapsedDCAsksAgain(t *testing.T) {
 			time.Sleep(halfSecond().DetectWithin + 200*time.Millisecond)
 			c.net.HealAll()
 			time.Sleep(5 * time.Second)
-			if fenced := c.shot() > 0; fenced != noDoubt {
-				t.Errorf("without the rule: %v; fenced %d nodes that answer", noDoubt, c.shot())
+			if fenced := c.shot() > 0; fenced != fencesAtOnce {
+				t.Errorf("without the rule: %v; fenced %d nodes that answer", fencesAtOnce, c.shot())
 			}
 		})
 	}
 }
 
 // One node is fenced as fast as ever, two that died at once a time of detection later.
-func TestDoubtIsBounded(t *testing.T) {
+func TestFencingDelayIsBounded(t *testing.T) {
 	for dead, times := range []time.Duration{0, 1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			c := grow(t, 5, 1)

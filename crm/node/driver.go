@@ -26,16 +26,16 @@ type driver struct {
 	log    *slog.Logger
 	store  driverStore
 
-	ctl      *controller.Controller
-	events   *wake.Queue[controller.Event]
-	gateway  *gateway
-	courier  *courier
-	inquirer inquirer
-	fences   *fences
-	inputs   *inputs
-	survey   func(ask []string) controller.Hearing
-	remember func(command.Told)
-	changed  func() // the snapshot has another state or index
+	ctl         *controller.Controller
+	events      *wake.Queue[controller.Event]
+	gateway     *gateway
+	dispatcher  *dispatcher
+	inquirer    inquirer
+	fences      *fences
+	inputs      *inputs
+	survey      func(ask []string) controller.Hearing
+	recordEvent func(command.Told)
+	changed     func() // the snapshot has another state or index
 
 	snapshot atomic.Pointer[controller.Snapshot] // for the other parts
 
@@ -56,7 +56,7 @@ func (d *driver) run(ctx context.Context) {
 	defer func() {
 		d.endTerm("the node is stopping")
 		d.wait.Wait()
-		d.courier.wait.Wait()
+		d.dispatcher.wait.Wait()
 	}()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -105,7 +105,7 @@ func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
 		d.term, d.end = context.WithCancelCause(ctx)
 		d.apart = e.Apart
 		d.watches = map[string]context.CancelFunc{}
-		d.courier.begin(d.term)
+		d.dispatcher.begin(d.term)
 		d.proposals = wake.NewQueue[controller.Propose]()
 		term, proposals := d.term, d.proposals
 		d.wait.Go(func() { d.commit(term, e, proposals) })
@@ -139,16 +139,16 @@ func (d *driver) step(e controller.Event) {
 		case controller.Propose:
 			d.proposals.Post(f)
 		case controller.Order:
-			d.courier.order(f)
+			d.dispatcher.order(f)
 		case controller.Inquire:
 			term := d.term
 			d.wait.Go(func() { d.events.Post(d.inquirer.ask(term, f)) })
 		case controller.Fence:
 			d.fence(f)
 		case controller.Withdraw:
-			d.courier.withdraw(f)
+			d.dispatcher.withdraw(f)
 		case controller.Recall:
-			d.courier.recall(f.Node)
+			d.dispatcher.recall(f.Node)
 			d.endWatch(f.Node)
 		case controller.WatchPower:
 			d.watchPower(f.Node)
@@ -159,7 +159,7 @@ func (d *driver) step(e controller.Event) {
 		case controller.SaveInput:
 			d.inputs.save(inputName(d.ctl.Snapshot().Term, f.Transition), f)
 		case controller.Tell:
-			d.remember(f.Told)
+			d.recordEvent(f.Told)
 		case controller.Decided:
 			l := slog.Level(f.Level)
 			if f.Told {
@@ -191,7 +191,7 @@ func (d *driver) fence(f controller.Fence) {
 		defer release()
 		r := fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}
 		if f.ForSilence {
-			r.Recheck = func(ctx context.Context) error { return d.fences.heart.stillLost(ctx, f.Target) }
+			r.Recheck = func(ctx context.Context) error { return d.fences.heartbeater.stillLost(ctx, f.Target) }
 		}
 		done, _ := d.fences.fenceNode(ctx, r, ownClient, f.Reason)
 		if done.Transition, done.Action = f.Transition, f.ID; term.Err() == nil {

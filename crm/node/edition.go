@@ -35,7 +35,7 @@ func (n *Node) keepEditions(ctx context.Context) {
 			_, _ = n.gateway.propose(ctx, entry) // the next turn sees what has come of it
 		}
 		if change != nil || len(e.stale) > 0 {
-			wake.Sleep(ctx, lookEvery)
+			wake.Sleep(ctx, sampleInterval)
 			continue
 		}
 		select {

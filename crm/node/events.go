@@ -26,22 +26,22 @@ type history struct {
 	store proposer
 	cib   func() *cib.CIB
 
-	events     *events.Recorder
-	gateway    *gateway
-	toRemember *wake.Queue[command.Told]
+	events  *events.Recorder
+	gateway *gateway
+	pending *wake.Queue[command.Told]
 	// late are announcements of problems that only this node's journal has so far. Only the lookout's goroutine uses them.
 	late []command.Told
 	// handled has the IDs of the problems that this run has announced or taken over as its own. The same goroutine uses it.
 	handled map[string]bool
 }
 
-// maxRemembered is how many events may wait for the log. If more come, they are dropped.
-const maxRemembered = 100
+// maxPendingEvents is how many events may wait for the log. If more come, they are dropped.
+const maxPendingEvents = 100
 
-// remember has an event of the DC written into the log, for "crm history events". It never waits.
-func (h *history) remember(t command.Told) {
-	if h.toRemember.Len() < maxRemembered {
-		h.toRemember.Post(t)
+// recordEvent has an event of the DC written into the log, for "crm history events". It never waits.
+func (h *history) recordEvent(t command.Told) {
+	if h.pending.Len() < maxPendingEvents {
+		h.pending.Post(t)
 	}
 }
 
@@ -51,31 +51,31 @@ func (n *Node) Remember(ctx context.Context, t command.Told) {
 }
 
 // write makes one attempt to commit events, and says whether it has worked.
-func (h *history) write(ctx context.Context, told []command.Told) bool {
+func (h *history) write(ctx context.Context, batch []command.Told) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	e := h.gateway.entry(command.KindTold)
-	e.Ignorable, e.Told = true, told
+	e.Ignorable, e.Told = true, batch
 	_, err := h.gateway.propose(ctx, e)
 	if err != nil {
-		h.log.Debug("some events could not be written to the cluster's history", "count", len(told), "err", err)
+		h.log.Debug("some events could not be written to the cluster's history", "count", len(batch), "err", err)
 	}
 	return err == nil
 }
 
 // announce makes events of problems. What the log cannot take is noted on this node at once, and handed in by a later call.
-func (h *history) announce(ctx context.Context, news []problem.Problem, quorate bool) {
-	var told []command.Told
-	for _, p := range news {
-		told = append(told, events.Announcement(p, time.Now()))
+func (h *history) announce(ctx context.Context, changes []problem.Problem, quorate bool) {
+	var batch []command.Told
+	for _, p := range changes {
+		batch = append(batch, events.Announcement(p, time.Now()))
 		h.handled[p.ID()] = true
 	}
-	switch all := slices.Concat(h.late, told); {
+	switch all := slices.Concat(h.late, batch); {
 	case len(all) > 0 && quorate && h.write(ctx, all):
 		h.late = nil
-	case told != nil:
-		h.late = append(h.late, h.events.Note(told)...)
-		h.late = h.late[max(0, len(h.late)-maxRemembered):]
+	case batch != nil:
+		h.late = append(h.late, h.events.Note(batch)...)
+		h.late = h.late[max(0, len(h.late)-maxPendingEvents):]
 	}
 }
 
@@ -95,14 +95,14 @@ func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Prob
 	return open
 }
 
-// writeRemembered commits these events. Nothing else waits for that. What this node cannot commit, because it is no
+// writePending commits these events. Nothing else waits for that. What this node cannot commit, because it is no
 // longer DC, is lost.
-func (h *history) writeRemembered(ctx context.Context) {
-	for told := range h.toRemember.Batches(ctx) {
+func (h *history) writePending(ctx context.Context) {
+	for batch := range h.pending.Batches(ctx) {
 		e := h.gateway.entry(command.KindTold)
-		e.Ignorable, e.Told = true, told
+		e.Ignorable, e.Told = true, batch
 		if _, err := h.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
-			h.log.Debug("some events are missing from the history", "count", len(told), "err", err)
+			h.log.Debug("some events are missing from the history", "count", len(batch), "err", err)
 		}
 	}
 }

@@ -35,14 +35,14 @@ func TestEventsOfALostNode(t *testing.T) {
 		n.kill()
 		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 && c.world.where("r1")[0] != n.name && c.settled() })
 		dc, to := c.dc(), c.world.where("r1")[0]
-		told := dc.story(t)
+		reported := dc.story(t)
 		for _, want := range []string{
 			"node true Node " + n.name + " is lost", "fencing true Node " + n.name + " was fenced (reboot): it stopped answering at",
 			fmt.Sprintf("decision false Decision: node %s is fenced (reboot), r1 moves from %s to %s. Cause: node %s lost", n.name, n.name, to, n.name),
 			"resource false r1 started on " + to,
 		} {
-			if !slices.ContainsFunc(told, func(line string) bool { return strings.Contains(line, want) }) {
-				t.Errorf("nobody is told %q, but\n%s", want, strings.Join(told, "\n"))
+			if !slices.ContainsFunc(reported, func(line string) bool { return strings.Contains(line, want) }) {
+				t.Errorf("nobody is told %q, but\n%s", want, strings.Join(reported, "\n"))
 			}
 		}
 		of, _ := dc.Backend().Events(t.Context(), api.EventQuery{Resource: "r1"})
@@ -56,8 +56,8 @@ func TestEventsOfALostNode(t *testing.T) {
 		n.start(nil)
 		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })
 		time.Sleep(2 * askAfter)
-		if told, heard := dc.story(t), n.story(t); !slices.Equal(told, heard) {
-			t.Errorf("%s tells another story:\n%s\nthan:\n%s", n.name, strings.Join(heard, "\n"), strings.Join(told, "\n"))
+		if reported, heard := dc.story(t), n.story(t); !slices.Equal(reported, heard) {
+			t.Errorf("%s tells another story:\n%s\nthan:\n%s", n.name, strings.Join(heard, "\n"), strings.Join(reported, "\n"))
 		}
 	})
 }
@@ -94,8 +94,8 @@ func TestOneEventForACleanup(t *testing.T) {
 		if _, err := c.dc().Backend().Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1"}); err != nil {
 			t.Fatal(err)
 		}
-		if told := strings.Join(c.dc().story(t), "\n"); strings.Count(told, "cleaned up the failures of r1") != 1 {
-			t.Errorf("a cleanup on three nodes is told as\n%s", told)
+		if reported := strings.Join(c.dc().story(t), "\n"); strings.Count(reported, "cleaned up the failures of r1") != 1 {
+			t.Errorf("a cleanup on three nodes is told as\n%s", reported)
 		}
 	})
 }
@@ -112,10 +112,10 @@ func TestCauseAfterTheLossOfTheDC(t *testing.T) {
 			dc := c.dc()
 			return dc != nil && dc != n && c.settled() && strings.Contains(strings.Join(dc.story(t), "\n"), "was fenced")
 		})
-		if told := c.dc().story(t); !slices.ContainsFunc(told, func(line string) bool {
+		if reported := c.dc().story(t); !slices.ContainsFunc(reported, func(line string) bool {
 			return strings.Contains(line, "is fenced (reboot)") && strings.HasSuffix(line, "Cause: node "+n.name+" lost")
 		}) {
-			t.Errorf("told\n%s", strings.Join(told, "\n"))
+			t.Errorf("told\n%s", strings.Join(reported, "\n"))
 		}
 	})
 }

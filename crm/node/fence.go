@@ -41,20 +41,20 @@ type fences struct {
 	store     fencesStore
 	cib       func() *cib.CIB
 	lastKnown func() *cib.CIB
-	regime    func() pair.Regime
+	mode      func() pair.Mode
 
-	fencer     Fencer
-	power      *fencing.Switchboard
-	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
-	proofs     proofs
-	liveness   *liveness
-	gateway    *gateway
-	configured *configured
-	heart      *heart
-	post       func(controller.Event) // to the driver
-	tell       func(alerts.Event)
-	remember   func(command.Told)
-	cancelled  *wake.Queue[command.Told] // events that wait for a DC
+	fencer         Fencer
+	power          *fencing.Switchboard
+	peers          caller // a client of its own: a device may take long, and orders must not wait behind it
+	proofs         proofs
+	liveness       *liveness
+	gateway        *gateway
+	config         *configCache
+	heartbeater    *heartbeater
+	post           func(controller.Event) // to the driver
+	alert          func(alerts.Event)
+	recordEvent    func(command.Told)
+	deferredEvents *wake.Queue[command.Told] // events that wait for a DC
 
 	history fencing.History
 	limiter fencing.Limiter
@@ -64,7 +64,7 @@ type fences struct {
 // run of the daemon in it.
 func (f *fences) lastRun(node string) uint64 {
 	run := command.RecordOf(f.cib(), node).Incarnation
-	if h, ok := f.heart.heard.all()[node]; ok {
+	if h, ok := f.heartbeater.heard.all()[node]; ok {
 		run = h.incarnation
 	}
 	return run | (1<<controller.RestartBits - 1)
@@ -87,7 +87,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
-	heard = heard && !f.regime().Secluded // the two part a moment before the last pulse is too old
+	heard = heard && !f.mode().Disconnected // the two part a moment before the last pulse is too old
 	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
 	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // before the watchdog too
 		err = cmp.Or(r.Recheck(ctx), err)
@@ -96,9 +96,9 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	switch {
 	case done.On:
 	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
-		f.heart.fenced(r.Target, done.Run)
+		f.heartbeater.fenced(r.Target, done.Run)
 		proof = &command.Fencing{At: time.Now(), Cause: r.Reason, By: done.By}
-	case errors.Is(err, fencing.ErrNoDevice) && f.regime().Needs(r.Target):
+	case errors.Is(err, fencing.ErrNoDevice) && f.mode().Needs(r.Target):
 		err = fmt.Errorf("%w; in a two-node cluster, only a device that cuts the power or resets the machine counts as fencing", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
@@ -109,14 +109,14 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	}
 	if client == ownClient && !done.On && ctx.Err() != nil && fencing.OnlyBecause(err, context.Cause(ctx)) {
 		err = f.whyCancelled(ctx, r.Target, boot, heard)
-		f.cancelled.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{r.Target},
+		f.deferredEvents.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{r.Target},
 			Text: fmt.Sprintf("Fencing of %s (%s) was cancelled: %v", r.Target, r.Action, err)})
 	}
 	end(delegate, err, time.Now())
 	if done.OK = err == nil; !done.OK {
 		done.Reason = err.Error()
 		if ctx.Err() == nil && !done.CalledOff {
-			f.tell(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
+			f.alert(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
 		}
 	}
 	return done, delegate
@@ -141,15 +141,15 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 	return fencing.Cancelled(why + " before the fence device answered")
 }
 
-// tellOfCancelled writes the events of cancelled fencings and of hiccups. Each waits for a DC, because there is usually none at that moment.
-func (f *fences) tellOfCancelled(ctx context.Context) {
-	for told := range f.cancelled.Batches(ctx) {
-		patience := f.clock() + f.timing.Patience // what a branch takes stays on this node
-		wake.Until(ctx, f.timing.Beat, func() bool { return !f.regime().Secluded || f.clock() > patience })
+// writeDeferredEvents writes the events of cancelled fencings and of hiccups. Each waits for a DC, because there is usually none at that moment.
+func (f *fences) writeDeferredEvents(ctx context.Context) {
+	for batch := range f.deferredEvents.Batches(ctx) {
+		deadline := f.clock() + f.timing.Patience // what a branch takes stays on this node
+		wake.Until(ctx, f.timing.Beat, func() bool { return !f.mode().Disconnected || f.clock() > deadline })
 		e := f.gateway.entry(command.KindTold)
-		e.Ignorable, e.Told = true, told
+		e.Ignorable, e.Told = true, batch
 		if _, err := f.gateway.write(ctx, e); err != nil {
-			for _, t := range told {
+			for _, t := range batch {
 				f.log.Info(t.Text)
 			}
 		}
@@ -168,7 +168,7 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 		return err // before the target misses a lease for nothing
 	}
 	term := f.store.DC().Term
-	defer f.heart.withhold(target)()
+	defer f.heartbeater.withhold(target)()
 	done := make(chan error, 1)
 	f.post(controller.LeaseWithheld{Target: target, Caller: done})
 	select {
@@ -190,7 +190,7 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 			online = append(online, r.Name)
 		}
 	}
-	f.configured.with(c, func(v *effective.View) { s = fencing.Read(v, target, online) })
+	f.config.with(c, func(v *effective.View) { s = fencing.Read(v, target, online) })
 	s.StartedFirst(func(device, node string) bool { return command.RecordOf(c, node).History(device).Last().Running() })
 	return s
 }
@@ -199,7 +199,7 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
 	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), fencing.Share(f.name, r.Target)
 	setup := f.setup(c, r.Target)
-	if r.Action != "on" && f.regime().Needs(r.Target) {
+	if r.Action != "on" && f.mode().Needs(r.Target) {
 		setup = setup.ByPower()
 	}
 	return fencing.Fence(ctx, setup, r, f.limiter.Around(f.run))
@@ -212,7 +212,7 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 	for _, node := range call.Device.Nodes {
 		var res resources.Result
 		if node == f.name {
-			res = f.hearOut(ctx, call)
+			res = f.runToCompletion(ctx, call)
 		} else if err := f.peers.call(ctx, node, "/rpc/fence?reason="+url.QueryEscape(call.Reason), call, &res); err != nil {
 			res = resources.Result{Status: resources.StatusNotConnected, Reason: err.Error()}
 		}
@@ -227,7 +227,7 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 
 // forDC runs a device for the DC. If that is the target, and no other DC can be elected without it, only this node learns of the success.
 func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result {
-	if !f.regime().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
+	if !f.mode().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
 		return f.here(ctx, call)
 	}
 	ctx, release := f.proofs.Outlast(ctx, call.Target)
@@ -235,7 +235,7 @@ func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result 
 	reason := cmp.Or(command.RecordOf(f.cib(), call.Target).FenceRequest(), call.Reason, "it was the DC, and ordered its own fencing")
 	e := fencing.Event{Target: call.Target, Action: call.Action, Client: ownClient, Origin: call.Target, Reason: reason, Requested: time.Now()}
 	prove := f.proofs.BeginFencing(call.Target, sourceOf(ownClient))
-	res := f.hearOut(ctx, call)
+	res := f.runToCompletion(ctx, call)
 	if !fencing.HasFenced(ctx, call, res, f.run) {
 		prove(nil)
 		return res

@@ -133,7 +133,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1)
 		n := c.holder("r1")
-		_, term := n.right.DC()
+		_, term := n.permit.DC()
 		late := lease.Encode(lease.Beat{Node: n.name, Incarnation: n.incarnation, Seq: 1 << 40, Term: term, Record: command.RecordOf(n.CIB(), n.name).Promise})
 		n.powerOff()
 		c.until("fenced", func() bool { return c.world.count("fence "+n.name) == 1 })

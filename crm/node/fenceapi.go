@@ -37,7 +37,7 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 
 // awaitsProof says that a node is the peer of a pair that waits, so there is no other DC to ask.
 func (f *fences) awaitsProof(node string) bool {
-	r := f.regime()
+	r := f.mode()
 	_, heard := f.proofs.Heard(node)
 	return r.Waits && r.Needs(node) && (r.Scope != nil || !heard)
 }
@@ -114,7 +114,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: command.ConfirmedByHand, Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
-	if f.regime().Needs(target) { // there is no DC to ask
+	if f.mode().Needs(target) { // there is no DC to ask
 		if _, heard := f.proofs.Heard(target); heard {
 			return answers
 		}
@@ -126,22 +126,22 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		}
 		return failed(err)
 	}
-	if r := f.regime(); target == f.name && r.Needed != "" {
+	if r := f.mode(); target == f.name && r.Needed != "" {
 		return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is this machine; the node that does not respond is %s: make sure that it is off, then confirm %[2]s", target, r.Needed)}
 	}
-	if waiting := refuseWaiting(f.regime()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
+	if waiting := refuseWaiting(f.mode()); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
 	}
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		if !slices.Contains(command.NodeNames(f.cib()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
-		if !f.heart.misses(target) {
+		if !f.heartbeater.misses(target) {
 			return struct{}{}, answers
 		}
 		f.history.Begin(e)("a human", nil, time.Now())
 		f.note(ctx, target, false, confirmed)
-		f.heart.fenced(target, f.lastRun(target))
+		f.heartbeater.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
@@ -157,15 +157,15 @@ func (f *fences) note(ctx context.Context, target string, warning bool, did stri
 	if target != "" {
 		t.Nodes = []string{target}
 	}
-	if waitsAlone(f.regime()) { // this queue waits for a DC, or else logs the event
-		f.cancelled.Post(t)
+	if waitsAlone(f.mode()) { // this queue waits for a DC, or else logs the event
+		f.deferredEvents.Post(t)
 		return
 	}
-	f.remember(t)
+	f.recordEvent(t)
 }
 
 func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
-	if waitsAlone(f.regime()) {
+	if waitsAlone(f.mode()) {
 		return append([]api.FenceEvent{}, f.history.List(target)...), nil
 	}
 	return ask(ctx, f.gateway, func() ([]api.FenceEvent, error) {

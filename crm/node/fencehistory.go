@@ -16,10 +16,10 @@ import (
 
 // This file sees to it that a fencing which has worked is on record, although its target is back early or the DC changes.
 
-// hearOut runs a device once. A virtual machine can be back before the agent has finished, which calls the fencing off. If the peer
+// runToCompletion runs a device once. A virtual machine can be back before the agent has finished, which calls the fencing off. If the peer
 // was running when the device was asked, and has rebooted, the agent may still answer. It is not run again, and its word proves
 // nothing about the new boot (rule P3).
-func (f *fences) hearOut(ctx context.Context, call fencing.Call) resources.Result {
+func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resources.Result {
 	boot, running := f.proofs.Heard(call.Target)
 	if !running || call.Action != call.Device.Action("reboot") || ctx.Err() != nil {
 		return f.here(ctx, call)
@@ -43,7 +43,7 @@ func (f *fences) hearOut(ctx context.Context, call fencing.Call) resources.Resul
 	defer stop()
 	res := f.here(lasting, call)
 	if rebooted() && fencing.HasFenced(ctx, call, res, f.run) {
-		f.cancelled.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{call.Target},
+		f.deferredEvents.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{call.Target},
 			Text: fmt.Sprintf("Node %s was fenced (reboot) by %s, and is already back", call.Target, call.Device.ID)})
 	}
 	return res
@@ -51,20 +51,20 @@ func (f *fences) hearOut(ctx context.Context, call fencing.Call) resources.Resul
 
 const pathFenceHistory = "/rpc/fence-history"
 
-// listener is a run of another node's daemon, and the edition of the history that it has got.
-type listener struct {
+// historyVersion is a run of another node's daemon, and the edition of the history that it has got.
+type historyVersion struct {
 	incarnation uint64
 	edition     int
 }
 
 // shareHistory sends the history to each daemon that comes online, and to all when it changes.
 func (f *fences) shareHistory(ctx context.Context) {
-	told := map[string]listener{}
+	sent := map[string]historyVersion{}
 	for {
 		shared, edition, changed := f.history.Shared()
 		var again <-chan time.Time
 		if !shared.Empty() {
-			f.sendHistory(ctx, shared, edition, told)
+			f.sendHistory(ctx, shared, edition, sent)
 			again = time.After(time.Second)
 		}
 		select {
@@ -76,17 +76,17 @@ func (f *fences) shareHistory(ctx context.Context) {
 	}
 }
 
-func (f *fences) sendHistory(ctx context.Context, shared fencing.Shared, edition int, told map[string]listener) {
+func (f *fences) sendHistory(ctx context.Context, shared fencing.Shared, edition int, sent map[string]historyVersion) {
 	for r := range command.Records(f.cib()) {
-		current := listener{r.Incarnation, edition}
-		if r.Name == f.name || !r.Online || told[r.Name] == current {
+		current := historyVersion{r.Incarnation, edition}
+		if r.Name == f.name || !r.Online || sent[r.Name] == current {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, f.timing.DetectWithin)
 		err := f.peers.call(ctx, r.Name, pathFenceHistory, shared, nil)
 		cancel()
 		if err == nil || errors.Is(err, errUnknownRequest) {
-			told[r.Name] = current
+			sent[r.Name] = current
 		}
 	}
 }

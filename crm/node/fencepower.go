@@ -45,8 +45,8 @@ func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 
 // stillAnswers is for a fencing, so it does not wait for a node that is known to be silent.
 func (f *fences) stillAnswers(ctx context.Context, node string) bool {
-	silent := f.heart.misses(node)
-	if f.regime().Needs(node) {
+	silent := f.heartbeater.misses(node)
+	if f.mode().Needs(node) {
 		_, heard := f.proofs.Heard(node)
 		silent = !heard
 	}
@@ -67,9 +67,9 @@ const askPowerEvery = time.Second
 // watchPower ends the wait for a suspect node as soon as its fence device says that it is off.
 func (f *fences) watchPower(ctx context.Context, node string) {
 	if f.awaitOff(ctx, node) {
-		f.heart.do(func() {
-			if f.heart.detector != nil {
-				f.heart.detector.SeenOff(node)
+		f.heartbeater.do(func() {
+			if f.heartbeater.detector != nil {
+				f.heartbeater.detector.SeenOff(node)
 			}
 		})
 	}

@@ -70,7 +70,7 @@ func (c *testCluster) allReportHiccups() {
 
 func TestFlappingSwitchIsOnlyAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		for round := range 10 {
 			if round == 2 && slices.Contains(n.problems(t), "machine:hiccups") {
 				t.Error("two hiccups are a problem")
@@ -84,7 +84,7 @@ func TestFlappingSwitchIsOnlyAProblem(t *testing.T) {
 
 func TestHiccupsOfAPairAreAProblem(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, _ := names.patientCouple(t)
+		c, a, _ := names.coupleWithRideOut(t)
 		for range 3 {
 			c.flap(a)
 		}

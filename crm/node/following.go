@@ -14,9 +14,9 @@ import (
 // This file is the part of the heart that finds out, while this node leads, whether the others follow it: whether they take
 // its log and its orders. lease.Health decides. It runs under the heart's lock, and must never wait.
 
-// examine hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
+// checkHealth hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
 // leader that cannot commit never becomes DC, and must still step down.
-func (h *heart) examine() {
+func (h *heartbeater) checkHealth() {
 	if h.dc.Elected == 0 {
 		h.health = nil
 		return
@@ -39,7 +39,7 @@ func (h *heart) examine() {
 		}
 	}
 	h.health.Stalls(h.store.RidesOutStall())
-	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
+	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.permit.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
 		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
 	}
@@ -52,7 +52,7 @@ func (h *heart) examine() {
 }
 
 // check begins a check of a node.
-func (h *heart) check(node string) {
+func (h *heartbeater) check(node string) {
 	health := h.health
 	h.workers.Go(func() {
 		a, found := h.checker.check(h.life, node, h.timing.CheckWithin())
@@ -64,8 +64,8 @@ func (h *heart) check(node string) {
 	})
 }
 
-// admit tells the detector how a node stands, before the detector gets its beat.
-func (h *heart) admit(now time.Duration, b lease.Beat) {
+// updateHealth tells the detector how a node stands, before the detector gets its beat.
+func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
 	if h.health == nil || b.Node == h.name {
 		return
 	}
@@ -81,7 +81,7 @@ func (h *heart) admit(now time.Duration, b lease.Beat) {
 }
 
 // postConditions tells the controller what has changed about the nodes' leases and disks.
-func (h *heart) postConditions(now time.Duration) {
+func (h *heartbeater) postConditions(now time.Duration) {
 	for _, name := range h.nodes {
 		condition := h.detector.Condition(now, name)
 		if condition != h.conditions[name] {
@@ -92,16 +92,16 @@ func (h *heart) postConditions(now time.Duration) {
 }
 
 // describe adds to the status of a node what keeps it from working. Only the leader knows that.
-func (h *heart) describe(s *api.NodeStatus) {
+func (h *heartbeater) describe(s *api.NodeStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var lasted time.Duration
-	s.Trouble, lasted = h.trouble(s.Name)
+	s.Trouble, lasted = h.fault(s.Name)
 	s.Stalled = api.FromDuration(lasted)
 }
 
-// trouble says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
-func (h *heart) trouble(node string) (string, time.Duration) {
+// fault says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
+func (h *heartbeater) fault(node string) (string, time.Duration) {
 	if h.health == nil || node == h.name {
 		return "", 0
 	}
@@ -114,11 +114,11 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 		addr = h.fabric.Addr()
 	}
 	_, port, _ := net.SplitHostPort(addr)
-	return fmt.Sprintf(troubles[kind], node, h.name, cmp.Or(port, "7737"), addr), lasted
+	return fmt.Sprintf(faultTexts[kind], node, h.name, cmp.Or(port, "7737"), addr), lasted
 }
 
-// troubles are the sentences, with the node, the DC, and the port and address in question.
-var troubles = [...]string{
+// faultTexts are the sentences, with the node, the DC, and the port and address in question.
+var faultTexts = [...]string{
 	lease.Deaf:        "Node %[1]s is sending heartbeats but is not receiving any from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
 	lease.NoDatagrams: "Node %[1]s responds to the DC (%[2]s) over TCP, but not over UDP: is UDP port %[3]s open on both nodes?",
 	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets get through (MTU)?",
@@ -130,8 +130,8 @@ var troubles = [...]string{
 	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 
-// withTroubles adds the sentences about the nodes to the faults, and the faults to the warnings.
-func withTroubles(s api.Status) api.Status {
+// withFaults adds the sentences about the nodes to the faults, and the faults to the warnings.
+func withFaults(s api.Status) api.Status {
 	for _, n := range s.Nodes {
 		if n.Trouble != "" {
 			s.Faults = append(s.Faults, n.Trouble)

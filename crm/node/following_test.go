@@ -70,8 +70,8 @@ func TestNodeThatTakesNoLogIsLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		took := c.until("r1 runs elsewhere", func() bool { w := c.world.where("r1"); return len(w) == 1 && w[0] != n.name })
-		if patience := halfSecond().Patience; took < patience || took > patience+time.Second || !c.warns("cannot store the log") {
-			t.Errorf("moved after %v, want after %v and with a warning", took, patience)
+		if maxWait := halfSecond().Patience; took < maxWait || took > maxWait+time.Second || !c.warns("cannot store the log") {
+			t.Errorf("moved after %v, want after %v and with a warning", took, maxWait)
 		}
 		c.neverTwice()
 	})

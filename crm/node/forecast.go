@@ -63,28 +63,28 @@ func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Foreca
 	return k.last, false
 }
 
-func (l *lookout) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
+func (l *problemMonitor) forecastFacts(s *status.Status, r *pair.Report) forecast.Facts {
 	return forecast.Facts{
-		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.sight.auxiliaries(), Pair: r,
+		Status: s, Timing: l.timing, Voters: l.store.Voters(), Auxiliaries: l.view.local.auxiliaries(), Pair: r,
 	}
 }
 
 // Outage says what would stop if this node were shut down now. A panic of the scheduler must not prevent the shutdown.
 func (n *Node) Outage() (o forecast.Outage) {
 	defer func() {
-		if mistake := recover(); mistake != nil {
-			n.log.Error("cannot tell what the shutdown will stop; please report this bug", "err", mistake)
+		if panicked := recover(); panicked != nil {
+			n.log.Error("cannot tell what the shutdown will stop; please report this bug", "err", panicked)
 		}
 	}()
-	f := n.api.lookout.forecastFacts(status.Unpack(n.Shown().Root(), time.Now()), nil)
-	if r := n.regime(); r.Paired {
+	f := n.api.problemMonitor.forecastFacts(status.Unpack(n.Shown().Root(), time.Now()), nil)
+	if r := n.mode(); r.Paired {
 		f.Pair = &r.Report
 	}
 	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
 // judgeOnce spares the second judgement of a command that has just asked for the problems.
-func (l *lookout) judgeOnce(c *cib.CIB) judgement {
+func (l *problemMonitor) judgeOnce(c *cib.CIB) judgement {
 	v := l.recent.Load()
 	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {
 		return v.judgement
@@ -93,12 +93,12 @@ func (l *lookout) judgeOnce(c *cib.CIB) judgement {
 }
 
 // Failover implements api.Forecaster.
-func (l *lookout) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
-	j := l.judgeOnce(l.view.sight.of(l.view.gateway.caughtUp(ctx)))
+func (l *problemMonitor) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+	j := l.judgeOnce(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)))
 	if plain {
 		return j.forecast, nil
 	}
-	open := l.shown(slices.Concat(j.found, l.own()))
+	open := l.shown(slices.Concat(j.found, l.localProblems()))
 	if assess := l.view.cfg.Assess; assess != nil {
 		return assess(ctx, j.forecast, open), nil
 	}

@@ -134,7 +134,7 @@ func (g *gateway) noteIndex(index uint64) {
 	if g.store.DC().Leader == g.name { // it has applied that, and the index of a branch is not one of the log
 		return
 	}
-	for told := g.knownIndex.Load(); index > told && !g.knownIndex.CompareAndSwap(told, index); told = g.knownIndex.Load() {
+	for known := g.knownIndex.Load(); index > known && !g.knownIndex.CompareAndSwap(known, index); known = g.knownIndex.Load() {
 	}
 }
 
@@ -142,13 +142,13 @@ func (g *gateway) noteIndex(index uint64) {
 // too long to get that, it returns the copy as it is.
 func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
 	s := g.store.Snapshot()
-	told := g.knownIndex.Load()
-	if s.Index >= told {
+	known := g.knownIndex.Load()
+	if s.Index >= known {
 		return s
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.timing.DetectWithin)
 	defer cancel()
-	if s, err := g.store.WaitIndex(ctx, told); err == nil {
+	if s, err := g.store.WaitIndex(ctx, known); err == nil {
 		return s
 	}
 	return g.store.Snapshot()
@@ -268,7 +268,7 @@ func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there f
 	defer cancel()
 	out, err := there(ctx, dc.Client)
 	if unanswered(err) {
-		g.checker.doubt(dc.name)
+		g.checker.noteFailure(dc.name)
 	}
 	return out, err
 }
@@ -307,18 +307,18 @@ func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) 
 	defer cancel()
 	var p proposal
 	var err error
-	var doubt error // of an attempt that may have been committed
+	var uncertain error // of an attempt that may have been committed
 	own := e.Attrs != nil && e.Attrs.Node == g.name
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		if p, err = g.propose(ctx, e); errors.Is(err, store.ErrMaybe) {
-			doubt = err
+			uncertain = err
 			return !own
 		}
 		return !errors.Is(err, errNoDC)
 	})
 	switch {
-	case err != nil && doubt != nil:
-		return p, &api.Error{Code: api.CodeTemporary, Message: "cannot tell whether the change was made; check before trying again: " + doubt.Error()}
+	case err != nil && uncertain != nil:
+		return p, &api.Error{Code: api.CodeTemporary, Message: "cannot tell whether the change was made; check before trying again: " + uncertain.Error()}
 	case errors.Is(err, errNoDC):
 		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + g.noDCRemedy()}
 	}

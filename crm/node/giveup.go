@@ -17,11 +17,11 @@ import (
 
 // This file connects crm/node/leaseholder, which has the node lease and its end, with the configuration and the CIB.
 
-// right is the part of the configuration that crm/node/leaseholder needs.
-func (c *Config) right() leaseholder.Config {
+// permit is the part of the configuration that crm/node/leaseholder needs.
+func (c *Config) permit() leaseholder.Config {
 	return leaseholder.Config{
 		Node: c.Name, Timing: c.Timing, Clock: c.Clock, Log: c.Log, Guard: c.Guard, Store: c.Right, Note: c.Deputy, Ending: c.Ending,
-		Harmless: c.Harmless, Suicide: c.Suicide, Broken: c.rules.right,
+		Harmless: c.Harmless, Suicide: c.Suicide, Broken: c.rules.permit,
 	}
 }
 
@@ -36,11 +36,11 @@ func (c *Config) guarded(id resources.AgentID) bool {
 	return risk.Of(id) == risk.Address && c.harmless(id)
 }
 
-// StandIn is what a deputy does when its daemon is dead ([leaseholder.StandIn]). Of c it needs Name, Timing, Clock, Log, Right,
+// StandIn is what a deputy does when its daemon is dead ([leaseholder.RunDeputy]). Of c it needs Name, Timing, Clock, Log, Right,
 // Deputy, Harmless, and what belongs to the executor.
 func StandIn(ctx context.Context, c Config) error {
 	c.Guard, c.Ending, c.Suicide = nil, nil, nil
-	return leaseholder.StandIn(ctx, c.right(), c.executor())
+	return leaseholder.RunDeputy(ctx, c.permit(), c.executor())
 }
 
 // bound connects the keeper's give-up bound with what the CIB says about it.
@@ -50,18 +50,18 @@ type bound struct {
 	timing      lease.Timing
 	store       diskReport
 	cib         func() *cib.CIB
-	regime      func() pair.Regime
+	mode        func() pair.Mode
 	harmless    func(resources.AgentID) bool
 
-	right      *leaseholder.Right
-	keeper     *leaseholder.Keeper
-	configured *configured
-	departure  *departure
-	hurry      chan struct{} // tells the heart to send a beat at once
+	permit    *leaseholder.Permit
+	enforcer  *leaseholder.Enforcer
+	config    *configCache
+	departure *departure
+	beatNow   chan struct{} // tells the heart to send a beat at once
 }
 
 // giveUp returns the bound to promise. It may take long.
-func (b *bound) giveUp() time.Duration { return b.keeper.GiveUp(b.facts) }
+func (b *bound) giveUp() time.Duration { return b.enforcer.GiveUp(b.facts) }
 
 // facts is what the keeper must know for the give-up bound.
 func (b *bound) facts() leaseholder.Facts {
@@ -70,7 +70,7 @@ func (b *bound) facts() leaseholder.Facts {
 	record := command.RecordOf(c, b.name)
 	return leaseholder.Facts{
 		Recorded: record.Promise.GiveUp, Current: record.Incarnation == b.incarnation,
-		StopTimeout: func(op resources.Op) time.Duration { return b.configured.stopTimeout(c, op) },
+		StopTimeout: func(op resources.Op) time.Duration { return b.config.stopTimeout(c, op) },
 		Alone:       b.departure.at(announced) || len(voters) == 1 && voters.Has(b.name),
 		Fixed:       b.budget(c).GiveUp, Apart: snap.Apart,
 	}
@@ -78,7 +78,7 @@ func (b *bound) facts() leaseholder.Facts {
 
 // budget is zero unless this node is in a pair that has takeover-deadline.
 func (b *bound) budget(c *cib.CIB) pair.Budget {
-	if !b.regime().KeepsRunning {
+	if !b.mode().KeepsRunning {
 		return pair.Budget{}
 	}
 	return pair.ReadBudget(b.timing, optionsOf(c))
@@ -86,9 +86,9 @@ func (b *bound) budget(c *cib.CIB) pair.Budget {
 
 // covers says whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
 func (b *bound) covers(op resources.Op) bool {
-	if optionsOf(b.cib()).Fencing() || b.keeper.Covers(op, time.Now().Add(orderRetryFor), b.facts) {
+	if optionsOf(b.cib()).Fencing() || b.enforcer.Covers(op, time.Now().Add(orderRetryFor), b.facts) {
 		return true
 	}
-	wake.Nudge(b.hurry)
+	wake.Nudge(b.beatNow)
 	return false
 }

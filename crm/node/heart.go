@@ -23,70 +23,70 @@ import (
 	"systole/crm/options"
 )
 
-// heart sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
+// heartbeater sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
 // others. The DC also finds lost nodes here. Nothing in this file may ever wait, because a late beat can cost a node
 // its services.
 //
 // Three goroutines call it and do the work themselves, under its lock: the Fabric's reader, the alarm, and its own. Handing
 // the work to one goroutine would be simpler, but waking it dozens of times a second costs more than the work.
-type heart struct {
+type heartbeater struct {
 	name   string
 	timing lease.Timing
 	clock  lease.Clock
 	log    *slog.Logger
-	store  heartStore
-	regime func() pair.Regime
+	store  heartbeaterStore
+	mode   func() pair.Mode
 
-	right     *leaseholder.Right
-	pulses    pulses
-	checker   *checker
-	departure *departure
-	rules     rules
-	fabric    transport.Fabric
-	loaded    func(context.Context) bool // waits until the executor knows what runs here
-	bound     func() time.Duration       // the give-up bound; it may take long
-	unmanaged func() bool                // nothing that runs here is managed; it may take long
-	post      func(controller.Event)
-	changed   func() // the CIB is another one
-	remember  func(command.Told)
+	permit      *leaseholder.Permit
+	pairLoop    pairHeartbeats
+	checker     *checker
+	departure   *departure
+	rules       rules
+	fabric      transport.Fabric
+	loaded      func(context.Context) bool // waits until the executor knows what runs here
+	bound       func() time.Duration       // the give-up bound; it may take long
+	unmanaged   func() bool                // nothing that runs here is managed; it may take long
+	post        func(controller.Event)
+	changed     func() // the CIB is another one
+	recordEvent func(command.Told)
 
 	requestRideOut func()                // it may take long
 	flushGuard     func(context.Context) // see Config.FlushGuard
 
-	next  leaseholder.Alarm // for this node's next beat
-	hurry chan struct{}     // a promise has changed: send a beat at once
-	meter meter
+	next    leaseholder.Alarm // for this node's next beat
+	beatNow chan struct{}     // a promise has changed: send a beat at once
+	meter   meter
 
 	// The heart writes these values, and other parts read them.
-	heard   *hearings
+	heard   *beatInfos
 	dcSince atomic.Int64 // on Clock, when this node became DC
 	late    atomic.Int64 // on Clock, when this DC was last held up, or without a lease
 
 	life    context.Context // of run
 	workers sync.WaitGroup  // the alarm, the checks and the mark
 
-	mu          sync.Mutex // protects the fields below
-	beating     bool       // between the beginning and the end of run
-	keepsGrant  bool       // a new daemon has a restart grant, and cannot do without it yet
-	snap        store.Snapshot
-	options     options.Options // of snap
-	rideOut     time.Duration   // of snap
-	dc          store.DC
-	detector    *lease.Detector // nil while not DC
-	health      *lease.Health   // nil while not the leader
-	term        uint64          // of the detector
-	looked      time.Duration   // on Clock, when the detector was last asked
-	contact     time.Duration   // on Clock, when the DC was last heard
-	granted     granted
-	leasedUntil time.Duration // on Clock, the end of the DC lease when the detector was last asked
-	intact      intactNodes   // of the branch
-	replies     []reply       // to the beats that are being read
-	giveUp      time.Duration // the bound to promise
-	handsOff    bool          // the last answer of unmanaged
-	recheck     *time.Timer   // the detector's next deadline
-	nodes       []string      // configured, this one included
-	expected    map[string]expectation
-	withheld    map[string]int // by node: how many callers keep it from getting a lease
+	mu            sync.Mutex // protects the fields below
+	beating       bool       // between the beginning and the end of run
+	keepsGrant    bool       // a new daemon has a restart grant, and cannot do without it yet
+	snap          store.Snapshot
+	options       options.Options // of snap
+	rideOut       time.Duration   // of snap
+	dc            store.DC
+	detector      *lease.Detector // nil while not DC
+	health        *lease.Health   // nil while not the leader
+	term          uint64          // of the detector
+	lastDetect    time.Duration   // on Clock, when the detector was last asked
+	contact       time.Duration   // on Clock, when the DC was last heard
+	granted       granted
+	leasedUntil   time.Duration // on Clock, the end of the DC lease when the detector was last asked
+	intact        intactNodes   // of the branch
+	replies       []reply       // to the beats that are being read
+	giveUp        time.Duration // the bound to promise
+	onlyUnmanaged bool          // the last answer of unmanaged
+	recheck       *time.Timer   // the detector's next deadline
+	nodes         []string      // configured, this one included
+	expected      map[string]expectation
+	withheld      map[string]int // by node: how many callers keep it from getting a lease
 
 	peerSuspect bool                       // the controller of a branch has not been told yet that the peer is lost
 	conditions  map[string]lease.Condition // what the controller was last told
@@ -99,12 +99,12 @@ type expectation struct {
 }
 
 // run sends beats until ctx is done.
-func (h *heart) run(ctx context.Context) {
+func (h *heartbeater) run(ctx context.Context) {
 	if !h.loaded(ctx) { // a beat before that would promise that everything here stops at once
 		return
 	}
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+	sample := time.NewTicker(sampleInterval)
+	defer sample.Stop()
 	h.recheck = time.NewTimer(time.Hour)
 	defer h.recheck.Stop()
 	snap := h.store.Snapshot().Next
@@ -117,7 +117,7 @@ func (h *heart) run(ctx context.Context) {
 		h.next.Run(func() {
 			h.store.Renew() // outside the lock, so that it never waits for it
 			h.do(h.tick)
-			h.pulses.Tick()
+			h.pairLoop.Tick()
 		})
 	})
 	last := time.Now()
@@ -125,18 +125,18 @@ func (h *heart) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-sample.C:
 			now := time.Now()
-			h.meter.woke(now.Sub(last), lookEvery)
+			h.meter.woke(now.Sub(last), sampleInterval)
 			last = now
-			h.weigh(h.promise) // the number of votes may have changed, or an order has not come again
+			h.doWithBound(h.promise) // the number of votes may have changed, or an order has not come again
 		case <-h.nextDC():
 			h.do(h.follow)
 		case <-snap:
 			snap = h.store.Snapshot().Next // first, so that no change is missed that comes meanwhile
-			h.weigh(h.read)
-		case <-h.hurry: // a promise changed: tell the DC now
-			h.weigh(func() { h.promise(); h.beat() })
+			h.doWithBound(h.read)
+		case <-h.beatNow: // a promise changed: tell the DC now
+			h.doWithBound(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
 		}
@@ -144,14 +144,14 @@ func (h *heart) run(ctx context.Context) {
 }
 
 // begin reads the present state and sends the first beat.
-func (h *heart) begin() {
+func (h *heartbeater) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.beating = true
-	h.giveUp, h.handsOff = h.bound(), h.unmanaged()
+	h.giveUp, h.onlyUnmanaged = h.bound(), h.unmanaged()
 	h.snap, h.dc = h.store.Snapshot(), h.store.DC()
-	h.learn()
-	h.keepsGrant = h.right.Remaining() > h.timing.NodeLease
+	h.applyCIB()
+	h.keepsGrant = h.permit.Remaining() > h.timing.NodeLease
 	if h.keepsGrant {
 		h.workers.Go(func() { h.returnRestartGrant(h.life) })
 	}
@@ -160,7 +160,7 @@ func (h *heart) begin() {
 }
 
 // end makes all later calls do nothing.
-func (h *heart) end() {
+func (h *heartbeater) end() {
 	h.mu.Lock()
 	h.beating = false
 	h.mu.Unlock()
@@ -168,7 +168,7 @@ func (h *heart) end() {
 }
 
 // do calls something under the lock, then checks for lost nodes.
-func (h *heart) do(something func()) {
+func (h *heartbeater) do(something func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.beating {
@@ -178,41 +178,41 @@ func (h *heart) do(something func()) {
 	h.detect()
 }
 
-// weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
-func (h *heart) weigh(something func()) {
+// doWithBound is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
+func (h *heartbeater) doWithBound(something func()) {
 	h.requestRideOut()
 	giveUp, handsOff := h.bound(), h.unmanaged()
 	h.do(func() {
-		h.giveUp, h.handsOff = giveUp, handsOff
+		h.giveUp, h.onlyUnmanaged = giveUp, handsOff
 		something()
 	})
 }
 
 // nextDC returns the channel that announces a new DC.
-func (h *heart) nextDC() <-chan struct{} {
+func (h *heartbeater) nextDC() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.dc.Next
 }
 
 // tick is called for every beat.
-func (h *heart) tick() {
+func (h *heartbeater) tick() {
 	h.follow()
 	if until := h.options.Until; !until.IsZero() && !time.Now().Before(until) {
-		h.learn() // a rule about the date has changed an option
+		h.applyCIB() // a rule about the date has changed an option
 	}
 	h.beat()
-	h.right.Tick()
+	h.permit.Tick()
 }
 
 // read reads the newest CIB.
-func (h *heart) read() {
+func (h *heartbeater) read() {
 	h.snap = h.store.Snapshot()
-	h.learn()
+	h.applyCIB()
 }
 
-// learn takes over what the CIB says about nodes and options.
-func (h *heart) learn() {
+// applyCIB takes over what the CIB says about nodes and options.
+func (h *heartbeater) applyCIB() {
 	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
 	h.rideOut = rideOutOf(h.snap.CIB)
@@ -251,12 +251,12 @@ func (h *heart) learn() {
 }
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
-func (h *heart) promise() {
-	policy := division.EndPolicy(h.options, h.handsOff)
-	if h.regime().KeepsRunning {
+func (h *heartbeater) promise() {
+	policy := division.EndPolicy(h.options, h.onlyUnmanaged)
+	if h.mode().KeepsRunning {
 		policy = lease.PolicyIgnore
 	}
-	h.right.Promise(lease.Record{
+	h.permit.Promise(lease.Record{
 		Policy:  policy,
 		GiveUp:  h.giveUp,
 		Restart: time.Duration(h.departure.restart.Load()),
@@ -264,8 +264,8 @@ func (h *heart) promise() {
 }
 
 // nextBeat makes the next beat.
-func (h *heart) nextBeat() lease.Beat {
-	b := h.right.Beat(h.snap.Index)
+func (h *heartbeater) nextBeat() lease.Beat {
+	b := h.permit.Beat(h.snap.Index)
 	b.Leaving = h.departure.at(announced)
 	b.Unreached = h.checker.unreached(h.dc.Leader)
 	b.Stalled = h.store.RidesOutStall()
@@ -274,8 +274,8 @@ func (h *heart) nextBeat() lease.Beat {
 }
 
 // beat sends a beat to the DC, or to all nodes as long as the DC does not answer.
-func (h *heart) beat() {
-	h.next.Set(h.right.Pace())
+func (h *heartbeater) beat() {
+	h.next.Set(h.permit.Pace())
 	if h.keepsGrant && h.detector == nil {
 		return
 	}
@@ -283,17 +283,17 @@ func (h *heart) beat() {
 	if h.detector != nil { // this node is the DC: it answers its own beat, so that its record is kept too
 		m, ok := h.detector.Beat(h.clock(), b, true)
 		if g, grant := m.(lease.Grant); ok && grant {
-			h.right.Granted(g)
+			h.permit.Granted(g)
 			h.noteGrant(g)
 		}
 		return
 	}
-	b.Stopping = h.right.Stopping()
-	if h.right.MustSettle() && !b.Stopping {
+	b.Stopping = h.permit.Stopping()
+	if h.permit.MustSettle() && !b.Stopping {
 		return // the node must first do what it promised for the end of its lease, before it asks for a new one
 	}
 	msg := lease.Encode(b)
-	dc, _ := h.right.DC()
+	dc, _ := h.permit.DC()
 	if leader := h.dc.Leader; dc != "" && dc != h.name && h.answered() && (leader == "" || leader == dc) {
 		h.send(dc, msg)
 		return
@@ -304,9 +304,9 @@ func (h *heart) beat() {
 }
 
 // answered says whether the DC was heard recently.
-func (h *heart) answered() bool { return h.clock()-h.contact < 2*h.timing.Beat }
+func (h *heartbeater) answered() bool { return h.clock()-h.contact < 2*h.timing.Beat }
 
-func (h *heart) send(node string, msg []byte) {
+func (h *heartbeater) send(node string, msg []byte) {
 	if node == h.name {
 		return
 	}
@@ -316,7 +316,7 @@ func (h *heart) send(node string, msg []byte) {
 }
 
 // fenced tells the detector that a fencing has ended the runs of a node's daemon up to this one. Their beats are ignored from now on.
-func (h *heart) fenced(node string, incarnation uint64) {
+func (h *heartbeater) fenced(node string, incarnation uint64) {
 	h.do(func() {
 		if h.detector != nil {
 			h.detector.Fenced(node, incarnation)
@@ -326,7 +326,7 @@ func (h *heart) fenced(node string, incarnation uint64) {
 }
 
 // withhold gives a node no lease until release is called.
-func (h *heart) withhold(node string) (release func()) {
+func (h *heartbeater) withhold(node string) (release func()) {
 	count := func(by int) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -337,13 +337,13 @@ func (h *heart) withhold(node string) (release func()) {
 }
 
 // follow checks in the store whether this node is DC, and begins, continues or ends its term.
-func (h *heart) follow() {
+func (h *heartbeater) follow() {
 	elected := h.dc.Elected
 	h.dc = h.store.DC()
 	h.store.TolerateStalls(h.toleratesStalls())
 	now := h.clock()
 	end := time.Duration(0)
-	if h.dc.Apart || h.dc.Active && !h.regime().PlansNothing {
+	if h.dc.Apart || h.dc.Active && !h.mode().PlansNothing {
 		end = h.store.LeaseEnd(h.dc.Term)
 	}
 	active := end > now
@@ -351,13 +351,13 @@ func (h *heart) follow() {
 		h.log.Info("DC lease ended", "term", h.term)
 		h.detector = nil
 		h.post(controller.Deposed{Cause: "the DC lease ended"})
-		h.right.Follow()
+		h.permit.Follow()
 	}
-	h.examine()
+	h.checkHealth()
 	if !active {
 		return
 	}
-	h.right.Lead(h.dc.Term, end)
+	h.permit.Lead(h.dc.Term, end)
 	if h.detector == nil {
 		h.beginTerm(now)
 	}
@@ -367,34 +367,34 @@ func (h *heart) follow() {
 }
 
 // beginTerm begins a term as DC: it starts to watch all nodes and asks each for a beat at once.
-func (h *heart) beginTerm(now time.Duration) {
+func (h *heartbeater) beginTerm(now time.Duration) {
 	elected, former := h.dc.Elected, h.dc.Former
-	if h.term == h.dc.Term && !h.rules.forgetful {
+	if h.term == h.dc.Term && !h.rules.forgetsGrants {
 		// The DC lease had ended and is back in the same term. The leases that this node granted before
 		// may still last, and the new detector does not know them.
 		elected, former = now, ""
 		h.late.Store(int64(now))
 	}
 	h.dcSince.Store(int64(now))
-	h.looked = now
+	h.lastDetect = now
 	h.leasedUntil = 0
 	h.term = h.dc.Term
 	h.detector = lease.NewDetector(h.timing, h.name, h.term, elected, former)
 	h.conditions = map[string]lease.Condition{}
 	h.detector.Earlier(h.store.UnrecordedLease())
 	h.learnAnswered()
-	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
+	h.heard.Store(&map[string]beatInfo{}) // what was heard in an earlier term does not count
 	h.snap, h.expected = h.store.Snapshot(), map[string]expectation{}
-	h.learn()
+	h.applyCIB()
 	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart, Auxiliaries: h.auxiliaries()})
 	h.beat()
-	h.peerSuspect = h.dc.Apart && h.regime().RidingOut
+	h.peerSuspect = h.dc.Apart && h.mode().RidingOut
 	switch {
 	case h.peerSuspect:
-		h.post(controller.NodeSuspect{Node: h.regime().Needed})
+		h.post(controller.NodeSuspect{Node: h.mode().Needed})
 		return
 	case h.dc.Apart:
-		h.post(controller.NodeLost{Node: h.regime().Needed})
+		h.post(controller.NodeLost{Node: h.mode().Needed})
 		return
 	}
 	hello := lease.Encode(lease.Hello{DC: h.name, Term: h.term})
@@ -406,7 +406,7 @@ func (h *heart) beginTerm(now time.Duration) {
 
 // markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
 // lease. So the next DC need not wait longer than that lease.
-func (h *heart) markTerm() {
+func (h *heartbeater) markTerm() {
 	if err := h.store.MarkDC(h.life); err != nil && h.life.Err() == nil {
 		h.log.Debug("this DC could not record itself in the replicated log: if this node is lost, the next DC will wait longer before it takes over", "err", err)
 	}
@@ -416,16 +416,16 @@ func (h *heart) markTerm() {
 // all received beats were read: a DC that was held up must not take healthy nodes for lost.
 // It sets the timer only for what happens before the next tick. Otherwise the timer would have to be moved at every
 // beat, which costs more than the beat.
-func (h *heart) detect() {
+func (h *heartbeater) detect() {
 	if h.detector == nil {
 		return
 	}
 	now := h.clock()
 	h.allowForProlonging()
-	if now-h.looked > h.timing.DetectWithin/2 {
+	if now-h.lastDetect > h.timing.DetectWithin/2 {
 		h.late.Store(int64(now))
 	}
-	h.looked = now
+	h.lastDetect = now
 	events := h.detector.Tick(now)
 	h.publishHeard(now) // before the events, because their handling reads it
 	for _, e := range events {
@@ -438,18 +438,18 @@ func (h *heart) detect() {
 }
 
 // publishHeard makes the present state of all nodes visible to the API and to the electorate.
-func (h *heart) publishHeard(now time.Duration) {
-	out := make(map[string]hearing, len(h.nodes))
+func (h *heartbeater) publishHeard(now time.Duration) {
+	out := make(map[string]beatInfo, len(h.nodes))
 	for _, name := range h.nodes {
 		if b, at, ok := h.detector.Heard(name); ok {
-			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, h.detector.Losses(name), b.Record.Restart > 0, b.Stalled}
+			out[name] = beatInfo{now - at, b.Applied, b.Incarnation, b.Seq, h.detector.Losses(name), b.Record.Restart > 0, b.Stalled}
 		}
 	}
 	h.heard.Store(&out)
 }
 
 // event turns an event of the detector into one of the controller.
-func (h *heart) event(e lease.Event) controller.Event {
+func (h *heartbeater) event(e lease.Event) controller.Event {
 	switch e.Kind {
 	case lease.NodeSuspect:
 		return controller.NodeSuspect{Node: e.Node}
@@ -457,18 +457,18 @@ func (h *heart) event(e lease.Event) controller.Event {
 		return controller.NodeLapsed{Node: e.Node}
 	case lease.NodeReady:
 		if controller.Boot(e.Incarnation) == controller.Boot(command.RecordOf(h.snap.CIB, e.Node).Incarnation) {
-			h.tellHiccup(e.Node, e.Silent)
+			h.reportHiccup(e.Node, e.Silent)
 		}
 		return controller.NodeReady{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeRecord:
 		return controller.NodeRecord{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
-		trouble, _ := h.trouble(e.Node)
-		if trouble != "" { // the status forgets it after the repair
-			h.log.Warn("a node is not working properly", "node", e.Node, "reason", trouble)
+		fault, _ := h.fault(e.Node)
+		if fault != "" { // the status forgets it after the repair
+			h.log.Warn("a node is not working properly", "node", e.Node, "reason", fault)
 		}
-		return controller.NodeLost{Node: e.Node, Trouble: trouble, Proof: e.Proof}
+		return controller.NodeLost{Node: e.Node, Trouble: fault, Proof: e.Proof}
 	case lease.NodeSilenced:
 		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
@@ -481,9 +481,9 @@ func (h *heart) event(e lease.Event) controller.Event {
 }
 
 // quorumWithout says whether the cluster can do without the node for a moment: it keeps its quorum, or it is a pair.
-func (h *heart) quorumWithout(node string) bool {
+func (h *heartbeater) quorumWithout(node string) bool {
 	now := h.clock()
-	return h.regime().SparesOne || h.store.Voters().MetWithout(node, func(voter string) bool {
+	return h.mode().SparesOne || h.store.Voters().MetWithout(node, func(voter string) bool {
 		_, at, heard := h.detector.Heard(voter)
 		return voter == h.name || heard && now-at < h.timing.DetectWithin
 	})

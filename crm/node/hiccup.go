@@ -18,7 +18,7 @@ import (
 const errBack = fencing.Cancelled("the node responded again before the fence device was used")
 
 // stillLost waits while a lost node is stopping its resources, and returns errBack if it is lost no longer.
-func (h *heart) stillLost(ctx context.Context, node string) error {
+func (h *heartbeater) stillLost(ctx context.Context, node string) error {
 	for {
 		presence := lease.Absent
 		h.do(func() {
@@ -44,22 +44,22 @@ type granted struct {
 }
 
 // noteGrant reports a hiccup of this node if the DC cannot know its length: the DC is new, or is this node.
-func (h *heart) noteGrant(g lease.Grant) {
+func (h *heartbeater) noteGrant(g lease.Grant) {
 	last := h.granted
 	h.granted = granted{h.clock(), g.Term}
 	unwitnessed := g.Term != last.term || g.DC == h.name
-	if last.at > 0 && unwitnessed && h.right.UntilDue() > 0 {
-		h.tellHiccup(h.name, h.granted.at-last.at)
+	if last.at > 0 && unwitnessed && h.permit.UntilDue() > 0 {
+		h.reportHiccup(h.name, h.granted.at-last.at)
 	}
 }
 
-// tellHiccup makes an event of a silence that a node has ridden out. A pair reports its own.
-func (h *heart) tellHiccup(node string, length time.Duration) {
-	span := h.right.RideOut()
-	if length < h.timing.DetectWithin || length > h.timing.DetectWithin+span || h.regime().Paired {
+// reportHiccup makes an event of a silence that a node has ridden out. A pair reports its own.
+func (h *heartbeater) reportHiccup(node string, length time.Duration) {
+	span := h.permit.RideOut()
+	if length < h.timing.DetectWithin || length > h.timing.DetectWithin+span || h.mode().Paired {
 		return
 	}
-	h.remember(hiccup(node, length, span))
+	h.recordEvent(hiccup(node, length, span))
 }
 
 func hiccup(node string, length, rideOut time.Duration) command.Told {
@@ -69,7 +69,7 @@ func hiccup(node string, length, rideOut time.Duration) command.Told {
 
 // toleratesStalls says whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
 // while its disk stalls. So until then it asks to be waited for as a follower, and the DC decides.
-func (h *heart) toleratesStalls() bool {
+func (h *heartbeater) toleratesStalls() bool {
 	if h.snap.Index == 0 {
 		return h.dc.Elected == 0
 	}

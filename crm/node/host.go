@@ -27,19 +27,19 @@ type host struct {
 	log    *slog.Logger
 	store  hostStore
 	cib    func() *cib.CIB
-	regime func() pair.Regime
+	mode   func() pair.Mode
 
-	witness    bool
-	liveness   *liveness
-	gateway    *gateway
-	documents  *documents
-	electorate *electorate
-	departure  *departure
-	heard      *hearings
-	vetting    *vetting
-	probation  probation
-	withhold   func(node string) (release func()) // its lease
-	suspects   func() []string
+	witness     bool
+	liveness    *liveness
+	gateway     *gateway
+	documents   *documents
+	voters      *voterManager
+	departure   *departure
+	heard       *beatInfos
+	joinChecker *joinChecker
+	probation   probation
+	withhold    func(node string) (release func()) // its lease
+	suspects    func() []string
 }
 
 // responds says whether a node is online, and not known to be silent.
@@ -54,7 +54,7 @@ func (h *host) DC() (name string, here bool) {
 }
 
 // Waiting implements cluster.Host.
-func (h *host) Waiting() error { return refuseWaiting(h.regime()) }
+func (h *host) Waiting() error { return refuseWaiting(h.mode()) }
 
 // Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
 // Members waits for that.
@@ -90,7 +90,7 @@ func (h *host) CIB(ctx context.Context) ([]byte, error) {
 
 // Drain implements cluster.Host.
 func (h *host) Drain(ctx context.Context) (stay func(), err error) {
-	if err := cmp.Or(h.electorate.refuseLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
+	if err := cmp.Or(h.voters.refuseLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
 		return nil, err
 	}
 	stay, err = h.departure.drain(ctx, h.departure.abandoned)
@@ -225,7 +225,7 @@ func (h *host) keepVoters(ctx context.Context) {
 			}
 		} else if heard := h.heard.all(); heard != nil {
 			h.keepMembers(ctx)
-			if h.electorate.adjust(ctx, heard) {
+			if h.voters.adjust(ctx, heard) {
 				h.departure.handOver(ctx)
 				continue
 			}

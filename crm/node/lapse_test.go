@@ -15,7 +15,7 @@ func TestLapsedDCCountsItsOwnGrants(t *testing.T) {
 			c := grow(t, 3, 1, noFencing...)
 			n := c.holder("r1")
 			dc := c.dc()
-			dc.heart.do(func() { dc.heart.rules.forgetful = broken })
+			dc.heartbeater.do(func() { dc.heartbeater.rules.forgetsGrants = broken })
 			term := dc.Store().DC().Term
 			var third *testNode
 			for _, other := range c.nodes {

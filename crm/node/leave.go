@@ -32,8 +32,8 @@ const (
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.
 	lastBeats = 3
-	// glance is how often a node that leaves looks whether somebody can still answer, and the pause between its last beats.
-	glance = 20 * time.Millisecond
+	// leavePoll is how often a node that leaves looks whether somebody can still answer, and the pause between its last beats.
+	leavePoll = 20 * time.Millisecond
 )
 
 // stage says how far a node is on its way out of the cluster.
@@ -54,19 +54,19 @@ type departure struct {
 	log     *slog.Logger
 	store   departureStore
 	cib     func() *cib.CIB
-	regime  func() pair.Regime
+	mode    func() pair.Mode
 
-	voters  *electorate
+	voters  *voterManager
 	vote    vote
 	gateway *gateway
 	exec    *executor.Executor
-	right   *leaseholder.Right
-	heard   *hearings
+	permit  *leaseholder.Permit
+	heard   *beatInfos
 	strays  strays
 
-	hurry chan struct{}      // tells the heart to send a beat at once
-	stop  func(cause string) // Config.Stop
-	show  func(text string)  // Config.Waiting
+	beatNow chan struct{}      // tells the heart to send a beat at once
+	stop    func(cause string) // Config.Stop
+	show    func(text string)  // Config.Waiting
 
 	stage     atomic.Int32
 	restart   atomic.Int64  // the restart grant that this node asks for, in nanoseconds
@@ -85,7 +85,7 @@ func (d *departure) Leave(ctx context.Context) error {
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
 	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
 	defer cancel()
-	if optionsOf(d.cib()).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
+	if optionsOf(d.cib()).Maintenance() && d.permit.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
 		return d.leaveRunning(ctx)
 	}
 	quiet := d.remind(bounded)
@@ -98,17 +98,17 @@ func (d *departure) Leave(ctx context.Context) error {
 		return err
 	}
 	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
-		d.right.Rest()
+		d.permit.ReleaseGuard()
 	}
 	d.passVote(ctx)
-	return d.sayLeaving(ctx)
+	return d.announceLeaving(ctx)
 }
 
 // resign gives this machine's vote to the other one of a pair. A DC hands over first: otherwise the peer would have to wait until its
 // promise has run out, and this node's lease would end meanwhile. It must come after the stops: the DC takes the silence of a machine without a vote
 // for proof that they have succeeded.
 func (d *departure) resign(ctx context.Context) {
-	if d.regime().SparesOne {
+	if d.mode().SparesOne {
 		d.handOver(ctx)
 	}
 	d.vote.Resign(ctx)
@@ -119,12 +119,12 @@ func (d *departure) passVote(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
 	d.gateway.caughtUp(ctx) // the order to leave may have overtaken this node's own request
-	for d.store.Voters().Has(d.name) && d.right.Remaining() > 0 {
+	for d.store.Voters().Has(d.name) && d.permit.Remaining() > 0 {
 		change, due := d.voters.expected()
 		if change.ID == d.store.ID() {
 			d.handOver(ctx)
 		}
-		if !due || !wake.Sleep(ctx, glance) {
+		if !due || !wake.Sleep(ctx, leavePoll) {
 			return
 		}
 	}
@@ -187,7 +187,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		d.enter(staying)
 		d.vote.Stay()
 	}
-	if d.regime().SparesOne { // now, so that the role does not change hands while the resources start
+	if d.mode().SparesOne { // now, so that the role does not change hands while the resources start
 		d.handOver(ctx)
 	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")
@@ -213,7 +213,7 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 			wake.Nudge(d.ordered) // another request to leave may wait for the same order
 			return nil
 		case <-s.Next:
-			wake.Sleep(ctx, glance) // a DC that takes the node for gone deletes the request at once, each time
+			wake.Sleep(ctx, leavePoll) // a DC that takes the node for gone deletes the request at once, each time
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -222,21 +222,21 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 
 // idleWithoutLease says that a DC has nothing to do for this node, and that none is there for it.
 func (d *departure) idleWithoutLease() bool {
-	return d.right.Remaining() == 0 && len(d.exec.Active()) == 0
+	return d.permit.Remaining() == 0 && len(d.exec.Active()) == 0
 }
 
 // abandoned says that this node has been without a lease for longer than an election takes. A daemon that has just been started
 // has more time to get its first one.
 func (d *departure) abandoned() bool {
 	span := d.timing.DetectWithin
-	return d.clock() >= d.right.End()+2*span && time.Since(d.started) >= 10*span
+	return d.clock() >= d.permit.End()+2*span && time.Since(d.started) >= 10*span
 }
 
 // unless returns a context that ends with errNoDC as soon as gone says so.
 func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		wake.Until(ctx, glance, gone)
+		wake.Until(ctx, leavePoll, gone)
 		cancel(errNoDC)
 	}()
 	return ctx, func() { cancel(nil) }
@@ -246,7 +246,7 @@ func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
 func (d *departure) deliverResults(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
 	defer cancel()
-	ctx, end := unless(ctx, func() bool { return d.right.Remaining() == 0 && d.store.DC().Leader == "" })
+	ctx, end := unless(ctx, func() bool { return d.permit.Remaining() == 0 && d.store.DC().Leader == "" })
 	defer end()
 	if err := d.exec.Settled(ctx); err != nil {
 		d.log.Warn("the results of some operations may not be recorded", "err", err)
@@ -258,18 +258,18 @@ func (d *departure) stopAlone(ctx context.Context) error {
 	if err := d.exec.StopAll(ctx, "the daemon is leaving"); err != nil {
 		return fmt.Errorf("could not stop all resources on %s: %w", d.name, err)
 	}
-	return d.sayLeaving(ctx)
+	return d.announceLeaving(ctx)
 }
 
-// sayLeaving gives up the DC's role, if this node has it, and tells the others that it leaves.
-func (d *departure) sayLeaving(ctx context.Context) error {
+// announceLeaving gives up the DC's role, if this node has it, and tells the others that it leaves.
+func (d *departure) announceLeaving(ctx context.Context) error {
 	d.deliverResults(ctx)
 	d.resign(ctx)
 	d.handOver(ctx)
 	d.enter(announced)
 	for range lastBeats {
-		wake.Nudge(d.hurry)
-		if !wake.Sleep(ctx, glance) {
+		wake.Nudge(d.beatNow)
+		if !wake.Sleep(ctx, leavePoll) {
 			break
 		}
 	}
@@ -301,8 +301,8 @@ func (d *departure) run(ctx context.Context) {
 		return
 	case <-d.dismissed:
 	}
-	if d.regime().Paired {
-		d.sayLeaving(ctx)
+	if d.mode().Paired {
+		d.announceLeaving(ctx)
 	}
 	d.stop("the DC ordered this node to shut down")
 }

@@ -206,12 +206,12 @@ func TestLateRequestToLeaveIsPaced(t *testing.T) {
 		if err := n.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		const span = 10 * glance
+		const span = 10 * leavePoll
 		ctx, cancel := context.WithTimeout(t.Context(), span)
 		defer cancel()
 		before := n.Store().Snapshot().Index
 		n.departure.drain(ctx, func() bool { return false })
-		if entries, most := n.Store().Snapshot().Index-before, uint64(3*span/glance); entries == 0 || entries > most {
+		if entries, most := n.Store().Snapshot().Index-before, uint64(3*span/leavePoll); entries == 0 || entries > most {
 			t.Errorf("%d log entries in %v, want between 1 and %d", entries, span, most)
 		}
 	})

@@ -122,7 +122,7 @@ func TestNodeThatWasNeverHeardIsNotOnline(t *testing.T) {
 func TestNodeThatGossipDoesNotKnowYetStaysOnline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := couple(t)
-		if b.api.overview.sight.unheard()(a.name) {
+		if b.api.overview.local.unheard()(a.name) {
 			t.Error("a counts as unheard, although its link is up")
 		}
 	})

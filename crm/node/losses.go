@@ -13,8 +13,8 @@ import (
 
 // This file writes the sentences about lost nodes in the status.
 
-// fencingIsNews is how long the status shows a fencing and its cause.
-const fencingIsNews = 24 * time.Hour
+// fencingShownFor is how long the status shows a fencing and its cause.
+const fencingShownFor = 24 * time.Hour
 
 // lossWarnings returns sentences about lost nodes: which resources wait for the proof that the node is silent, and until when,
 // and why a node was fenced.
@@ -25,9 +25,9 @@ func lossWarnings(c *cib.CIB, now time.Time, answering []string) []string {
 			services := display.ServiceNames(c.Configuration(), r.MayRun(), now)
 			out = append(out, waitSentence(r.Name, plaintext.Some(services, namesShown), r.ProofBy, slices.Contains(answering, r.Name)))
 		}
-		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
+		if f := r.Fenced; now.Sub(f.At) < fencingShownFor {
 			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s This notice disappears automatically %.0f hours after the fencing.",
-				r.Name, f.At.Format("2006-01-02 15:04:05 UTC"), display.Sentence(f.Cause), fencingIsNews.Hours()))
+				r.Name, f.At.Format("2006-01-02 15:04:05 UTC"), display.Sentence(f.Cause), fencingShownFor.Hours()))
 		}
 	}
 	return out

@@ -67,7 +67,7 @@ func maintenance(t *testing.T, end func(*testing.T, *testNode), onDC, over bool,
 		}
 	}
 	set("true")
-	c.until("the policy is granted", func() bool { return n.right.Policy() == lease.PolicyIgnore && c.settled() })
+	c.until("the policy is granted", func() bool { return n.permit.Policy() == lease.PolicyIgnore && c.settled() })
 	starts, stops := c.world.count("start r1 "+n.name), c.world.count("stop r1 "+n.name)
 	still := func(span time.Duration, when string) {
 		t.Helper()
@@ -89,7 +89,7 @@ func maintenance(t *testing.T, end func(*testing.T, *testNode), onDC, over bool,
 	if !over {
 		set("false")
 	}
-	c.until("managed again", func() bool { return n.right.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
+	c.until("managed again", func() bool { return n.permit.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
 	still(10*time.Second, "managed")
 	if got := c.world.count("start r1 " + n.name); got != starts {
 		t.Errorf("%d starts, want none", got-starts)

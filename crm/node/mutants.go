@@ -13,17 +13,17 @@ import (
 func Break(cfg *Config, rule string) {
 	switch rule {
 	case "an order has no end":
-		cfg.rules.endless = true
+		cfg.rules.ordersNeverExpire = true
 	case "a late DC fences at once":
-		cfg.rules.noDoubt = true
+		cfg.rules.fencesAtOnce = true
 	case "a migration comes unannounced":
 		cfg.rules.unannounced = true
 	case "nobody acts for a dead daemon":
-		cfg.rules.right.Deserted = true
+		cfg.rules.permit.NoDeputy = true
 	case "a lapsed DC forgets its grants":
-		cfg.rules.forgetful = true
+		cfg.rules.forgetsGrants = true
 	case "a stricter policy is only promised":
-		cfg.rules.right.Once = true
+		cfg.rules.permit.Once = true
 	case "a voter leaves with its vote":
 		cfg.rules.keepsVote = true
 	case "a machine that has just booted fences":

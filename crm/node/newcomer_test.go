@@ -35,9 +35,9 @@ func TestNewcomerIsNotFenced(t *testing.T) {
 			if fenced := c.world.count("fence d") > 0; fenced == comes {
 				t.Errorf("a node that comes (%v) was fenced: %v", comes, fenced)
 			}
-			told := strings.Join(c.dc().story(t), "\n")
-			if says := strings.Count(told, "d is fenced") + strings.Count(told, "d was fenced"); says != map[bool]int{true: 0, false: 1}[comes] {
-				t.Errorf("a node that comes (%v): fencing is mentioned %d times\n%s", comes, says, told)
+			reported := strings.Join(c.dc().story(t), "\n")
+			if says := strings.Count(reported, "d is fenced") + strings.Count(reported, "d was fenced"); says != map[bool]int{true: 0, false: 1}[comes] {
+				t.Errorf("a node that comes (%v): fencing is mentioned %d times\n%s", comes, says, reported)
 			}
 		})
 	}

@@ -185,23 +185,23 @@ type Node struct {
 	log         *slog.Logger
 	store       *store.Store
 
-	*departure // Leave, Restart, Stay and RestartObstacle
-	cfg        Config
-	admin      Administration
-	exec       *executor.Executor
-	right      *leaseholder.Right
-	keeper     *leaseholder.Keeper
-	liveness   *liveness
-	gateway    *gateway
-	checks     *checkResults
-	heart      *heart
-	driver     *driver
-	intake     *intake
-	host       *host
-	revivals   revivals
-	api        backend
-	alerts     *alerts.Teller // nil without alerts
-	half
+	*departure   // Leave, Restart, Stay and RestartObstacle
+	cfg          Config
+	admin        Administration
+	exec         *executor.Executor
+	permit       *leaseholder.Permit
+	enforcer     *leaseholder.Enforcer
+	liveness     *liveness
+	gateway      *gateway
+	checks       *checkResults
+	heartbeater  *heartbeater
+	driver       *driver
+	intake       *intake
+	host         *host
+	manualStarts manualStarts
+	api          backend
+	alerts       *alerts.Teller // nil without alerts
+	pairParts
 }
 
 // Mount adds the handlers of crm/service/cluster. Call it before Run. It is separate from New because crm/service/cluster needs the
@@ -221,15 +221,15 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		})
 	}
-	wait.Go(func() { n.heart.run(ctx) }) // first, because a restarted node must send beats before raft is ready
+	wait.Go(func() { n.heartbeater.run(ctx) }) // first, because a restarted node must send beats before raft is ready
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
-		n.keeper.Run, n.runPair, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
-		n.api.overview.tellOfSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepEditions,
-		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.fences.tellOfCancelled,
-		n.api.fences.shareHistory, n.api.fences.power.Run, n.api.lookout.run,
-		n.revivals.run,
+		n.enforcer.Run, n.runPair, n.reportPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
+		n.api.overview.reportSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run, n.keepEditions,
+		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writePending, n.api.fences.writeDeferredEvents,
+		n.api.fences.shareHistory, n.api.fences.power.Run, n.api.problemMonitor.run,
+		n.manualStarts.run,
 	} {
 		wait.Go(func() { run(ctx) })
 	}
@@ -277,7 +277,7 @@ func (n *Node) Executor() *executor.Executor { return n.exec }
 func (n *Node) CIB() *cib.CIB { return n.cib() }
 
 // Shown returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
-func (n *Node) Shown() *cib.CIB { return n.api.overview.sight.of(n.store.Snapshot()) }
+func (n *Node) Shown() *cib.CIB { return n.api.overview.local.shownCIB(n.store.Snapshot()) }
 
 // TryAlert makes one attempt to deliver an alert, for "crm alert test". Config.Alerts must be set.
 func (n *Node) TryAlert(ctx context.Context, c alerts.Call) error { return n.alerts.Try(ctx, c) }
@@ -286,19 +286,19 @@ func (n *Node) TryAlert(ctx context.Context, c alerts.Call) error { return n.ale
 func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load() }
 
 // Remaining is how long this node may still run resources.
-func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
+func (n *Node) Remaining() time.Duration { return n.permit.Remaining() }
 
 // Lapses counts how often the lease has come back after its end.
-func (n *Node) Lapses() uint64 { return n.right.Lapses() }
+func (n *Node) Lapses() uint64 { return n.permit.Lapses() }
 
 // UntilDue is Remaining and the ride-out after it.
-func (n *Node) UntilDue() time.Duration { return n.right.UntilDue() }
+func (n *Node) UntilDue() time.Duration { return n.permit.UntilDue() }
 
 // RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
-func (n *Node) RideOutLeft() time.Duration { return min(n.right.RideOut(), n.right.UntilDue()) }
+func (n *Node) RideOutLeft() time.Duration { return min(n.permit.RideOut(), n.permit.UntilDue()) }
 
 // Ignoring says whether this node goes on with all its resources when its lease ends.
-func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }
+func (n *Node) Ignoring() bool { return n.permit.Policy() == lease.PolicyIgnore }
 
 // WatchdogCounts says whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
 func (n *Node) WatchdogCounts() bool {
@@ -307,7 +307,7 @@ func (n *Node) WatchdogCounts() bool {
 
 // NeedsReset says whether the watchdog must reset this machine if it has no lease, to end what runs here now.
 func (n *Node) NeedsReset() bool {
-	spared := n.right.Spared()
+	spared := n.permit.Spared()
 	mustStop := func(a *executor.Active) bool { return !spared.Has(a.ID) }
 	return !n.Ignoring() && !spared.Data && slices.ContainsFunc(n.exec.Active(), mustStop)
 }
@@ -323,7 +323,7 @@ func (n *Node) Tell(e alerts.Event) {
 func (n *Node) Announced() []problem.Problem { return n.api.history.events.OpenProblems() }
 
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
-func (n *Node) BeatAges() map[string]time.Duration { return n.heart.heard.ages() }
+func (n *Node) BeatAges() map[string]time.Duration { return n.heartbeater.heard.ages() }
 
 // Backend returns what answers the API, for callers in the same process. Their context must say who asks
 // ([api.WithPeer]).

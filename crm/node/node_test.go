@@ -228,7 +228,7 @@ func TestOrderOfAnOlderTermIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		_, term := n.right.DC()
+		_, term := n.permit.DC()
 		r := n.intake.accept(t.Context(), orderMessage{DC: "a", Term: term - 1, Op: resources.Op{Resource: "r1", Action: resources.ActionStop}})
 		if r == nil || r.Term != term || r.Later {
 			t.Errorf("got %+v, want a refusal that names term %d", r, term)
@@ -459,8 +459,8 @@ func TestSettledIsSeen(t *testing.T) {
 		if r, err := b.CIB(t.Context(), true); err != nil || !strings.Contains(r.XML, "r1_last_0") {
 			t.Errorf("b's CIB after waiting for index %d, %v: no start of r1 in %s", s.Index, err, r.XML)
 		}
-		if told := b.documents.gateway.knownIndex.Load(); told < s.Index {
-			t.Errorf("local reads at b wait for index %d; its user was told %d", told, s.Index)
+		if reported := b.documents.gateway.knownIndex.Load(); reported < s.Index {
+			t.Errorf("local reads at b wait for index %d; its user was told %d", reported, s.Index)
 		}
 	})
 }

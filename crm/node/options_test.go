@@ -40,7 +40,7 @@ func TestOptionsTakeEffect(t *testing.T) {
 	}{
 		{"batch-limit=2", migrationsAtOnce, "4", "2"},
 		{"migration-limit=1", migrationsAtOnce, "4", "1"},
-		{"cluster-delay=7s", patienceOfTheDC, "1m20s", "27s"},
+		{"cluster-delay=7s", actionTimeoutOfTheDC, "1m20s", "27s"},
 		{"stonith-timeout=7s", timeForFencing, "1m0s", "7s"},
 		{"timeout=7s", timeToFail, "20s", "7s"},
 		{"start-delay=7s", firstCall(resources.ActionStart, "0"), "after 0s at level 0", "after 7s at level 0"},
@@ -96,8 +96,8 @@ func migrationsAtOnce(c *testCluster, _, _ string) any {
 	return most
 }
 
-// patienceOfTheDC returns how long the DC waits for the result of a start.
-func patienceOfTheDC(c *testCluster, _, _ string) any {
+// actionTimeoutOfTheDC returns how long the DC waits for the result of a start.
+func actionTimeoutOfTheDC(c *testCluster, _, _ string) any {
 	c.world.change(func() { c.world.slow = time.Second })
 	c.dc().change(c.t, create(quick("r1")))
 	time.Sleep(time.Second / 2)

@@ -34,7 +34,7 @@ type intake struct {
 	log         *slog.Logger
 	store       replica
 	cib         func() *cib.CIB
-	regime      func() pair.Regime
+	mode        func() pair.Mode
 
 	witness    bool
 	rules      rules
@@ -42,10 +42,10 @@ type intake struct {
 	load       func() controller.Load
 	shutDown   func() // the DC orders this node to leave
 	exec       *executor.Executor
-	right      *leaseholder.Right
+	permit     *leaseholder.Permit
 	bound      *bound
 	watchdog   *watchdog
-	configured *configured
+	config     *configCache
 	paramCache *paramCache
 }
 
@@ -132,7 +132,7 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	if refused := in.outOfScope(m); refused != nil {
 		return refused
 	}
-	if err := in.right.Order(m.DC, m.Term, m.Beat); err != nil && !(in.rules.endless && errors.Is(err, lease.ErrStale)) {
+	if err := in.permit.Order(m.DC, m.Term, m.Beat); err != nil && !(in.rules.ordersNeverExpire && errors.Is(err, lease.ErrStale)) {
 		if old, ok := errors.AsType[lease.OldTermError](err); ok {
 			return &refusal{Reason: err.Error(), Term: old.Acknowledged}
 		}
@@ -155,18 +155,18 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Op.Action == resources.ActionReloadAgent && in.paramCache.of(ctx, m.Op.Agent).Reload == resources.ActionReload {
 		m.Op.Action = resources.ActionReload
 	}
-	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.configured.own(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
+	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.config.opParamNames(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
 }
 
 // outOfScope refuses what a machine of a pair must not do without its peer.
 func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
-	r := in.regime()
+	r := in.mode()
 	scope := r.Scope
 	switch {
-	case m.DC != in.name && (r.Secluded || in.store.OnlyVoter()), r.Secluded && scope == nil:
+	case m.DC != in.name && (r.Disconnected || in.store.OnlyVoter()), r.Disconnected && scope == nil:
 		return &refusal{Reason: in.name + " is not replicating the DC's log at the moment", Later: true}
 	case scope != nil:
-		in.configured.with(in.cib(), func(v *effective.View) {
+		in.config.with(in.cib(), func(v *effective.View) {
 			if !scope.Allows(v, m.Op) {
 				refused = &refusal{Reason: "the resource may be running on " + scope.Peer}
 			}
@@ -212,7 +212,7 @@ func (in *intake) Force(ctx context.Context, r api.ForceRequest) (api.ForceReply
 	if r.Resource != "" {
 		var ok bool
 		op.Instance = r.Resource
-		if op, ok = in.configured.operation(in.cib(), op); !ok {
+		if op, ok = in.config.operation(in.cib(), op); !ok {
 			return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s is not a primitive in this cluster", r.Resource)}
 		}
 		maps.Copy(op.Params, r.Params)
@@ -244,5 +244,5 @@ func (in *intake) try(ctx context.Context, op resources.Op) (resources.Result, e
 		return resources.Result{}, errors.New("the DC has not recorded this resource's stop timeout yet")
 	}
 	c := in.cib()
-	return in.exec.Try(ctx, executor.Order{Op: op, Own: in.configured.own(c, op), StopTimeout: in.configured.stopTimeout(c, op)})
+	return in.exec.Try(ctx, executor.Order{Op: op, Own: in.config.opParamNames(c, op), StopTimeout: in.config.stopTimeout(c, op)})
 }

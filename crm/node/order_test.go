@@ -46,7 +46,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 		dc := c.dc()
 		late := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Incarnation: n.incarnation, Key: "1:1:0:late",
 			Op: resources.Op{Instance: "r1", Resource: "r1", Node: n.name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
-		if r := dc.driver.courier.relyOn(&late, n.name, 0); r != nil {
+		if r := dc.driver.dispatcher.relyOn(&late, n.name, 0); r != nil {
 			t.Fatal(r)
 		}
 		c.net.Isolate(n.addr())
@@ -56,7 +56,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 		if r := n.intake.accept(t.Context(), late); r == nil {
 			t.Error("the late order is taken")
 		}
-		if r := dc.driver.courier.relyOn(&late, n.name, 0); r == nil {
+		if r := dc.driver.dispatcher.relyOn(&late, n.name, 0); r == nil {
 			t.Error("an order planned before the loss is renewed after it")
 		}
 		time.Sleep(time.Second)
@@ -191,15 +191,15 @@ func TestOrdersGoTogether(t *testing.T) {
 		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
 		posted := wake.NewQueue[controller.Event]()
-		d := &courier{name: "a", rpc: caller{http.DefaultClient}, heard: &hearings{}, post: posted.Post, sending: make(chan struct{}, ordersAtOnce)}
-		d.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
+		d := &dispatcher{name: "a", rpc: caller{http.DefaultClient}, heard: &beatInfos{}, post: posted.Post, sending: make(chan struct{}, ordersAtOnce)}
+		d.heard.Store(&map[string]beatInfo{one: {beat: 5}, other: {beat: 5}})
 		term, end := context.WithCancel(t.Context())
 		d.begin(term)
 		for i := range 200 {
-			d.routeTo(other).waiting.Post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.routeTo(other).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
 		}
 		for i := range 200 {
-			d.routeTo(one).waiting.Post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.routeTo(one).waiting.Post(&pendingOrder{orderMessage: orderMessage{Action: i}})
 		}
 		<-posted.More()
 		events := posted.Take()

@@ -94,18 +94,18 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 		return orderMessage{Transition: transition, Op: resources.Op{Action: a, Interval: interval}}
 	}
 	for name, c := range map[string]struct {
-		parcel parcel
+		parcel pendingOrder
 		want   bool
 	}{
-		"a promotion":                   {parcel{orderMessage: order(4, resources.ActionPromote, 0)}, true},
-		"a demotion":                    {parcel{orderMessage: order(4, resources.ActionDemote, 0)}, true},
-		"a monitor":                     {parcel{orderMessage: order(4, resources.ActionMonitor, time.Second)}, true},
-		"a probe":                       {parcel{orderMessage: order(4, resources.ActionMonitor, 0)}, false},
-		"a stop":                        {parcel{orderMessage: order(4, resources.ActionStop, 0)}, false},
-		"a notification":                {parcel{orderMessage: order(4, resources.ActionNotify, 0)}, false},
-		"a shutdown":                    {parcel{orderMessage: orderMessage{Transition: 4, Shutdown: true}}, false},
-		"a start of the next plan":      {parcel{orderMessage: order(5, resources.ActionStart, 0)}, false},
-		"a start that may have arrived": {parcel{orderMessage: order(4, resources.ActionStart, 0), unanswered: true}, false},
+		"a promotion":                   {pendingOrder{orderMessage: order(4, resources.ActionPromote, 0)}, true},
+		"a demotion":                    {pendingOrder{orderMessage: order(4, resources.ActionDemote, 0)}, true},
+		"a monitor":                     {pendingOrder{orderMessage: order(4, resources.ActionMonitor, time.Second)}, true},
+		"a probe":                       {pendingOrder{orderMessage: order(4, resources.ActionMonitor, 0)}, false},
+		"a stop":                        {pendingOrder{orderMessage: order(4, resources.ActionStop, 0)}, false},
+		"a notification":                {pendingOrder{orderMessage: order(4, resources.ActionNotify, 0)}, false},
+		"a shutdown":                    {pendingOrder{orderMessage: orderMessage{Transition: 4, Shutdown: true}}, false},
+		"a start of the next plan":      {pendingOrder{orderMessage: order(5, resources.ActionStart, 0)}, false},
+		"a start that may have arrived": {pendingOrder{orderMessage: order(4, resources.ActionStart, 0), unanswered: true}, false},
 	} {
 		if got := r.withdraws(&c.parcel); got != c.want {
 			t.Errorf("%s: withdrawn is %v", name, got)
@@ -116,11 +116,11 @@ func TestWhichOrdersAreWithdrawn(t *testing.T) {
 // The node may be starting the resource, so the DC must not take the order for one that had no effect.
 func TestUnansweredOrderIsNotWithdrawn(t *testing.T) {
 	broken := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, io.ErrUnexpectedEOF }}
-	c := &courier{name: "a", rpc: caller{&http.Client{Transport: broken}}, heard: &hearings{}, sending: make(chan struct{}, 1)}
+	c := &dispatcher{name: "a", rpc: caller{&http.Client{Transport: broken}}, heard: &beatInfos{}, sending: make(chan struct{}, 1)}
 	c.post = func(e controller.Event) { t.Errorf("the controller was told %#v", e) }
-	c.heard.Store(&map[string]hearing{"b": {beat: 5}})
-	start := &parcel{orderMessage: orderMessage{Transition: 4, Op: resources.Op{Action: resources.ActionStart}}}
-	again := c.send(t.Context(), "b", []*parcel{start})
+	c.heard.Store(&map[string]beatInfo{"b": {beat: 5}})
+	start := &pendingOrder{orderMessage: orderMessage{Transition: 4, Op: resources.Op{Action: resources.ActionStart}}}
+	again := c.send(t.Context(), "b", []*pendingOrder{start})
 
 	var r route
 	r.validFrom.Store(5)

@@ -34,7 +34,7 @@ func TestStartThatMakesProgress(t *testing.T) {
 // The peer takes over after the stop timeouts, however long a start may take.
 func TestIsolatedMachineEndsALongStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := naming{"a", "b"}.patientCouple(t, takesAll...)
+		c, a, _ := naming{"a", "b"}.coupleWithRideOut(t, takesAll...)
 		c.world.change(func() {
 			c.world.works = map[string]time.Duration{"start db a": 2 * time.Minute}
 			delete(c.world.active["db"], "a")

@@ -31,24 +31,24 @@ type overview struct {
 	store   diskReport
 	cib     func() *cib.CIB
 	known   func(store.Snapshot) store.Snapshot
-	regime  func() pair.Regime
+	mode    func() pair.Mode
 
-	cfg       *Config // for what the daemon tells about itself
-	gateway   *gateway
-	right     *leaseholder.Right
-	vetting   *vetting
-	liveness  *liveness
-	heart     *heart
-	sight     sight
-	unmanaged *unmanaged
-	news      *wake.Bell // rings when the CIB or the controller's snapshot has changed
+	cfg         *Config // for what the daemon tells about itself
+	gateway     *gateway
+	permit      *leaseholder.Permit
+	joinChecker *joinChecker
+	liveness    *liveness
+	heartbeater *heartbeater
+	local       localView
+	unmanaged   *unmanaged
+	changed     *wake.Bell // rings when the CIB or the controller's snapshot has changed
 
 	snapshot *atomic.Pointer[controller.Snapshot] // the driver's
 }
 
 // Status implements api.Backend. The links are those of this node, even if the rest is the DC's.
 func (o *overview) Status(ctx context.Context) (api.Status, error) {
-	out := withTroubles(o.status(ctx))
+	out := withFaults(o.status(ctx))
 	for i := range out.Nodes {
 		ns := &out.Nodes[i]
 		ns.Links = nil
@@ -65,23 +65,23 @@ func (o *overview) status(ctx context.Context) api.Status {
 	out := api.Status{
 		Cluster: o.cfg.Cluster, Node: o.name, Version: o.cfg.Version,
 		Index: s.Index, Uptime: api.FromDuration(time.Since(o.started)),
-		LeaseRemaining: api.FromDuration(o.right.Remaining()),
+		LeaseRemaining: api.FromDuration(o.permit.Remaining()),
 		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
 		Warnings:       o.warnings(ctx),
-		Faults:         slices.Concat(o.store.DiskWarnings(), o.unmanaged.warnings(), o.vetting.warnings()),
+		Faults:         slices.Concat(o.store.DiskWarnings(), o.unmanaged.warnings(), o.joinChecker.warnings()),
 	}
-	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
+	if dc, term := o.permit.DC(); o.permit.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true
 	}
 	switch {
 	case d.Apart:
 		out.DC = o.name
-	case o.sight.unled() != nil:
+	case o.local.pairWithoutDC() != nil:
 		out.DC = ""
 	}
 	o.describePair(&out)
 	servers := o.store.Servers()
-	heard, gossip, seen := o.heart.heard.all(), o.sight.gossip(), o.sight.of(s)
+	heard, gossip, seen := o.heartbeater.heard.all(), o.local.gossip(), o.local.shownCIB(s)
 	for e := range s.CIB.Section("nodes").Each("node") {
 		name := e.Get("uname")
 		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: o.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
@@ -94,7 +94,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 		if name == o.name {
 			out.NodeID = ns.ID
 		}
-		o.heart.describe(&ns)
+		o.heartbeater.describe(&ns)
 		out.Nodes = append(out.Nodes, ns)
 	}
 	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -151,14 +151,14 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 		timeout = time.Hour
 	}
 	until := time.Now().Add(timeout)
-	patience := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
+	maxWait := dcWait + optionsOf(o.cib()).RideOut() + 2*o.timing.DetectWithin // a hiccup, and the election after it
 	// A short timeout is no reason to report a lost quorum.
-	firstWait := max(dcWait, min(timeout, patience))
+	firstWait := max(dcWait, min(timeout, maxWait))
 	index, err := o.gateway.readIndexWithin(ctx, firstWait)
 	if err != nil {
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(maxWait)
 	wake.Until(ctx, dcRetry, func() (answered bool) {
 		asked := time.Now()
 		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, timeLeft(until)) },
@@ -169,7 +169,7 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 			o.gateway.noteIndex(settled.Index)
 		}
 		if time.Since(asked) > time.Second { // there was a DC; wait for the next one again
-			deadline = time.Now().Add(patience)
+			deadline = time.Now().Add(maxWait)
 		}
 		return err == nil || api.PeerFrom(ctx).Node != "" || time.Now().After(deadline)
 	})
@@ -187,7 +187,7 @@ func (o *overview) settled(ctx context.Context, index uint64, timeout time.Durat
 	defer leading()
 	late := time.After(timeout)
 	for {
-		next := o.news.Wait()
+		next := o.changed.Wait()
 		s := *o.snapshot.Load()
 		if s.Settled() && s.Index >= index {
 			return api.Settled{Settled: true, Index: s.Index}, nil
@@ -205,10 +205,10 @@ func (o *overview) settled(ctx context.Context, index uint64, timeout time.Durat
 func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		for {
-			next := o.news.Wait()
+			next := o.changed.Wait()
 			s := o.store.Snapshot()
-			dc, _ := o.right.DC()
-			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.right.Remaining() > 0}
+			dc, _ := o.permit.DC()
+			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.permit.Remaining() > 0}
 			if o.store.DC().Active {
 				e.Transition = string(transitionStates[o.snapshot.Load().State])
 			}

@@ -164,14 +164,14 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 				n := c.holder("r1")
 				n.kernel.timer.Stop() // it serves on
 				n.kill()
-				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heart.misses(n.name) })
+				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heartbeater.misses(n.name) })
 				time.Sleep(time.Second)
-				said, err := do(c.dc().Node.backend(), n.name)
+				output, err := do(c.dc().Node.backend(), n.name)
 				if err != nil {
-					said = err.Error()
+					output = err.Error()
 				}
-				if !strings.Contains(said, "stonith_admin --confirm "+n.name) && !strings.Contains(said, "can only be written by the cluster") {
-					t.Errorf("it says %q", said)
+				if !strings.Contains(output, "stonith_admin --confirm "+n.name) && !strings.Contains(output, "can only be written by the cluster") {
+					t.Errorf("it says %q", output)
 				}
 				time.Sleep(time.Minute)
 				if on := c.world.where("r1"); !slices.Equal(on, []string{n.name}) {

@@ -32,18 +32,18 @@ import (
 // Wire is how a node asks its networks.
 type Wire = pairloop.Wire
 
-// half is the node's half of a pair.
-type half struct {
-	partner  *pairloop.Partner
-	pairNews *wake.Queue[pair.Report]
+// pairParts is the node's half of a pair.
+type pairParts struct {
+	pairLoop    *pairloop.Loop
+	pairReports *wake.Queue[pair.Report]
 }
 
-// pulses is told of all datagrams, and of each beat.
-type pulses interface {
+// pairHeartbeats is told of all datagrams, and of each beat.
+type pairHeartbeats interface {
 	Tick()
-	AwaitFirstPulse(context.Context)
-	Hear(from string, payload []byte) (taken bool)
-	Overhear(from string, incarnation uint64)
+	AwaitFirstHeartbeat(context.Context)
+	Receive(from string, payload []byte) (taken bool)
+	NoteTraffic(from string, incarnation uint64)
 }
 
 // vote is told when the daemon is about to end.
@@ -70,14 +70,14 @@ func sourceOf(client string) pair.Source {
 }
 
 // connectPair makes the partner. It calls the parts that are made later only while the node runs.
-func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), hurry chan struct{}) {
+func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), beatNow chan struct{}) {
 	cfg := &n.cfg
-	n.pairNews = wake.NewQueue[pair.Report]()
-	n.partner = pairloop.New(pairloop.Config{
+	n.pairReports = wake.NewQueue[pair.Report]()
+	n.pairLoop = pairloop.New(pairloop.Config{
 		Name: n.name, Incarnation: n.incarnation, Timing: n.timing, Clock: n.clock, Log: n.log, Store: n.store, Fabric: cfg.Fabric,
-		Right: n.right, Keeper: n.keeper, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
+		Permit: n.permit, Enforcer: n.enforcer, Executor: n.exec, Wire: cfg.Wire, Marks: marks, DisabledRule: cfg.rules.pair,
 		Call: func(ctx context.Context, node, path string, in, out any) error {
-			if _, found := n.heart.checker.check(ctx, node, n.timing.CheckWithin()); found != lease.NoTrouble {
+			if _, found := n.heartbeater.checker.check(ctx, node, n.timing.CheckWithin()); found != lease.NoTrouble {
 				return errors.New("full-sized TCP packets are not getting through in at least one direction")
 			}
 			return n.gateway.rpc.call(ctx, node, path, in, out)
@@ -95,67 +95,67 @@ func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), hu
 			if cfg.Witness {
 				return errors.New("a witness runs no resources, so it must not fence the other node")
 			}
-			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power"), Turn: n.partner.Turn}
+			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power"), Turn: n.pairLoop.Turn}
 			if done, _ := n.api.fences.fenceNode(ctx, r, ownClient, reason); !done.OK {
 				return errors.New(done.Reason)
 			}
 			return nil
 		},
-		AwaitOff:   func(ctx context.Context, node string) bool { return n.api.fences.awaitOff(ctx, node) },
-		SeenOn:     func(ctx context.Context) bool { return n.api.fences.seenOn(ctx) },
-		TellHiccup: n.tellPairHiccup,
-		Post:       post,
-		Hurry:      func() { wake.Nudge(hurry) },
-		Tell:       n.pairNews.Post,
+		AwaitOff:     func(ctx context.Context, node string) bool { return n.api.fences.awaitOff(ctx, node) },
+		SeenOn:       func(ctx context.Context) bool { return n.api.fences.seenOn(ctx) },
+		NotifyHiccup: n.reportPairHiccup,
+		Post:         post,
+		BeatNow:      func() { wake.Nudge(beatNow) },
+		Notify:       n.pairReports.Post,
 	})
 }
 
-// regime returns the rules under which the node works at this moment, as one of two or of a majority.
-func (n *Node) regime() pair.Regime {
-	r := n.partner.Regime()
+// mode returns the rules under which the node works at this moment, as one of two or of a majority.
+func (n *Node) mode() pair.Mode {
+	r := n.pairLoop.Mode()
 	r.Report.PeerAnswers = n.liveness.answered(r.Report.Peer)
 	return r
 }
 
 // known completes a snapshot, for a daemon that has read its log but could not apply it.
-func (n *Node) known(s store.Snapshot) store.Snapshot { return n.partner.Known(s) }
+func (n *Node) known(s store.Snapshot) store.Snapshot { return n.pairLoop.Known(s) }
 
 // seenOn asks the devices that may run on this node whether it has power.
 func (f *fences) seenOn(ctx context.Context) bool {
 	var setup fencing.Setup
-	f.configured.with(f.lastKnown(), func(v *effective.View) { setup = fencing.ReadOwn(v, f.name) })
+	f.config.with(f.lastKnown(), func(v *effective.View) { setup = fencing.ReadOwn(v, f.name) })
 	return fencing.SeenOn(ctx, setup.ByPower(), f.name, f.limiter.Around(f.run))
 }
 
-// tellPairHiccup never waits. The event is written when the two have a DC again.
-func (n *Node) tellPairHiccup(peer string, h pair.Hiccup) {
-	told := hiccup(peer, h.Length, h.RideOut)
+// reportPairHiccup never waits. The event is written when the two have a DC again.
+func (n *Node) reportPairHiccup(peer string, h pair.Hiccup) {
+	event := hiccup(peer, h.Length, h.RideOut)
 	if h.Mutual {
-		told.Nodes = []string{n.name, peer}
-		told.Text = fmt.Sprintf("Nodes %s and %s were out of contact for %.1f s and reconnected in time (ride-out is %v)", n.name, peer, h.Length.Seconds(), h.RideOut)
+		event.Nodes = []string{n.name, peer}
+		event.Text = fmt.Sprintf("Nodes %s and %s were out of contact for %.1f s and reconnected in time (ride-out is %v)", n.name, peer, h.Length.Seconds(), h.RideOut)
 	}
-	n.api.fences.cancelled.Post(told)
+	n.api.fences.deferredEvents.Post(event)
 }
 
 // missPeer tells the controller of a branch that the peer is lost, once that is no hiccup any more.
-func (h *heart) missPeer() {
-	r := h.regime()
+func (h *heartbeater) missPeer() {
+	r := h.mode()
 	if !r.RidingOut && r.Scope != nil {
 		h.peerSuspect = false
 		h.post(controller.NodeLost{Node: r.Needed})
 	}
 }
 
-func (n *Node) runPair(ctx context.Context) { n.partner.Run(ctx) }
+func (n *Node) runPair(ctx context.Context) { n.pairLoop.Run(ctx) }
 
 func (n *Node) routePair(mux *http.ServeMux) {
 	mux.Handle("POST "+pairloop.PathMeet, handle(n.takeMeeting))
-	mux.Handle("POST "+pairloop.PathCard, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.partner.Card() }))
+	mux.Handle("POST "+pairloop.PathNetInfo, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.pairLoop.NetInfo() }))
 }
 
-// tellOfPair turns the pair's news into alerts and events.
-func (n *Node) tellOfPair(ctx context.Context) {
-	for reports := range n.pairNews.Batches(ctx) {
+// reportPair turns the pair's news into alerts and events.
+func (n *Node) reportPair(ctx context.Context) {
+	for reports := range n.pairReports.Batches(ctx) {
 		for _, r := range reports {
 			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name}
 			if pair.Waits(r.Shown()) {
@@ -166,9 +166,9 @@ func (n *Node) tellOfPair(ctx context.Context) {
 				e.RC = 1
 			}
 			n.Tell(e)
-			told := n.gateway.entry(command.KindTold)
-			told.Ignorable, told.Told = true, []command.Told{{Kind: string(api.EventNode), Time: e.Time, Warning: r.Trouble(), Text: e.Desc, Nodes: []string{r.Node, r.Peer}}}
-			if _, err := n.gateway.write(ctx, told); err != nil && ctx.Err() == nil {
+			entry := n.gateway.entry(command.KindTold)
+			entry.Ignorable, entry.Told = true, []command.Told{{Kind: string(api.EventNode), Time: e.Time, Warning: r.Trouble(), Text: e.Desc, Nodes: []string{r.Node, r.Peer}}}
+			if _, err := n.gateway.write(ctx, entry); err != nil && ctx.Err() == nil {
 				n.log.Warn(e.Desc)
 			}
 		}
@@ -177,7 +177,7 @@ func (n *Node) tellOfPair(ctx context.Context) {
 
 // takeMeeting answers the peer's request to meet.
 func (n *Node) takeMeeting(r *http.Request, theirs pairloop.Side) (int, any) {
-	mine, err := n.partner.Answer(r.Context(), transport.RequestPeer(r), theirs)
+	mine, err := n.pairLoop.Answer(r.Context(), transport.RequestPeer(r), theirs)
 	if err != nil {
 		return http.StatusPreconditionFailed, &refusal{Reason: err.Error()}
 	}
@@ -186,24 +186,24 @@ func (n *Node) takeMeeting(r *http.Request, theirs pairloop.Side) (int, any) {
 
 // Pair describes this node's pair; false if it is not in one.
 func (n *Node) Pair() (pair.Report, bool) {
-	r := n.regime()
+	r := n.mode()
 	return r.Report, r.Paired
 }
 
 // Reunions counts those of this node's pair.
-func (n *Node) Reunions() pair.Reunions { return n.partner.Reunions() }
+func (n *Node) Reunions() pair.Reunions { return n.pairLoop.Reunions() }
 
 // describePair adds the pair to a status.
 func (o *overview) describePair(s *api.Status) {
-	regime := o.regime()
-	if r := regime.Report; regime.Paired {
+	mode := o.mode()
+	if r := mode.Report; mode.Paired {
 		r = withOutlook(r, o.cib())
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.Trouble()}
 		s.Warnings = slices.Concat(s.Warnings, r.Warnings(), r.Notes())
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
-	} else if r.Facts.Older {
+	} else if r.Facts.PeerTooOld {
 		s.Warnings = append(s.Warnings, "Node "+r.Peer+" is running an older release, so two-node failover is not available yet. If either node fails, the cluster will stop. Upgrade "+r.Peer+".")
 	}
 	s.Faults = append(s.Faults, o.discarded()...)
@@ -233,7 +233,7 @@ func (o *overview) discarded() (all []string) {
 }
 
 // refuseWaiting returns an error while this machine of a pair waits for its peer or for proof, also after a boot alone.
-func refuseWaiting(r pair.Regime) error {
+func refuseWaiting(r pair.Mode) error {
 	if r.Waits {
 		return &api.Error{Code: api.CodeQuorum, Message: r.Report.Sentence()}
 	}

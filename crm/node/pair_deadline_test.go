@@ -46,12 +46,12 @@ func TestPairTakesOverAtTheDeadline(t *testing.T) {
 		c.world.change(func() { c.world.slow = 2 * time.Second })
 		a.powerOff()
 		cut := time.Now()
-		var told string
+		var reported string
 		var took time.Duration
 		for range 60 {
 			time.Sleep(250 * time.Millisecond)
 			p := b.pairProblem(t)
-			told += p.Summary + "\n"
+			reported += p.Summary + "\n"
 			if p.Handling == problem.NeedsPerson {
 				t.Errorf("after %v: %+v", time.Since(cut), p)
 			}
@@ -62,8 +62,8 @@ func TestPairTakesOverAtTheDeadline(t *testing.T) {
 		if took.Round(time.Second) != 12*time.Second {
 			t.Errorf("db was down for %v", took)
 		}
-		if !strings.Contains(told, "takeover in 8s") || !strings.Contains(told, "takeover in 2s") {
-			t.Errorf("there is no countdown:\n%s", told)
+		if !strings.Contains(reported, "takeover in 8s") || !strings.Contains(reported, "takeover in 2s") {
+			t.Errorf("there is no countdown:\n%s", reported)
 		}
 	})
 }
@@ -89,7 +89,7 @@ func TestPairKillsBeforeTheDeadline(t *testing.T) {
 		"dead daemon": (*testNode).kill,
 		"both": func(a *testNode) {
 			isolate(a)
-			time.Sleep(time.Second + a.right.RideOut())
+			time.Sleep(time.Second + a.permit.RideOut())
 			a.kill()
 		},
 	} {

@@ -23,7 +23,7 @@ func TestPairLeavesAFlappingMachine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, a, b := naming{"a", "b"}.patientCouple(t, flaps.options...)
+				c, a, b := naming{"a", "b"}.coupleWithRideOut(t, flaps.options...)
 				c.configure("constraints", dbAfterVIP)
 				c.switches()
 				a.hasRouter.Store(true)
@@ -31,7 +31,7 @@ func TestPairLeavesAFlappingMachine(t *testing.T) {
 				time.Sleep(time.Second)
 				for began := time.Now(); !slices.Equal(c.world.where("db"), []string{"b"}); time.Sleep(flaps.up) {
 					if time.Since(began) > 70*time.Second {
-						t.Fatalf("db is still on %v; a is %s", c.world.where("db"), a.regime().Report.State)
+						t.Fatalf("db is still on %v; a is %s", c.world.where("db"), a.mode().Report.State)
 					}
 					a.blink(flaps.down)
 				}
@@ -49,7 +49,7 @@ func TestPairBearsFlappingElsewhere(t *testing.T) {
 	for name, dark := range map[string][]string{"the link": nil, "the standby": {"b"}, "the switch": {"a", "b"}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, a, _ := naming{"a", "b"}.patientCouple(t, withTieBreaker...)
+				c, a, _ := naming{"a", "b"}.coupleWithRideOut(t, withTieBreaker...)
 				unplug := func(out bool) {
 					for _, name := range dark {
 						c.nodes[name].unplugged.Store(out)

@@ -20,7 +20,7 @@ func TestPairFencesWhoCannotStopAfterALateReturn(t *testing.T) {
 	for reach, rsc := range map[string]string{"everything": "db", "addresses": "vip"} {
 		t.Run(reach, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, names naming) {
-				c, a, b := names.patientCouple(t)
+				c, a, b := names.coupleWithRideOut(t)
 				c.allowTakeover(reach)
 				c.switches()
 				if dc := c.dc(); dc.name != "a" { // so the late machine is the DC in one of the two ways
@@ -44,7 +44,7 @@ func TestPairFencesWhoCannotStopAfterALateReturn(t *testing.T) {
 
 func TestPairStartsNothingThatALateMachineCannotStop(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, b := names.patientCouple(t, takesAll...)
+		c, a, b := names.coupleWithRideOut(t, takesAll...)
 		c.world.change(func() { c.world.hang = "stop db " + a.name })
 		a.returnLate()
 		for range 300 {
@@ -62,7 +62,7 @@ func TestPairStartsNothingThatALateMachineCannotStop(t *testing.T) {
 
 func TestPairWaitsForTheSlowStopsOfALateMachine(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, b := names.patientCouple(t)
+		c, a, b := names.coupleWithRideOut(t)
 		c.configure("constraints", dbAfterVIP)
 		c.configure("resources", strings.Replace(slow("db2"), "20s", "60s", 1))
 		c.runsOn("db2", a.name)
@@ -72,7 +72,7 @@ func TestPairWaitsForTheSlowStopsOfALateMachine(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for range 200 {
 			time.Sleep(100 * time.Millisecond)
-			if state := b.regime().Report.State; !state.Apart() {
+			if state := b.mode().Report.State; !state.Apart() {
 				t.Errorf("the healthy machine is %s", state)
 				break
 			}

@@ -26,7 +26,7 @@ func TestSourceRestartsAfterThePairHasParted(t *testing.T) {
 	for _, reported := range []resources.Code{resources.OK, resources.ErrGeneric} {
 		synctest.Test(t, func(t *testing.T) {
 			partDuringMigration(t, 3*time.Second, reported, func(source *testNode) {
-				if _, own := source.regime().Scope.Own["db"]; own {
+				if _, own := source.mode().Scope.Own["db"]; own {
 					t.Error("the source may start the guest without its peer")
 				}
 				source.kill()
@@ -37,7 +37,7 @@ func TestSourceRestartsAfterThePairHasParted(t *testing.T) {
 }
 
 func partDuringMigration(t *testing.T, takes time.Duration, reported resources.Code, meanwhile func(source *testNode)) {
-	c, a, _ := naming{"a", "b"}.patientCouple(t)
+	c, a, _ := naming{"a", "b"}.coupleWithRideOut(t)
 	a.change(t, meta(`primitive id="db"`, "allow-migrate", "true"))
 	c.world.change(func() {
 		c.world.during = c.hypervisor(takes)

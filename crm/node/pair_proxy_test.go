@@ -27,7 +27,7 @@ func TestPairBesideAnARPProxy(t *testing.T) {
 		"the link is cut": func(c *testCluster, a, b *testNode) {
 			c.sever()
 			c.stays("vip", a.name)
-			if got := b.regime().Report.Sentence(); !strings.Contains(got, "mac-"+a.name+" answers for the virtual IP vip") {
+			if got := b.mode().Report.Sentence(); !strings.Contains(got, "mac-"+a.name+" answers for the virtual IP vip") {
 				c.t.Error(got)
 			}
 		},
@@ -38,9 +38,9 @@ func TestPairBesideAnARPProxy(t *testing.T) {
 				a.proxy.Store(&pair.Station{MAC: "router"})
 				b.proxy.Store(&pair.Station{MAC: "router"})
 				c.until("both have seen the proxy", func() bool {
-					return a.regime().Report.Proxied != "" && strings.Contains(b.regime().Report.Proxied, "router")
+					return a.mode().Report.Proxied != "" && strings.Contains(b.mode().Report.Proxied, "router")
 				})
-				if r := b.regime().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.Trouble() {
+				if r := b.mode().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.Trouble() {
 					t.Errorf("while together: %+v", r)
 				}
 				story(c, a, b)

@@ -97,7 +97,7 @@ func hitTwice(t *testing.T, options []string, first mishap, one string, after ti
 		time.Sleep(8 * time.Second)
 		c.repair()
 		c.until("they meet", func() bool {
-			return slices.Contains([]pair.State{pair.Meeting, pair.Newcomer, pair.Together}, c.nodes[one].regime().Report.State)
+			return slices.Contains([]pair.State{pair.Meeting, pair.Newcomer, pair.Together}, c.nodes[one].mode().Report.State)
 		})
 		time.Sleep(after)
 		second.do(c, c.nodes[other])
@@ -158,7 +158,7 @@ func TestPairWaitsForWhatItHasCeded(t *testing.T) {
 }
 
 // A peer that is heard again, but does not hear, must not keep this machine from repairing what it has taken.
-func TestPairLooksAfterWhatItHasTaken(t *testing.T) {
+func TestPairManagesWhatItHasTaken(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
 		c, a, b := names.couple(t, takesAll...)
 		c.unplug(a, b)

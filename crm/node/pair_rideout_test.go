@@ -12,8 +12,8 @@ import (
 	"systole/resources"
 )
 
-// patientCouple is couple with the default ride-out, a device that reports power, and an alert.
-func (names naming) patientCouple(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
+// coupleWithRideOut is couple with the default ride-out, a device that reports power, and an alert.
+func (names naming) coupleWithRideOut(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
 	t.Helper()
 	c, a, b = names.couple(t, slices.Concat(options, []string{"ride-out", "6s"})...)
 	c.world.saysOn.Store(true)
@@ -52,14 +52,14 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 	for name, options := range map[string][]string{"fencing": nil, "tie-breaker": {"two-node-tiebreaker", "192.0.2.1"}, "everything": takesAll} {
 		t.Run(name, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, names naming) {
-				c, a, b := names.patientCouple(t, options...)
+				c, a, b := names.coupleWithRideOut(t, options...)
 				c.configure("constraints", dbAfterVIP)
 				time.Sleep(time.Second)
 				known := len(b.story(t))
 				a.unplugged.Store(true)
 				c.sever()
 				time.Sleep(5 * time.Second)
-				if r := b.regime().Report; r.Trouble() || !strings.Contains(r.Sentence(), "within ride-out") {
+				if r := b.mode().Report; r.Trouble() || !strings.Contains(r.Sentence(), "within ride-out") {
 					t.Errorf("meanwhile: %s", r.Sentence())
 				}
 				a.unplugged.Store(false)
@@ -67,9 +67,9 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 				c.pairIsUnharmed(a)
 				c.neverTwice()
 				// Either may win the election that follows.
-				news := slices.DeleteFunc(b.story(t)[known:], func(e string) bool { return strings.Contains(e, "is now the DC") })
-				if len(news) != 1 || !strings.Contains(news[0], "out of contact for 5.") {
-					t.Errorf("events:\n%s", strings.Join(news, "\n"))
+				newEvents := slices.DeleteFunc(b.story(t)[known:], func(e string) bool { return strings.Contains(e, "is now the DC") })
+				if len(newEvents) != 1 || !strings.Contains(newEvents[0], "out of contact for 5.") {
+					t.Errorf("events:\n%s", strings.Join(newEvents, "\n"))
 				}
 				c.world.change(func() {
 					if len(c.world.alerts) > 0 {
@@ -83,7 +83,7 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 
 func TestPairMovesOnlyAQuickAddressInAHiccup(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, b := names.patientCouple(t, takesAll...)
+		c, a, b := names.coupleWithRideOut(t, takesAll...)
 		a.unplugged.Store(true)
 		c.sever()
 		took := c.until("vip has moved", func() bool { return slices.Equal(c.world.where("vip"), []string{b.name}) })
@@ -102,7 +102,7 @@ func TestPairRidesOutADeadDaemon(t *testing.T) {
 	for who, end := range daemonEnds {
 		t.Run(who, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, names naming) {
-				c, a, b := names.patientCouple(t, takesAll...)
+				c, a, b := names.coupleWithRideOut(t, takesAll...)
 				end(a)
 				time.Sleep(5 * time.Second)
 				a.daemon(nil)
@@ -116,7 +116,7 @@ func TestPairRidesOutADeadDaemon(t *testing.T) {
 func TestPairFencesAfterTheRideOut(t *testing.T) {
 	for saysOn, want := range map[bool]time.Duration{true: 6 * time.Second, false: 0} {
 		bothWays(t, func(t *testing.T, names naming) {
-			c, a, b := names.patientCouple(t, "two-node-tiebreaker", "192.0.2.1")
+			c, a, b := names.coupleWithRideOut(t, "two-node-tiebreaker", "192.0.2.1")
 			c.world.saysOn.Store(saysOn)
 			a.powerOff()
 			took := c.until("the fencing", func() bool { return c.world.count("fence "+a.name) > 0 })
@@ -130,13 +130,13 @@ func TestPairFencesAfterTheRideOut(t *testing.T) {
 
 func TestPairAlertsAfterTheRideOut(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, _ := names.patientCouple(t, noFencing...)
+		c, a, _ := names.coupleWithRideOut(t, noFencing...)
 		a.powerOff()
 		time.Sleep(8 * time.Second)
-		var told string
-		c.world.change(func() { told = strings.Join(c.world.alerts, "\n") })
-		if !strings.Contains(told, "is known to be off") || !strings.Contains(told, "node "+a.name+" lost") {
-			t.Errorf("alerts:\n%s", told)
+		var reported string
+		c.world.change(func() { reported = strings.Join(c.world.alerts, "\n") })
+		if !strings.Contains(reported, "is known to be off") || !strings.Contains(reported, "node "+a.name+" lost") {
+			t.Errorf("alerts:\n%s", reported)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestPairAlertsAfterTheRideOut(t *testing.T) {
 // The deputy must not begin a ride-out of its own.
 func TestPairDaemonDiesWhileIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, b := naming{"a", "b"}.patientCouple(t, takesAll...)
+		c, a, b := naming{"a", "b"}.coupleWithRideOut(t, takesAll...)
 		a.unplugged.Store(true)
 		c.sever()
 		time.Sleep(5 * time.Second)
@@ -159,7 +159,7 @@ func TestPairDaemonDiesWhileIsolated(t *testing.T) {
 
 func TestPairDoesNotFenceAPeerThatIsStopping(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, _ := names.patientCouple(t)
+		c, a, _ := names.coupleWithRideOut(t)
 		c.allowTakeover("everything")
 		c.configure("resources", strings.Replace(watchedAs("db2", "Slow"), `timeout="2s"`, `timeout="40s"`, 1))
 		c.runsOn("db2", a.name)
@@ -186,15 +186,15 @@ func slowStopOfDB(op resources.Op) {
 func TestPairRidesOutStalledDisks(t *testing.T) {
 	for _, stalled := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
 		synctest.Test(t, func(t *testing.T) {
-			c, a, _ := naming{"a", "b"}.patientCouple(t)
+			c, a, _ := naming{"a", "b"}.coupleWithRideOut(t)
 			c.allowTakeover("addresses")
 			for _, name := range stalled {
 				c.nodes[name].disk.Hang(true)
 			}
 			go a.leaveNote("meanwhile")
 			time.Sleep(58 * time.Second)
-			if a.regime().Report.State != pair.Together {
-				t.Errorf("%v stalled: %s", stalled, a.regime().Report.Sentence())
+			if a.mode().Report.State != pair.Together {
+				t.Errorf("%v stalled: %s", stalled, a.mode().Report.Sentence())
 			}
 			for _, name := range stalled {
 				c.nodes[name].disk.Hang(false)
@@ -218,7 +218,7 @@ func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 	stack := []string{"mirror", "fs", "app"}
 	for _, slow := range stack {
 		synctest.Test(t, func(t *testing.T) {
-			c, a, b := naming{"a", "b"}.patientCouple(t, takesAll...)
+			c, a, b := naming{"a", "b"}.coupleWithRideOut(t, takesAll...)
 			agent := func(op resources.Op) {
 				switch {
 				case op.Action == resources.ActionStart && op.Instance == "mirror":
@@ -264,7 +264,7 @@ func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 
 func TestPairGivesUpADCWhoseDiskStaysStalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _, _ := naming{"a", "b"}.patientCouple(t)
+		c, _, _ := naming{"a", "b"}.coupleWithRideOut(t)
 		dc := c.dc()
 		dc.disk.Hang(true)
 		defer dc.disk.Hang(false)

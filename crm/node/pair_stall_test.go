@@ -17,9 +17,9 @@ func TestWaitingNodeDoesNotLoseItself(t *testing.T) {
 		a.reaches(pair.Waiting)
 		time.Sleep(5 * time.Second)
 		const stall = 10 * time.Second
-		a.heart.do(func() { a.heart.next.Set(stall) })
-		for end := time.Now().Add(2 * stall); time.Now().Before(end); time.Sleep(a.heart.timing.Beat) {
-			a.heart.do(func() {}) // as for a datagram
+		a.heartbeater.do(func() { a.heartbeater.next.Set(stall) })
+		for end := time.Now().Add(2 * stall); time.Now().Before(end); time.Sleep(a.heartbeater.timing.Beat) {
+			a.heartbeater.do(func() {}) // as for a datagram
 			if r := command.RecordOf(a.CIB(), "a"); !r.Online || !r.History("db").Last().Running() {
 				t.Fatalf("a counts itself as lost, or has forgotten db\n%s", c.dump())
 			}

@@ -25,7 +25,7 @@ func (n *testNode) blink(span time.Duration) {
 func TestLastMachineRidesOutHiccups(t *testing.T) {
 	for dead, last := range map[string]string{"a": "b", "b": "a"} {
 		synctest.Test(t, func(t *testing.T) {
-			c, _, _ := naming{"a", "b"}.patientCouple(t, takesAllIn20s...)
+			c, _, _ := naming{"a", "b"}.coupleWithRideOut(t, takesAllIn20s...)
 			c.nodes[dead].powerOff()
 			time.Sleep(25 * time.Second)
 			for range 2 {
@@ -47,7 +47,7 @@ func TestLastMachineRidesOutHiccups(t *testing.T) {
 func TestServingMachineWinsTheMeeting(t *testing.T) {
 	for dark, serving := range map[string]string{"a": "b", "b": "a"} {
 		bothWays(t, func(t *testing.T, names naming) {
-			c, a, b := names.patientCouple(t, takeover("everything", "takeover-deadline", "10s")...)
+			c, a, b := names.coupleWithRideOut(t, takeover("everything", "takeover-deadline", "10s")...)
 			c.configure("constraints", dbAfterVIP)
 			a.hasRouter.Store(true)
 			b.hasRouter.Store(true)
@@ -66,7 +66,7 @@ func TestServingMachineWinsTheMeeting(t *testing.T) {
 
 func TestStoppingCopyDoesNotWin(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, b := names.patientCouple(t, takesAll...)
+		c, a, b := names.coupleWithRideOut(t, takesAll...)
 		a.killBoth()
 		c.until("db starts on the peer", func() bool { return c.world.count("start db "+b.name) > 0 })
 		c.world.change(func() { c.world.hang = "stop db " + a.name })
@@ -80,7 +80,7 @@ func TestStoppingCopyDoesNotWin(t *testing.T) {
 
 func TestIsolatedMachineStopsWhileItsPeerReloads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, b := naming{"a", "b"}.patientCouple(t, takesAllIn20s...)
+		c, a, b := naming{"a", "b"}.coupleWithRideOut(t, takesAllIn20s...)
 		if err := b.Restart(t.Context(), 30*time.Second); err != nil {
 			t.Fatal(err)
 		}

@@ -83,13 +83,13 @@ func (n *testNode) knows(name string) bool { return n.CIB().Section("crm_config"
 
 func (n *testNode) reaches(s pair.State) {
 	n.c.t.Helper()
-	n.c.until(n.name+" is "+s.String(), func() bool { return n.regime().Report.State == s })
+	n.c.until(n.name+" is "+s.String(), func() bool { return n.mode().Report.State == s })
 }
 
 func (c *testCluster) together() {
 	c.t.Helper()
 	c.until("the two are together", func() bool {
-		return c.nodes["a"].regime().Report.State == pair.Together && c.nodes["b"].regime().Report.State == pair.Together && c.settled() && !c.dc().Store().DC().Apart
+		return c.nodes["a"].mode().Report.State == pair.Together && c.nodes["b"].mode().Report.State == pair.Together && c.settled() && !c.dc().Store().DC().Apart
 	})
 }
 
@@ -181,12 +181,12 @@ func TestPairDCLeavesWithoutAPause(t *testing.T) {
 		go func() { left <- a.Leave(t.Context()) }()
 		// How long Leave takes says nothing: after the move, it waits for Raft's next heartbeat once or twice.
 		var pause time.Duration
-		looked := time.Now()
+		sampledAt := time.Now()
 		c.until("a has left, and b is DC", func() bool {
 			if c.dc() == nil || len(c.world.where("vip")) == 0 {
-				pause += time.Since(looked)
+				pause += time.Since(sampledAt)
 			}
-			looked = time.Now()
+			sampledAt = time.Now()
 			return len(left) > 0 && c.dc() == b
 		})
 		if err := <-left; err != nil {
@@ -269,9 +269,9 @@ func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
 		if s, err := a.Backend().Status(t.Context()); err != nil || len(s.Nodes) != 2 || s.Pair.State != "waiting" {
 			t.Errorf("its status is %+v, %v", s, err)
 		}
-		var told string
-		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not synchronized with "+b.name+" since booting") {
-			t.Errorf("it has told nobody that it waits:\n%s", told)
+		var reported string
+		if c.world.change(func() { reported = strings.Join(c.world.alerts, "\n") }); !strings.Contains(reported, "has not synchronized with "+b.name+" since booting") {
+			t.Errorf("it has told nobody that it waits:\n%s", reported)
 		}
 		a.powerOff()
 		b.start(nil)
@@ -342,16 +342,16 @@ func TestPairMeetsAgain(t *testing.T) {
 			if took := c.until("vip on one", func() bool { return len(c.world.where("vip")) == 1 }); took > 2*halfSecond().DetectWithin {
 				t.Errorf("%s: two have answered for %v", heals, took)
 			}
-			keeper := a // the heavier one
+			enforcer := a // the heavier one
 			if heals != "both networks" {
-				keeper = c.nodes["a"] // they cannot compare weights
+				enforcer = c.nodes["a"] // they cannot compare weights
 			}
-			c.stays("vip", keeper.name)
+			c.stays("vip", enforcer.name)
 			c.net.HealAll()
 			c.together()
-			c.stays("vip", keeper.name)
-			if keeper.announced.Load() == 0 || c.world.count("start db "+a.name) != 1 {
-				t.Errorf("%s: %d announcements, calls %v", heals, keeper.announced.Load(), c.world.calls)
+			c.stays("vip", enforcer.name)
+			if enforcer.announced.Load() == 0 || c.world.count("start db "+a.name) != 1 {
+				t.Errorf("%s: %d announcements, calls %v", heals, enforcer.announced.Load(), c.world.calls)
 			}
 		})
 	}
@@ -622,7 +622,7 @@ func TestPairHasOneDCWhileOneResigns(t *testing.T) {
 			b.powerOff()
 			a.start(nil)
 			b.start(nil)
-			go c.nodes[gone].partner.Resign(t.Context())
+			go c.nodes[gone].pairLoop.Resign(t.Context())
 			leads := func(n *testNode) bool { return n.store.LeaseEnd(n.store.DC().Term) > n.clock() }
 			c.until("one is alone", func() bool { return a.store.OnlyVoter() && leads(a) || b.store.OnlyVoter() && leads(b) })
 			if leads(a) && leads(b) {
@@ -895,7 +895,7 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 func TestPairIgnoresWordOfAnEarlierBoot(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
 		c, a, b := names.couple(t, noFencing...)
-		succeeded := b.partner.BeginFencing(a.name, pair.Device)
+		succeeded := b.pairLoop.BeginFencing(a.name, pair.Device)
 		a.powerOff()
 		time.Sleep(time.Second)
 		a.start(nil)

@@ -46,7 +46,7 @@ func impaired(d fabric.Defect) func(*testNode) {
 	return func(n *testNode) { n.c.net.Impair(n.addr(), d) }
 }
 
-func (n *testNode) mend() {
+func (n *testNode) repair() {
 	n.c.net.HealAll()
 	n.c.net.Impair(n.addr(), "")
 	n.disk.Fill(false)
@@ -92,7 +92,7 @@ func TestThirdNodeWaitsUntilItWorks(t *testing.T) {
 				}
 				a.powerOff()
 				c.runsOn("db", "b")
-				n.mend()
+				n.repair()
 				if err := n.askToEnter(); err == nil || !strings.Contains(err.Error(), "crm cluster remove a") {
 					t.Fatalf("without a, the answer is %v", err)
 				}
@@ -123,7 +123,7 @@ func TestThirdNodeThatFailsIsTakenOut(t *testing.T) {
 					}
 					c.until("c is out", func() bool { return len(b.Store().Servers()) == 2 && len(command.NodeNames(b.CIB())) == 2 })
 					c.together()
-					n.mend()
+					n.repair()
 					if n.askToEnter() == nil {
 						t.Fatal("c may try again at once")
 					}

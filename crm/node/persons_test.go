@@ -16,7 +16,7 @@ func TestHistoryNamesPersons(t *testing.T) {
 		c.until("settled", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
 		b := c.nodes["b"]
 		otto := api.WithPeer(t.Context(), api.Peer{User: "otto"})
-		told := func(text string) {
+		reported := func(text string) {
 			t.Helper()
 			c.until(text, func() bool { return strings.Contains(strings.Join(b.story(t), "\n"), text) })
 		}
@@ -24,18 +24,18 @@ func TestHistoryNamesPersons(t *testing.T) {
 		if err := b.Backend().UpdateAttr(otto, api.AttrUpdate{Node: "c", Name: "late", Value: &yes, Dampen: &delay}); err != nil {
 			t.Fatal(err)
 		}
-		told(`Attribute late of node c is now "true", by otto`)
+		reported(`Attribute late of node c is now "true", by otto`)
 		if err := b.Backend().UpdateAttr(otto, api.AttrUpdate{Node: "c", Name: "terminate", Value: &yes}); err != nil {
 			t.Fatal(err)
 		}
-		told("Node c was fenced (reboot): an administrator asked for it (otto)")
+		reported("Node c was fenced (reboot): an administrator asked for it (otto)")
 		if _, err := b.Backend().Fence(otto, api.FenceRequest{Target: "c", Action: "off"}); err != nil {
 			t.Fatal(err)
 		}
-		told("otto asked for node c to be fenced (off)")
+		reported("otto asked for node c to be fenced (off)")
 		c.nodes["c"].powerOff() // the fence device of these tests leaves the daemon running
 		c.until("c is confirmed", func() bool { return b.Backend().ConfirmFence(otto, "c") == nil })
-		told("otto confirmed that node c is off")
+		reported("otto confirmed that node c is off")
 	})
 }
 

@@ -29,7 +29,7 @@ func TestAddressOfANodeThatGoesOn(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 3, 1, "stonith-enabled", "false", "no-quorum-policy", policy.String())
 				n := c.holder("r1")
-				c.until("the policy is granted", func() bool { return n.right.Policy() == policy && c.settled() })
+				c.until("the policy is granted", func() bool { return n.permit.Policy() == policy && c.settled() })
 				stays := func(span time.Duration, when string) {
 					t.Helper()
 					for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -50,7 +50,7 @@ func TestAddressOfANodeThatGoesOn(t *testing.T) {
 				if !changed {
 					return
 				}
-				c.until("the node promises to stop", func() bool { return n.right.Policy() == lease.PolicyStop && c.settled() })
+				c.until("the node promises to stop", func() bool { return n.permit.Policy() == lease.PolicyStop && c.settled() })
 				c.net.Isolate(n.addr())
 				c.until("r1 runs elsewhere", func() bool { on := c.world.where("r1"); return len(on) == 1 && on[0] != n.name })
 				c.neverTwice()

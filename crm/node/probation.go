@@ -20,8 +20,8 @@ const (
 	// pairSize is the number of raft servers in a pair.
 	pairSize = 2
 	// The pause before a node that was taken out may try again doubles each time, because each attempt suspends the two-node rules.
-	firstSetback   = 15 * time.Second
-	longestSetback = 16 * time.Minute
+	firstBackoff = 15 * time.Second
+	maxBackoff   = 16 * time.Minute
 
 	lostOnProbation = "it stopped working before it had copied the cluster's log; check its disk, its network and the log of its systoled"
 )
@@ -37,7 +37,7 @@ type attempt struct {
 	term     uint64    // in which it is watched; 0 if it is not
 	applied  uint64    // its log index
 	advanced time.Time // when that last grew
-	setback  time.Duration
+	backoff  time.Duration
 	retry    time.Time // when it may be admitted again
 }
 
@@ -60,7 +60,7 @@ func (p *probation) set(node string, a attempt) {
 func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
 	servers := store.Principals(h.store.Servers())
 	member := slices.ContainsFunc(h.store.Servers(), func(s store.Server) bool { return s.Node == e.Name })
-	if member || len(servers) != pairSize || h.electorate.want <= pairSize {
+	if member || len(servers) != pairSize || h.voters.want <= pairSize {
 		return nil
 	}
 	peer := servers[0]
@@ -75,18 +75,18 @@ func (h *host) refuseThird(ctx context.Context, e cluster.Entrant) error {
 	case time.Now().Before(last.retry):
 		known = lostOnProbation
 	}
-	found := h.vetting.vet(ctx, e, peer.Node, known)
+	found := h.joinChecker.vet(ctx, e, peer.Node, known)
 	if found != "" {
 		return &api.Error{Code: api.CodeTemporary, Message: found}
 	}
-	h.probation.set(e.Name, attempt{admitted: true, setback: last.setback})
+	h.probation.set(e.Name, attempt{admitted: true, backoff: last.backoff})
 	return nil
 }
 
 // keepPair takes out the new servers that make no progress towards the third vote. Only the DC calls it.
-func (h *host) keepPair(ctx context.Context, heard map[string]hearing) {
+func (h *host) keepPair(ctx context.Context, heard map[string]beatInfo) {
 	servers := store.Principals(h.store.Servers())
-	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.electorate.want > pairSize
+	lacksThirdVote := len(servers) > pairSize && len(h.store.Voters()) == pairSize && h.voters.want > pairSize
 	for _, s := range servers {
 		switch {
 		case s.Voter:
@@ -123,7 +123,7 @@ func (h *host) mayTurnAway(node string) bool {
 
 // turnAway undoes Admit. The node keeps its certificate, and asks again.
 func (h *host) turnAway(ctx context.Context, s store.Server) {
-	setback := min(max(firstSetback, 2*h.probation.of(s.Node).setback), longestSetback)
+	backoff := min(max(firstBackoff, 2*h.probation.of(s.Node).backoff), maxBackoff)
 	var err error
 	if hasSettings(nodeElement(h.cib(), s.Node)) {
 		err = h.store.Remove(ctx, s.ID)
@@ -134,9 +134,9 @@ func (h *host) turnAway(ctx context.Context, s store.Server) {
 		h.log.Warn("a new node is not working and could not be taken out of the cluster again", "node", s.Node, "err", err)
 		return
 	}
-	h.probation.set(s.Node, attempt{setback: setback, retry: time.Now().Add(setback)})
-	h.vetting.note(s.Node, lostOnProbation)
-	h.log.Warn("a new node is not working and was taken out of the cluster again", "node", s.Node, "again", setback.String())
+	h.probation.set(s.Node, attempt{backoff: backoff, retry: time.Now().Add(backoff)})
+	h.joinChecker.note(s.Node, lostOnProbation)
+	h.log.Warn("a new node is not working and was taken out of the cluster again", "node", s.Node, "again", backoff.String())
 }
 
 // nodeElement is a node's part of the configuration; an empty element if it has none.

@@ -30,18 +30,18 @@ import (
 // startsWithin is how long a new daemon may look for a majority before that needs a person: the other nodes may be booting.
 const startsWithin = 30 * time.Second
 
-// lookout owns the book of the problems that this node announces (announce.go). Nothing waits for it, and it needs neither a DC nor the log.
-type lookout struct {
+// problemMonitor owns the book of the problems that this node announces (announce.go). Nothing waits for it, and it needs neither a DC nor the log.
+type problemMonitor struct {
 	name    string
 	started time.Time
 	timing  lease.Timing
 	store   diskReport
 	cib     func() *cib.CIB
-	regime  func() pair.Regime
+	mode    func() pair.Mode
 
 	view      *overview
 	history   *history
-	teller    *alerts.Teller // nil without alerts
+	notifier  *alerts.Teller // nil without alerts
 	peers     caller
 	stayedOff func() []problem.Problem
 
@@ -58,18 +58,18 @@ type lookout struct {
 }
 
 // Problems implements api.Backend.
-func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
+func (l *problemMonitor) Problems(ctx context.Context) ([]problem.Problem, error) {
 	l.noteServing(ctx)
-	found := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found
-	return l.shown(slices.Concat(found, l.own(), l.slow(), l.stillOff(ctx))), nil
+	found := l.judge(l.view.local.shownCIB(l.view.gateway.caughtUp(ctx)), 0).found
+	return l.shown(slices.Concat(found, l.localProblems(), l.slow(), l.stillOff(ctx))), nil
 }
 
 // stillOff finds the nodes that have not returned with the others. The CIB has them online until their ride-out ends.
-func (l *lookout) stillOff(ctx context.Context) (all []problem.Problem) {
-	if time.Since(l.started) > startsWithin || !l.view.sight.hasQuorum() || l.store.DC().Apart {
+func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
+	if time.Since(l.started) > startsWithin || !l.view.local.hasQuorum() || l.store.DC().Apart {
 		return nil
 	}
-	unheard := l.view.sight.unheard()
+	unheard := l.view.local.unheard()
 	mayBeOff := func(s store.Server) bool { return unheard(s.Node) && command.RecordOf(l.cib(), s.Node).Online }
 	for _, node := range l.whoIsSilent(ctx, mayBeOff) {
 		all = append(all, problem.Problem{
@@ -82,12 +82,12 @@ func (l *lookout) stillOff(ctx context.Context) (all []problem.Problem) {
 }
 
 // shown completes what this node has found with what was announced.
-func (l *lookout) shown(found []problem.Problem) []problem.Problem {
+func (l *problemMonitor) shown(found []problem.Problem) []problem.Problem {
 	l.mu.Lock()
 	mine := l.book.Open()
 	l.mu.Unlock()
-	return l.named(problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
-		return node != l.name && l.view.sight.hasQuorum() && command.RecordOf(l.cib(), node).Online
+	return l.withServices(problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
+		return node != l.name && l.view.local.hasQuorum() && command.RecordOf(l.cib(), node).Online
 	}))
 }
 
@@ -97,8 +97,8 @@ type namedServices struct {
 	of *cib.Element
 }
 
-// named sets the services of problems, and returns these.
-func (l *lookout) named(all []problem.Problem) []problem.Problem {
+// withServices sets the services of problems, and returns these.
+func (l *problemMonitor) withServices(all []problem.Problem) []problem.Problem {
 	if len(all) == 0 {
 		return all
 	}
@@ -119,10 +119,10 @@ type judgement struct {
 }
 
 // judge finds the problems in a CIB. That runs the scheduler, whose panic must not end the daemon.
-func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
+func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	defer func() {
-		if mistake := recover(); mistake != nil {
-			j.found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", mistake))
+		if panicked := recover(); panicked != nil {
+			j.found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", panicked))
 		}
 	}()
 	v := l.view
@@ -131,15 +131,15 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(l.started) < startsWithin
 	f.Serving = l.serving
 	l.mu.Unlock()
-	f.RidingOut = v.right.RidesOut()
+	f.RidingOut = v.permit.RidesOut()
 	f.Answering = v.liveness.answering()
 	f.Past = l.history.events.Past(f.Now)
-	if r := l.regime(); r.Paired {
+	if r := l.mode(); r.Paired {
 		f.Pair = &r.Report
 		f.Scope = r.Scope
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
-	f.Auxiliaries, f.Unled = v.sight.auxiliaries(), v.sight.unled()
+	f.Auxiliaries, f.Unled = v.local.auxiliaries(), v.local.pairWithoutDC()
 	if f.Unled == nil { // otherwise the CIB is outdated
 		j.forecast, j.outdated = l.forecaster.get(l.forecastFacts(f.Status, f.Pair), forecastAge)
 	}
@@ -153,21 +153,21 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	return j
 }
 
-// own are the problems that only this node sees.
-func (l *lookout) own() []problem.Problem {
+// localProblems are the problems that only this node sees.
+func (l *problemMonitor) localProblems() []problem.Problem {
 	v := l.view
-	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(), l.stayedOff(), l.renumbered(), l.wrongClock(),
+	all := slices.Concat(v.cfg.Problems(), l.notifier.Undelivered(), l.stayedOff(), l.addressLost(), l.wrongClock(),
 		l.badDisk(),
 		l.fault("discarded", "Node "+l.name+" took the configuration of the other node, and saved its own", v.discarded()...))
-	if r := l.regime(); r.Paired {
+	if r := l.mode(); r.Paired {
 		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+l.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
 	if l.store.DC().Active { // the peer knows the same
-		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.vetting.warnings()...)...)
+		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.joinChecker.warnings()...)...)
 	}
 	for _, name := range command.NodeNames(l.cib()) { // the DC answers no beats of a node that waits to join
 		n := api.NodeStatus{Name: name}
-		if v.heart.describe(&n); n.Trouble != "" {
+		if v.heartbeater.describe(&n); n.Trouble != "" {
 			all = append(all, l.fault(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
 		}
 	}
@@ -175,7 +175,7 @@ func (l *lookout) own() []problem.Problem {
 }
 
 // badDisk is the problem of the disk that holds the store.
-func (l *lookout) badDisk() []problem.Problem {
+func (l *problemMonitor) badDisk() []problem.Problem {
 	warnings := strings.ReplaceAll(strings.Join(l.store.DiskWarnings(), " "), "this node", l.name)
 	if warnings == "" {
 		return nil
@@ -190,12 +190,12 @@ func (l *lookout) badDisk() []problem.Problem {
 	return found
 }
 
-// renumbered is reported only without contact, because a node behind NAT never has its address.
-func (l *lookout) renumbered() []problem.Problem {
+// addressLost is reported only without contact, because a node behind NAT never has its address.
+func (l *problemMonitor) addressLost() []problem.Problem {
 	l.mu.Lock()
 	unanswered := l.silent != nil
 	l.mu.Unlock()
-	r, lost := l.regime(), l.view.cfg.LostAddress
+	r, lost := l.mode(), l.view.cfg.LostAddress
 	isApart := unanswered || r.Paired && r.Report.Shown() != pair.ShownTogether
 	if !isApart || lost == nil {
 		return nil
@@ -208,17 +208,17 @@ func (l *lookout) renumbered() []problem.Problem {
 }
 
 // slow is the problem of a machine that cannot keep its timing.
-func (l *lookout) slow() []problem.Problem {
+func (l *problemMonitor) slow() []problem.Problem {
 	v := l.view
 	worst := v.measured()
-	if !lease.Endangered(l.timing, worst, v.heart.meter.usual()) {
+	if !lease.Endangered(l.timing, worst, v.heartbeater.meter.usual()) {
 		return nil
 	}
 	return l.fault("timing", "Node "+l.name+" is too slow for the cluster's timing", lease.TooSlow(l.timing, worst))
 }
 
 // fault makes one problem of sentences that have their remedy in them; none without sentences.
-func (l *lookout) fault(subject, summary string, sentences ...string) []problem.Problem {
+func (l *problemMonitor) fault(subject, summary string, sentences ...string) []problem.Problem {
 	if len(sentences) == 0 {
 		return nil
 	}
@@ -227,7 +227,7 @@ func (l *lookout) fault(subject, summary string, sentences ...string) []problem.
 }
 
 // whoIsSilent asks some servers whether they are there. Without a DC nobody records that, and gossip is many seconds late.
-func (l *lookout) whoIsSilent(ctx context.Context, asked func(store.Server) bool) (silent []string) {
+func (l *problemMonitor) whoIsSilent(ctx context.Context, asked func(store.Server) bool) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(l.store.Servers()), func(s store.Server) bool { return !asked(s) || s.Node == l.name })

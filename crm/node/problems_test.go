@@ -83,7 +83,7 @@ func TestProblemOutlivesItsDC(t *testing.T) {
 		}
 		off.start(nil)
 		time.Sleep(10 * time.Second)
-		if got, want := c.world.told(), []string{"a pager: problem a offline:e 1", c.dc().name + " pager: problem " + c.dc().name + " offline:e 0"}; !slices.Equal(got, want) || c.dc().name == "a" {
+		if got, want := c.world.reported(), []string{"a pager: problem a offline:e 1", c.dc().name + " pager: problem " + c.dc().name + " offline:e 0"}; !slices.Equal(got, want) || c.dc().name == "a" {
 			t.Errorf("told %q, want %q from two DCs", got, want)
 		}
 	})
@@ -112,7 +112,7 @@ func TestOutageIsResolvedWhenTheServiceRuns(t *testing.T) {
 		time.Sleep(time.Minute)
 		want = append(want, from+waits+" 0")
 		if got := c.heard(b.name, "pager"); !slices.Equal(got, want) || c.heard(a.name, "pager") != nil {
-			t.Errorf("the mails are %q, want %q", c.world.told(), want)
+			t.Errorf("the mails are %q, want %q", c.world.reported(), want)
 		}
 	})
 }
@@ -130,13 +130,13 @@ func TestOutageOutlivesItsAnnouncer(t *testing.T) {
 		other.Remember(t.Context(), events.Announcement(refused, time.Now()))
 		n.powerOff()
 		time.Sleep(time.Minute)
-		if told := strings.Join(c.world.told(), "\n"); strings.Count(told, refused.ID()+" 0") != 1 {
-			t.Errorf("the mails are\n%s", told)
+		if reported := strings.Join(c.world.reported(), "\n"); strings.Count(reported, refused.ID()+" 0") != 1 {
+			t.Errorf("the mails are\n%s", reported)
 		}
 	})
 }
 
-func (w *world) told() []string {
+func (w *world) reported() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.alerts)
@@ -194,12 +194,12 @@ func TestCleanShutdownIsDeliberate(t *testing.T) {
 		c.nodes["a"].powerOff()
 		time.Sleep(9 * time.Minute)
 		all, _ := c.nodes["b"].Backend().Problems(t.Context())
-		if told := c.world.told(); told != nil || len(all) != 1 || all[0].Handling != problem.Deliberate {
-			t.Errorf("told %q, and lists %v", told, all)
+		if reported := c.world.reported(); reported != nil || len(all) != 1 || all[0].Handling != problem.Deliberate {
+			t.Errorf("told %q, and lists %v", reported, all)
 		}
 		time.Sleep(2 * time.Minute)
-		if told := c.world.told(); len(told) != 1 {
-			t.Errorf("after eleven minutes the alerts are %q, want one", told)
+		if reported := c.world.reported(); len(reported) != 1 {
+			t.Errorf("after eleven minutes the alerts are %q, want one", reported)
 		}
 	})
 }
@@ -207,7 +207,7 @@ func TestCleanShutdownIsDeliberate(t *testing.T) {
 // After all were off, the CIB has a node online until its ride-out ends. That must not pass for a healthy cluster.
 func TestNodeThatStaysOffIsAProblemAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, off := patient(t, false)
+		c, off := withRideOut(t, false)
 		for _, n := range c.nodes {
 			n.powerOff()
 		}

@@ -48,7 +48,7 @@ func TestDeadWebMachineBlocksNothing(t *testing.T) {
 
 func TestNodeWithDataNeedsFencingWhateverItsAttribute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		c.withoutDevice(n.name).killBoth()
 		time.Sleep(3 * rideOut)
 		if on := c.world.where("db"); len(on) != 1 || c.world.count("fence "+n.name) == 0 {

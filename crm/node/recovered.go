@@ -17,8 +17,8 @@ const servesWithin = 40 * time.Second
 // lastOutages has the time at which each service was last found to be down.
 type lastOutages map[string]time.Time
 
-// unanswered returns an outage for each service that runs again, but has not been seen to serve yet.
-func (l *lookout) unanswered(ctx context.Context, down lastOutages, found []problem.Problem) (all []problem.Problem) {
+// notYetServing returns an outage for each service that runs again, but has not been seen to serve yet.
+func (l *problemMonitor) notYetServing(ctx context.Context, down lastOutages, found []problem.Problem) (all []problem.Problem) {
 	l.mu.Lock()
 	announced := l.book.AwaitsRepair()
 	l.mu.Unlock()

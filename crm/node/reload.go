@@ -65,8 +65,8 @@ func (in *intake) takeReload(r *http.Request, target api.ResourceOnNode) (int, a
 // reloadOp is the configured reload of an instance. Few configurations give it a timeout, so it has at least that of the start.
 func (in *intake) reloadOp(instance string) (resources.Op, bool) {
 	c := in.cib()
-	start, _ := in.configured.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionStart})
-	op, ok := in.configured.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionReload})
+	start, _ := in.config.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionStart})
+	op, ok := in.config.operation(c, resources.Op{Instance: instance, Node: in.name, Action: resources.ActionReload})
 	op.Timeout = max(op.Timeout, start.Timeout)
 	return op, ok
 }

@@ -30,7 +30,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		s := h.store.Snapshot()
 		online := h.responds(command.RecordOf(s.CIB, name))
 		switch {
-		case !h.store.DC().Active && asked && h.regime().Paired: // the peer's resignation begins a new term
+		case !h.store.DC().Active && asked && h.mode().Paired: // the peer's resignation begins a new term
 		case !h.store.DC().Active || h.store.DC().Apart:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
@@ -44,7 +44,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 			if err := refuseUnmanaged(s.CIB, name); err != nil {
 				return nil, err
 			}
-			release, err := h.electorate.retire(ctx, name)
+			release, err := h.voters.retire(ctx, name)
 			defer release()
 			if err != nil {
 				return nil, err

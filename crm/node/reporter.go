@@ -57,7 +57,7 @@ func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
 		return err
 	}
 	for _, r := range batch {
-		rp.tellEnd(ctx, r)
+		rp.reportEnd(ctx, r)
 	}
 	return nil
 }
@@ -76,9 +76,9 @@ func (rp *reporter) secretsOf(ctx context.Context, op resources.Op) []string {
 	return rp.secrets[op.Resource]
 }
 
-// tellEnd tells the DC directly about the end of operations that leave no record in the CIB: notifications, and
+// reportEnd tells the DC directly about the end of operations that leave no record in the CIB: notifications, and
 // operations that this node has cancelled because its lease had ended. Only a DC of an older release needs it: others read the log.
-func (rp *reporter) tellEnd(ctx context.Context, r executor.Report) {
+func (rp *reporter) reportEnd(ctx context.Context, r executor.Report) {
 	k, err := transition.ParseKey(r.Key)
 	reason := ""
 	if r.Op.Interval == 0 && r.Result.Status == resources.StatusCancelled {

@@ -22,7 +22,7 @@ import (
 // This file answers the API's requests about resources: cleanup, refresh, and declaring a failure.
 
 func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
-	if r.Node == "" && d.regime().Scope != nil { // the peer cannot be probed
+	if r.Node == "" && d.mode().Scope != nil { // the peer cannot be probed
 		r.Node = d.name
 	}
 	if starting := !slices.Contains(command.NodeNames(d.cib()), d.name); starting { // its copy has no nodes to clean up yet
@@ -37,14 +37,14 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 	}
 	targets := []string{r.Resource}
 	if r.Resource != "" && !r.Force {
-		d.configured.with(c, func(v *effective.View) { targets = wholeResource(v, r.Resource) })
+		d.config.with(c, func(v *effective.View) { targets = wholeResource(v, r.Resource) })
 	}
 	var reply api.ResourceReply
 	var refused error
 	if r.Verb != api.ResourceFail {
 		asked := d.gateway.userEntry(ctx, command.KindTold, "crm_resource")
 		asked.Cleanup = &command.Cleanup{Node: r.Node, FailedOnly: r.Verb == api.ResourceCleanup}
-		defer func() { d.tellCleanup(ctx, asked, reply.Done) }()
+		defer func() { d.recordCleanup(ctx, asked, reply.Done) }()
 	}
 	for _, node := range nodes {
 		for _, target := range targets {
@@ -65,7 +65,7 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 			case api.ResourceRefresh, api.ResourceReprobe:
 				e.Cleanup = &command.Cleanup{Node: node, Resource: target}
 			case api.ResourceFail:
-				op, _ := d.configured.operation(c, resources.Op{Instance: target, Node: node})
+				op, _ := d.config.operation(c, resources.Op{Instance: target, Node: node})
 				e = d.gateway.userEntry(ctx, command.KindResult, "crm_resource")
 				e.Results = []command.Result{failedByHand(c, node, target, op.Agent)}
 			default:
@@ -88,8 +88,8 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 	return reply, failed(refused)
 }
 
-// tellCleanup writes the one event of a cleanup, also if only a part of it was done or the caller has not waited for its end.
-func (d *documents) tellCleanup(ctx context.Context, asked command.Entry, done []api.ResourceOnNode) {
+// recordCleanup writes the one event of a cleanup, also if only a part of it was done or the caller has not waited for its end.
+func (d *documents) recordCleanup(ctx context.Context, asked command.Entry, done []api.ResourceOnNode) {
 	if len(done) == 0 {
 		return
 	}

@@ -48,13 +48,13 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
-	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
+	for follows := time.Now(); d.permit.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
 		case d.vote.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
 			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
 			return nil
-		case len(voters) == 2 && voters.Has(d.name) && !d.regime().Paired: // there is no quorum without it
-			if d.right.Remaining() > 0 {
+		case len(voters) == 2 && voters.Has(d.name) && !d.mode().Paired: // there is no quorum without it
+			if d.permit.Remaining() > 0 {
 				d.Stay()
 				return errors.New("restarting this node would stop the cluster, because the cluster has only two voters and has not yet switched to two-node mode. To keep resources running, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
 			}
@@ -72,7 +72,7 @@ func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error 
 			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s", context.Cause(ctx), d.RestartObstacle())
 		}
 	}
-	d.log.Info("restart granted", "pause", pause, "lease", d.right.Remaining())
+	d.log.Info("restart granted", "pause", pause, "lease", d.permit.Remaining())
 	return nil
 }
 
@@ -86,17 +86,17 @@ func (d *departure) Stay() {
 // askFor sets the restart grant that the beats ask for.
 func (d *departure) askFor(pause time.Duration) {
 	if d.restart.Swap(int64(pause)) != int64(pause) {
-		wake.Nudge(d.hurry)
+		wake.Nudge(d.beatNow)
 	}
 }
 
 // nothingToLose says that the lease, which a grant would prolong, is long gone, and that its end has nothing left to stop.
 func (d *departure) nothingToLose() bool {
-	if d.right.Deferring() && len(d.exec.Active()) > 0 { // the deputy would stop them
+	if d.permit.Deferring() && len(d.exec.Active()) > 0 { // the deputy would stop them
 		return false
 	}
 	span := d.timing.DetectWithin
-	return d.clock() >= d.right.End()+d.right.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.right.Policy().Proves())
+	return d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().Proves())
 }
 
 // RestartObstacle says what a restart is waiting for, as far as this node can tell.
@@ -104,7 +104,7 @@ func (d *departure) RestartObstacle() string {
 	if what := d.exec.Occupation(); what != "" {
 		return what + " has not finished"
 	}
-	if d.right.Remaining() == 0 {
+	if d.permit.Remaining() == 0 {
 		return "no DC is responding to this node"
 	}
 	if d.store.IsAuxiliary(d.name) && d.store.DC().Leader == "" {
@@ -136,10 +136,10 @@ func (d *departure) othersStay() bool {
 // returnRestartGrant lets a new daemon send its first beat, which gives the restart grant back. The DC may rely on that beat
 // at once. So the kernel must have the shorter lease before, and the peer must have a pulse: beats alone look like a release
 // without pairs.
-func (h *heart) returnRestartGrant(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, h.right.Remaining()-h.timing.NodeLease)
+func (h *heartbeater) returnRestartGrant(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)
 	defer cancel()
-	h.pulses.AwaitFirstPulse(ctx)
+	h.pairLoop.AwaitFirstHeartbeat(ctx)
 	h.flushGuard(ctx)             // its first renewal is slow, and must not use up the shorter lease
 	h.do(func() { h.nextBeat() }) // shortens the lease, and is not sent
 	h.flushGuard(ctx)

@@ -24,23 +24,23 @@ func isRetried(c *cib.CIB, instance string) bool {
 	})
 }
 
-// revivals cleans up a failed unit that somebody has started during the pause before its retry, so that the cluster finds it running.
-type revivals struct {
+// manualStarts cleans up a failed unit that somebody has started during the pause before its retry, so that the cluster finds it running.
+type manualStarts struct {
 	name   string
 	log    *slog.Logger
 	store  replica
 	cib    func() *cib.CIB
 	record func() command.NodeRecord
 
-	gateway    *gateway
-	configured *configured
-	exec       *executor.Executor
-	lookup     func(resources.AgentID) (resources.Agent, error)
+	gateway *gateway
+	config  *configCache
+	exec    *executor.Executor
+	lookup  func(resources.AgentID) (resources.Agent, error)
 }
 
-const revivalInterval = 250 * time.Millisecond
+const manualStartPoll = 250 * time.Millisecond
 
-func (v revivals) run(ctx context.Context) {
+func (v manualStarts) run(ctx context.Context) {
 	var seen *cib.CIB
 	var probes []resources.Op
 	for {
@@ -51,7 +51,7 @@ func (v revivals) run(ctx context.Context) {
 			probes = v.pausing(c)
 		}
 		for _, probe := range probes {
-			v.look(ctx, c, probe)
+			v.probe(ctx, c, probe)
 		}
 		if len(probes) == 0 {
 			select {
@@ -59,14 +59,14 @@ func (v revivals) run(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
-		if !wake.Sleep(ctx, revivalInterval) {
+		if !wake.Sleep(ctx, manualStartPoll) {
 			return
 		}
 	}
 }
 
 // pausing returns a probe for each unit or init script that waits for its retry on this node. Nobody starts other resources by hand.
-func (v revivals) pausing(c *cib.CIB) (probes []resources.Op) {
+func (v manualStarts) pausing(c *cib.CIB) (probes []resources.Op) {
 	failed := v.failedUnits(c)
 	if len(failed) == 0 {
 		return nil
@@ -83,7 +83,7 @@ func (v revivals) pausing(c *cib.CIB) (probes []resources.Op) {
 	return probes
 }
 
-func (v revivals) failedUnits(c *cib.CIB) map[string]resources.Op {
+func (v manualStarts) failedUnits(c *cib.CIB) map[string]resources.Op {
 	classes := []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
 	probes := map[string]resources.Op{}
 	record := command.RecordOf(c, v.name)
@@ -93,7 +93,7 @@ func (v revivals) failedUnits(c *cib.CIB) map[string]resources.Op {
 		if !failure.Count || !record.History(instance).Last().Stopped() {
 			continue
 		}
-		probe, ok := v.configured.operation(c, resources.Op{Instance: instance, Action: resources.ActionMonitor, Node: v.name})
+		probe, ok := v.config.operation(c, resources.Op{Instance: instance, Action: resources.ActionMonitor, Node: v.name})
 		if ok && slices.Contains(classes, probe.Agent.Class) {
 			probes[instance] = probe
 		}
@@ -101,8 +101,8 @@ func (v revivals) failedUnits(c *cib.CIB) map[string]resources.Op {
 	return probes
 }
 
-// look asks the agent directly: a probe of these classes changes nothing, and must not hold up the retry.
-func (v revivals) look(ctx context.Context, c *cib.CIB, probe resources.Op) {
+// probe asks the agent directly: a probe of these classes changes nothing, and must not hold up the retry.
+func (v manualStarts) probe(ctx context.Context, c *cib.CIB, probe resources.Op) {
 	agent, err := v.lookup(probe.Agent)
 	if err != nil {
 		return

@@ -20,7 +20,7 @@ func TestRetryOnABranch(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.nodes["b"].powerOff()
 		a := c.nodes["a"]
-		c.until("a branch", func() bool { return a.regime().Scope != nil })
+		c.until("a branch", func() bool { return a.mode().Scope != nil })
 		before := c.world.count("start r1 a")
 		c.world.change(func() {
 			c.world.failOn["start r1 a"] = resources.ErrGeneric

@@ -15,8 +15,8 @@ import (
 
 const rideOut = 6 * time.Second
 
-// patient is a cluster of three with the default ride-out. The node that it returns is not DC, and runs the database db and the quick address vip.
-func patient(t *testing.T, fencing bool) (*testCluster, *testNode) {
+// withRideOut is a cluster of three with the default ride-out. The node that it returns is not DC, and runs the database db and the quick address vip.
+func withRideOut(t *testing.T, fencing bool) (*testCluster, *testNode) {
 	t.Helper()
 	c := grow(t, 3, 0, "ride-out", rideOut.String(), "stonith-enabled", fmt.Sprint(fencing))
 	c.world.saysOn.Store(true)
@@ -85,7 +85,7 @@ func withAndWithoutFencing(t *testing.T, name string, test func(t *testing.T, c 
 	for _, fencing := range []bool{true, false} {
 		t.Run(fmt.Sprint(name, "/fencing=", fencing), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, n := patient(t, fencing)
+				c, n := withRideOut(t, fencing)
 				test(t, c, n)
 			})
 		})
@@ -127,7 +127,7 @@ func TestTwoDeadlines(t *testing.T) {
 
 func TestProofWaitsForTheRideOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, false)
+		c, n := withRideOut(t, false)
 		c.world.change(func() { c.world.hang = "stop db " + n.name })
 		c.net.Isolate(n.addr())
 		took := c.leaves("db", n)
@@ -151,7 +151,7 @@ func TestKnowledgeEndsTheWait(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c, n := patient(t, true)
+			c, n := withRideOut(t, true)
 			n.powerOff()
 			time.Sleep(time.Second)
 			know(c, n)
@@ -164,7 +164,7 @@ func TestKnowledgeEndsTheWait(t *testing.T) {
 
 func TestStatusIsNoProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		c.world.saysOn.Store(false)
 		c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
 		n.killBoth()
@@ -190,7 +190,7 @@ func TestDaemonReturnsWithinTheRideOut(t *testing.T) {
 
 func TestDeputyStopsAfterTheRideOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, false)
+		c, n := withRideOut(t, false)
 		n.kill()
 		if took := c.until("db ends", func() bool { return len(c.world.where("db")) == 0 }); took < rideOut || took > rideOut+time.Second {
 			t.Errorf("stopped after %v", took)
@@ -222,7 +222,7 @@ func TestHiccupDuringAStart(t *testing.T) {
 	}
 }
 
-func TestSuspectKeepsWhatItWasNotToldToStop(t *testing.T) {
+func TestSuspectKeepsWhatItWasNotOrderedToStop(t *testing.T) {
 	withAndWithoutFencing(t, "untied", func(t *testing.T, c *testCluster, n *testNode) {
 		tie := `<rsc_order id="tie" first="vip" then="db"/>`
 		c.addOn(n, "spare", "Dummy")
@@ -239,7 +239,7 @@ func TestSuspectKeepsWhatItWasNotToldToStop(t *testing.T) {
 func TestNodeThatStopsIsNotFenced(t *testing.T) {
 	for _, stop := range []resources.Code{resources.OK, resources.ErrGeneric} {
 		synctest.Test(t, func(t *testing.T) {
-			c, n := patient(t, true)
+			c, n := withRideOut(t, true)
 			c.world.delay("db", resources.ActionStop, 15*time.Second)
 			if stop != resources.OK {
 				c.world.change(func() { c.world.failOn["stop db "+n.name] = stop })
@@ -261,7 +261,7 @@ func TestNodeThatStopsIsNotFenced(t *testing.T) {
 
 func TestFencingIsCalledOffAfterItsDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		c.dc().change(t, api.CIBOperation{Op: api.OpModify, Section: "resources",
 			XML: `<instance_attributes id="power-i"><nvpair id="power-d" name="pcmk_delay_base" value="8s"/></instance_attributes>`})
 		idle := c.nodes["c"]
@@ -275,7 +275,7 @@ func TestFencingIsCalledOffAfterItsDelay(t *testing.T) {
 
 func TestFencedNodeWasNotAskedToLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		if _, err := c.dc().backend().Fence(t.Context(), api.FenceRequest{Target: n.name}); err != nil {
 			t.Fatal(err)
 		}
@@ -288,7 +288,7 @@ func TestFencedNodeWasNotAskedToLeave(t *testing.T) {
 
 func TestMonitorThatOverlapsAHiccup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, false)
+		c, n := withRideOut(t, false)
 		call := "monitor db " + n.name
 		c.world.change(func() { c.world.hang = call }) // its request is lost, and it times out long after the hiccup
 		c.cutFor(3*time.Second, n)
@@ -314,7 +314,7 @@ func TestRemovalOfANodeThatHasJustDied(t *testing.T) {
 
 func TestAddressDoesNotBounce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, false)
+		c, n := withRideOut(t, false)
 		c.dc().change(t, api.CIBOperation{Op: api.OpModify, Section: "constraints", XML: `<rsc_location id="vip-l" score="INFINITY"/>`})
 		c.net.Isolate(n.addr())
 		c.leaves("vip", n)
@@ -328,7 +328,7 @@ func TestAddressDoesNotBounce(t *testing.T) {
 
 func TestLongerRideOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		c.set("ride-out", "12s")
 		time.Sleep(time.Second)
 		c.cutFor(11*time.Second, n)
@@ -338,7 +338,7 @@ func TestLongerRideOut(t *testing.T) {
 
 func TestWaitOutlastsAHiccup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, false)
+		c, n := withRideOut(t, false)
 		c.set("ride-out", "15s")
 		time.Sleep(time.Second)
 		c.world.delay("late", resources.ActionStart, 3*time.Second)
@@ -364,7 +364,7 @@ func TestWaitThatBeginsInAHiccup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, n := patient(t, false)
+				c, n := withRideOut(t, false)
 				c.set("ride-out", "15s")
 				time.Sleep(time.Second)
 				c.net.Isolate(n.addr())
@@ -385,7 +385,7 @@ func TestMaintenanceWakesNoAddressThatIsStopping(t *testing.T) {
 		c.world.change(func() { c.world.slow = 2 * rideOut })
 		c.cutFor(time.Second, n)
 		c.configure("crm_config", `<cluster_property_set id="m"><nvpair id="m-m" name="maintenance-mode" value="true"/></cluster_property_set>`)
-		c.until("the new promise is in force", func() bool { return n.right.Policy().Keeps() })
+		c.until("the new promise is in force", func() bool { return n.permit.Policy().Keeps() })
 		if c.world.count("stop vip "+n.name) == 0 {
 			t.Error("the guard is open, and the address is still there")
 		}

@@ -14,13 +14,13 @@ func (n *Node) Boot() uint64 { return controller.Boot(n.incarnation) }
 
 // SBDDisks is [fencing.SBDDisks] for this node. It needs no quorum.
 func (n *Node) SBDDisks() (devices []string) {
-	n.intake.configured.with(n.lastKnown(), func(v *effective.View) { devices = fencing.SBDDisks(v, n.name) })
+	n.intake.config.with(n.lastKnown(), func(v *effective.View) { devices = fencing.SBDDisks(v, n.name) })
 	return devices
 }
 
 // newestBoot returns the newest boot of a node that the log, a beat or a pulse has told of.
 func (f *fences) newestBoot(node string) uint64 {
 	recorded := command.RecordOf(f.lastKnown(), node).Incarnation
-	pulsed, _ := f.proofs.Heard(node)
-	return max(controller.Boot(recorded), controller.Boot(f.lastRun(node)), pulsed)
+	fromHeartbeat, _ := f.proofs.Heard(node)
+	return max(controller.Boot(recorded), controller.Boot(f.lastRun(node)), fromHeartbeat)
 }

@@ -16,21 +16,21 @@ import (
 	"systole/resources/executor"
 )
 
-// sight is what this node can tell about the cluster without a DC.
-type sight struct {
+// localView is what this node can tell about the cluster without a DC.
+type localView struct {
 	name  string
 	store replica
 	known func(store.Snapshot) store.Snapshot
 
-	right  *leaseholder.Right
+	permit *leaseholder.Permit
 	exec   *executor.Executor
 	gossip func() map[string]string
 	fabric transport.Fabric
 }
 
-func (s sight) hasQuorum() bool { return s.store.DC().Active || s.right.Remaining() > 0 }
+func (s localView) hasQuorum() bool { return s.store.DC().Active || s.permit.Remaining() > 0 }
 
-func (s sight) auxiliaries() (names []string) {
+func (s localView) auxiliaries() (names []string) {
 	for _, server := range s.store.Servers() {
 		if server.Auxiliary {
 			names = append(names, server.Node)
@@ -39,8 +39,8 @@ func (s sight) auxiliaries() (names []string) {
 	return names
 }
 
-// unled returns the two machines of the pair if this node is an auxiliary whose lease they prolong without a DC.
-func (s sight) unled() []string {
+// pairWithoutDC returns the two machines of the pair if this node is an auxiliary whose lease they prolong without a DC.
+func (s localView) pairWithoutDC() []string {
 	if !s.store.IsAuxiliary(s.name) {
 		return nil
 	}
@@ -52,13 +52,13 @@ func (s sight) unled() []string {
 	return slices.Sorted(slices.Values(voters))
 }
 
-// of returns a copy of the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
+// shownCIB returns a copy of the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
 // lost, or what this node has stopped because of it. So this function changes the copy: have-quorum is 0, dc-uuid is empty, nodes that
 // gossip does not hear are offline, and this node's resources are as its executor knows them. The histories of other nodes stay as they were.
-func (s sight) of(copied store.Snapshot) *cib.CIB {
+func (s localView) shownCIB(copied store.Snapshot) *cib.CIB {
 	c := s.known(copied).CIB
 	switch {
-	case s.unled() != nil:
+	case s.pairWithoutDC() != nil:
 		return command.WithoutDC(c, s.unheard())
 	case s.hasQuorum():
 		return c
@@ -71,7 +71,7 @@ func (s sight) of(copied store.Snapshot) *cib.CIB {
 const heardWithin = 30 * time.Second
 
 // unheard tells the nodes that gossip does not hear now. The gossip of a new daemon knows nobody yet, so the links decide then.
-func (s sight) unheard() func(node string) bool {
+func (s localView) unheard() func(node string) bool {
 	gossip := s.gossip()
 	return func(node string) bool {
 		if opinion, known := gossip[node]; known {
@@ -82,7 +82,7 @@ func (s sight) unheard() func(node string) bool {
 }
 
 // unreported returns an entry with the stops and demotions on this node that the CIB lacks. It is never committed.
-func (s sight) unreported(c *cib.CIB) command.Entry {
+func (s localView) unreported(c *cib.CIB) command.Entry {
 	roles := map[string]executor.Role{}
 	for _, a := range s.answering() {
 		roles[command.ResultOf(a.Op, "").Resource] = a.Role

@@ -16,8 +16,8 @@ import (
 const pathServing = "/rpc/serving"
 
 // answering lists the active resources of this node, without the addresses that are silent until it has a lease again.
-func (s sight) answering() []*executor.Active {
-	if !s.right.Deferring() {
+func (s localView) answering() []*executor.Active {
+	if !s.permit.Deferring() {
 		return s.exec.Active()
 	}
 	isAddress := func(a *executor.Active) bool { return risk.Of(a.Op.Agent) == risk.Address }
@@ -25,7 +25,7 @@ func (s sight) answering() []*executor.Active {
 }
 
 // serving lists the primitives that answer on this node, and have not failed.
-func (s sight) serving() (ids []string) {
+func (s localView) serving() (ids []string) {
 	for _, a := range s.answering() {
 		if a.Role > executor.RoleUnknown {
 			ids = append(ids, status.BaseName(a.ID))
@@ -35,15 +35,15 @@ func (s sight) serving() (ids []string) {
 }
 
 // takeServing answers POST /rpc/serving.
-func (s sight) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
+func (s localView) takeServing(*http.Request, struct{}) (int, any) { return http.StatusOK, s.serving() }
 
 // noteServing asks the auxiliaries and a peer that still answers what they serve, if the CIB cannot know.
-func (l *lookout) noteServing(ctx context.Context) {
+func (l *problemMonitor) noteServing(ctx context.Context) {
 	var nodes []string
-	if l.store.DC().Apart || l.view.sight.unled() != nil {
-		nodes = slices.Clone(l.view.sight.auxiliaries())
+	if l.store.DC().Apart || l.view.local.pairWithoutDC() != nil {
+		nodes = slices.Clone(l.view.local.auxiliaries())
 	}
-	if r := l.regime(); r.Waits && l.view.liveness.answered(r.Report.Peer) {
+	if r := l.mode(); r.Waits && l.view.liveness.answered(r.Report.Peer) {
 		nodes = append(nodes, r.Report.Peer)
 	}
 	var serving map[string][]string
@@ -56,7 +56,7 @@ func (l *lookout) noteServing(ctx context.Context) {
 }
 
 // askServing returns what each node serves. It leaves out those that do not answer, or run release 1.3.0.
-func (l *lookout) askServing(ctx context.Context, nodes []string) map[string][]string {
+func (l *problemMonitor) askServing(ctx context.Context, nodes []string) map[string][]string {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()
 	serving := map[string][]string{}
@@ -66,7 +66,7 @@ func (l *lookout) askServing(ctx context.Context, nodes []string) map[string][]s
 		wait.Go(func() {
 			var ids []string
 			if node == l.name {
-				ids = l.view.sight.serving()
+				ids = l.view.local.serving()
 			} else if err := l.peers.call(ctx, node, pathServing, struct{}{}, &ids); err != nil {
 				return
 			}

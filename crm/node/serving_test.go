@@ -13,7 +13,7 @@ func TestServingNamesPrimitives(t *testing.T) {
 		n := c.dc()
 		n.change(t, create(`<clone id="webs">`+quick("web")+`</clone>`))
 		c.until("web runs", func() bool { return len(n.exec.Active()) == 1 && c.settled() })
-		if got := n.api.overview.sight.serving(); !slices.Equal(got, []string{"web"}) {
+		if got := n.api.overview.local.serving(); !slices.Equal(got, []string{"web"}) {
 			t.Errorf("the node serves %v", got)
 		}
 	})

@@ -26,7 +26,7 @@ func TestRestartBesideAStalledStandby(t *testing.T) {
 	for _, names := range []naming{{"a", "b"}, {"b", "a"}} {
 		for _, dcStalls := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				c, active, standby := names.patientCouple(t)
+				c, active, standby := names.coupleWithRideOut(t)
 				if (c.dc() == standby) != dcStalls {
 					c.dc().store.HandOver(t.Context())
 					time.Sleep(2 * time.Second)
@@ -85,7 +85,7 @@ func TestDisturbedMigration(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, a, _ := naming{"a", "b"}.patientCouple(t)
+				c, a, _ := naming{"a", "b"}.coupleWithRideOut(t)
 				a.change(t, meta(`primitive id="db"`, "allow-migrate", "true"))
 				c.world.change(func() { c.world.during = c.hypervisor(6 * time.Second) })
 				c.configure("constraints", `<rsc_location id="move" rsc="db" node="b" score="INFINITY"/>`)
@@ -111,7 +111,7 @@ func TestDisturbedMigration(t *testing.T) {
 
 func TestStatusNamesWhatIsHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := naming{"a", "b"}.patientCouple(t)
+		c, a, _ := naming{"a", "b"}.coupleWithRideOut(t)
 		c.configure("constraints", dbAfterVIP)
 		c.takes("start vip a", time.Minute)
 		c.crash("vip", "a")

@@ -15,8 +15,8 @@ import (
 // judgeSpeedEvery is how often the measurements are compared with detect-within.
 const judgeSpeedEvery = 5 * time.Second
 
-// tellOfSlowness works until ctx is done.
-func (o *overview) tellOfSlowness(ctx context.Context) {
+// reportSlowness works until ctx is done.
+func (o *overview) reportSlowness(ctx context.Context) {
 	tick := time.NewTicker(judgeSpeedEvery)
 	defer tick.Stop()
 	var lastEvent time.Time
@@ -36,7 +36,7 @@ func (o *overview) tellOfSlowness(ctx context.Context) {
 			}
 			lastEvent = time.Now()
 			lastLength = length
-			o.heart.remember(command.Told{Kind: string(api.EventNode), Time: lastEvent, Warning: true, Nodes: []string{o.name},
+			o.heartbeater.recordEvent(command.Told{Kind: string(api.EventNode), Time: lastEvent, Warning: true, Nodes: []string{o.name},
 				Text: fmt.Sprintf("The disk of node %s stalled for %.1f s", o.name, length.Seconds())})
 		}
 	}

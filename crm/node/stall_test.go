@@ -100,7 +100,7 @@ func TestStalledDCStaysIfOthersCannotWrite(t *testing.T) {
 
 // The node reports the stop at the end of its lease before it is missed, and the plan prefers it.
 func TestResourceLeavesANodeThatIsGivenUp(t *testing.T) {
-	for rideOut, patience := range map[string]time.Duration{"0": halfSecond().Patience, "6s": lease.StallPatience} {
+	for rideOut, maxWait := range map[string]time.Duration{"0": halfSecond().Patience, "6s": lease.StallPatience} {
 		t.Run(rideOut, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := growOnDisks(t, 3, rideOut)
@@ -109,7 +109,7 @@ func TestResourceLeavesANodeThatIsGivenUp(t *testing.T) {
 				a := c.holder("r1")
 				time.Sleep(time.Second)
 				c.stallDisks("a")
-				c.keepsLeases(patience)
+				c.keepsLeases(maxWait)
 				waited := c.until("the lease ends", func() bool { return a.Remaining() == 0 })
 				waited += c.until("r1 runs elsewhere", func() bool {
 					return slices.ContainsFunc(c.world.where("r1"), func(node string) bool { return node != "a" })
@@ -172,7 +172,7 @@ func TestStallJustAfterABoot(t *testing.T) {
 		for stall, fenced := range map[time.Duration]bool{55 * time.Second: false, 80 * time.Second: true} {
 			t.Run(fmt.Sprint(name, "/", stall), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, _ := patient(t, true)
+					c, _ := withRideOut(t, true)
 					n := boot(c)
 					n.disk.Hang(true)
 					time.Sleep(10 * time.Second)

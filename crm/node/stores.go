@@ -24,8 +24,8 @@ type replica interface {
 	IsAuxiliary(node string) bool
 }
 
-// heartStore renews the DC lease, and begins and ends a term as DC.
-type heartStore interface {
+// heartbeaterStore renews the DC lease, and begins and ends a term as DC.
+type heartbeaterStore interface {
 	replica
 	Renew()
 	Promise(lease.Renew) (lease.Renewed, bool)
@@ -71,8 +71,8 @@ type hostStore interface {
 	HandOver(context.Context) error
 }
 
-// electorateStore gives and takes votes.
-type electorateStore interface {
+// voterManagerStore gives and takes votes.
+type voterManagerStore interface {
 	replica
 	ID() string
 	Promote(ctx context.Context, id string) error
@@ -117,8 +117,8 @@ type diskReport interface {
 	Discarded() []string
 }
 
-// vettingStore tries a write to that disk.
-type vettingStore interface {
+// joinCheckerStore tries a write to that disk.
+type joinCheckerStore interface {
 	replica
 	DiskWarnings() []string
 	SetNote(name string, n uint64) error

@@ -49,8 +49,8 @@ func (s *samples) quantile(q float64) time.Duration {
 	return sorted[min(n-1, int(q*float64(n)))]
 }
 
-// lookEvery is how often this process measures how late it wakes up. Each time costs as much as a beat.
-const lookEvery = time.Second
+// sampleInterval is how often this process measures how late it wakes up. Each time costs as much as a beat.
+const sampleInterval = time.Second
 
 // woke notes that a timer, which should fire after period, fired after gap.
 func (m *meter) woke(gap, period time.Duration) {
@@ -84,14 +84,14 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 	}
 }
 
-// leastLooks is how many measurements it takes to tell a slow machine from a hiccup.
-const leastLooks = 120
+// minSamples is how many measurements it takes to tell a slow machine from a hiccup.
+const minSamples = 120
 
 // usual returns the delays that one measurement in ten exceeds.
 func (m *meter) usual() lease.Measured {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.lag.n < leastLooks {
+	if m.lag.n < minSamples {
 		return lease.Measured{}
 	}
 	return lease.Measured{RTT: m.rtt.quantile(0.9), WakeLag: m.lag.quantile(0.9), Pause: m.pauses.quantile(0.9)}
@@ -99,12 +99,12 @@ func (m *meter) usual() lease.Measured {
 
 // measured returns the measurements for lease.Check.
 func (o *overview) measured() lease.Measured {
-	o.heart.meter.mu.Lock()
-	r, w, pause := o.heart.meter.rtt.quantile(0.99), o.heart.meter.lag.quantile(0.999), o.heart.meter.pauses.quantile(1)
-	o.heart.meter.mu.Unlock()
+	o.heartbeater.meter.mu.Lock()
+	r, w, pause := o.heartbeater.meter.rtt.quantile(0.99), o.heartbeater.meter.lag.quantile(0.999), o.heartbeater.meter.pauses.quantile(1)
+	o.heartbeater.meter.mu.Unlock()
 	s := o.store.Stats()
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
-	m.RideOut = o.right.RideOut()
+	m.RideOut = o.permit.RideOut()
 	m.Voters = len(o.store.Voters())
 	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment
 		if !v.Voter && !v.Auxiliary && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
@@ -125,7 +125,7 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", o.heart.bound()), value("give-up of addresses", t.GiveUp),
+			value("stall-bound", t.Stall), value("give-up", o.heartbeater.bound()), value("give-up of addresses", t.GiveUp),
 			value("ride-out", m.RideOut),
 		},
 		Measured: []api.TimingValue{

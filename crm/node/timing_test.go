@@ -9,17 +9,17 @@ import (
 )
 
 // A pause that falls between two looks at the clock is measured too, and the smallest detect-within outlasts it.
-func TestPauseBetweenLooks(t *testing.T) {
+func TestPauseBetweenSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const pause = 300 * time.Millisecond
 		c := grow(t, 1, 0, noFencing...)
 		n := c.nodes["a"]
-		time.Sleep(3 * lookEvery / 2)
+		time.Sleep(3 * sampleInterval / 2)
 		if got := lease.Smallest(n.api.measured()); got != lease.MinDetectWithin {
 			t.Errorf("smallest detect-within %v without a pause", got)
 		}
-		n.heart.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
-		time.Sleep(lookEvery)
+		n.heartbeater.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
+		time.Sleep(sampleInterval)
 		synctest.Wait() // the look may be due at this very instant
 		if timing, _ := lease.Derive(lease.Smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {
 			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)

@@ -20,7 +20,7 @@ type unmanaged struct {
 	name string
 	cib  func() *cib.CIB
 
-	configured *configured
+	config *configCache
 	// stopped are the instances that the end of the lease has stopped here. The DC deletes the history of a lost node, so the
 	// cause must be told again with the probe that follows. Only the reporter's goroutine uses it.
 	stopped map[string]bool
@@ -32,8 +32,8 @@ func (u *unmanaged) only(active []*executor.Active) (only bool) {
 	for _, a := range active {
 		switch {
 		case a.Op.Agent.Class == resources.ClassStonith:
-		case u.configured.isManaged(c, a.ID):
-			return u.configured.inMaintenance(c, u.name)
+		case u.config.isManaged(c, a.ID):
+			return u.config.inMaintenance(c, u.name)
 		default:
 			only = true
 		}
@@ -50,7 +50,7 @@ func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (so bool)
 		so = u.stopped[instance] && r.Result.Code == resources.NotRunning
 		delete(u.stopped, instance)
 	}
-	return so && !u.configured.isManaged(u.cib(), instance)
+	return so && !u.config.isManaged(u.cib(), instance)
 }
 
 // warnings name the unmanaged resources that the end of a lease has stopped, and that nobody has started since.
@@ -59,7 +59,7 @@ func (u *unmanaged) warnings() (out []string) {
 	for r := range command.Records(c) {
 		var ids []string
 		for h := range r.Histories() {
-			if last := h.Last(); last.StoppedByLease() && last.Stopped() && !u.configured.isManaged(c, h.Resource()) && !handledSince(c, h) {
+			if last := h.Last(); last.StoppedByLease() && last.Stopped() && !u.config.isManaged(c, h.Resource()) && !handledSince(c, h) {
 				ids = append(ids, h.Resource())
 			}
 		}
@@ -82,5 +82,5 @@ func handledSince(c *cib.CIB, h command.History) bool {
 // Manages says whether the cluster may start and stop an instance on this node.
 func (n *Node) Manages(instance string) bool {
 	c := n.lastKnown()
-	return n.intake.configured.isManaged(c, instance) && !n.intake.configured.inMaintenance(c, n.name)
+	return n.intake.config.isManaged(c, instance) && !n.intake.config.inMaintenance(c, n.name)
 }

@@ -74,7 +74,7 @@ func TestUnmanagedOutlastsTheLease(t *testing.T) {
 					}
 				}
 				c.dc().change(t, ways[s.way]("false", "true")...)
-				c.until("freeze is granted", func() bool { return n.right.Policy() == lease.PolicyFreeze && c.settled() })
+				c.until("freeze is granted", func() bool { return n.permit.Policy() == lease.PolicyFreeze && c.settled() })
 				if s.story == "daemon killed" {
 					n.kill()
 				} else {
@@ -89,7 +89,7 @@ func TestUnmanagedOutlastsTheLease(t *testing.T) {
 				}
 				stays("back")
 				c.dc().change(t, ways[s.way]("true", "false")...)
-				c.until("stop is granted", func() bool { return n.right.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
+				c.until("stop is granted", func() bool { return n.permit.Policy() == lease.PolicyStop && n.Remaining() > 0 && c.settled() })
 				c.world.change(func() { // a fence device may start elsewhere without a proof
 					c.world.twice = slices.DeleteFunc(c.world.twice, func(call string) bool { return strings.HasPrefix(call, "start power") })
 				})

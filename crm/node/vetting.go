@@ -25,37 +25,37 @@ const (
 	pathDisk = "/rpc/disk" // asks an entrant whether its disk takes writes
 )
 
-// obstacleLasts is how long an obstacle is shown after it was last found. An entrant that runs asks again every second.
-const obstacleLasts = time.Minute
+// blockerLasts is how long an obstacle is shown after it was last found. An entrant that runs asks again every second.
+const blockerLasts = time.Minute
 
-// vetting checks entrants, and remembers why they wait.
-type vetting struct {
+// joinChecker checks entrants, and remembers why they wait.
+type joinChecker struct {
 	name   string
 	timing lease.Timing
-	store  vettingStore
+	store  joinCheckerStore
 
 	fabric transport.Fabric
 	// These are not the heart's: a failure with an entrant is no reason to doubt this node's own network.
 	peers   caller
 	checker *checker
 
-	mu        sync.Mutex
-	obstacles map[string]obstacle // by entrant
+	mu       sync.Mutex
+	blockers map[string]blocker // by entrant
 }
 
-type obstacle struct {
+type blocker struct {
 	text  string
 	found time.Time
 }
 
 // vetRequest has the obstacle that the DC has found, if any, so that the status of both machines can show it.
 type vetRequest struct {
-	Entrant  cluster.Entrant `json:"entrant"`
-	Obstacle string          `json:"obstacle,omitempty"`
+	Entrant cluster.Entrant `json:"entrant"`
+	Blocker string          `json:"obstacle,omitempty"`
 }
 
 // vet returns what keeps an entrant from working with this node or with its peer; "" if nothing does. known is an obstacle that needs no check.
-func (v *vetting) vet(ctx context.Context, e cluster.Entrant, peer, known string) string {
+func (v *joinChecker) vet(ctx context.Context, e cluster.Entrant, peer, known string) string {
 	found := known
 	if found == "" {
 		found = v.examine(ctx, e)
@@ -80,8 +80,8 @@ func absentPeer(peer string) string {
 }
 
 // takeVet answers the DC's request.
-func (v *vetting) takeVet(r *http.Request, q vetRequest) (int, any) {
-	found := q.Obstacle
+func (v *joinChecker) takeVet(r *http.Request, q vetRequest) (int, any) {
+	found := q.Blocker
 	if found == "" {
 		found = v.examine(r.Context(), q.Entrant)
 	}
@@ -93,16 +93,16 @@ func (v *vetting) takeVet(r *http.Request, q vetRequest) (int, any) {
 }
 
 // examine tries TCP and UDP in both directions, and the entrant's disk.
-func (v *vetting) examine(ctx context.Context, e cluster.Entrant) string {
+func (v *joinChecker) examine(ctx context.Context, e cluster.Entrant) string {
 	v.fabric.Introduce(e.Name, e.Addr)
 	_, port, _ := net.SplitHostPort(e.Addr)
 	_, ownPort, _ := net.SplitHostPort(v.fabric.Addr())
-	answer, trouble := v.checker.check(ctx, e.Name, v.timing.CheckWithin())
+	answer, fault := v.checker.check(ctx, e.Name, v.timing.CheckWithin())
 	answersProbes := answer.Incarnation > 0 // releases before 1.0.0 answer neither checks nor probes
 	switch {
-	case trouble == lease.NoStreams:
+	case fault == lease.NoStreams:
 		return fmt.Sprintf("%s cannot connect to it at %s; open TCP and UDP port %s on %s, and check the MTU", v.name, e.Addr, port, e.Name)
-	case trouble == lease.NoWayBack:
+	case fault == lease.NoWayBack:
 		return fmt.Sprintf("it cannot connect to %s at %s; open TCP and UDP port %s on %[1]s for %[4]s", v.name, v.fabric.Addr(), ownPort, e.Name)
 	case answersProbes && !v.linkComesUp(ctx, e.Name):
 		return fmt.Sprintf("it answers %s over TCP, but not over UDP; open UDP port %s on %s and UDP port %s on %[1]s", v.name, port, e.Name, ownPort)
@@ -113,7 +113,7 @@ func (v *vetting) examine(ctx context.Context, e cluster.Entrant) string {
 }
 
 // linkComesUp waits for the fabric's probes of a node.
-func (v *vetting) linkComesUp(ctx context.Context, node string) bool {
+func (v *joinChecker) linkComesUp(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, v.timing.CheckWithin())
 	defer cancel()
 	return wake.Until(ctx, v.timing.Beat/4, func() bool {
@@ -121,7 +121,7 @@ func (v *vetting) linkComesUp(ctx context.Context, node string) bool {
 	})
 }
 
-func (v *vetting) diskWorks(ctx context.Context, node string) bool {
+func (v *joinChecker) diskWorks(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, v.timing.CheckWithin())
 	defer cancel()
 	err := v.peers.call(ctx, node, pathDisk, struct{}{}, nil)
@@ -129,7 +129,7 @@ func (v *vetting) diskWorks(ctx context.Context, node string) bool {
 }
 
 // takeDisk answers on the entrant. It writes nothing while an earlier write hangs.
-func (v *vetting) takeDisk(*http.Request, struct{}) (int, any) {
+func (v *joinChecker) takeDisk(*http.Request, struct{}) (int, any) {
 	if len(v.store.DiskWarnings()) > 0 || v.store.SetNote("vetted", 1) != nil {
 		return http.StatusPreconditionFailed, &refusal{Reason: "the disk is full, hung or broken", Later: true}
 	}
@@ -137,24 +137,24 @@ func (v *vetting) takeDisk(*http.Request, struct{}) (int, any) {
 }
 
 // note remembers the obstacle of an entrant; "" forgets it.
-func (v *vetting) note(node, text string) {
+func (v *joinChecker) note(node, text string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if text == "" {
-		delete(v.obstacles, node)
+		delete(v.blockers, node)
 		return
 	}
-	v.obstacles[node] = obstacle{text, time.Now()}
+	v.blockers[node] = blocker{text, time.Now()}
 }
 
 // warnings has a sentence for each entrant that waits.
-func (v *vetting) warnings() (out []string) {
+func (v *joinChecker) warnings() (out []string) {
 	members := v.store.Voters()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	maps.DeleteFunc(v.obstacles, func(node string, o obstacle) bool { return members.Has(node) || time.Since(o.found) > obstacleLasts })
-	for _, node := range slices.Sorted(maps.Keys(v.obstacles)) {
-		out = append(out, fmt.Sprintf("Node %s cannot join yet, so the cluster remains a pair: %s.", node, v.obstacles[node].text))
+	maps.DeleteFunc(v.blockers, func(node string, o blocker) bool { return members.Has(node) || time.Since(o.found) > blockerLasts })
+	for _, node := range slices.Sorted(maps.Keys(v.blockers)) {
+		out = append(out, fmt.Sprintf("Node %s cannot join yet, so the cluster remains a pair: %s.", node, v.blockers[node].text))
 	}
 	return out
 }

@@ -23,14 +23,14 @@ import (
 // voterInterval is how often the DC checks which nodes should vote, so that a new node has its vote soon.
 const voterInterval = 500 * time.Millisecond
 
-// electorate changes who votes. store.NextChange has the rules.
-type electorate struct {
+// voterManager changes who votes. store.NextChange has the rules.
+type voterManager struct {
 	name   string
 	timing lease.Timing
 	log    *slog.Logger
-	store  electorateStore
+	store  voterManagerStore
 	cib    func() *cib.CIB
-	regime func() pair.Regime
+	mode   func() pair.Mode
 
 	want     int // voters
 	rules    rules
@@ -38,7 +38,7 @@ type electorate struct {
 }
 
 // adjust makes all changes that are due. Only the DC can. It returns true if the next one takes the DC's own vote, so that it must hand over.
-func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) (setsItselfAside bool) {
+func (e *voterManager) adjust(ctx context.Context, heard map[string]beatInfo) (setsItselfAside bool) {
 	applied := e.store.Stats().Applied
 	peers := map[string]store.Peer{e.name: {}}
 	for name, h := range heard {
@@ -66,7 +66,7 @@ func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) (sets
 	}
 }
 
-func (e *electorate) make(ctx context.Context, change store.MemberChange) error {
+func (e *voterManager) make(ctx context.Context, change store.MemberChange) error {
 	servers := e.store.Servers()
 	i := slices.IndexFunc(servers, func(s store.Server) bool { return s.ID == change.ID })
 	switch {
@@ -83,7 +83,7 @@ func (e *electorate) make(ctx context.Context, change store.MemberChange) error 
 }
 
 // voteless lists the nodes that are to be auxiliaries. None becomes one while a node runs a release that would not form a pair beside it.
-func (e *electorate) voteless(c *cib.CIB) []string {
+func (e *voterManager) voteless(c *cib.CIB) []string {
 	if optionsOf(c).VotingNodes() == options.AllNodesVote {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (e *electorate) voteless(c *cib.CIB) []string {
 }
 
 // follows says whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
-func (e *electorate) follows(node string) bool {
+func (e *voterManager) follows(node string) bool {
 	if !e.store.Replication(e.store.DC().Term, node).Complete {
 		return false
 	}
@@ -104,7 +104,7 @@ func (e *electorate) follows(node string) bool {
 }
 
 // next returns the change that is due, given how the peers answer and what the CIB says about them.
-func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool) {
+func (e *voterManager) next(peers map[string]store.Peer) (store.MemberChange, bool) {
 	c, voters, dc := e.cib(), e.store.Voters(), e.store.DC().Leader
 	peers = maps.Clone(peers)
 	for node := range command.ClusterNodes(c) {
@@ -118,7 +118,7 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) && !e.rules.keepsVote // a witness was placed for its vote, and would not get it back
 		} else {
 			_, removing := e.removing.Load(name)
-			p.Leaving = removing || leaves(r) || e.regime().Resigned == name
+			p.Leaving = removing || leaves(r) || e.mode().Resigned == name
 		}
 		peers[name] = p
 	}
@@ -132,7 +132,7 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 }
 
 // expected returns the change that the DC should make next, as far as any node can tell.
-func (e *electorate) expected() (store.MemberChange, bool) {
+func (e *voterManager) expected() (store.MemberChange, bool) {
 	peers := map[string]store.Peer{}
 	for r := range command.Records(e.cib()) {
 		if r.Online {
@@ -157,7 +157,7 @@ func stays(c *cib.CIB) func(node string) bool {
 }
 
 // refuseLoss returns an error if the voters that stay would be no majority after the removal of a node.
-func (e *electorate) refuseLoss(name string) error {
+func (e *voterManager) refuseLoss(name string) error {
 	voters, present := e.store.Voters(), stays(e.cib())
 	if rest := voters.Without(name); voters.Has(name) && !rest.Met(present) {
 		return refusedVote(&store.MajorityError{Node: name, Absent: rest.Absent(present)})
@@ -175,14 +175,14 @@ func refusedVote(err error) error {
 
 // retire prepares the shutdown of a node that will be removed. It takes the node's vote away first, which the store refuses
 // unless the others can commit without it. The node gets none until release is called.
-func (e *electorate) retire(ctx context.Context, name string) (release func(), err error) {
+func (e *voterManager) retire(ctx context.Context, name string) (release func(), err error) {
 	e.removing.Store(name, nil)
 	release = func() { e.removing.Delete(name) }
 	if err := e.refuseLoss(name); err != nil {
 		return release, err
 	}
 	for _, s := range e.store.Servers() {
-		if s.Node == name && s.Voter && !e.regime().Paired { // the other machine of a pair resigns by itself
+		if s.Node == name && s.Voter && !e.mode().Paired { // the other machine of a pair resigns by itself
 			return release, refusedVote(e.store.Demote(ctx, s.ID))
 		}
 	}

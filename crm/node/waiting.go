@@ -14,10 +14,10 @@ import (
 // This file answers an administrator's changes while a machine of a pair waits for its peer.
 
 // waitsAlone says that the machine has no DC and does not hear its peer, as after a boot alone.
-func waitsAlone(r pair.Regime) bool { return r.Waits && r.Scope == nil && r.Report.Facts.Forsaken() }
+func waitsAlone(r pair.Mode) bool { return r.Waits && r.Scope == nil && r.Report.Facts.PeerMissing() }
 
 // proposeApart makes a change that the machine can take by itself, and refuses any other.
-func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Regime) (api.ProposeReply, error) {
+func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Mode) (api.ProposeReply, error) {
 	live, _, err := command.Live(d.cib(), e, d.gateway.members())
 	if err != nil {
 		return api.ProposeReply{}, refusedApart(pair.ErrNeedsPeer, r)
@@ -35,7 +35,7 @@ func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Re
 }
 
 // refusedApart adds to the reason for a refusal where the pair stands, and what does work.
-func refusedApart(why error, r pair.Regime) error {
+func refusedApart(why error, r pair.Mode) error {
 	text := r.Report.Sentence()
 	if !errors.Is(why, pair.ErrNeedsPeer) {
 		text = why.Error() + ". " + text
@@ -52,7 +52,7 @@ func refusedApart(why error, r pair.Regime) error {
 
 // refuseAttribute returns an error if a branch must not take a transient attribute.
 func (a *attributes) refuseAttribute(u api.AttrUpdate) error {
-	r := a.regime()
+	r := a.mode()
 	if r.Scope == nil {
 		return nil
 	}

@@ -34,8 +34,8 @@ type watchdog struct {
 // recorded says whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started
 // here.
 func (w *watchdog) recorded() bool {
-	told := w.record().Watchdog
-	return told == 0 || w.timeout > 0 && w.timeout <= told
+	recorded := w.record().Watchdog
+	return recorded == 0 || w.timeout > 0 && w.timeout <= recorded
 }
 
 // run keeps the time-out of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to

@@ -68,7 +68,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	kept.Held = marks.Armed && kept.Policy == lease.PolicyStop // an armed machine has promised ignore
-	n.right = leaseholder.New(cfg.right(), n.incarnation, division.EndPolicy(optionsOf(n.cib()), false), kept)
+	n.permit = leaseholder.New(cfg.permit(), n.incarnation, division.EndPolicy(optionsOf(n.cib()), false), kept)
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
@@ -115,13 +115,13 @@ func (c *Config) setDefaults() {
 // queue, heard, news or hurry.
 func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controller.Event], marks pairloop.Marks) {
 	cfg, post := &n.cfg, forDriver.Post
-	heard, news, hurry := &hearings{}, &wake.Bell{}, make(chan struct{}, 1)
-	configured, params := &configured{}, newParamCache(cfg.Lookup, cfg.Log)
+	heard, changed, beatNow := &beatInfos{}, &wake.Bell{}, make(chan struct{}, 1)
+	config, params := &configCache{}, newParamCache(cfg.Lookup, cfg.Log)
 	unmanaged := &unmanaged{name: n.name, cib: n.cib,
-		configured: configured, stopped: map[string]bool{}}
+		config: config, stopped: map[string]bool{}}
 
 	checker := newChecker(cfg.Fabric, n.incarnation, func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 })
-	rpc := caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
+	rpc := caller{&http.Client{Transport: watchedTransport{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
 	n.gateway = &gateway{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib,
 		fabric: cfg.Fabric, rpc: rpc, checker: checker}
 
@@ -131,72 +131,72 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	reporter := &reporter{name: n.name, log: n.log, store: n.store, cib: n.cib, checks: n.checks,
 		gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}
 	e.Sink = reporter.report
-	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
-	e.Spared = n.right.Spares
-	e.Lapses = n.right.Lapses
-	e.MaxStartTime = func(instance string) time.Duration { return configured.maxStartTime(n.cib(), n.name, instance) }
+	e.Lease, e.Announce, e.Vouches = n.permit, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
+	e.Spared = n.permit.Spares
+	e.Lapses = n.permit.Lapses
+	e.MaxStartTime = func(instance string) time.Duration { return config.maxStartTime(n.cib(), n.name, instance) }
 	n.exec = executor.New(e)
-	n.keeper = leaseholder.NewKeeper(n.right, n.exec)
-	n.connectPair(marks, post, hurry)
+	n.enforcer = leaseholder.NewEnforcer(n.permit, n.exec)
+	n.connectPair(marks, post, beatNow)
 
-	electorate := &electorate{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
+	voters := &voterManager{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 		want: cfg.Voters, rules: cfg.rules}
 	strays := strays{log: n.log, store: n.store, record: n.record,
 		exec: n.exec}
-	n.departure = &departure{name: n.name, started: n.started, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
-		voters: electorate, vote: n.partner, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
-		strays: strays, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
-	untold := wake.NewQueue[command.Told]()
-	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, regime: n.regime,
-		right: n.right, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry, harmless: cfg.harmless}
-	n.heart = &heart{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, regime: n.regime,
-		pulses: n.partner, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
+	n.departure = &departure{name: n.name, started: n.started, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
+		voters: voters, vote: n.pairLoop, gateway: n.gateway, exec: n.exec, permit: n.permit, heard: heard,
+		strays: strays, beatNow: beatNow, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
+	deferredEvents := wake.NewQueue[command.Told]()
+	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
+		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
+	n.heartbeater = &heartbeater{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, mode: n.mode,
+		pairLoop: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
-		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, remember: untold.Post,
-		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
+		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
+		post: post, changed: changed.Ring, heard: heard, next: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}
 	watchdog := &watchdog{name: n.name, log: n.log, store: n.store, record: n.record,
 		timeout: cfg.Watchdog, allow: cfg.AllowWatchdog, gateway: n.gateway}
-	n.intake = &intake{name: n.name, incarnation: n.incarnation, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
+	n.intake = &intake{name: n.name, incarnation: n.incarnation, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 		witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
-		exec: n.exec, right: n.right, bound: bound, watchdog: watchdog,
-		configured: configured, paramCache: params}
+		exec: n.exec, permit: n.permit, bound: bound, watchdog: watchdog,
+		config: config, paramCache: params}
 
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	history := &history{name: n.name, log: n.log, store: n.store, cib: n.cib,
-		events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told](), handled: map[string]bool{}}
-	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, regime: n.regime,
-		proofs: n.partner, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
-		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: untold}
+		events: recorder, gateway: n.gateway, pending: wake.NewQueue[command.Told](), handled: map[string]bool{}}
+	fences := &fences{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, lastKnown: n.lastKnown, mode: n.mode,
+		proofs: n.pairLoop, liveness: n.liveness, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
+		config: config, heartbeater: n.heartbeater, post: post, alert: n.Tell, recordEvent: history.recordEvent, deferredEvents: deferredEvents}
 	fences.power = fencing.NewSwitchboard(fences.agent, fences.refute)
-	courier := &courier{name: n.name, cib: n.cib,
-		rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
+	dispatcher := &dispatcher{name: n.name, cib: n.cib,
+		rpc: rpc, heard: heard, config: config, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
 	n.driver = &driver{timing: n.timing, log: n.log, store: n.store,
-		ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, courier: courier,
-		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
+		ctl: controller.New(cfg.Name, n.pairLoop.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, dispatcher: dispatcher,
+		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, survey: n.heartbeater.survey, recordEvent: history.recordEvent, changed: changed.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
-	sight := sight{name: n.name, store: n.store, known: n.known,
-		right: n.right, exec: n.exec, gossip: cfg.Gossip, fabric: cfg.Fabric}
+	local := localView{name: n.name, store: n.store, known: n.known,
+		permit: n.permit, exec: n.exec, gossip: cfg.Gossip, fabric: cfg.Fabric}
 	n.api = backend{
-		attributes: &attributes{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
+		attributes: &attributes{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 			gateway: n.gateway, due: make(chan struct{}, 1)},
-		documents: &documents{name: n.name, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
-			gateway: n.gateway, configured: configured, sight: sight, amend: n.partner.Amend},
-		overview: &overview{name: n.name, started: n.started, timing: n.timing, log: n.log, store: n.store, cib: n.cib, known: n.known, regime: n.regime,
-			liveness: n.liveness, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
+		documents: &documents{name: n.name, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
+			gateway: n.gateway, config: config, local: local, amend: n.pairLoop.Amend},
+		overview: &overview{name: n.name, started: n.started, timing: n.timing, log: n.log, store: n.store, cib: n.cib, known: n.known, mode: n.mode,
+			liveness: n.liveness, cfg: cfg, gateway: n.gateway, permit: n.permit, heartbeater: n.heartbeater, unmanaged: unmanaged, local: local, changed: changed, snapshot: &n.driver.snapshot},
 		history: history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
-	n.api.lookout = &lookout{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, regime: n.regime,
-		view: n.api.overview, history: history, teller: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
-	vetting := &vetting{name: n.name, timing: n.timing, store: n.store,
-		fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), obstacles: map[string]obstacle{}}
-	n.api.overview.vetting = vetting
-	n.revivals = revivals{name: n.name, log: n.log, store: n.store, cib: n.cib, record: n.record,
-		gateway: n.gateway, configured: configured, exec: n.exec, lookup: cfg.Lookup}
-	n.host = &host{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, regime: n.regime,
-		witness: cfg.Witness, liveness: n.liveness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
-		departure: n.departure, heard: heard, vetting: vetting, withhold: n.heart.withhold, suspects: func() []string { return n.Controller().Suspects }}
+	n.api.problemMonitor = &problemMonitor{name: n.name, started: n.started, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
+		view: n.api.overview, history: history, notifier: n.alerts, peers: fences.peers, stayedOff: fences.stayedOff}
+	joinChecker := &joinChecker{name: n.name, timing: n.timing, store: n.store,
+		fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), blockers: map[string]blocker{}}
+	n.api.overview.joinChecker = joinChecker
+	n.manualStarts = manualStarts{name: n.name, log: n.log, store: n.store, cib: n.cib, record: n.record,
+		gateway: n.gateway, config: config, exec: n.exec, lookup: cfg.Lookup}
+	n.host = &host{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
+		witness: cfg.Witness, liveness: n.liveness, gateway: n.gateway, documents: n.api.documents, voters: voters,
+		departure: n.departure, heard: heard, joinChecker: joinChecker, withhold: n.heartbeater.withhold, suspects: func() []string { return n.Controller().Suspects }}
 }

@@ -96,7 +96,7 @@ func TestDeadWitnessBlocksNothing(t *testing.T) {
 
 func TestWitnessThatNeverCameBlocksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		op, _ := command.AddNode(c.dc().CIB(), "w", true)
 		c.dc().change(t, api.CIBOperation{Op: api.OpCreate, Section: "nodes", XML: op.Data})
 		c.world.off(n.name)
@@ -109,7 +109,7 @@ func TestWitnessThatNeverCameBlocksNothing(t *testing.T) {
 
 func TestWitnessWithAResourceNeedsFencing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, n := patient(t, true)
+		c, n := withRideOut(t, true)
 		c.world.change(func() { c.world.hang = "stop db " + n.name })
 		c.unfenceableWitness(n.name).killBoth()
 		time.Sleep(2 * rideOut)

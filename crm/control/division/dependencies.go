@@ -76,7 +76,7 @@ func Read(v *effective.View) Dependencies {
 	root := v.Config.Source
 	s := status.Unpack(root.WithChildren(root.Child("configuration")), v.Now)
 	for _, b := range placement.Eligible(s).Bonds {
-		d.readBond(s, b)
+		d.readColocation(s, b)
 	}
 	for _, r := range v.Resources() {
 		d.readSequence(r.Members, mandatory)
@@ -89,7 +89,7 @@ func Read(v *effective.View) Dependencies {
 	return d
 }
 
-func (d Dependencies) readBond(s *status.Status, b placement.Bond) {
+func (d Dependencies) readColocation(s *status.Status, b placement.Bond) {
 	primary := &s.Resources[b.Primary]
 	primaries, dependents := PrimitivesIn(primary.Config), PrimitivesIn(s.Resources[b.Dependent].Config)
 	if score.Score(b.Score) <= -score.Infinity {

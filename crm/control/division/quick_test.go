@@ -10,7 +10,7 @@ import (
 	"systole/crm/lease"
 )
 
-func TestReprieve(t *testing.T) {
+func TestRideOut(t *testing.T) {
 	const (
 		site     = "node a\nnode b\nprimitive vip ocf:systole:IPaddr2\nprimitive web systemd:nginx\n"
 		db       = "primitive db ocf:systole:mysql\n"

@@ -36,7 +36,7 @@ const (
 	standby    = "standby"
 )
 
-var switches = []string{targetRole, "is-managed", "maintenance"}
+var amendableMeta = []string{targetRole, "is-managed", "maintenance"}
 
 func (all Amendments) index(a Amendment) int {
 	return slices.IndexFunc(all, func(b Amendment) bool { return b.Resource == a.Resource && b.Name == a.Name })
@@ -58,7 +58,7 @@ func (all Amendments) with(a Amendment) Amendments {
 
 // Amend returns the amendments after a change of the branch, or the reason for which the branch does not take it.
 func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
-	if !cib.Equal(s.withoutSwitches(before.Configuration()), s.withoutSwitches(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
+	if !cib.Equal(s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
 		return nil, ErrNeedsPeer
 	}
 	was, is := readDependencies(effective.Read(before.Root(), now)), readDependencies(effective.Read(after.Root(), now))
@@ -73,7 +73,7 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 	}
 	for _, a := range made {
 		if a.Resource != "" && all.index(a) < 0 { // what was accepted can be undone
-			if err := s.controls(is, a, made); err != nil {
+			if err := s.checkEffective(is, a, made); err != nil {
 				return nil, err
 			}
 		}
@@ -82,8 +82,8 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 	return all, nil
 }
 
-// controls refuses an amendment that would have no effect here. A member goes with its group or clone, if that is amended too.
-func (s Scope) controls(d dependencies, a Amendment, made Amendments) error {
+// checkEffective refuses an amendment that would have no effect here. A member goes with its group or clone, if that is amended too.
+func (s Scope) checkEffective(d dependencies, a Amendment, made Amendments) error {
 	r, _ := d.View.Resource(a.Resource)
 	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return made.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0 }) {
 		return nil
@@ -106,7 +106,7 @@ func (s Scope) differences(was, is *effective.View) (made Amendments) {
 	for _, r := range is.Resources() {
 		old, _ := was.Resource(r.ID)
 		before, after := was.Values(old.Source, "meta_attributes"), is.Values(r.Source, "meta_attributes")
-		for _, name := range switches {
+		for _, name := range amendableMeta {
 			made = append(made, Amendment{Resource: r.ID, Name: name, Was: before[name], Value: after[name]})
 		}
 	}
@@ -123,20 +123,20 @@ func (s Scope) configuredStandby(v *effective.View) string {
 	return ""
 }
 
-// withoutSwitches returns the part of a configuration that no amendment changes.
-func (s Scope) withoutSwitches(e *cib.Element) *cib.Element {
+// withoutAmendable returns the part of a configuration that no amendment changes.
+func (s Scope) withoutAmendable(e *cib.Element) *cib.Element {
 	var kept []*cib.Element
 	for _, child := range e.Children() {
 		var names []string
 		switch {
-		case !plain(child):
+		case !isPlainSet(child):
 		case cib.IsResource(e.Name()) && child.Name() == "meta_attributes":
-			names = switches
+			names = amendableMeta
 		case e.Name() == "node" && e.Get("uname") == s.Self && child.Name() == "instance_attributes":
 			names = []string{standby}
 		}
 		if names == nil {
-			kept = append(kept, s.withoutSwitches(child))
+			kept = append(kept, s.withoutAmendable(child))
 			continue
 		}
 		rest := prune(child, func(pair *cib.Element) bool { return slices.Contains(names, pair.Get("name")) })

@@ -31,24 +31,24 @@ type Beacon struct {
 // betterThan says that the sender has every network that its peer has, and one more.
 func (b Beacon) betterThan(lacks AddressSet) bool { return b.Lacks&^lacks == 0 && b.Lacks != lacks }
 
-// CallSign tells the beacons of one machine from those of other pairs, and from those about other addresses.
-type CallSign [16]byte
+// SenderID tells the beacons of one machine from those of other pairs, and from those about other addresses.
+type SenderID [16]byte
 
-// CallSignOf returns that of a node in a cluster with these virtual IPs.
-func CallSignOf(node string, virtual []string) CallSign {
+// SenderIDOf returns that of a node in a cluster with these virtual IPs.
+func SenderIDOf(node string, virtual []string) SenderID {
 	sum := sha256.Sum256([]byte(strings.Join(slices.Concat([]string{"systole beacon", node}, virtual), "\n")))
-	return CallSign(sum[:])
+	return SenderID(sum[:])
 }
 
 // Encode makes the payload of the frame.
-func (b Beacon) Encode(from CallSign) []byte {
+func (b Beacon) Encode(from SenderID) []byte {
 	payload, _ := binary.Append(from[:], binary.BigEndian, b) // all fields have a fixed size
 	return payload
 }
 
 // DecodeBeacon reads a payload; ok is false unless it is a beacon with this call sign.
-func DecodeBeacon(payload []byte, from CallSign) (b Beacon, ok bool) {
-	if len(payload) < len(from) || CallSign(payload) != from {
+func DecodeBeacon(payload []byte, from SenderID) (b Beacon, ok bool) {
+	if len(payload) < len(from) || SenderID(payload) != from {
 		return Beacon{}, false
 	}
 	_, err := binary.Decode(payload[len(from):], binary.BigEndian, &b)
@@ -58,15 +58,15 @@ func DecodeBeacon(payload []byte, from CallSign) (b Beacon, ok bool) {
 // BeaconEvery is the interval of the beacons.
 func BeaconEvery(t lease.Timing) time.Duration { return PingEvery(t) }
 
-// Sighting is the peer's newest beacon. The zero value is none.
-type Sighting struct {
+// PeerBeacon is the peer's newest beacon. The zero value is none.
+type PeerBeacon struct {
 	Seen bool
 	Age  time.Duration
 	Beacon
 }
 
 // recent allows for a lost beacon, and for a peer with a longer detect-within.
-func (s Sighting) recent() bool { return s.Seen && s.Age <= 1500*time.Millisecond }
+func (s PeerBeacon) recent() bool { return s.Seen && s.Age <= 1500*time.Millisecond }
 
 // Runs says whether the peer runs the address at a place, as far as a recent beacon tells.
-func (s Sighting) Runs(place int) bool { return s.recent() && s.Holds.With(place) == s.Holds }
+func (s PeerBeacon) Runs(place int) bool { return s.recent() && s.Holds.With(place) == s.Holds }

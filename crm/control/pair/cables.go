@@ -41,7 +41,7 @@ func (p Placement) spare(virtual []netip.Addr) (found string) {
 	return found
 }
 
-// Spares is [Card.Spares].
+// Spares is [NetInfo.Spares].
 func Spares(placements []Placement, virtual []string) map[string]string {
 	var ips []netip.Addr
 	for _, text := range virtual {
@@ -118,5 +118,5 @@ func tied(v *effective.View, reach Reach) bool {
 		}
 	}
 	const anyNode = ""
-	return d.strands(enabled, d.movable(reach, anyNode))
+	return d.wouldStrand(enabled, d.movable(reach, anyNode))
 }

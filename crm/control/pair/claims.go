@@ -25,14 +25,14 @@ type Probe struct {
 	// Used says that either machine has run it since the two parted, InBeacon that the peer's beacon says it does.
 	Used, InBeacon bool
 	// Asked is false if the question could not be sent.
-	Asked    bool
-	Stations []Station
+	Asked      bool
+	Responders []Station
 	// Pinged says that the address has answered a ping; see [Segment.NeedsPing].
 	Pinged bool
 }
 
-// Card is what a machine tells its peer about itself while the two are together.
-type Card struct {
+// NetInfo is what a machine tells its peer about itself while the two are together.
+type NetInfo struct {
 	// MACs are those of all its devices, Holds the virtual IPs that it has started.
 	MACs  []string `json:"macs"`
 	Holds []string `json:"holds"`
@@ -58,11 +58,11 @@ type Segment struct {
 	Beacons []string `json:"-"`
 }
 
-// mostProxies is how many are remembered for one address.
-const mostProxies = 8
+// maxProxies is how many are remembered for one address.
+const maxProxies = 8
 
-// Meet takes the peer's card. A station that turns out to be the peer is no proxy.
-func (g Segment) Meet(peer Card) Segment {
+// WithPeerInfo takes the peer's card. A station that turns out to be the peer is no proxy.
+func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 	g.Peer = peer.MACs
 	g.Current = len(peer.MACs) > 0
 	kept := map[string][]string{}
@@ -75,7 +75,7 @@ func (g Segment) Meet(peer Card) Segment {
 
 // Learn takes a probe for an address that one of the two held before and after it. proxied says that the network has answered.
 func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
-	for _, s := range p.Stations {
+	for _, s := range p.Responders {
 		third := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
 		if third {
 			g = g.withProxy(p.IP, s.MAC)
@@ -85,13 +85,13 @@ func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	return g, proxied
 }
 
-// mostBeacons is how many senders are remembered.
-const mostBeacons = 16
+// maxBeaconSenders is how many senders are remembered.
+const maxBeaconSenders = 16
 
-// Recognise takes the sender of one of the peer's beacons.
-func (g Segment) Recognise(mac string) Segment {
+// WithBeaconSender takes the sender of one of the peer's beacons.
+func (g Segment) WithBeaconSender(mac string) Segment {
 	if !g.isPeer(mac) {
-		g.Beacons = append([]string{mac}, g.Beacons[:min(len(g.Beacons), mostBeacons-1)]...)
+		g.Beacons = append([]string{mac}, g.Beacons[:min(len(g.Beacons), maxBeaconSenders-1)]...)
 	}
 	return g
 }
@@ -107,7 +107,7 @@ func (g Segment) withProxy(ip, mac string) Segment {
 	}
 	all := map[string][]string{}
 	maps.Copy(all, g.Proxies)
-	all[ip] = append([]string{mac}, known[:min(len(known), mostProxies-1)]...)
+	all[ip] = append([]string{mac}, known[:min(len(known), maxProxies-1)]...)
 	g.Proxies = all
 	return g
 }
@@ -126,9 +126,9 @@ func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 
 // claimant returns the station whose answer counts as the peer's; "" if there is none.
 func (g Segment) claimant(p Probe, reach Reach) string {
-	for _, s := range p.Stations {
-		doubtful := s.Relayed || (p.Unchecked && !p.Here)
-		if g.mayBePeer(p, s.MAC, reach) && (p.Pinged || !doubtful) {
+	for _, s := range p.Responders {
+		needsPing := s.Relayed || (p.Unchecked && !p.Here)
+		if g.mayBePeer(p, s.MAC, reach) && (p.Pinged || !needsPing) {
 			return s.MAC
 		}
 	}
@@ -142,8 +142,8 @@ func (g Segment) NeedsPing(p Probe, reach Reach) bool {
 	return !p.Here && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
 }
 
-// Judge returns the part of a survey that is about the addresses. One that could not be asked for says nothing about the peer.
-func (g Segment) Judge(probes []Probe, reach Reach) Survey {
+// Summarize returns the part of a survey that is about the addresses. One that could not be asked for says nothing about the peer.
+func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 	s := Survey{Addresses: Unanswered}
 	var holds, visible bool
 	for _, p := range probes {
@@ -153,7 +153,7 @@ func (g Segment) Judge(probes []Probe, reach Reach) Survey {
 		case p.Here:
 			s.Claimed = s.Claimed || mac != ""
 			holds = true
-			visible = visible || (!p.Unchecked && len(p.Stations) == 0)
+			visible = visible || (!p.Unchecked && len(p.Responders) == 0)
 		case mac == "":
 			s.Vacant = s.Vacant || p.Peers
 		case s.Addresses != Answered:
@@ -169,10 +169,10 @@ func (g Segment) Judge(probes []Probe, reach Reach) Survey {
 	return s
 }
 
-// Excused lists the stations that must not keep an address from starting here: the known proxies, and third hosts that answer for what the peer ran.
-func (g Segment) Excused(probes []Probe, reach Reach) map[string][]string {
+// IgnoredMACs lists the stations that must not keep an address from starting here: the known proxies, and third hosts that answer for what the peer ran.
+func (g Segment) IgnoredMACs(probes []Probe, reach Reach) map[string][]string {
 	for _, p := range probes {
-		for _, s := range p.Stations {
+		for _, s := range p.Responders {
 			if (p.Peers || p.Here) && !g.mayBePeer(p, s.MAC, reach) {
 				g = g.withProxy(p.IP, s.MAC)
 			}
@@ -204,8 +204,8 @@ func (r Report) proxyNote() string {
 		"If the network has no ARP proxy, look for a host with a duplicate address."
 }
 
-// obstacle ends the sentence of a machine that an answer keeps waiting.
-func (r Report) obstacle() string {
+// blockerNote ends the sentence of a machine that an answer keeps waiting.
+func (r Report) blockerNote() string {
 	c := r.Facts.InUse
 	wouldStart := r.Facts.Takeover > Nothing || r.State == Listening
 	if c == (Claim{}) || !wouldStart || r.Shown() != ShownWaiting {

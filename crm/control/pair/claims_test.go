@@ -7,11 +7,11 @@ import (
 
 func TestWhoseAnswerCounts(t *testing.T) {
 	peer, router, unknown, fabric := Station{MAC: "peer"}, Station{MAC: "router"}, Station{MAC: "new"}, Station{"peer", true}
-	from := func(s ...Station) Probe { return Probe{IP: "ip", Asked: true, Peers: true, Stations: s} }
+	from := func(s ...Station) Probe { return Probe{IP: "ip", Asked: true, Peers: true, Responders: s} }
 	here := func(p Probe) Probe { p.Here = true; return p }
 	off := func(p Probe) Probe { p.Unchecked = true; return p }
 	pinged := func(p Probe) Probe { p.Pinged = true; return p }
-	met, _ := Segment{Own: []string{"own"}}.Meet(Card{MACs: []string{"peer"}}).Learn(from(peer, router))
+	met, _ := Segment{Own: []string{"own"}}.WithPeerInfo(NetInfo{MACs: []string{"peer"}}).Learn(from(peer, router))
 	booted := Segment{Peer: met.Peer, Proxies: met.Proxies}
 	oldIdle, _ := Segment{}.Learn(from(peer, router))
 	oldHolder, _ := Segment{}.Learn(here(from(router)))
@@ -43,10 +43,10 @@ func TestWhoseAnswerCounts(t *testing.T) {
 		"own address, the peer":     {met, off(here(from(router, peer))), Addresses, Survey{Addresses: Unanswered, Claimed: true, Masked: true}},
 	} {
 		probes := []Probe{c.probe}
-		if got := c.segment.Judge(probes, c.reach); got != c.want {
+		if got := c.segment.Summarize(probes, c.reach); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
-		if slices.Contains(c.segment.Excused(probes, c.reach)["ip"], "peer") {
+		if slices.Contains(c.segment.IgnoredMACs(probes, c.reach)["ip"], "peer") {
 			t.Errorf("%s: the peer counts as a proxy", name)
 		}
 	}

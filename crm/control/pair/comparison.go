@@ -15,56 +15,56 @@ import (
 type concession uint8
 
 const (
-	standsFirm concession = iota
-	givesWay
-	spurned // the peer has not taken the addresses, so it gives way no more
+	notConceded concession = iota
+	conceded
+	concessionUnused // the peer has not taken the addresses, so it gives way no more
 )
 
 // comparison is what a machine remembers of its networks and of the peer's beacons. Call judge at each step.
 type comparison struct {
-	lacks     AddressSet
-	mended    countdown // until a network that is back counts: the peer's may be about to return too
-	listening countdown // until the peer's first beacon has had time to come
-	outdone   countdown // the last better beacon counts for this long
-	needed    countdown // likewise, the last one that was a reason to give way
+	lacks      AddressSet
+	restored   countdown // until a network that is back counts: the peer's may be about to return too
+	listening  countdown // until the peer's first beacon has had time to come
+	peerBetter countdown // the last better beacon counts for this long
+	needed     countdown // likewise, the last one that was a reason to give way
 
 	concession concession
 	vacant     time.Duration // for how long nobody has had what it has given up
 }
 
-// judge fills in [Facts.Outdone] and [Facts.GivesWay]. dataWait is how long the machine waits before it takes data.
-func (c *comparison) judge(elapsed, dataWait time.Duration, was State, o Observation, f *Facts, t lease.Timing) {
-	s, its := o.Survey, o.Sighting
+// update fills in [Facts.Outdone] and [Facts.GivesWay]. dataWait is how long the machine waits before it takes data.
+func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observation, f *Facts, t lease.Timing) {
+	s, peer := o.Survey, o.PeerBeacon
 	if !s.done() {
 		*c = comparison{}
 		return
 	}
-	c.mended.run(elapsed, c.lacks&^s.Lacks != 0, t.Patience)
+	c.restored.run(elapsed, c.lacks&^s.Lacks != 0, t.Patience)
 	c.listening.run(elapsed, c.lacks == 0 && s.Lacks != 0 && !s.NoCarrier, 2*BeaconEvery(t))
 	c.lacks = s.Lacks
 
-	better := f.Contact != InTouch && its.recent() && its.Ready && its.betterThan(s.Lacks)
-	rescued := s.Lacks & s.Movable &^ its.Lacks &^ its.Holds
-	c.outdone.run(elapsed, better, t.Patience)
+	better := f.Contact != InTouch && peer.recent() && peer.Ready && peer.betterThan(s.Lacks)
+	rescued := s.Lacks & s.Movable &^ peer.Lacks &^ peer.Holds
+	c.peerBetter.run(elapsed, better, t.Patience)
 	c.needed.run(elapsed, better && rescued != 0, t.Patience)
 
 	switch {
-	case c.concession == standsFirm && was.Apart() && !c.needed.over():
-		c.concession = givesWay
+	case c.concession == notConceded && was.Apart() && !c.needed.over():
+		c.concession = conceded
 		c.vacant = 0
-	case c.concession == givesWay && f.Takeover == Everything:
-		c.awaitData(elapsed, f.MayTake() && !its.recent(), dataWait)
-	case c.concession == givesWay:
-		c.awaitAddresses(elapsed, s.Holds == 0 && s.Addresses == Unanswered, t.Patience+o.leavesFor())
+	case c.concession == conceded && f.Takeover == Everything:
+		c.awaitData(elapsed, f.MayTake() && !peer.recent(), dataWait)
+	case c.concession == conceded:
+		c.awaitAddresses(elapsed, s.Holds == 0 && s.Addresses == Unanswered, t.Patience+o.peerRideOut())
 	}
-	f.Outdone = !c.outdone.over()
-	f.GivesWay = c.concession == givesWay
+	f.PeerBetterConnected = !c.peerBetter.over()
+	f.GivesWay = c.concession == conceded
 }
 
 // awaitData ends the concession when a peer that had the data would have stopped it.
-func (c *comparison) awaitData(elapsed time.Duration, deserted bool, wait time.Duration) {
-	if c.countVacancy(elapsed, deserted) >= wait && c.needed.over() {
-		c.concession = standsFirm
+func (c *comparison) awaitData(elapsed time.Duration, peerGone bool, wait time.Duration) {
+	if c.countVacancy(elapsed, peerGone) >= wait && c.needed.over() {
+		c.concession = notConceded
 	}
 }
 
@@ -72,9 +72,9 @@ func (c *comparison) awaitData(elapsed time.Duration, deserted bool, wait time.D
 func (c *comparison) awaitAddresses(elapsed time.Duration, vacant bool, wait time.Duration) {
 	switch {
 	case c.needed.over():
-		c.concession = standsFirm
+		c.concession = notConceded
 	case c.countVacancy(elapsed, vacant) >= wait:
-		c.concession = spurned
+		c.concession = concessionUnused
 	}
 }
 
@@ -90,16 +90,16 @@ func (c *comparison) countVacancy(elapsed time.Duration, vacant bool) time.Durat
 func (c *comparison) listens() bool { return !c.listening.over() }
 
 // beacon is [Decision.Beacon]. A machine that has taken data is pinned by its own hold, and still ready.
-func (c *comparison) beacon(ripe bool, o Observation, f Facts) Beacon {
+func (c *comparison) beacon(dataWaitOver bool, o Observation, f Facts) Beacon {
 	takes := f.Takeover == Addresses || (f.Armed && (f.Takeover == Everything || f.Fencing))
-	free := (!o.Settings.Pinned || ripe) && !f.GivesWay
-	ready := takes && free && f.peerIsOut() && f.connected() && c.mended.over()
+	free := (!o.Settings.Pinned || dataWaitOver) && !f.GivesWay
+	ready := takes && free && f.peerIsOut() && f.connected() && c.restored.over()
 	return Beacon{Ready: ready, Lacks: o.Survey.Lacks, Holds: o.Survey.Holds}
 }
 
-// asRacer is the observation for the turns, in which a machine that is outdone counts as unplugged.
-func (o Observation) asRacer(f Facts) Observation {
-	o.Survey.NoCarrier = o.Survey.NoCarrier || f.Outdone
+// forFencing is the observation for the turns, in which a machine that is outdone counts as unplugged.
+func (o Observation) forFencing(f Facts) Observation {
+	o.Survey.NoCarrier = o.Survey.NoCarrier || f.PeerBetterConnected
 	return o
 }
 
@@ -111,14 +111,14 @@ func (t Taker) Movable(v *effective.View, running division.IDs) division.IDs {
 	banned := d.Where(func(r effective.Resource) bool { return len(v.Bans(r, taker)) > 0 })
 	withBanned, within := d.Colocated.From(banned), d.movable(t.Reach, t.Name)
 	movable := d.Where(func(r effective.Resource) bool { return within[r.ID] && !banned[r.ID] && !withBanned[r.ID] })
-	if d.strands(running, movable) {
+	if d.wouldStrand(running, movable) {
 		return nil
 	}
 	return movable
 }
 
-// strands says whether something runs that cannot move, although it is an address or depends on one that runs.
-func (d dependencies) strands(running, movable ids) bool {
+// wouldStrand says whether something runs that cannot move, although it is an address or depends on one that runs.
+func (d dependencies) wouldStrand(running, movable ids) bool {
 	addresses := d.Where(func(r effective.Resource) bool {
 		_, cloned := d.View.Cloned(r)
 		return running[r.ID] && !cloned && risk.Of(r.Agent()) == risk.Address

@@ -69,7 +69,7 @@ func TestWhoServesOnTwoNetworks(t *testing.T) {
 		for range 3 {
 			s.tick()
 		}
-		s.mend()
+		s.repair()
 	}
 	for name, c := range map[string]struct {
 		fault  func(s *site, active int)
@@ -103,17 +103,17 @@ func judged(c *comparison, span time.Duration, o Observation) Facts {
 	var f Facts
 	for range span / tick {
 		f = Facts{Takeover: Addresses}
-		c.judge(tick, 0, Waiting, o, &f, coarse)
+		c.update(tick, 0, Waiting, o, &f, coarse)
 	}
 	return f
 }
 
 func TestWhoGivesWay(t *testing.T) {
 	const lan, wan, dmz, all = AddressSet(1), AddressSet(2), AddressSet(4), AddressSet(7)
-	sees := func(b Beacon) Sighting { return Sighting{Seen: true, Beacon: b} }
+	sees := func(b Beacon) PeerBeacon { return PeerBeacon{Seen: true, Beacon: b} }
 	for name, c := range map[string]struct {
 		lacks, movable    AddressSet
-		its               Sighting
+		its               PeerBeacon
 		outdone, givesWay bool
 	}{
 		"the peer has all":           {lan, all, sees(Beacon{Ready: true}), true, true},
@@ -122,15 +122,15 @@ func TestWhoGivesWay(t *testing.T) {
 		"each lacks another":         {lan, all, sees(Beacon{Ready: true, Lacks: dmz}), false, false},
 		"nothing is lacking":         {0, all, sees(Beacon{Ready: true}), false, false},
 		"the peer is not ready":      {lan, all, sees(Beacon{}), false, false},
-		"no beacon":                  {lan, all, Sighting{}, false, false},
-		"an old beacon":              {lan, all, Sighting{true, 2 * tick, Beacon{Ready: true}}, false, false},
+		"no beacon":                  {lan, all, PeerBeacon{}, false, false},
+		"an old beacon":              {lan, all, PeerBeacon{true, 2 * tick, Beacon{Ready: true}}, false, false},
 		"the peer holds the address": {lan, all, sees(Beacon{Ready: true, Holds: lan}), true, false},
 		"the address cannot move":    {lan, wan, sees(Beacon{Ready: true}), true, false},
 	} {
 		survey := Survey{Addresses: Unanswered, Lacks: c.lacks, Holds: wan, Movable: c.movable}
-		o := Observation{Survey: survey, Sighting: c.its}
-		if f := judged(&comparison{}, time.Minute, o); f.Outdone != c.outdone || f.GivesWay != c.givesWay {
-			t.Errorf("%s: outdone %v, gives way %v", name, f.Outdone, f.GivesWay)
+		o := Observation{Survey: survey, PeerBeacon: c.its}
+		if f := judged(&comparison{}, time.Minute, o); f.PeerBetterConnected != c.outdone || f.GivesWay != c.givesWay {
+			t.Errorf("%s: outdone %v, gives way %v", name, f.PeerBetterConnected, f.GivesWay)
 		}
 	}
 }
@@ -139,7 +139,7 @@ func TestAddressesThatThePeerDoesNotTakeComeBack(t *testing.T) {
 	for answer, want := range map[Answer]bool{Answered: true, Unanswered: false} {
 		var c comparison
 		survey := Survey{Addresses: answer, Lacks: 1, Movable: 3}
-		o := Observation{Survey: survey, Sighting: Sighting{true, 0, Beacon{Ready: true}}}
+		o := Observation{Survey: survey, PeerBeacon: PeerBeacon{true, 0, Beacon{Ready: true}}}
 		if !judged(&c, coarse.Patience, o).GivesWay {
 			t.Error("the peer gets no time")
 		}
@@ -163,22 +163,22 @@ func TestPinnedMachineIsNotReady(t *testing.T) {
 func TestBeaconsOfOthersAreIgnored(t *testing.T) {
 	virtual := []string{"192.0.2.10", "2001:db8::10"}
 	sent := Beacon{Ready: true, Lacks: 2, Holds: 1}
-	padded := append(sent.Encode(CallSignOf("a", virtual)), 0, 0, 0)
-	if got, ok := DecodeBeacon(padded, CallSignOf("a", virtual)); !ok || got != sent {
+	padded := append(sent.Encode(SenderIDOf("a", virtual)), 0, 0, 0)
+	if got, ok := DecodeBeacon(padded, SenderIDOf("a", virtual)); !ok || got != sent {
 		t.Errorf("got %+v, %v", got, ok)
 	}
-	for _, other := range []CallSign{CallSignOf("b", virtual), CallSignOf("a", virtual[:1])} {
+	for _, other := range []SenderID{SenderIDOf("b", virtual), SenderIDOf("a", virtual[:1])} {
 		if _, ok := DecodeBeacon(padded, other); ok {
 			t.Error("another call sign is accepted")
 		}
 	}
-	if every := BeaconEvery(lease.Timing{DetectWithin: time.Minute}); !(Sighting{Seen: true, Age: 2 * every}).recent() {
+	if every := BeaconEvery(lease.Timing{DetectWithin: time.Minute}); !(PeerBeacon{Seen: true, Age: 2 * every}).recent() {
 		t.Errorf("beacons every %v are too rare", every)
 	}
 }
 
 func FuzzDecodeBeacon(f *testing.F) {
-	from := CallSignOf("a", nil)
+	from := SenderIDOf("a", nil)
 	f.Add(Beacon{Ready: true, Lacks: 5}.Encode(from))
 	f.Add(from[:])
 	f.Fuzz(func(t *testing.T, payload []byte) {

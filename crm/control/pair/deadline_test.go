@@ -42,7 +42,7 @@ func TestPeerWithoutTheDeadlineGetsItsTime(t *testing.T) {
 		o.Settings = Settings{Takeover: Everything, Deadline: 5 * time.Second, Delay: defaultDelay}
 		o.Promise.GiveUp = 4 * time.Second
 		o.PeerPromise.GiveUp = 40 * time.Second
-	}, func(d Decision) bool { return d.Ripe })
+	}, func(d Decision) bool { return d.DataWaitOver })
 	if got < 40*time.Second {
 		t.Errorf("after %v", got)
 	}
@@ -55,15 +55,15 @@ func TestWhenAnIsolatedMachineKills(t *testing.T) {
 		"within the ride-out": {2 * s, 6 * s, s, never},
 		"after it":            {2 * s, s, 2 * s, 2 * s},
 		"no ride-out":         {2 * s, 0, s, 2*s - lease.DefaultDetectWithin},
-		"a new daemon":        {2 * s, s, neverHeard, 0},
+		"a new daemon":        {2 * s, s, noEcho, 0},
 	} {
 		got := after(eitherName[0], func(o *Observation) {
 			o.Settings.Takeover = Everything
 			o.Settings.TieBreakers = []string{"192.0.2.1"}
 			o.Survey.TieBreaker = Unanswered
-			o.Promise.RideOut.Span, o.Heard.RideOut = c.rideOut, c.rideOut
-			o.ForceAfter, o.Unheard = c.forceAfter, c.unheard
-		}, func(d Decision) bool { return d.Duties.Force })
+			o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut = c.rideOut, c.rideOut
+			o.ForceAfter, o.EchoAge = c.forceAfter, c.unheard
+		}, func(d Decision) bool { return d.Actions.Force })
 		if got != c.want {
 			t.Errorf("%s: after %v, want %v", name, got, c.want)
 		}

@@ -19,27 +19,27 @@ type dependencies struct{ division.Dependencies }
 
 func readDependencies(v *effective.View) dependencies { return dependencies{division.Read(v)} }
 
-// within returns what a reach covers, except for data that could not be stopped: an unmanaged resource is using it, or one that
+// covered returns what a reach covers, except for data that could not be stopped: an unmanaged resource is using it, or one that
 // must stay with an unmanaged resource.
-func (d dependencies) within(reach Reach) ids {
-	fixed := d.Where(func(r effective.Resource) bool { return !managed(d.View, r) })
-	stuck := ids{}
-	for known := 0; known < len(fixed); {
-		known = len(fixed)
-		maps.Copy(fixed, d.Anchored.From(fixed))
-		inUse := d.Prerequisites.From(fixed)
-		stuck = d.Where(func(r effective.Resource) bool { return inUse[r.ID] && risk.MayShareData(d.View, r) })
-		maps.Copy(fixed, stuck)
+func (d dependencies) covered(reach Reach) ids {
+	immobile := d.Where(func(r effective.Resource) bool { return !managed(d.View, r) })
+	busyData := ids{}
+	for known := 0; known < len(immobile); {
+		known = len(immobile)
+		maps.Copy(immobile, d.Anchored.From(immobile))
+		inUse := d.Prerequisites.From(immobile)
+		busyData = d.Where(func(r effective.Resource) bool { return inUse[r.ID] && risk.MayShareData(d.View, r) })
+		maps.Copy(immobile, busyData)
 	}
-	return d.Where(func(r effective.Resource) bool { return !stuck[r.ID] && reach.Covers(d.View, r) })
+	return d.Where(func(r effective.Resource) bool { return !busyData[r.ID] && reach.Covers(d.View, r) })
 }
 
 // movable returns what a node takes from its peer: all within the reach that can run there without the rest.
 func (d dependencies) movable(reach Reach, taker string) ids {
-	within := d.within(reach)
+	covered := d.covered(reach)
 	banned := d.Where(func(r effective.Resource) bool { return reach == Addresses && d.bannedByName(r, taker) })
 	withBanned := d.Colocated.From(banned)
-	staying := d.Where(func(r effective.Resource) bool { return !within[r.ID] || banned[r.ID] || withBanned[r.ID] })
+	staying := d.Where(func(r effective.Resource) bool { return !covered[r.ID] || banned[r.ID] || withBanned[r.ID] })
 	anchored := d.Anchored.From(staying)
 	return d.Where(func(r effective.Resource) bool { return !staying[r.ID] && !anchored[r.ID] })
 }

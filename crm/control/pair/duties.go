@@ -2,8 +2,8 @@ package pair
 
 // This file says what must be so, or under way, in each state.
 
-// Duties are the orders for crm/node/pairloop.
-type Duties struct {
+// Actions are the orders for crm/node/pairloop.
+type Actions struct {
 	// Arm is the mark that must be on the disk, Ignore that the beats must promise the policy ignore.
 	Arm, Ignore bool
 	// Hold is what stops unless the daemon keeps renewing its own lease.
@@ -20,8 +20,8 @@ type Duties struct {
 	Fence bool
 	// AskPower asks for [Power].
 	AskPower bool
-	// Meet asks for talks with the peer, Knock for finding out whether it still accepts this machine.
-	Meet, Knock bool
+	// Meet asks for talks with the peer, CheckRevoked for finding out whether it still accepts this machine.
+	Meet, CheckRevoked bool
 	// Forget asks for the end of being dirty (rule P9).
 	Forget bool
 	// Force asks for killing what is given up and still runs (rule P20).
@@ -30,25 +30,25 @@ type Duties struct {
 	StopAll, Discard bool
 }
 
-// Duties returns the duties of a state that [State.After] does not change for these facts.
-func (s State) Duties(f Facts) Duties {
+// Actions returns the duties of a state that [State.After] does not change for these facts.
+func (s State) Actions(f Facts) Actions {
 	outsideTheLog := s.Secluded() || (s == Newcomer && (f.Dirty || f.JustClean))
-	aboutToArm := s == Newcomer && f.Seat == Voter
-	bootsAlone := s == Newcomer && f.Forsaken() && f.Takeover > Nothing
-	d := Duties{
-		Arm:      s.arms(f),
-		Ignore:   f.Armed || outsideTheLog || aboutToArm || s.leads(),
-		Withhold: s == Listening || (s.leads() && !f.Compared),
-		Survey:   s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
-		Ping:     s.needsSoloRideOut(f),
-		Beacon:   f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
-		Precheck: s == Together,
-		Fence:    s.mayFence(f) && f.Due,
-		Meet:     (s.Apart() || s == Meeting) && f.Contact == InTouch,
-		Knock:    s != Unpaired && !s.ousted() && f.peerIsAbsent(),
-		Forget:   f.Dirty && !s.Secluded(),
-		StopAll:  s.ousted(),
-		Discard:  s == Overruled && !f.Busy && f.peerLeads(),
+	aboutToArm := s == Newcomer && f.VoteRole == Voter
+	bootsAlone := s == Newcomer && f.PeerMissing() && f.Takeover > Nothing
+	d := Actions{
+		Arm:          s.arms(f),
+		Ignore:       f.Armed || outsideTheLog || aboutToArm || s.leads(),
+		Withhold:     s == Listening || (s.leads() && !f.Compared),
+		Survey:       s.Apart() || s == Listening || bootsAlone || f.PeerMayCount,
+		Ping:         s.needsSoloRideOut(f),
+		Beacon:       f.Survey.done() && (bootsAlone || (s.Apart() && s != Isolated)),
+		Precheck:     s == Together,
+		Fence:        s.mayFence(f) && f.Due,
+		Meet:         (s.Apart() || s == Meeting) && f.Contact == InTouch,
+		CheckRevoked: s != Unpaired && !s.evicted() && f.peerIsAbsent(),
+		Forget:       f.Dirty && !s.Secluded(),
+		StopAll:      s.evicted(),
+		Discard:      s == Overruled && !f.Busy && f.peerLeads(),
 	}
 	if s == Together || outsideTheLog {
 		d.Hold = f.Takeover
@@ -58,7 +58,7 @@ func (s State) Duties(f Facts) Duties {
 
 // mayFence says whether the machine fences when it is its turn.
 func (s State) mayFence(f Facts) bool {
-	armed := f.Armed || f.Without == ArmedFences
+	armed := f.Armed || f.DisabledRule == ArmedFences
 	return s.Apart() && f.Fencing && armed && !f.cutOff()
 }
 
@@ -66,12 +66,12 @@ func (s State) mayFence(f Facts) bool {
 func (s State) arms(f Facts) bool {
 	switch s {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
-		return f.Armed && f.Without == DisarmFirst
+		return f.Armed && f.DisabledRule == DisarmFirst
 	case Alone:
 		return f.Armed || f.Covered
 	case Newcomer:
-		peerStays := (f.Current && !f.Peer.Sole()) || f.Without == ArmOnEcho
-		return f.Seat == Voter && f.Covered && f.Contact == InTouch && peerStays
+		peerStays := (f.Current && !f.Peer.Sole()) || f.DisabledRule == ArmOnEcho
+		return f.VoteRole == Voter && f.Covered && f.Contact == InTouch && peerStays
 	case Meeting:
 		return f.Armed && !f.peerLeads()
 	}
@@ -91,11 +91,11 @@ const (
 )
 
 // Settle decides from the pulses that the two have exchanged. duplicates says that something runs on both.
-func (n Names) Settle(mine, its Pulse, duplicates bool) Settlement {
-	peer := its.stateFor(mine.History)
+func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
+	peer := theirs.stateFor(mine.History)
 	peerIsUndecided := peer.Secluded() && peer != Meeting
 	switch {
-	case its.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
+	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
 		return StayApart
 	case mine.State.Apart() && peer == Together && duplicates: // it has stood still, and meets as soon as it hears of this branch
 		return StayApart
@@ -107,7 +107,7 @@ func (n Names) Settle(mine, its Pulse, duplicates bool) Settlement {
 		return AskAgain
 	case !duplicates:
 		return ShareTheLog
-	case peer == Meeting && n.keepsItsCopy(mine, its):
+	case peer == Meeting && n.keepsItsCopy(mine, theirs):
 		return AskAgain
 	}
 	return StopDuplicates

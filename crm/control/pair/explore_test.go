@@ -17,15 +17,15 @@ type machine struct {
 	state       State
 	armed       bool
 	wanted      bool // the mark armed, as the last step wants it on the disk
-	seat        Seat
+	voteRole    VoteRole
 	promoting   bool // it has given the peer a vote, and the peer does not have that entry yet
 	knows       bool // its log has every acknowledged change
 	runs, own   bool
 	mayFence    bool
 	fence       shot
-	known       uint8 // the peer's boot when the device was asked
-	proof       bool  // what makes it Proven
-	last, wire  pulse // the newest that it has heard, and one that is on its way to it
+	known       uint8          // the peer's boot when the device was asked
+	proof       bool           // what makes it Proven
+	last, wire  modelHeartbeat // the newest that it has heard, and one that is on its way to it
 }
 
 type shot uint8
@@ -36,7 +36,7 @@ const (
 	hit // the peer has lost its power, and the device has not answered yet
 )
 
-type pulse struct {
+type modelHeartbeat struct {
 	sent          bool
 	state         State
 	boot          uint8
@@ -79,7 +79,7 @@ func (w world) mirrored() world {
 
 // shared says whether the log works with both.
 func (w *world) shared() bool {
-	return !slices.ContainsFunc(w.m[:], func(m machine) bool { return !m.on || m.state.Secluded() || m.seat != Voter || m.promoting })
+	return !slices.ContainsFunc(w.m[:], func(m machine) bool { return !m.on || m.state.Secluded() || m.voteRole != Voter || m.promoting })
 }
 
 // outdate is called when machine i resigns or its daemon starts: what the peer has heard of it so far is old.
@@ -91,7 +91,7 @@ func (w *world) outdate(i int) {
 func (w *world) restart(i int) {
 	m := &w.m[i]
 	m.mayFence = false
-	m.state, m.wanted, m.leaving, m.fence, m.known, m.proof, m.own, m.last = Unpaired, m.armed, false, noShot, 0, false, false, pulse{}
+	m.state, m.wanted, m.leaving, m.fence, m.known, m.proof, m.own, m.last = Unpaired, m.armed, false, noShot, 0, false, false, modelHeartbeat{}
 	w.outdate(i)
 }
 
@@ -104,14 +104,14 @@ func (w *world) powerOff(i int) {
 // step is one round of machine i's loop.
 func (w *world) step(i int, f Facts) {
 	m := &w.m[i]
-	f.Seat, f.Armed, f.Leaving, f.Peer, f.Current = m.seat, m.armed, m.leaving, m.last.state, m.last.echoes
+	f.VoteRole, f.Armed, f.Leaving, f.Peer, f.Current = m.voteRole, m.armed, m.leaving, m.last.state, m.last.echoes
 	f.Fencing, f.Due, f.TieBreaker = w.has&devices != 0, true, Answered
 	was := m.state
 	if m.state = was.After(f); m.state != was {
 		m.proof = (f.Fenced || f.Confirmed) && m.state == Proven
 		m.own = m.state.Apart() && (m.own || !was.Apart() && m.runs)
 	}
-	d := m.state.Duties(f)
+	d := m.state.Actions(f)
 	m.armed, m.wanted = m.armed || d.Arm, d.Arm
 	m.mayFence = d.Fence
 	if m.state == Resigned {
@@ -131,32 +131,32 @@ func (w world) moves(without Rule) (all []move) {
 			}
 		}
 		step := func(what string, f Facts) {
-			f.Without = without
+			f.DisabledRule = without
 			try(me.on, what, func(w *world, _, _ *machine) { w.step(i, f) })
 		}
-		leads := me.on && me.seat == OnlyVoter && !me.state.Secluded()
-		follows := peer.on && peer.seat != OnlyVoter && !peer.state.Secluded()
+		leads := me.on && me.voteRole == OnlyVoter && !me.state.Secluded()
+		follows := peer.on && peer.voteRole != OnlyVoter && !peer.state.Secluded()
 		step("misses its peer", Facts{Covered: leads})
 		step("is in touch", Facts{Contact: InTouch, Covered: leads || w.shared()})
 		if me.state.Apart() || me.state == Meeting && !peer.state.Apart() && (me.last.state != Alone || !me.runs) {
-			step("has met its peer", Facts{Contact: InTouch, Talk: Settled})
+			step("has met its peer", Facts{Contact: InTouch, MeetResult: Settled})
 		}
 		try(me.on && me.state != Unpaired, "sends a pulse", func(_ *world, me, peer *machine) {
 			if peer.on {
-				peer.wire = pulse{true, heardAs[me.state], me.boot, me.state != Resigned, me.last.fresh}
+				peer.wire = modelHeartbeat{true, heardAs[me.state], me.boot, me.state != Resigned, me.last.fresh}
 			}
 		})
 		try(me.on && me.wire.sent, "hears a pulse and acts on it", func(w *world, me, _ *machine) {
 			me.wire.boot = max(me.wire.boot, me.last.boot)
-			me.last, me.wire = me.wire, pulse{}
-			w.step(i, Facts{Contact: InTouch, Without: without})
+			me.last, me.wire = me.wire, modelHeartbeat{}
+			w.step(i, Facts{Contact: InTouch, DisabledRule: without})
 		})
 		try(me.on && !me.wanted, "disarms", func(_ *world, me, _ *machine) { me.armed = false })
-		try(me.state == Proven && me.seat != OnlyVoter, "goes alone", func(w *world, me, _ *machine) {
-			if me.seat, me.promoting = OnlyVoter, false; me.proof && int(w.record) == 1-i {
+		try(me.state == Proven && me.voteRole != OnlyVoter, "goes alone", func(w *world, me, _ *machine) {
+			if me.voteRole, me.promoting = OnlyVoter, false; me.proof && int(w.record) == 1-i {
 				w.record = -1
 			}
-			w.step(i, Facts{Without: without})
+			w.step(i, Facts{DisabledRule: without})
 		})
 
 		try(me.mayFence && me.fence == noShot && peer.boot == 0, "asks the device", func(_ *world, me, _ *machine) { me.fence, me.known = ordered, me.last.boot })
@@ -165,18 +165,20 @@ func (w world) moves(without Rule) (all []move) {
 		try(me.fence == hit, "gets the device's word", func(w *world, me, _ *machine) {
 			valid := me.last.boot <= me.known || without == VoidProof
 			me.fence, me.known = noShot, 0
-			w.step(i, Facts{Fenced: valid, Without: without})
+			w.step(i, Facts{Fenced: valid, DisabledRule: without})
 		})
-		try(me.on && !peer.on && me.knows && peer.seat != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{Confirmed: true, Without: without}) })
+		try(me.on && !peer.on && me.knows && peer.voteRole != OnlyVoter && !peer.promoting && w.has&people != 0, "is told that its peer is off", func(w *world, _, _ *machine) { w.step(i, Facts{Confirmed: true, DisabledRule: without}) })
 
 		try(leads, "acknowledges a change", func(_ *world, _, peer *machine) { peer.knows = false })
-		try(leads && follows, "sends its log", func(_ *world, me, peer *machine) { peer.seat, peer.knows, peer.promoting = Nonvoter, me.knows, false })
-		try(leads && follows && me.last.state != Resigned, "gives its peer a vote", func(_ *world, me, _ *machine) { me.seat, me.promoting = Voter, true })
+		try(leads && follows, "sends its log", func(_ *world, me, peer *machine) {
+			peer.voteRole, peer.knows, peer.promoting = Nonvoter, me.knows, false
+		})
+		try(leads && follows && me.last.state != Resigned, "gives its peer a vote", func(_ *world, me, _ *machine) { me.voteRole, me.promoting = Voter, true })
 		try(me.on && me.promoting && !me.state.Secluded() && follows, "commits that vote", func(_ *world, me, peer *machine) {
-			me.promoting, peer.promoting, peer.seat, peer.knows = false, false, Voter, me.knows
+			me.promoting, peer.promoting, peer.voteRole, peer.knows = false, false, Voter, me.knows
 		})
 
-		orders := w.shared() || leads || peer.on && peer.seat == OnlyVoter && !peer.state.Secluded() && !me.state.Secluded() && me.on && me.seat == Nonvoter
+		orders := w.shared() || leads || peer.on && peer.voteRole == OnlyVoter && !peer.state.Secluded() && !me.state.Secluded() && me.on && me.voteRole == Nonvoter
 		try(orders && w.record < 0, "starts the resource", func(w *world, me, peer *machine) {
 			me.runs, w.record, peer.last.boot = true, int8(i), me.boot // the log has its boot before any order
 		})
@@ -198,9 +200,9 @@ func (w world) moves(without Rule) (all []move) {
 func (w world) broken() string {
 	a, b := w.m[0], w.m[1]
 	switch {
-	case a.seat == OnlyVoter && !a.knows || b.seat == OnlyVoter && !b.knows:
+	case a.voteRole == OnlyVoter && !a.knows || b.voteRole == OnlyVoter && !b.knows:
 		return "an acknowledged change is lost"
-	case a.seat == OnlyVoter && b.seat == OnlyVoter:
+	case a.voteRole == OnlyVoter && b.voteRole == OnlyVoter:
 		return "both are alone"
 	case a.runs && b.runs:
 		return "the resource runs twice"
@@ -211,7 +213,7 @@ func (w world) broken() string {
 // explore visits every world, nearest first. It returns how many there are, and the shortest story that breaks a claim or after which the
 // two never come together again by themselves.
 func explore(has parts, faults int8, without Rule) (int, string) {
-	m := machine{on: true, state: Together, armed: true, wanted: true, seat: Voter, knows: true, last: pulse{true, Together, 0, true, true}}
+	m := machine{on: true, state: Together, armed: true, wanted: true, voteRole: Voter, knows: true, last: modelHeartbeat{true, Together, 0, true, true}}
 	type visit struct {
 		world
 		from  int32

@@ -2,15 +2,15 @@ package pair
 
 // This file has what the next state depends on, and names the conditions of the rules.
 
-// Seat is a machine's place in the newest configuration of its own log.
-type Seat uint8
+// VoteRole is a machine's place in the newest configuration of its own log.
+type VoteRole uint8
 
 // The seats.
 const (
-	NoPair    Seat = iota // there are not exactly two servers
-	Nonvoter              // only the peer votes
-	Voter                 // both vote
-	OnlyVoter             // the peer does not vote
+	NoPair    VoteRole = iota // there are not exactly two servers
+	Nonvoter                  // only the peer votes
+	Voter                     // both vote
+	OnlyVoter                 // the peer does not vote
 )
 
 // Contact is how the two hear each other.
@@ -23,20 +23,20 @@ const (
 	InTouch         // each hears the other
 )
 
-// Talk is the outcome of the newest attempt to meet the peer, made in the present state.
-type Talk uint8
+// MeetResult is the outcome of the newest attempt to meet the peer, made in the present state.
+type MeetResult uint8
 
 // The outcomes.
 const (
-	Untried   Talk = iota
-	Unreached      // the peer does not answer by TCP or is still stopping (rule P19), or one of the two cannot write to its disk
-	Unsettled      // the peer is still on its branch, or something runs twice
+	Untried   MeetResult = iota
+	Unreached            // the peer does not answer by TCP or is still stopping (rule P19), or one of the two cannot write to its disk
+	Unsettled            // the peer is still on its branch, or something runs twice
 	Settled
 )
 
 // Facts is what a [Machine] concludes from its observations so far.
 type Facts struct {
-	Seat Seat
+	VoteRole VoteRole
 	// Armed is the mark of rule P2 as it is on the disk, Dirty that of rule P9.
 	Armed, Dirty bool
 	// JustClean says that it was dirty until a moment ago, so that no DC may have granted it a lease yet.
@@ -61,15 +61,15 @@ type Facts struct {
 	PeerMayCount bool
 	// Current says that the peer sent that pulse after it had heard that this machine does not resign (rule P5).
 	Current bool
-	// Older says that the peer sends no pulses: it runs a release before 1.0.0.
-	Older bool
-	// Disowned says that the peer has removed this machine from the cluster.
-	Disowned bool
+	// PeerTooOld says that the peer sends no pulses: it runs a release before 1.0.0.
+	PeerTooOld bool
+	// Revoked says that the peer has removed this machine from the cluster.
+	Revoked bool
 	// Compared says that the two histories have been compared, Superseded that this machine's has lost (rules P10 and P12).
 	Compared, Superseded bool
 	// Fenced says that a device has ended the peer's newest known boot, Confirmed that an administrator has, or says so.
 	Fenced, Confirmed bool
-	Talk              Talk
+	MeetResult        MeetResult
 
 	// Fencing and Takeover are the cluster's options, as far as maintenance leaves them in force.
 	Fencing  bool
@@ -83,10 +83,10 @@ type Facts struct {
 	Spared bool
 	// Withdrawn says that this machine neither sends nor hears pulses, so that its peer takes over (rule P23).
 	Withdrawn bool
-	// Outclaimed says that somebody else answers for an address of this machine, which must give way.
-	Outclaimed bool
-	// Outdone says that the peer has the better networks, GivesWay that it is to have the addresses (rule P24).
-	Outdone, GivesWay bool
+	// LostAddressConflict says that somebody else answers for an address of this machine, which must give way.
+	LostAddressConflict bool
+	// PeerBetterConnected says that the peer has the better networks, GivesWay that it is to have the addresses (rule P24).
+	PeerBetterConnected, GivesWay bool
 	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).
 	Limit Limit
 	// Stops and PeerStops keep the two from sharing a log (rule P19). The peer's count only while it is heard.
@@ -96,7 +96,7 @@ type Facts struct {
 	// RidingOut says that the parting may still turn out to be a hiccup, so that nobody is alerted. Unnoticed says that it has just ended so.
 	RidingOut, Unnoticed bool
 
-	Without Rule // for tests
+	DisabledRule Rule // for tests
 }
 
 // peerIs says whether the peer is heard to be in a state.
@@ -111,8 +111,8 @@ func (f Facts) peerIsAbsent() bool { return f.Contact == Silent || f.Peer == Unp
 // peerServesElsewhere says that the peer runs services in a cluster that is not this pair.
 func (f Facts) peerServesElsewhere() bool { return f.peerIs(Unpaired) && f.PeerBusy }
 
-// Forsaken says that the peer has had its time to boot, and is absent.
-func (f Facts) Forsaken() bool { return f.Idle && f.peerIsAbsent() }
+// PeerMissing says that the peer has had its time to boot, and is absent.
+func (f Facts) PeerMissing() bool { return f.Idle && f.peerIsAbsent() }
 
 // cutOff says that this machine reaches neither its peer nor a tie-breaker.
 func (f Facts) cutOff() bool { return f.Contact != InTouch && f.TieBreaker == Unanswered }
@@ -128,7 +128,7 @@ func (f Facts) proven() bool {
 	if f.Confirmed || f.PeerHasWithdrawn() {
 		return true
 	}
-	accepts := f.Armed || f.Without == ArmedAccepts
+	accepts := f.Armed || f.DisabledRule == ArmedAccepts
 	return accepts && (f.Fenced || f.peerIs(Resigned))
 }
 
@@ -142,7 +142,7 @@ func (f Facts) connected() bool { return f.TieBreaker == Answered && !f.NoCarrie
 
 // MayTake is rule P7.
 func (f Facts) MayTake() bool {
-	vacant := f.Addresses == Unanswered || f.Without == AskTheWire
+	vacant := f.Addresses == Unanswered || f.DisabledRule == AskTheWire
 	return f.Takeover > Nothing && f.peerIsOut() && f.connected() && vacant
 }
 
@@ -163,16 +163,16 @@ func (f Facts) nobodyServes() bool {
 	return f.Idle && connected && f.Addresses == Unanswered
 }
 
-// Unreplaced says that there is no sign of a peer that an administrator has let take over while this machine's daemon was stopped.
-func (f Facts) Unreplaced() bool {
+// PeerHasNotTakenOver says that there is no sign of a peer that an administrator has let take over while this machine's daemon was stopped.
+func (f Facts) PeerHasNotTakenOver() bool {
 	if f.Contact == Silent {
 		return f.nobodyServes()
 	}
 	return f.Peer.Apart()
 }
 
-// home is the state of a machine that shares the log with its peer.
-func (f Facts) home() State {
+// sharedLogState is the state of a machine that shares the log with its peer.
+func (f Facts) sharedLogState() State {
 	if f.Armed {
 		return Together
 	}

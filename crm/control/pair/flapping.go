@@ -24,8 +24,8 @@ type absence struct {
 	vacant, connected, disconnected bool
 }
 
-// follow lets time pass, and returns [Verdicts.PeerFlaps].
-func (a *flapping) follow(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
+// update lets time pass, and returns [Assessments.PeerFlaps].
+func (a *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
 	span := o.PeerPromise.RideOut.Span
 	if !f.Armed || f.Withdrawn || o.PeerBoot != a.peerBoot {
 		*a = flapping{peerBoot: o.PeerBoot}
@@ -38,7 +38,7 @@ func (a *flapping) follow(elapsed time.Duration, o Observation, f Facts, t lease
 		}
 		a.absence = absence{}
 	} else {
-		a.absence.follow(elapsed, o)
+		a.absence.update(elapsed, o)
 	}
 	began := a.now - a.absence.lasted
 	excessive := a.absences.With(began, began, span).Excessive(span)
@@ -48,7 +48,7 @@ func (a *flapping) follow(elapsed time.Duration, o Observation, f Facts, t lease
 	return excessive
 }
 
-func (a *absence) follow(elapsed time.Duration, o Observation) {
+func (a *absence) update(elapsed time.Duration, o Observation) {
 	a.lasted += elapsed
 	thirdHost := o.Survey.Neighbour
 	if len(o.Settings.TieBreakers) > 0 {
@@ -61,20 +61,20 @@ func (a *absence) follow(elapsed time.Duration, o Observation) {
 
 // isPeersFault is false if only the link was down, or this machine's network too, or if the peer served nobody.
 func (a absence) isPeersFault(o Observation) bool {
-	admitted := o.Heard.State == Isolated && o.Heard.Busy && !o.Order.Heavier && !o.Order.Unsure
+	admitted := o.PeerHeartbeat.State == Isolated && o.PeerHeartbeat.Busy && !o.Order.Heavier && !o.Order.Unsure
 	return a.connected && !a.disconnected && (a.vacant || admitted)
 }
 
 // mustWithdraw says whether this machine accepts the peer's verdict. It does not if it has the same one of the peer, or if nothing would fail over.
-func (o Observation) mustWithdraw(own Verdicts) bool {
-	blamed := o.Contact == InTouch && !o.Excused && o.Heard.PeerFlaps && !own.PeerFlaps
+func (o Observation) mustWithdraw(own Assessments) bool {
+	blamed := o.Contact == InTouch && !o.Excused && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
 	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.Pinned
-	return blamed && failsOver && o.Armed && o.Seat == Voter && o.Runs.Active > 0
+	return blamed && failsOver && o.Armed && o.VoteRole == Voter && o.Runs.Active > 0
 }
 
 // withdrawsFor is long enough for the peer to take over. It ends because the peer may fail to.
 func (o Observation) withdrawsFor(t lease.Timing) time.Duration {
-	span := 2*(t.DetectWithin+o.leavesFor()) + t.Patience // one ride-out until the addresses fall silent, and one of the peer's
+	span := 2*(t.DetectWithin+o.peerRideOut()) + t.Patience // one ride-out until the addresses fall silent, and one of the peer's
 	if o.Settings.Takeover == Everything {
 		span += o.Promise.GiveUp
 	}

@@ -26,13 +26,13 @@ func TestWhoIsBlamedForFlapping(t *testing.T) {
 		o, f := atRest(eitherName[0]), Facts{Armed: true}
 		o.PeerPromise.RideOut.Span = usualRideOut
 		for range 10 {
-			account.follow(c.contact, o, f, lease.Default())
+			account.update(c.contact, o, f, lease.Default())
 			o.Contact = Silent
 			for _, o.Survey = range c.surveys {
-				account.follow(2*s, o, f, lease.Default())
+				account.update(2*s, o, f, lease.Default())
 			}
 			o.Contact = InTouch
-			blamed = account.follow(0, o, f, lease.Default())
+			blamed = account.update(0, o, f, lease.Default())
 		}
 		if blamed != c.blamed {
 			t.Errorf("%s: blamed is %v", name, blamed)
@@ -53,7 +53,7 @@ func TestWithdrawalNeedsASuccessorAndEnds(t *testing.T) {
 		o := atRest(eitherName[0])
 		o.Settings = c.settings
 		o.Runs.Active = 1
-		o.Heard.PeerFlaps = true
+		o.PeerHeartbeat.PeerFlaps = true
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
 		if d := m.Step(0, o); d.Facts.Withdrawn != c.withdraws || d.State.Apart() != c.withdraws {
 			t.Errorf("%s: withdrawn is %v in the state %s", name, d.Facts.Withdrawn, d.State)

@@ -12,21 +12,21 @@ import (
 type Side struct {
 	Name    string
 	Promise lease.Record
-	Runs    Standing
+	Runs    Rank
 	// Own is [Scope.Own].
 	Own map[string]bool
 }
 
-// Prospect is what the survivor does. Times count from the death.
-type Prospect struct {
+// Prediction is what the survivor does. Times count from the death.
+type Prediction struct {
 	// Scopes are those with which it takes something before it fences.
-	Scopes []Widening
+	Scopes []ScopeChange
 	// Fences is when it begins to fence at the latest; 0 for never.
 	Fences time.Duration
 }
 
-// Widening is the beginning of a scope.
-type Widening struct {
+// ScopeChange is the beginning of a scope.
+type ScopeChange struct {
 	After time.Duration
 	Scope Scope
 }
@@ -35,45 +35,45 @@ type Widening struct {
 func (r Report) BothArmed() bool { return r.State == Together && r.Facts.peerIs(Together) }
 
 // Foresee assumes that the survivor's network works, and that no fence device reports the peer as off.
-func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prospect {
-	p := foresee(t, aftermath(s, survivor, dead, false), survivor.Own)
+func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
+	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own)
 	if s.Fencing { // a second link changes the order of the turns
-		p.Fences = max(p.Fences, foresee(t, aftermath(s, survivor, dead, true), survivor.Own).Fences)
+		p.Fences = max(p.Fences, foresee(t, afterDeath(s, survivor, dead, true), survivor.Own).Fences)
 	}
 	return p
 }
 
-// aftermath is what the survivor observes.
-func aftermath(s Settings, survivor, dead Side, secondLink bool) Observation {
-	standing := func(side Side) Standing {
+// afterDeath is what the survivor observes.
+func afterDeath(s Settings, survivor, dead Side, secondLink bool) Observation {
+	rank := func(side Side) Rank {
 		side.Runs.HasThirdHost = s.hasThirdHost(secondLink)
 		side.Runs.RideOut = side.Promise.RideOut.Span
 		return side.Runs
 	}
 	o := Observation{
-		Names: Names{Self: survivor.Name, Peer: dead.Name}, Settings: s, Seat: Voter, Armed: true, Runs: survivor.Runs,
+		Names: Names{Self: survivor.Name, Peer: dead.Name}, Settings: s, VoteRole: Voter, Armed: true, Runs: survivor.Runs,
 		Promise: survivor.Promise, PeerPromise: dead.Promise, AllLinksSilent: secondLink,
 		Survey: Survey{Addresses: Unanswered, Neighbour: Answered, Vacant: dead.Runs.HasAddress},
 	}
 	if len(s.TieBreakers) > 0 {
 		o.Survey.TieBreaker = Answered
 	}
-	o.Order = o.order(standing(survivor), standing(dead))
+	o.Order = o.order(rank(survivor), rank(dead))
 	return o
 }
 
 // horizon is the wait beyond which nothing counts as automatic.
 const horizon = 24 * time.Hour
 
-func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prospect) {
+func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) {
 	m := Machine{timing: &t, state: Together, race: newRace()}
 	scope := Scope{Self: o.Self, Peer: o.Peer, Own: own}
 	var step time.Duration
-	for o.Unheard = o.missedAfter(t); o.Unheard < horizon; o.Unheard += step {
+	for o.EchoAge = o.missedAfter(t); o.EchoAge < horizon; o.EchoAge += step {
 		d := m.Step(step, o)
-		next := d.State.Scope(scope, d.Facts, d.Ripe)
+		next := d.State.Scope(scope, d.Facts, d.DataWaitOver)
 		if next.Takes != scope.Takes || next.Limit != scope.Limit {
-			p.Scopes = append(p.Scopes, Widening{After: o.Unheard, Scope: next})
+			p.Scopes = append(p.Scopes, ScopeChange{After: o.EchoAge, Scope: next})
 		}
 		scope = next
 		if scope.PeersQuick != 0 { // an address that it has taken is no sign of death any more
@@ -82,12 +82,12 @@ func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prospect) {
 		widest := scope.Takes == o.Settings.Takeover && !scope.OnlyQuick
 		switch {
 		case d.Facts.Due:
-			p.Fences = o.Unheard
+			p.Fences = o.EchoAge
 			return p
 		case widest && !o.Settings.Fencing:
 			return p
 		}
-		step = min(o.Unheard/100, d.FenceWithin/2) // exact to a per cent, and no turn is missed
+		step = min(o.EchoAge/100, d.FenceWithin/2) // exact to a per cent, and no turn is missed
 		if d.TakesIn > 0 {
 			step = min(step, d.TakesIn)
 		}

@@ -23,8 +23,8 @@ type parting struct {
 	quiet, peerAlerted bool
 }
 
-// follow fills in Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved says that a quick resource has.
-func (p *parting) follow(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
+// update fills in Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved says that a quick resource has.
+func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
 	span := o.Order.RideOut
 	if !was.Secluded() {
 		*p = parting{quiet: was == Together && d.State.Secluded() && !d.Facts.Stuck}
@@ -34,9 +34,9 @@ func (p *parting) follow(elapsed time.Duration, was State, moved bool, o Observa
 	if d.State.Apart() && o.Contact != InTouch {
 		p.silence = p.lasted + t.DetectWithin
 	}
-	if o.Contact != Silent && o.Heard.State.Apart() {
+	if o.Contact != Silent && o.PeerHeartbeat.State.Apart() {
 		p.mutual = true
-		p.peerAlerted = p.peerAlerted || !o.Heard.RidingOut
+		p.peerAlerted = p.peerAlerted || !o.PeerHeartbeat.RidingOut
 	}
 	inTime := span > 0 && p.silence < span+t.DetectWithin
 	mayMeet := (d.State.Apart() || d.State == Meeting) && p.lasted < span+t.Patience
@@ -47,6 +47,6 @@ func (p *parting) follow(elapsed time.Duration, was State, moved bool, o Observa
 			d.Hiccup = Hiccup{Length: p.silence, RideOut: span, Mutual: p.mutual}
 		}
 	}
-	p.quiet = p.quiet && inTime && mayMeet && !moved && !d.Duties.Fence && !d.Facts.Withdrawn
+	p.quiet = p.quiet && inTime && mayMeet && !moved && !d.Actions.Fence && !d.Facts.Withdrawn
 	d.Facts.RidingOut = p.quiet
 }

@@ -25,7 +25,7 @@ const afterABoot = 100 * 365 * 24 * time.Hour
 func (h History) restored(peer History) bool { return h.Fork != 0 && h.Fork < peer.Shared }
 
 // stateFor is the sender's state as a machine with a history must take it: one that is about to be overruled leads nobody.
-func (p Pulse) stateFor(own History) State {
+func (p Heartbeat) stateFor(own History) State {
 	if p.State.leads() && p.History.restored(own) {
 		return Listening
 	}
@@ -33,25 +33,25 @@ func (p Pulse) stateFor(own History) State {
 }
 
 // superseded says whether this machine must give up its log. mine is what it says about itself.
-func (o Observation) superseded(mine Pulse) bool {
-	its := o.Heard
-	lostEntries := o.Armed && o.Seat == Voter && o.LastIndex < its.History.Shared
-	rivals := o.Seat == OnlyVoter && (its.State.leads() || its.State == Listening)
+func (o Observation) superseded(mine Heartbeat) bool {
+	theirs := o.PeerHeartbeat
+	lostEntries := o.Armed && o.VoteRole == Voter && o.LastIndex < theirs.History.Shared
+	bothAlone := o.VoteRole == OnlyVoter && (theirs.State.leads() || theirs.State == Listening)
 	switch {
-	case o.Contact == Silent, its.State.ousted():
+	case o.Contact == Silent, theirs.State.evicted():
 		return false
-	case o.Outlived != 0, lostEntries, mine.History.restored(its.History):
+	case o.Outlived != 0, lostEntries, mine.History.restored(theirs.History):
 		return true
-	case !rivals, its.History.restored(mine.History):
+	case !bothAlone, theirs.History.restored(mine.History):
 		return false
-	case its.Brief: // it goes by the time of day, and both must come to the same result
-		return cmp.Or(cmp.Compare(its.Since, mine.Since), cmp.Compare(o.Self, o.Peer)) > 0
-	case mine.History.Fork == 0, its.History.Fork == 0:
+	case theirs.Legacy: // it goes by the time of day, and both must come to the same result
+		return cmp.Or(cmp.Compare(theirs.Since, mine.Since), cmp.Compare(o.Self, o.Peer)) > 0
+	case mine.History.Fork == 0, theirs.History.Fork == 0:
 		return false
-	case mine.State.leads() != its.State.leads():
-		return its.State.leads()
-	case mine.History.Fresh != its.History.Fresh:
-		return its.History.Fresh
+	case mine.State.leads() != theirs.State.leads():
+		return theirs.State.leads()
+	case mine.History.Fresh != theirs.History.Fresh:
+		return theirs.History.Fresh
 	}
-	return cmp.Or(cmp.Compare(its.History.Waited, mine.History.Waited), cmp.Compare(o.Self, o.Peer)) > 0
+	return cmp.Or(cmp.Compare(theirs.History.Waited, mine.History.Waited), cmp.Compare(o.Self, o.Peer)) > 0
 }

@@ -55,8 +55,8 @@ func hasHold(configuration *cib.Element) bool {
 // Holds are those that a branch has taken.
 type Holds []Hold
 
-// heldBy returns the holds that name a node, and the configuration without them.
-func heldBy(node string, configuration *cib.Element) (own Holds, rest *cib.Element) {
+// splitHolds returns the holds that name a node, and the configuration without them.
+func splitHolds(node string, configuration *cib.Element) (own Holds, rest *cib.Element) {
 	rest = prune(configuration, func(e *cib.Element) bool {
 		h, ok := readHold(e)
 		if !ok || h.Node != node {
@@ -68,10 +68,10 @@ func heldBy(node string, configuration *cib.Element) (own Holds, rest *cib.Eleme
 	return own, rest
 }
 
-// Asked returns the holds that a change asks for; none if it does anything else. A change that only raises the version renews this machine's holds.
-func (s Scope) Asked(before, after *cib.CIB) Holds {
-	had, was := heldBy(s.Self, before.Configuration())
-	has, is := heldBy(s.Self, after.Configuration())
+// RequestedHolds returns the holds that a change asks for; none if it does anything else. A change that only raises the version renews this machine's holds.
+func (s Scope) RequestedHolds(before, after *cib.CIB) Holds {
+	had, was := splitHolds(s.Self, before.Configuration())
+	has, is := splitHolds(s.Self, after.Configuration())
 	onlyAdds := len(had.without(has)) == 0 && cib.Equal(was, is) && cib.Equal(before.Status(), after.Status())
 	switch {
 	case !onlyAdds:

@@ -33,7 +33,7 @@ func TestWhichHoldsABranchTakes(t *testing.T) {
 		before := onPaper(t, "a", promotable+c.logged)
 		scope := scopeOn(before, c.on)
 		scope.Takes = c.takes
-		asked := scope.Asked(before, reconfigured(t, before.Root(), c.change))
+		asked := scope.RequestedHolds(before, reconfigured(t, before.Root(), c.change))
 		got, err := scope.Grant(nil, asked, effective.Read(before.Root(), paperTime), c.takeover)
 		if (len(got) == 1) != c.granted {
 			t.Errorf("%s: %v, %v", name, got, err)
@@ -53,7 +53,7 @@ func TestOutdatedDiskIsNotPromoted(t *testing.T) {
 }
 
 func TestThePromotedMachineKeepsTheHold(t *testing.T) {
-	own, _ := heldBy("b", onPaper(t, "b", promotable+holdFor+"b").Configuration())
+	own, _ := splitHolds("b", onPaper(t, "b", promotable+holdFor+"b").Configuration())
 	for _, c := range []struct {
 		logged         string
 		promoted, wins bool
@@ -64,8 +64,8 @@ func TestThePromotedMachineKeepsTheHold(t *testing.T) {
 		{"", false, false},
 	} {
 		root := own.Replay(effective.Read(onPaper(t, "a", c.logged).Root(), paperTime), map[string]bool{"app": c.promoted})
-		got, _ := heldBy("b", root)
-		peers, _ := heldBy("a", root)
+		got, _ := splitHolds("b", root)
+		peers, _ := splitHolds("a", root)
 		if slices.Equal(got, own) != c.wins || len(got)+len(peers) > 1 {
 			t.Errorf("%+v: %v and %v", c, got, peers)
 		}

@@ -28,11 +28,11 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 		s.Takes, s.Vacancy = Nothing, Vacancy{}
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
-	hidden := s.inTheWayElsewhere(c, d)
+	hidden := s.remoteDependents(c, d)
 	stranded := d.Colocated.From(hidden)
-	maps.Copy(hidden, s.inTheWayHere(c, d, givenUp))
+	maps.Copy(hidden, s.localConflicts(c, d, givenUp))
 
-	startable := s.withVacated(d, d.within(s.Takes))
+	startable := s.withVacated(d, d.covered(s.Takes))
 	meta := map[string][2]string{}
 	constraints := cmp.Or(c.Section("constraints"), cib.New("constraints"))
 	for _, id := range division.PrimitivesIn(d.View.Config.Resources...) {
@@ -53,7 +53,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 
 	stamp := command.OwnEntry("", s.Self, now)
 	entries := forget(c, d.View, s.Self, hidden, stamp)
-	for _, node := range s.others(c) {
+	for _, node := range s.otherNodes(c) {
 		entries = append(entries, freeze(c, node, stamp)...)
 		entries = append(entries, forget(c, d.View, node, givenUp, stamp)...) // it would be in maintenance with that node, and never stop here
 		entries = append(entries, forget(c, d.View, node, hidden, stamp)...)
@@ -68,18 +68,18 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	return input
 }
 
-// others are the peer and the auxiliaries. None of them takes orders from a branch.
-func (s Scope) others(c *cib.CIB) []string {
+// otherNodes are the peer and the auxiliaries. None of them takes orders from a branch.
+func (s Scope) otherNodes(c *cib.CIB) []string {
 	auxiliaries := slices.DeleteFunc(command.NodeNames(c), func(node string) bool { return node == s.Self || node == s.Peer })
 	return append([]string{s.Peer}, auxiliaries...)
 }
 
-// inTheWayElsewhere returns the resources of the others that depend on one of this machine. The scheduler would wait for ever for them to stop.
-func (s Scope) inTheWayElsewhere(c *cib.CIB, d dependencies) ids {
+// remoteDependents returns the resources of the others that depend on one of this machine. The scheduler would wait for ever for them to stop.
+func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	here, _ := s.primitives(d.View)
 	maps.Copy(here, s.movable(d))
 	dependents, there := d.Dependents.From(here), ids{}
-	for _, node := range s.others(c) {
+	for _, node := range s.otherNodes(c) {
 		maps.Copy(there, mayRun(c, d.View, node))
 	}
 	return d.Where(func(r effective.Resource) bool {
@@ -88,9 +88,9 @@ func (s Scope) inTheWayElsewhere(c *cib.CIB, d dependencies) ids {
 	})
 }
 
-// inTheWayHere keeps a resource that stays from stopping with a prerequisite that is given up. The scheduler never sees
+// localConflicts keeps a resource that stays from stopping with a prerequisite that is given up. The scheduler never sees
 // both: first only the prerequisite, until that has stopped, and from then on only the resource.
-func (s Scope) inTheWayHere(c *cib.CIB, d dependencies, givenUp ids) ids {
+func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 	own, _ := s.primitives(d.View)
 	dependents := d.Dependents.From(givenUp)
 	kept := d.Where(func(r effective.Resource) bool { return own[r.ID] && dependents[r.ID] && !givenUp[r.ID] && mayHide(r) })

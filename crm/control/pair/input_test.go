@@ -144,7 +144,7 @@ func TestOneMachineTakesWhatTheOtherGivesUp(t *testing.T) {
 
 func TestAContestedAddressIsReleasedWhateverItIsColocatedWith(t *testing.T) {
 	c := onPaper(t, "a", "group g app vip")
-	scope := Yielded.Scope(scopeOn(c, "a"), Facts{Takeover: Addresses, Outclaimed: true}, false)
+	scope := Yielded.Scope(scopeOn(c, "a"), Facts{Takeover: Addresses, LostAddressConflict: true}, false)
 	scope = Yielded.Scope(scope, Facts{Takeover: Addresses}, false)
 	if got := played(t, scope, c); got != "-vip" {
 		t.Errorf("got %q", got)

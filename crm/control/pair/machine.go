@@ -13,7 +13,7 @@ type Observation struct {
 	Names
 	Settings Settings
 
-	Seat Seat
+	VoteRole VoteRole
 	// Armed and Dirty are the marks as they are on the disk.
 	Armed, Dirty bool
 	History      History
@@ -34,19 +34,19 @@ type Observation struct {
 	Held, Unspared, StopFailed bool
 	// Promise and PeerPromise are those in the log.
 	Promise, PeerPromise lease.Record
-	Runs                 Standing
+	Runs                 Rank
 	Leaving              bool
 	// ForceAfter is the time that a deadline leaves for stops in good order; 0 without one.
 	ForceAfter time.Duration
 
-	Hearing
-	Talk           Talk
+	ContactState
+	MeetResult     MeetResult
 	Links          int
 	AllLinksSilent bool
-	Disowned       bool
+	Revoked        bool
 	Survey         Survey
 	Ping           Ping
-	Sighting       Sighting
+	PeerBeacon     PeerBeacon
 	// Precheck is what the third hosts answered while the two were together.
 	Precheck Survey
 
@@ -77,19 +77,19 @@ type Proof struct {
 
 // Decision is the outcome of a step.
 type Decision struct {
-	State  State
-	Facts  Facts
-	Duties Duties
-	// Ripe says that the peer has had its time to stop what this machine takes.
-	Ripe bool
+	State   State
+	Facts   Facts
+	Actions Actions
+	// DataWaitOver says that the peer has had its time to stop what this machine takes.
+	DataWaitOver bool
 	// TakesIn is how long it is until it takes data; 0 unless that wait is running.
 	TakesIn time.Duration
 	// FenceWithin is how soon an attempt to fence must reach the device; after that the turn is too far gone.
 	FenceWithin time.Duration
 	// TurnLasts is for how much longer a fence agent of this machine may run; 0 outside its turns.
 	TurnLasts time.Duration
-	// Curfew is for [Duties.Hold].
-	Curfew Curfew
+	// RideOutCap is for [Duties.Hold].
+	RideOutCap RideOutCap
 	// Hiccup is one to report now, unless its length is 0.
 	Hiccup Hiccup
 	// Announce asks for telling the network again that the addresses are here.
@@ -99,8 +99,8 @@ type Decision struct {
 	Shared uint64
 	// Beacon is for [Duties.Beacon].
 	Beacon Beacon
-	// Pulse is the one to send, before [Detector.Next] has numbered it.
-	Pulse Pulse
+	// Heartbeat is the one to send, before [Detector.Next] has numbered it.
+	Heartbeat Heartbeat
 }
 
 // countdown is the time that is left of a wait.
@@ -116,17 +116,17 @@ func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration)
 
 func (c countdown) over() bool { return c == 0 }
 
-// Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.Greeting] until the log has been read. From
-// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Duties], and send its pulse.
+// Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.StartupHeartbeat] until the log has been read. From
+// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Actions], and send its pulse.
 //
 // It never acts or reads a clock, and belongs to one goroutine. Copies of it are independent, and can be compared.
 type Machine struct {
-	timing  *lease.Timing
-	without Rule
+	timing       *lease.Timing
+	disabledRule Rule
 
 	state    State
 	peer     State // as last heard
-	standing Standing
+	rank     Rank
 	peerBoot uint64 // when the two parted
 	compared bool
 	parted   time.Duration // for how long it has been secluded
@@ -150,24 +150,24 @@ type Machine struct {
 	comparison   comparison
 	reachability reachabilityMeter
 	flapping     flapping
-	verdicts     Verdicts
+	assessments  Assessments
 	race         race
 }
 
 // Start makes the machine of a daemon that finds this seat and mark on its disk, and its decision until the first step.
-func Start(t lease.Timing, seat Seat, armed bool, without Rule) (Machine, Decision) {
-	m := Machine{timing: &t, without: without, state: initial(seat, armed), boot: countdown(bootWait(t)), race: newRace()}
-	duties := Duties{Arm: armed, Ignore: armed || seat == OnlyVoter, Withhold: seat == OnlyVoter}
-	return m, Decision{State: m.state, Duties: duties}
+func Start(t lease.Timing, role VoteRole, armed bool, disabledRule Rule) (Machine, Decision) {
+	m := Machine{timing: &t, disabledRule: disabledRule, state: initial(role, armed), boot: countdown(bootWait(t)), race: newRace()}
+	actions := Actions{Arm: armed, Ignore: armed || role == OnlyVoter, Withhold: role == OnlyVoter}
+	return m, Decision{State: m.state, Actions: actions}
 }
 
 // bootWait is how long a daemon that has just started listens for its peer before it serves alone.
 func bootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
 
-// Greeting is the pulse of a daemon that has not read its log yet, and so cannot make a step.
-func (m *Machine) Greeting(o Observation) Pulse {
-	p := m.pulse(o)
-	p.Standing = o.Runs
+// StartupHeartbeat is the pulse of a daemon that has not read its log yet, and so cannot make a step.
+func (m *Machine) StartupHeartbeat(o Observation) Heartbeat {
+	p := m.heartbeat(o)
+	p.Rank = o.Runs
 	p.RideOut = o.Promise.RideOut.Span
 	p.Echo = Stamp{} // it has acted on nothing
 	if p.State == Unpaired {
@@ -180,31 +180,31 @@ func (m *Machine) Greeting(o Observation) Pulse {
 func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	was := m.state
 	f := Facts{
-		Seat: o.Seat, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, Talk: o.Talk,
-		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), Without: m.without,
+		VoteRole: o.VoteRole, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, MeetResult: o.MeetResult,
+		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), DisabledRule: m.disabledRule,
 	}
-	m.judgeFlapping(elapsed, o, &f)
+	m.updateFlapping(elapsed, o, &f)
 	f.PeerMayCount = o.peerMayCount()
 	grantIsVoid := f.PeerMayCount && o.Survey.TieBreaker == Unanswered
 	if grantIsVoid || f.Withdrawn {
 		o.Contact = Silent
 	}
-	m.judgeLog(elapsed, o, &f)
-	m.judgePeer(elapsed, o, &f)
-	m.takeover.judgeNetwork(elapsed, o, &f, *m.timing)
-	m.soloRideOut.follow(elapsed, was, o, f, *m.timing)
-	f.Spared = (m.takeover.spared(o) || m.soloRideOut.holds) && !f.Withdrawn
-	f.Outclaimed = m.takeover.outclaimed(elapsed, m.verdicts.Reachability, o, *m.timing)
-	m.comparison.judge(elapsed, m.takeover.bound(o, *m.timing), was, o, &f, *m.timing)
-	f.Vacancy = m.vacancy.follow(elapsed, was, o, f, *m.timing)
+	m.updateLog(elapsed, o, &f)
+	m.updatePeer(elapsed, o, &f)
+	m.takeover.updateNetwork(elapsed, o, &f, *m.timing)
+	m.soloRideOut.update(elapsed, was, o, f, *m.timing)
+	f.Spared = (m.takeover.spared(o) || m.soloRideOut.active) && !f.Withdrawn
+	f.LostAddressConflict = m.takeover.losesConflict(elapsed, m.assessments.Reachability, o, *m.timing)
+	m.comparison.update(elapsed, m.takeover.dataWait(o, *m.timing), was, o, &f, *m.timing)
+	f.Vacancy = m.vacancy.update(elapsed, was, o, f, *m.timing)
 	m.state = was.After(f)
-	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
+	dataWaitOver := m.takeover.waitForData(elapsed, m.state, f, o, *m.timing)
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
 
 	if !was.Secluded() {
-		m.standing = o.Runs
-		m.standing.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
-		m.standing.RideOut = o.Promise.RideOut.Span
+		m.rank = o.Runs
+		m.rank.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
+		m.rank.RideOut = o.Promise.RideOut.Span
 		m.peerBoot = o.PeerBoot
 		m.ordered.run(elapsed, o.DeviceBusy, 2*m.timing.DetectWithin)
 		m.race = newRace()
@@ -217,24 +217,24 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		o.Order.RideOut = 0
 	}
 	m.race.justMet = !m.reunion.over()
-	m.race.unopposed = peerHasRebooted || (o.Contact == InTouch && o.Heard.Stops != NoStops)
+	m.race.unopposed = peerHasRebooted || (o.Contact == InTouch && o.PeerHeartbeat.Stops != NoStops)
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
-	m.verdicts.Reachability = m.reachability.follow(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
-	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
-	holdsFire := f.DiskStalls || peerIsStopping || m.comparison.listens()
-	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !holdsFire, o.asRacer(f), *m.timing)
+	m.assessments.Reachability = m.reachability.update(elapsed, m.state, m.takeover.cedesAll, o, *m.timing)
+	peerIsStopping := m.stops.tolerated(elapsed, o, *m.timing)
+	mustNotFence := f.DiskStalls || peerIsStopping || m.comparison.listens()
+	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !mustNotFence, o.forFencing(f), *m.timing)
 
-	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
+	d := Decision{State: m.state, Facts: f, Actions: m.state.Actions(f), DataWaitOver: dataWaitOver, Waited: m.parted, Shared: o.History.Shared, Heartbeat: m.heartbeat(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
 	d.TurnLasts = m.race.turn
-	d.Beacon = m.comparison.beacon(ripe, o, f)
-	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
-	d.Duties.Force = m.takeover.forces(elapsed, o, *m.timing)
+	d.Beacon = m.comparison.beacon(dataWaitOver, o, f)
+	d.Actions.AskPower = m.race.ridingOut && m.state.mayFence(f) && f.Contact == Silent && !f.Due
+	d.Actions.Force = m.takeover.forces(elapsed, o, *m.timing)
 	d.TakesIn = m.takeover.takesIn(m.state, f, o, *m.timing)
-	d.Curfew = m.state.curfew(m.soloRideOut, o, *m.timing)
-	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.standing.Weight
-	m.parting.follow(elapsed, was, moved, o, &d, *m.timing)
-	d.Pulse.RidingOut = d.Facts.RidingOut
+	d.RideOutCap = m.state.rideOutCap(m.soloRideOut, o, *m.timing)
+	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.rank.Weight
+	m.parting.update(elapsed, was, moved, o, &d, *m.timing)
+	d.Heartbeat.RidingOut = d.Facts.RidingOut
 	if !f.Armed {
 		d.Waited = afterABoot
 	}
@@ -247,8 +247,8 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	return d
 }
 
-// judgeLog finds out whether the shared log works for this machine.
-func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
+// updateLog finds out whether the shared log works for this machine.
+func (m *Machine) updateLog(elapsed time.Duration, o Observation, f *Facts) {
 	m.boot.run(elapsed, false, 0)
 	m.branchLease.run(elapsed, m.state.Apart(), m.timing.NodeLease)
 	leased := o.Leased && !m.state.Secluded() && m.branchLease.over()
@@ -264,48 +264,48 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 	if works || !shouldWork {
 		m.stalled, m.applied = 0, o.Applied
 	}
-	f.DiskStalls = m.disk.excuses(elapsed, works, o, *m.timing)
+	f.DiskStalls = m.disk.tolerated(elapsed, works, o, *m.timing)
 	repairWaits := o.UnrecordedFailure && !o.diskHangs(*m.timing) // a branch needs only this machine's disk
 	f.Stuck = (!f.DiskStalls || repairWaits) && m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
 }
 
-// judgePeer weighs what the peer says, and what others say of it.
-func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
-	if o.Seat == NoPair {
+// updatePeer weighs what the peer says, and what others say of it.
+func (m *Machine) updatePeer(elapsed time.Duration, o Observation, f *Facts) {
+	if o.VoteRole == NoPair {
 		m.compared = true // whoever joins now brings no history
 		return
 	}
-	f.Contact, f.Disowned = o.Contact, o.Disowned
-	f.Current, f.Older = o.Current, o.Older
-	f.Peer, f.PeerBusy = o.Heard.stateFor(o.History), o.Heard.Busy
-	f.PeerStops = o.Heard.Stops
+	f.Contact, f.Revoked = o.Contact, o.Revoked
+	f.Current, f.PeerTooOld = o.Current, o.PeerTooOld
+	f.Peer, f.PeerBusy = o.PeerHeartbeat.stateFor(o.History), o.PeerHeartbeat.Busy
+	f.PeerStops = o.PeerHeartbeat.Stops
 
-	knowsBoth := o.Heard.Seq > 0 && (o.Seat != OnlyVoter || o.History.Fork != 0)
-	m.compared = m.compared || o.Older || (knowsBoth && o.Contact != Silent)
+	knowsBoth := o.PeerHeartbeat.Seq > 0 && (o.VoteRole != OnlyVoter || o.History.Fork != 0)
+	m.compared = m.compared || o.PeerTooOld || (knowsBoth && o.Contact != Silent)
 	f.Compared = m.compared
-	f.Superseded = o.superseded(m.pulse(o))
+	f.Superseded = o.superseded(m.heartbeat(o))
 
 	m.invitation.run(elapsed, m.state == Listening, m.timing.Patience)
-	unrecorded := f.Peer.Secluded() || o.Heard.Dirty
+	unrecorded := f.Peer.Secluded() || o.PeerHeartbeat.Dirty
 	f.PeerReturns = o.Contact != Silent && unrecorded && !m.invitation.over()
 
-	if o.PeerBoot <= o.Proof.Boot || m.without == VoidProof {
+	if o.PeerBoot <= o.Proof.Boot || m.disabledRule == VoidProof {
 		f.Fenced = o.Proof.From == Device
 		f.Confirmed = o.Proof.From == Administrator
 	}
 }
 
-// judgeFlapping is both sides of rule P23.
-func (m *Machine) judgeFlapping(elapsed time.Duration, o Observation, f *Facts) {
-	m.withdrawal.run(elapsed, o.mustWithdraw(m.verdicts), o.withdrawsFor(*m.timing))
-	f.Withdrawn = !m.withdrawal.over() && o.Seat == Voter
-	m.verdicts.PeerFlaps = m.flapping.follow(elapsed, o, *f, *m.timing)
+// updateFlapping is both sides of rule P23.
+func (m *Machine) updateFlapping(elapsed time.Duration, o Observation, f *Facts) {
+	m.withdrawal.run(elapsed, o.mustWithdraw(m.assessments), o.withdrawsFor(*m.timing))
+	f.Withdrawn = !m.withdrawal.over() && o.VoteRole == Voter
+	m.assessments.PeerFlaps = m.flapping.update(elapsed, o, *f, *m.timing)
 }
 
-func (m *Machine) pulse(o Observation) Pulse {
-	return Pulse{
-		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
-		NoTieBreaker: o.Precheck.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.Heard.Stamp,
-		Verdicts: m.verdicts,
+func (m *Machine) heartbeat(o Observation) Heartbeat {
+	return Heartbeat{
+		State: m.state, Rank: m.rank, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
+		NoTieBreaker: o.Precheck.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.PeerHeartbeat.Stamp,
+		Assessments: m.assessments,
 	}
 }

@@ -14,8 +14,8 @@ var eitherName = []Names{{"a", "b"}, {"b", "a"}}
 // atRest is what a machine sees while the two are together.
 func atRest(n Names) Observation {
 	return Observation{
-		Names: n, Settings: Settings{Fencing: true, Delay: defaultDelay}, Seat: Voter, Armed: true, Committed: true, Leased: true, Policy: lease.PolicyIgnore,
-		Hearing: Hearing{Contact: InTouch, Current: true, Heard: Pulse{Stamp: Stamp{1, 1}, State: Together}},
+		Names: n, Settings: Settings{Fencing: true, Delay: defaultDelay}, VoteRole: Voter, Armed: true, Committed: true, Leased: true, Policy: lease.PolicyIgnore,
+		ContactState: ContactState{Contact: InTouch, Current: true, PeerHeartbeat: Heartbeat{Stamp: Stamp{1, 1}, State: Together}},
 	}
 }
 
@@ -69,7 +69,7 @@ func TestWhoFencesWhen(t *testing.T) {
 				o.Survey, o.AllLinksSilent = c.survey, c.linksSilent
 				o.Survey.Addresses = answer(!c.survey.Vacant)
 				o.Settings.PeerDeviceDelay = c.peersDelay
-			}, func(d Decision) bool { return d.Duties.Fence })
+			}, func(d Decision) bool { return d.Actions.Fence })
 			if got != c.want {
 				t.Errorf("%s: %s fences after %v, want %v", name, n.Self, got, c.want)
 			}
@@ -78,7 +78,7 @@ func TestWhoFencesWhen(t *testing.T) {
 }
 
 func TestOneFencingAtATime(t *testing.T) {
-	if got := after(eitherName[0], func(o *Observation) { o.DeviceBusy = true }, func(d Decision) bool { return d.Duties.Fence }); got != never {
+	if got := after(eitherName[0], func(o *Observation) { o.DeviceBusy = true }, func(d Decision) bool { return d.Actions.Fence }); got != never {
 		t.Errorf("a second fencing begins after %v", got)
 	}
 }
@@ -88,7 +88,7 @@ func TestWhoMustNotFence(t *testing.T) {
 		"has booted since they were together": func(o *Observation) { o.Armed = false },
 		"reaches no tie-breaker":              func(o *Observation) { o.Settings.TieBreakers, o.Survey.TieBreaker = gateway, Unanswered },
 	} {
-		if got := after(eitherName[0], change, func(d Decision) bool { return d.Duties.Fence }); got != never {
+		if got := after(eitherName[0], change, func(d Decision) bool { return d.Actions.Fence }); got != never {
 			t.Errorf("a machine that %s fences after %v", who, got)
 		}
 	}
@@ -96,7 +96,7 @@ func TestWhoMustNotFence(t *testing.T) {
 
 func TestDirtyMachineKeepsItsVote(t *testing.T) {
 	for dirty, want := range map[bool]State{false: Resigning, true: Together} {
-		if got := Together.After(Facts{Seat: Voter, Armed: true, Contact: InTouch, Peer: Together, Leaving: true, Dirty: dirty}); got != want {
+		if got := Together.After(Facts{VoteRole: Voter, Armed: true, Contact: InTouch, Peer: Together, Leaving: true, Dirty: dirty}); got != want {
 			t.Errorf("dirty: %v; it is %v, want %v", dirty, got, want)
 		}
 	}
@@ -104,7 +104,7 @@ func TestDirtyMachineKeepsItsVote(t *testing.T) {
 
 func TestWeight(t *testing.T) {
 	service, device := resources.AgentID{Class: resources.ClassOCF, Type: "mysql"}, resources.AgentID{Class: resources.ClassStonith}
-	var primary, busy, idle Standing
+	var primary, busy, idle Rank
 	primary.Add(service, true)
 	for range 3 {
 		busy.Add(service, false)
@@ -120,7 +120,7 @@ func TestWeight(t *testing.T) {
 
 // The standings of both change twice, and any of the pulses is lost.
 func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
-	standings := []Standing{{}, {HasThirdHost: true, RideOut: time.Second}, {Weight: Weight{0, 1}}, {Weight{0, 2}, true, true, 0}}
+	ranks := []Rank{{}, {HasThirdHost: true, RideOut: time.Second}, {Weight: Weight{0, 1}}, {Weight{0, 2}, true, true, 0}}
 	sure := 0
 	for story := range 1 << 16 {
 		draw := func(n int) int {
@@ -131,9 +131,9 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 		detectors := [2]Detector{NewDetector(lease.Default(), 1, 0), NewDetector(lease.Default(), 1, 0)}
 		for turn := range 6 {
 			from, to := &detectors[turn%2], &detectors[1-turn%2]
-			p := from.Next(0, Pulse{Standing: standings[draw(4)], Echo: from.Last.Stamp})
+			p := from.Next(0, Heartbeat{Rank: ranks[draw(4)], Echo: from.Last.Stamp})
 			if turn < 2 || draw(2) == 0 {
-				to.Hear(0, p)
+				to.Receive(0, p)
 			}
 		}
 		a, b := detectors[0].order(eitherName[0]), detectors[1].order(eitherName[1])
@@ -165,7 +165,7 @@ func TestWhoGivesUpWithoutATieBreaker(t *testing.T) {
 	for peerHadNone, want := range map[bool]time.Duration{false: 0, true: never} {
 		got := after(eitherName[0], func(o *Observation) {
 			o.Settings.Takeover, o.Settings.TieBreakers = Addresses, gateway
-			o.Survey.TieBreaker, o.Heard.NoTieBreaker = Unanswered, peerHadNone
+			o.Survey.TieBreaker, o.PeerHeartbeat.NoTieBreaker = Unanswered, peerHadNone
 		}, func(d Decision) bool { return d.State == Isolated })
 		if got != want {
 			t.Errorf("the peer had none either: %v; isolated after %v", peerHadNone, got)
@@ -176,7 +176,7 @@ func TestWhoGivesUpWithoutATieBreaker(t *testing.T) {
 func TestArming(t *testing.T) {
 	for lacks, change := range map[string]func(*Observation){
 		"nothing":           func(*Observation) {},
-		"a vote":            func(o *Observation) { o.Seat = Nonvoter },
+		"a vote":            func(o *Observation) { o.VoteRole = Nonvoter },
 		"a committed vote":  func(o *Observation) { o.Committed = false },
 		"a lease":           func(o *Observation) { o.Leased = false },
 		"the policy ignore": func(o *Observation) { o.Policy = lease.PolicyStop },
@@ -184,31 +184,31 @@ func TestArming(t *testing.T) {
 		o := atRest(eitherName[0])
 		o.Armed = false
 		change(&o)
-		m, _ := Start(lease.Default(), o.Seat, false, AllRules)
+		m, _ := Start(lease.Default(), o.VoteRole, false, AllRules)
 		d := m.Step(0, o)
-		if shown := (Report{State: d.State, Facts: d.Facts}).Shown(); d.Duties.Arm != (lacks == "nothing") || shown != ShownJoining {
-			t.Errorf("a machine that lacks %s is %s, and arms: %v", lacks, shown, d.Duties.Arm)
+		if shown := (Report{State: d.State, Facts: d.Facts}).Shown(); d.Actions.Arm != (lacks == "nothing") || shown != ShownJoining {
+			t.Errorf("a machine that lacks %s is %s, and arms: %v", lacks, shown, d.Actions.Arm)
 		}
 	}
 }
 
 func TestWhoIsOverruled(t *testing.T) {
-	alone := func(h History) Pulse { return Pulse{State: Alone, History: h} }
-	for name, c := range map[string]struct{ loser, winner Pulse }{
-		"restored":                   {alone(History{Fork: 5, Fresh: true, Waited: afterABoot}), Pulse{State: Listening, History: History{Shared: 6, Fork: 9}}},
-		"still listening":            {Pulse{State: Listening, History: History{Fork: 9, Waited: afterABoot}}, alone(History{Fork: 5})},
+	alone := func(h History) Heartbeat { return Heartbeat{State: Alone, History: h} }
+	for name, c := range map[string]struct{ loser, winner Heartbeat }{
+		"restored":                   {alone(History{Fork: 5, Fresh: true, Waited: afterABoot}), Heartbeat{State: Listening, History: History{Shared: 6, Fork: 9}}},
+		"still listening":            {Heartbeat{State: Listening, History: History{Fork: 9, Waited: afterABoot}}, alone(History{Fork: 5})},
 		"proof from an earlier boot": {alone(History{Fork: 9, Waited: afterABoot}), alone(History{Fork: 5, Fresh: true})},
 		"confirmed sooner":           {alone(History{Fork: 5, Waited: time.Second}), alone(History{Fork: 5, Waited: time.Hour})},
 	} {
 		c.loser.Since = 1 // its clock is ahead
 		for _, n := range eitherName {
-			loses := func(mine, its Pulse) bool {
-				return Observation{Names: n, Seat: OnlyVoter, Hearing: Hearing{Contact: InTouch, Heard: its}}.superseded(mine)
+			loses := func(mine, theirs Heartbeat) bool {
+				return Observation{Names: n, VoteRole: OnlyVoter, ContactState: ContactState{Contact: InTouch, PeerHeartbeat: theirs}}.superseded(mine)
 			}
 			if !loses(c.loser, c.winner) || loses(c.winner, c.loser) {
 				t.Errorf("%s: %s does not see who loses", name, n.Self)
 			}
-			if !loses(c.winner, Pulse{State: Alone, Since: 1, Brief: true}) || loses(c.loser, Pulse{State: Alone, Brief: true}) {
+			if !loses(c.winner, Heartbeat{State: Alone, Since: 1, Legacy: true}) || loses(c.loser, Heartbeat{State: Alone, Legacy: true}) {
 				t.Errorf("%s: %s does not agree with release 1.0.0", name, n.Self)
 			}
 		}
@@ -220,15 +220,15 @@ func TestOusted(t *testing.T) {
 		change func(*Observation)
 		want   State
 	}{
-		"restored with its memory":       {func(o *Observation) { o.LastIndex, o.Heard.History.Shared = 5, 6 }, Overruled},
+		"restored with its memory":       {func(o *Observation) { o.LastIndex, o.PeerHeartbeat.History.Shared = 5, 6 }, Overruled},
 		"restored with its clock behind": {func(o *Observation) { o.Outlived = 7 }, Overruled},
-		"removed":                        {func(o *Observation) { o.Contact, o.Disowned = Silent, true }, Removed},
+		"removed":                        {func(o *Observation) { o.Contact, o.Revoked = Silent, true }, Removed},
 	} {
 		o := atRest(eitherName[0])
 		c.change(&o)
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
-		if d := m.Step(0, o); d.State != c.want || !d.Duties.StopAll || d.Duties.Discard {
-			t.Errorf("%s: %v, %+v", name, d.State, d.Duties)
+		if d := m.Step(0, o); d.State != c.want || !d.Actions.StopAll || d.Actions.Discard {
+			t.Errorf("%s: %v, %+v", name, d.State, d.Actions)
 		}
 	}
 }
@@ -237,11 +237,11 @@ func TestOusted(t *testing.T) {
 func TestOnlyVoterBootsBesideAnUnpairedPeer(t *testing.T) {
 	for busy, want := range map[bool]State{false: Alone, true: Listening} {
 		o := atRest(eitherName[0])
-		o.Seat, o.Armed = OnlyVoter, false
+		o.VoteRole, o.Armed = OnlyVoter, false
 		o.History.Fork, o.Survey.Addresses = 1, Unanswered
-		o.Heard.State, o.Heard.Busy = Unpaired, busy
+		o.PeerHeartbeat.State, o.PeerHeartbeat.Busy = Unpaired, busy
 		m, _ := Start(lease.Default(), OnlyVoter, false, AllRules)
-		if first, later := m.Step(0, o), m.Step(never, o); first.State != Listening || !first.Duties.Knock || later.State != want {
+		if first, later := m.Step(0, o), m.Step(never, o); first.State != Listening || !first.Actions.CheckRevoked || later.State != want {
 			t.Errorf("the peer is busy: %v; this machine is %v, and then %v", busy, first.State, later.State)
 		}
 	}

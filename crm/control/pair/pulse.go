@@ -16,11 +16,11 @@ func (s Stamp) before(other Stamp) bool {
 	return cmp.Or(cmp.Compare(s.Incarnation, other.Incarnation), cmp.Compare(s.Seq, other.Seq)) < 0
 }
 
-// Pulse is what a machine tells its peer in each beat interval.
-type Pulse struct {
+// Heartbeat is what a machine tells its peer in each beat interval.
+type Heartbeat struct {
 	Stamp
 	State State
-	Standing
+	Rank
 	// Busy says that a service is active on the sender. Dirty is the mark of rule P9.
 	Busy, Dirty bool
 	// NoTieBreaker says that none answered the sender while the two were together.
@@ -29,14 +29,14 @@ type Pulse struct {
 	DiskHangs, RidingOut bool
 	History              History
 	Stops                Stops
-	Verdicts
+	Assessments
 	// Since is when the sender last went alone, in Unix nanoseconds. Only release 1.0.0 goes by it.
 	Since uint64
 	// Echo is the newest pulse that the sender has heard and acted on, Deaf how long ago that came.
 	Echo Stamp
 	Deaf time.Duration
-	// Brief says that the sender runs release 1.0.0, which sends only the [Head].
-	Brief bool
+	// Legacy says that the sender runs release 1.0.0, which sends only the [Head].
+	Legacy bool
 }
 
 // Head is the part of a pulse that release 1.0.0 knows.
@@ -60,15 +60,15 @@ type Tail struct {
 	Stops                                        Stops
 }
 
-// Verdicts are the rest. They travel only in datagrams, because earlier releases refuse a meeting with a field that they do not know.
-type Verdicts struct {
+// Assessments are the rest. They travel only in datagrams, because earlier releases refuse a meeting with a field that they do not know.
+type Assessments struct {
 	Reachability Reachability
 	// PeerFlaps says that the receiver's absences have added up to a failure (rule P23).
 	PeerFlaps bool
 }
 
 // Split takes a pulse apart for sending, without its verdicts.
-func (p Pulse) Split() (Head, Tail) {
+func (p Heartbeat) Split() (Head, Tail) {
 	head := Head{p.Stamp, p.State, p.Weight, p.Dirty, p.Since, p.Echo, p.Deaf}
 	switch p.State {
 	case Listening, Inviting:
@@ -79,16 +79,16 @@ func (p Pulse) Split() (Head, Tail) {
 	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History, p.RideOut, p.DiskHangs, p.RidingOut, p.Stops}
 }
 
-// Join undoes [Pulse.Split]. tail is nil if none has come.
-func (h Head) Join(tail *Tail) Pulse {
-	p := Pulse{Stamp: h.Stamp, State: h.State, Dirty: h.Dirty, Since: h.Since, Echo: h.Echo, Deaf: h.Deaf, Brief: tail == nil}
-	if p.Brief {
+// Join undoes [Heartbeat.Split]. tail is nil if none has come.
+func (h Head) Join(tail *Tail) Heartbeat {
+	p := Heartbeat{Stamp: h.Stamp, State: h.State, Dirty: h.Dirty, Since: h.Since, Echo: h.Echo, Deaf: h.Deaf, Legacy: tail == nil}
+	if p.Legacy {
 		tail = &Tail{State: h.State, Busy: true}
 	}
 	if tail.State < states { // a later release has more
 		p.State = tail.State
 	}
-	p.Standing = Standing{h.Weight, tail.HasAddress, tail.HasThirdHost, max(0, tail.RideOut)}
+	p.Rank = Rank{h.Weight, tail.HasAddress, tail.HasThirdHost, max(0, tail.RideOut)}
 	p.DiskHangs, p.RidingOut = tail.DiskHangs, tail.RidingOut
 	p.Busy, p.NoTieBreaker = tail.Busy, tail.NoTieBreaker
 	p.History = tail.History
@@ -96,30 +96,30 @@ func (h Head) Join(tail *Tail) Pulse {
 	return p
 }
 
-// pulseKind is the first byte of a pulse. Releases before 1.0.0 take it for a version of crm/lease that they do not know.
-const pulseKind = 'P'
+// heartbeatKind is the first byte of a pulse. Releases before 1.0.0 take it for a version of crm/lease that they do not know.
+const heartbeatKind = 'P'
 
 // Encode makes the datagram: the fields of head, tail and verdicts in their order.
-func (p Pulse) Encode() []byte {
+func (p Heartbeat) Encode() []byte {
 	head, tail := p.Split()
-	b, _ := binary.Append([]byte{pulseKind}, binary.BigEndian, head) // all fields have a fixed size
+	b, _ := binary.Append([]byte{heartbeatKind}, binary.BigEndian, head) // all fields have a fixed size
 	b, _ = binary.Append(b, binary.BigEndian, tail)
-	b, _ = binary.Append(b, binary.BigEndian, p.Verdicts)
+	b, _ = binary.Append(b, binary.BigEndian, p.Assessments)
 	return b
 }
 
-// IsPulse says whether a datagram is meant to be one.
-func IsPulse(b []byte) bool { return len(b) > 0 && b[0] == pulseKind }
+// IsHeartbeat says whether a datagram is meant to be one.
+func IsHeartbeat(b []byte) bool { return len(b) > 0 && b[0] == heartbeatKind }
 
 // Decode reads a pulse.
-func Decode(b []byte) (Pulse, error) {
-	if !IsPulse(b) {
-		return Pulse{}, fmt.Errorf("a datagram of %d bytes is not a pair heartbeat", len(b))
+func Decode(b []byte) (Heartbeat, error) {
+	if !IsHeartbeat(b) {
+		return Heartbeat{}, fmt.Errorf("a datagram of %d bytes is not a pair heartbeat", len(b))
 	}
 	var head Head
 	n, err := binary.Decode(b[1:], binary.BigEndian, &head)
 	if err != nil || head.State >= states || head.Deaf < 0 {
-		return Pulse{}, fmt.Errorf("a pair heartbeat of %d bytes is malformed", len(b))
+		return Heartbeat{}, fmt.Errorf("a pair heartbeat of %d bytes is malformed", len(b))
 	}
 	var tail Tail
 	rest := b[1+n:]
@@ -127,6 +127,6 @@ func Decode(b []byte) (Pulse, error) {
 		return head.Join(nil), nil
 	}
 	p := head.Join(&tail)
-	_, _ = binary.Decode(rest[n:], binary.BigEndian, &p.Verdicts) // release 1.1.0 sends none
+	_, _ = binary.Decode(rest[n:], binary.BigEndian, &p.Assessments) // release 1.1.0 sends none
 	return p, nil
 }

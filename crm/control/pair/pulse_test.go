@@ -9,14 +9,14 @@ import (
 )
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Pulse{Stamp: Stamp{7, 1}, State: Waiting, Standing: Standing{Weight: Weight{1, 2}}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
+	f.Add(Heartbeat{Stamp: Stamp{7, 1}, State: Waiting, Rank: Rank{Weight: Weight{1, 2}}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
 	f.Add([]byte("P"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := Decode(b)
 		if err != nil {
 			return
 		}
-		p.Brief = false
+		p.Legacy = false
 		again, err := Decode(p.Encode())
 		if err != nil || again != p || p.State.String() == "" {
 			t.Errorf("%+v became %+v, %v", p, again, err)
@@ -25,19 +25,19 @@ func FuzzDecode(f *testing.F) {
 }
 
 // Other releases read this.
-func TestPulseOnTheWire(t *testing.T) {
-	p := Pulse{Stamp: Stamp{1, 2}, State: Listening, Standing: Standing{Weight{3, 4}, true, false, 12}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8,
+func TestHeartbeatOnTheWire(t *testing.T) {
+	p := Heartbeat{Stamp: Stamp{1, 2}, State: Listening, Rank: Rank{Weight{3, 4}, true, false, 12}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8,
 		NoTieBreaker: true, DiskHangs: true, Stops: StopFailed, History: History{9, 10, 11, true}}
 	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
 	head := "P" + n(1) + n(2) + "\x09" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
 	want := head + "\x0d\x01\x00\x00\x01" + n(9) + n(10) + n(11) + "\x01" + n(12) + "\x01\x00\x02"
-	if got, err := Decode([]byte(head)); !got.Brief || got.State != Alone || got.Weight != p.Weight || err != nil {
+	if got, err := Decode([]byte(head)); !got.Legacy || got.State != Alone || got.Weight != p.Weight || err != nil {
 		t.Errorf("a pulse of 1.0.0 is read as %+v, %v", got, err)
 	}
 	if got, err := Decode([]byte(want)); got != p || err != nil {
 		t.Errorf("a pulse of 1.1.0 is read as %+v, %v", got, err)
 	}
-	p.Verdicts = Verdicts{Reachability: Reachable, PeerFlaps: true}
+	p.Assessments = Assessments{Reachability: Reachable, PeerFlaps: true}
 	want += "\x02\x01"
 	if got := p.Encode(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
@@ -54,11 +54,11 @@ func TestEar(t *testing.T) {
 	timing, ms := lease.Default(), time.Millisecond
 	const start = time.Hour
 	heard := func(e *Detector, at time.Duration, seq uint64, deaf time.Duration) {
-		e.Hear(start+at, Pulse{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
+		e.Receive(start+at, Heartbeat{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
 	}
 	beats := func(e *Detector, incarnation uint64) {
 		for at := 100 * ms; at <= 400*ms; at += 50 * ms {
-			e.Overhear(start+at, incarnation)
+			e.NoteTraffic(start+at, incarnation)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -80,18 +80,18 @@ func TestEar(t *testing.T) {
 	} {
 		e := NewDetector(timing, 9, start)
 		c.story(&e)
-		if f := e.Hearing(start+c.at, c.grace, Names{}); f.Contact != c.contact || f.Older != c.older {
-			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.Older, c.contact, c.older)
+		if f := e.ContactState(start+c.at, c.grace, Names{}); f.Contact != c.contact || f.PeerTooOld != c.older {
+			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.PeerTooOld, c.contact, c.older)
 		}
 	}
 }
 
 func TestEchoMustBeLaterThanAResignation(t *testing.T) {
 	e := NewDetector(lease.Default(), 9, 0)
-	resigned, after := e.Next(0, Pulse{State: Resigned}), e.Next(0, Pulse{State: Newcomer})
+	resigned, after := e.Next(0, Heartbeat{State: Resigned}), e.Next(0, Heartbeat{State: Newcomer})
 	for seq, echo := range []Stamp{{8, 100}, resigned.Stamp, after.Stamp} {
-		e.Hear(0, Pulse{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
-		if f := e.Hearing(0, 0, Names{}); f.Current != (echo == after.Stamp) {
+		e.Receive(0, Heartbeat{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
+		if f := e.ContactState(0, 0, Names{}); f.Current != (echo == after.Stamp) {
 			t.Errorf("the echo %v is current: %v", echo, f.Current)
 		}
 	}
@@ -100,13 +100,13 @@ func TestEchoMustBeLaterThanAResignation(t *testing.T) {
 // A former peer may become the peer again. It would take pulses whose numbers start again for late ones.
 func TestNumbersGoOnWhenThePeerChanges(t *testing.T) {
 	e := NewDetector(lease.Default(), 9, 0)
-	resigned := e.Next(0, Pulse{State: Resigned})
+	resigned := e.Next(0, Heartbeat{State: Resigned})
 	e.Forget(0)
-	if next := e.Next(0, Pulse{}); !resigned.before(next.Stamp) {
+	if next := e.Next(0, Heartbeat{}); !resigned.before(next.Stamp) {
 		t.Errorf("the pulse %v follows %v", next.Stamp, resigned.Stamp)
 	}
-	e.Hear(0, Pulse{Stamp: Stamp{5, 1}, Echo: resigned.Stamp})
-	if e.Hearing(0, 0, Names{}).Current {
+	e.Receive(0, Heartbeat{Stamp: Stamp{5, 1}, Echo: resigned.Stamp})
+	if e.ContactState(0, 0, Names{}).Current {
 		t.Error("the echo of a resignation is current")
 	}
 }

@@ -20,12 +20,12 @@ func (n Names) lower() bool { return n.Self < n.Peer }
 type Weight struct{ Promoted, Active uint32 }
 
 // heavier says whether this machine is the one to survive a partition.
-func (n Names) heavier(own, its Weight) bool {
-	return cmp.Or(cmp.Compare(own.Promoted, its.Promoted), cmp.Compare(own.Active, its.Active), cmp.Compare(n.Peer, n.Self)) > 0
+func (n Names) heavier(own, theirs Weight) bool {
+	return cmp.Or(cmp.Compare(own.Promoted, theirs.Promoted), cmp.Compare(own.Active, theirs.Active), cmp.Compare(n.Peer, n.Self)) > 0
 }
 
-// Standing is all that the order of the turns depends on. It stays as it was when the two parted.
-type Standing struct {
+// Rank is all that the order of the turns depends on. It stays as it was when the two parted.
+type Rank struct {
 	Weight
 	// HasAddress says that the machine holds a virtual IP, HasThirdHost that it can test its own network.
 	HasAddress, HasThirdHost bool
@@ -34,7 +34,7 @@ type Standing struct {
 }
 
 // Add counts an active resource. Fence devices do not count, because any node can use them.
-func (s *Standing) Add(agent resources.AgentID, promoted bool) {
+func (s *Rank) Add(agent resources.AgentID, promoted bool) {
 	if promoted {
 		s.Promoted++
 	}
@@ -58,15 +58,15 @@ type Order struct {
 }
 
 // order gives the first turn to the lighter machine if that could see signs of the heavier one's death.
-func (n Names) order(own, its Standing) Order {
-	rideOut := max(own.RideOut, its.RideOut)
-	if n.heavier(own.Weight, its.Weight) {
-		return Order{Heavier: true, Opens: !own.HasAddress || !its.HasThirdHost, RideOut: rideOut}
+func (n Names) order(own, theirs Rank) Order {
+	rideOut := max(own.RideOut, theirs.RideOut)
+	if n.heavier(own.Weight, theirs.Weight) {
+		return Order{Heavier: true, Opens: !own.HasAddress || !theirs.HasThirdHost, RideOut: rideOut}
 	}
-	return Order{Opens: its.HasAddress && own.HasThirdHost, RideOut: rideOut}
+	return Order{Opens: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
 }
 
-// hasThirdHost is [Standing.HasThirdHost]. A cut between the two looks like a death, so a turn for such signs may reset the active machine.
+// hasThirdHost is [Rank.HasThirdHost]. A cut between the two looks like a death, so a turn for such signs may reset the active machine.
 // That is not worth the little that it saves of sbd's wait, if a tie-breaker keeps a machine without a network from fencing.
 func (s Settings) hasThirdHost(byLinks bool) bool {
 	if len(s.TieBreakers) > 0 {
@@ -75,8 +75,8 @@ func (s Settings) hasThirdHost(byLinks bool) bool {
 	return byLinks
 }
 
-// peerLooksDead needs a third host, because a machine that is cut off sees the same silence.
-func (o Observation) peerLooksDead() bool {
+// peerSeemsDead needs a third host, because a machine that is cut off sees the same silence.
+func (o Observation) peerSeemsDead() bool {
 	byLinks := o.AllLinksSilent && o.Survey.Neighbour == Answered && o.Survey.Vacant
 	byTieBreaker := o.Survey.TieBreaker == Answered && o.Survey.Vacant
 	return o.Contact == Silent && (byLinks || byTieBreaker)
@@ -87,10 +87,10 @@ type Power struct{ PeerOff, SelfOn bool }
 
 // early is rule P16. left is the time until the first turn.
 func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
-	lifeless := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
+	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
 	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
 	endsInTime := o.Order.Opens || left > t.own-t.opening
-	return lifeless && !o.Order.Unsure && endsInTime && (credible || ordered)
+	return peerSilent && !o.Order.Unsure && endsInTime && (credible || ordered)
 }
 
 // unsureRounds is longer than any machine waits that is sure of the order.
@@ -101,7 +101,7 @@ func (t turns) headStart(o Observation) (wait time.Duration) {
 	if o.Order.Unsure {
 		return unsureRounds * t.round()
 	}
-	if !o.Order.Heavier && !o.peerLooksDead() {
+	if !o.Order.Heavier && !o.peerSeemsDead() {
 		wait += t.peers
 	}
 	if o.Survey.NoCarrier {
@@ -122,26 +122,26 @@ type race struct {
 	noCarrier bool
 	phase     time.Duration // within the cycle
 	allowed   time.Duration // for how long nothing has barred the fencing
-	truce     countdown     // the time to meet
+	holdOff   countdown     // the time to meet
 	pause     countdown
 	lastPause time.Duration
 	fencing   bool
 	turn      time.Duration // [Decision.TurnLasts]
 	// unopposed says that the peer is known to fence nobody.
 	unopposed bool
-	// glimpsed says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
+	// heardBriefly says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
 	// was in touch, and counts the turns from then.
-	glimpsed bool
-	// overslept says that this machine has noticed the loss of contact much later than its peer.
-	overslept bool
+	heardBriefly bool
+	// noticedLate says that this machine has noticed the loss of contact much later than its peer.
+	noticedLate bool
 	// longestStep is the longest time between two steps since the two have been in touch again.
 	longestStep time.Duration
 	// justMet says that the peer was in touch a moment ago, even if the newest echo is from before the meeting.
 	justMet bool
 
-	lost   bool          // the contact, at some time; two that part for another reason have no ride-out
-	ridden time.Duration // how much of the ride-out has passed
-	riding bool
+	lost        bool          // the contact, at some time; two that part for another reason have no ride-out
+	rideOutUsed time.Duration // how much of the ride-out has passed
+	ridingOut   bool
 	// ordered says that the peer was being fenced on an order when the two parted.
 	ordered bool
 }
@@ -163,41 +163,41 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 		r.longestStep = 0
 	}
 	if o.Contact != InTouch && (r.contact == InTouch || !r.lost) { // the peer notices that at the same time
-		r.phase, r.allowed, r.ridden, elapsed = 0, 0, 0, 0
-		oldEcho := o.Unheard != neverHeard && o.Unheard > o.noticesWithin(timing)
+		r.phase, r.allowed, r.rideOutUsed, elapsed = 0, 0, 0, 0
+		oldEcho := o.EchoAge != noEcho && o.EchoAge > o.noticesWithin(timing)
 		wasAwake := r.justMet || (r.lost && r.longestStep <= t.opening) // a brief contact brings no fresh echo
 		r.lost = true
 		stoodStill := span > 0 && oldEcho && !wasAwake
-		r.overslept = stoodStill || o.LeftoverGrant
+		r.noticedLate = stoodStill || o.LeftoverGrant
 	}
 	if !r.lost {
 		span = 0
 	}
-	waited := min(elapsed, max(0, span-r.ridden))
-	r.ridden += waited
+	waited := min(elapsed, max(0, span-r.rideOutUsed))
+	r.rideOutUsed += waited
 	r.allowed = min(r.allowed+elapsed-waited, unsureRounds*t.round())
 	r.phase = (r.phase + elapsed) % t.cycle()
 	if o.Order.Unsure { // so may the peer be, with another span
-		return span - r.ridden, r.phase
+		return span - r.rideOutUsed, r.phase
 	}
-	return span - r.ridden, t.shifted(r.phase, span)
+	return span - r.rideOutUsed, t.shifted(r.phase, span)
 }
 
 // step says whether an attempt to fence is to run. may says that only the time speaks against it.
 func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease.Timing) bool {
 	t := o.Settings.turns(timing)
 	left, phase := r.advance(elapsed, o, timing)
-	r.riding = left > 0
+	r.ridingOut = left > 0
 	if o.Contact > r.contact {
-		r.glimpsed = o.Contact == OneWay
+		r.heardBriefly = o.Contact == OneWay
 		r.ordered = false
 	}
-	if r.overslept || (r.glimpsed && o.Contact == Silent) {
+	if r.noticedLate || (r.heardBriefly && o.Contact == Silent) {
 		o.Order.Unsure = true
 	}
 	networkIsBack := o.Contact > r.contact || (r.noCarrier && !o.Survey.NoCarrier)
 	r.contact, r.noCarrier = o.Contact, o.Survey.NoCarrier
-	r.truce.run(elapsed, networkIsBack, timing.Patience)
+	r.holdOff.run(elapsed, networkIsBack, timing.Patience)
 
 	if o.AttemptEnded {
 		r.fencing = false
@@ -208,9 +208,9 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	r.turn = r.turnLasts(t, left, phase, o)
 	ready := o.Survey.done() && r.pause.over() && !o.DeviceBusy
 	switch {
-	case !may, !r.truce.over():
+	case !may, !r.holdOff.over():
 		r.fencing, r.allowed = false, 0
-	case r.riding:
+	case r.ridingOut:
 		r.fencing = r.fencing || (ready && t.early(left, r.ordered, o))
 	case ready && r.turn > 0 && r.allowed >= t.headStart(o) && t.open(phase, o.Order):
 		r.fencing = true
@@ -223,7 +223,7 @@ func (r *race) turnLasts(t turns, untilFirst, phase time.Duration, o Observation
 	switch {
 	case r.unopposed:
 		return horizon
-	case r.riding:
+	case r.ridingOut:
 		return t.leftEarly(untilFirst, o.Order)
 	case o.Survey.NoCarrier: // it serves nobody, so it must not be the first to have time for a slow device
 		return min(t.left(phase, o.Order), t.short().left(phase%t.round(), o.Order))

@@ -34,7 +34,7 @@ func TestGlimpseOfThePeer(t *testing.T) {
 
 // To the standby, a cut link looks like the death that Foresee plays.
 func TestActiveMachineFencesFirstWithSBD(t *testing.T) {
-	active := Side{Name: "b", Runs: Standing{Weight: Weight{1, 5}, HasAddress: true}}
+	active := Side{Name: "b", Runs: Rank{Weight: Weight{1, 5}, HasAddress: true}}
 	standby := Side{Name: "a"}
 	for agent, want := range map[string]bool{"fence_sbd": true, "fence_ipmilan": false} {
 		c := onPaper(t, "b", "property stonith-enabled=true two-node-tiebreaker=192.0.2.1\nprimitive f stonith:"+agent)
@@ -92,12 +92,12 @@ func TestLeftoverRestartGrant(t *testing.T) {
 	} {
 		timing := lease.Default()
 		d := NewDetector(timing, 1, 0)
-		d.Hear(0, Pulse{Stamp: Stamp{1, 1}})
-		d.Hearing(0, 0, Names{})
-		d.Hearing(s, grant, Names{})
-		d.Hear(2*s, Pulse{Stamp: Stamp{c.lastRun, 2}})
+		d.Receive(0, Heartbeat{Stamp: Stamp{1, 1}})
+		d.ContactState(0, 0, Names{})
+		d.ContactState(s, grant, Names{})
+		d.Receive(2*s, Heartbeat{Stamp: Stamp{c.lastRun, 2}})
 		r, o := newRace(), atRest(eitherName[0])
-		o.Hearing = d.Hearing(10*s, c.grant, Names{})
+		o.ContactState = d.ContactState(10*s, c.grant, Names{})
 		o.Order, o.Survey.Addresses = Order{Heavier: true, Opens: true}, Unanswered
 		took := time.Duration(0)
 		for !r.step(s, true, o, timing) && took < never {

@@ -25,8 +25,8 @@ type reachabilityMeter struct {
 	traffic  countdown // the last packet counts as a sign of a network for this long
 }
 
-// follow lets time pass. The verdict stands still once the two copies have noticed each other.
-func (m *reachabilityMeter) follow(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
+// update lets time pass. The verdict stands still once the two copies have noticed each other.
+func (m *reachabilityMeter) update(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
 	m.traffic.run(elapsed, m.received > 0 && o.Survey.Received > m.received, t.Patience)
 	m.received = o.Survey.Received
 	stoodStill := elapsed > t.DetectWithin
@@ -59,9 +59,9 @@ func (m reachabilityMeter) connected(s Survey) bool {
 }
 
 // keepsItsCopy says whether this machine, and not its peer, keeps what runs on both.
-func (n Names) keepsItsCopy(mine, its Pulse) bool {
-	if its.Reachability == Unrated || its.Reachability == mine.Reachability {
-		return n.heavier(mine.Weight, its.Weight)
+func (n Names) keepsItsCopy(mine, theirs Heartbeat) bool {
+	if theirs.Reachability == Unrated || theirs.Reachability == mine.Reachability {
+		return n.heavier(mine.Weight, theirs.Weight)
 	}
 	return mine.Reachability == Reachable
 }

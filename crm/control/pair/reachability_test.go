@@ -19,7 +19,7 @@ func TestReachabilityWithoutAThirdHost(t *testing.T) {
 			if step >= firstPacket && step%10 == 0 {
 				o.Survey.Received++
 			}
-			got = e.follow(100*time.Millisecond, Provisional, false, o, lease.Default())
+			got = e.update(100*time.Millisecond, Provisional, false, o, lease.Default())
 		}
 		if got != want {
 			t.Errorf("packets from step %d on: got %d, want %d", firstPacket, got, want)
@@ -28,9 +28,9 @@ func TestReachabilityWithoutAThirdHost(t *testing.T) {
 }
 
 func TestWhoKeepsItsCopy(t *testing.T) {
-	lighter := Pulse{State: Meeting, Verdicts: Verdicts{Reachability: Reachable}}
+	lighter := Heartbeat{State: Meeting, Assessments: Assessments{Reachability: Reachable}}
 	for peers, want := range map[Reachability]Settlement{Unreachable: AskAgain, Reachable: StopDuplicates, Unrated: StopDuplicates} {
-		heavier := Pulse{State: Meeting, Standing: Standing{Weight: Weight{Active: 2}}, Verdicts: Verdicts{Reachability: peers}}
+		heavier := Heartbeat{State: Meeting, Rank: Rank{Weight: Weight{Active: 2}}, Assessments: Assessments{Reachability: peers}}
 		if got := eitherName[0].Settle(lighter, heavier, true); got != want {
 			t.Errorf("the heavier one's verdict is %d: got %d, want %d", peers, got, want)
 		}

@@ -2,8 +2,8 @@ package pair
 
 // This file has all that the rest of a node knows of the pair.
 
-// Regime is the rules under which a node works at one moment. The zero value is that of a cluster with a majority.
-type Regime struct {
+// Mode is the rules under which a node works at one moment. The zero value is that of a cluster with a majority.
+type Mode struct {
 	// Paired says that the two-node rules are in force: votes are given back by resigning, and not moved by the DC.
 	Paired bool
 	// SparesOne says that the cluster goes on without either node, although it has no majority then.
@@ -14,8 +14,8 @@ type Regime struct {
 	PlansNothing bool
 	// Prolongs says that the peer cannot be the only voter, so that this node may prolong the leases of auxiliaries (rule A2).
 	Prolongs bool
-	// Secluded says that the node follows no other DC.
-	Secluded bool
+	// Disconnected says that the node follows no other DC.
+	Disconnected bool
 	// Scope limits what it may run while it is the DC of a branch; nil otherwise.
 	Scope *Scope
 	// Waits says that it goes on only with another node, or with proof that that node is off.
@@ -30,23 +30,23 @@ type Regime struct {
 	Report Report
 }
 
-// Regime returns the one that follows from a decision. The marks of rule P9 count at once, and may be newer than the decision.
-func (d Decision) Regime(report Report, scope *Scope, dirty, peerDirty bool) Regime {
+// Mode returns the one that follows from a decision. The marks of rule P9 count at once, and may be newer than the decision.
+func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode {
 	s := d.State
-	r := Regime{
+	r := Mode{
 		Paired:         s != Unpaired,
 		SparesOne:      s == Together,
-		KeepsRunning:   d.Duties.Ignore,
-		PlansNothing:   s.Secluded() || s == Inviting || dirty || (peerDirty && d.Facts.Seat == Voter),
-		Prolongs:       d.Duties.Arm || s.Sole(),
-		Secluded:       s.Secluded(),
+		KeepsRunning:   d.Actions.Ignore,
+		PlansNothing:   s.Secluded() || s == Inviting || dirty || (peerDirty && d.Facts.VoteRole == Voter),
+		Prolongs:       d.Actions.Arm || s.Sole(),
+		Disconnected:   s.Secluded(),
 		Scope:          scope,
 		Waits:          s != Unpaired && Waits(report.Shown()),
-		RefusesChanges: s.Apart() || s.ousted() || (s == Listening && d.Facts.Forsaken()),
+		RefusesChanges: s.Apart() || s.evicted() || (s == Listening && d.Facts.PeerMissing()),
 		RidingOut:      d.Facts.RidingOut,
 		Report:         report,
 	}
-	if d.Facts.Seat != NoPair && !s.leads() {
+	if d.Facts.VoteRole != NoPair && !s.leads() {
 		r.Needed = report.Peer
 	}
 	if d.Facts.peerIs(Resigned) {
@@ -55,13 +55,13 @@ func (d Decision) Regime(report Report, scope *Scope, dirty, peerDirty bool) Reg
 	return r
 }
 
-// Needs says whether a node is [Regime.Needed].
-func (r Regime) Needs(node string) bool { return node != "" && node == r.Needed }
+// Needs says whether a node is [Mode.Needed].
+func (r Mode) Needs(node string) bool { return node != "" && node == r.Needed }
 
 // ResignationIsOver says whether the peer has taken the vote of a machine that leaves, or cannot take it.
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned
-	peerCanTakeIt := f.Contact == InTouch && !f.Older && !d.State.Secluded() && !f.Peer.ousted() && !bothLeave
-	return f.Leaving && (f.Seat != Voter || !peerCanTakeIt)
+	peerCanTakeIt := f.Contact == InTouch && !f.PeerTooOld && !d.State.Secluded() && !f.Peer.evicted() && !bothLeave
+	return f.Leaving && (f.VoteRole != Voter || !peerCanTakeIt)
 }

@@ -15,7 +15,7 @@ import (
 func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib.Element {
 	configuration := root.Child("configuration")
 	for _, a := range all {
-		configuration = replay{a, node, configuration, now}.in(configuration)
+		configuration = replay{a, node, configuration, now}.apply(configuration)
 	}
 	return withSection(root, configuration)
 }
@@ -28,16 +28,16 @@ type replay struct {
 	now           time.Time
 }
 
-// in finds the resource or node below an element.
-func (r replay) in(e *cib.Element) *cib.Element {
+// apply finds the resource or node below an element.
+func (r replay) apply(e *cib.Element) *cib.Element {
 	switch {
 	case cib.IsResource(e.Name()) && e.ID() == r.Resource:
-		return r.put(e, "meta_attributes")
+		return r.setValue(e, "meta_attributes")
 	case e.Name() == "node" && r.Resource == "" && e.Get("uname") == r.node:
-		return r.put(e, "instance_attributes")
+		return r.setValue(e, "instance_attributes")
 	}
 	for i, child := range e.Children() {
-		changed := r.in(child)
+		changed := r.apply(child)
 		if changed != child {
 			return e.ReplaceChild(i, changed)
 		}
@@ -45,10 +45,10 @@ func (r replay) in(e *cib.Element) *cib.Element {
 	return e
 }
 
-// put gives an owner the value: in a set that only it uses if that has the effect, otherwise in a new one.
-func (r replay) put(owner *cib.Element, tag string) *cib.Element {
+// setValue gives an owner the value: in a set that only it uses if that has the effect, otherwise in a new one.
+func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
 	editable := func(set *cib.Element) bool {
-		return set.Name() == tag && plain(set) && (r.Value == "" || !r.shared(set))
+		return set.Name() == tag && isPlainSet(set) && (r.Value == "" || !r.shared(set))
 	}
 	for i, set := range owner.Children() {
 		if editable(set) {
@@ -62,8 +62,8 @@ func (r replay) put(owner *cib.Element, tag string) *cib.Element {
 	if r.Resource == "" {
 		id = "nodes-" + owner.ID()
 	}
-	pair := cib.New("nvpair", "id", r.free(id+"-"+r.Name), "name", r.Name, "value", r.Value)
-	set := cib.New(tag, "id", r.free(id)).Append(pair)
+	pair := cib.New("nvpair", "id", r.unusedID(id+"-"+r.Name), "name", r.Name, "value", r.Value)
+	set := cib.New(tag, "id", r.unusedID(id)).Append(pair)
 	changed := owner.InsertChild(0, set)
 	i := owner.IndexFunc(editable)
 	if i >= 0 {
@@ -75,8 +75,8 @@ func (r replay) put(owner *cib.Element, tag string) *cib.Element {
 	return changed
 }
 
-// plain says that a set of attributes has no rule, and is not a reference to another.
-func plain(set *cib.Element) bool { return set.Child("rule") == nil && set.Get("id-ref") == "" }
+// isPlainSet says that a set of attributes has no rule, and is not a reference to another.
+func isPlainSet(set *cib.Element) bool { return set.Child("rule") == nil && set.Get("id-ref") == "" }
 
 // shared says whether something refers to a set or to one of its pairs.
 func (r replay) shared(set *cib.Element) bool {
@@ -86,8 +86,8 @@ func (r replay) shared(set *cib.Element) bool {
 	})
 }
 
-// free returns an id that the configuration does not have.
-func (r replay) free(wanted string) string {
+// unusedID returns an id that the configuration does not have.
+func (r replay) unusedID(wanted string) string {
 	id := wanted
 	for n := 1; cib.FindID(r.configuration, id) != nil; n++ {
 		id = wanted + "-" + strconv.Itoa(n)

@@ -61,7 +61,7 @@ func (r Report) Shown() string {
 	switch s := r.State; {
 	case s == Together:
 		return ShownTogether
-	case s == Newcomer && r.Facts.Contact == InTouch, s == Listening && !r.Facts.Forsaken():
+	case s == Newcomer && r.Facts.Contact == InTouch, s == Listening && !r.Facts.PeerMissing():
 		return ShownJoining
 	case s.Sole():
 		return ShownAlone
@@ -87,17 +87,17 @@ func Describe(shown, peer string) string {
 // Waits says whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
 func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownProvisional }
 
-// News says whether what has changed since a decision is worth an event and an alert.
-func (r Report) News(before Decision) bool {
+// ShouldAlert says whether what has changed since a decision is worth an event and an alert.
+func (r Report) ShouldAlert(before Decision) bool {
 	was := before.State
 	switch {
 	case r.Facts.RidingOut, r.Facts.Unnoticed:
 		return false
 	case before.Facts.RidingOut && r.State.Apart():
-		return r.Facts.Contact != InTouch || r.Facts.Talk == Unreached
+		return r.Facts.Contact != InTouch || r.Facts.MeetResult == Unreached
 	case r.State == was:
 		booted := was == Newcomer || was == Listening
-		return booted && r.Facts.Forsaken() && !before.Facts.Forsaken()
+		return booted && r.Facts.PeerMissing() && !before.Facts.PeerMissing()
 	}
 	switch r.State {
 	case Waiting:
@@ -105,7 +105,7 @@ func (r Report) News(before Decision) bool {
 	case Isolated, Yielded, Provisional, Overruled, Removed:
 		return true
 	case Alone:
-		return was == Proven || before.Facts.Forsaken()
+		return was == Proven || before.Facts.PeerMissing()
 	case Together:
 		return was == Alone || (was == Meeting && r.Node < r.Peer)
 	}
@@ -271,7 +271,7 @@ func (r Report) Sentence() string {
 			"%[1]s does not take over its services, and refuses configuration changes. " + next
 	}
 	failure := strings.TrimPrefix(r.Failure, "cannot fence "+r.Peer+": ")
-	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, failure, r.TieBreakers) + r.proxyNote() + r.obstacle()
+	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, failure, r.TieBreakers) + r.proxyNote() + r.blockerNote()
 }
 
 const joinAgain = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
@@ -280,7 +280,7 @@ const joinAgain = "To use this machine again, stop systoled, empty the cluster d
 func (r Report) whyListening(next string) string {
 	const waits = "%[1]s starts nothing, because %[2]s may have taken over while %[1]s was off: "
 	switch f := r.Facts; {
-	case !f.Forsaken():
+	case !f.PeerMissing():
 		return "%[1]s has just booted, and is checking whether %[2]s has taken over in the meantime."
 	case f.peerServesElsewhere():
 		return "%[1]s starts nothing, because %[2]s has taken over while %[1]s was off, and the cluster's members have changed since. " + joinAgain

@@ -15,45 +15,45 @@ func (o Observation) missedAfter(t lease.Timing) time.Duration {
 
 // peerMayCount is [Facts.PeerMayCount]. The peer's new daemon cannot know for how long this machine honours the grant.
 func (o Observation) peerMayCount() bool {
-	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.Heard.NoTieBreaker
+	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
 	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
 }
 
-// keepsFor is how much longer a machine that gives up may keep what is not quick. Its own record may not have reached the peer.
-func (o Observation) keepsFor(t lease.Timing) time.Duration {
-	span := min(o.Promise.RideOut.Span, o.Heard.RideOut)
+// ownRideOutLeft is how much longer a machine that gives up may keep what is not quick. Its own record may not have reached the peer.
+func (o Observation) ownRideOutLeft(t lease.Timing) time.Duration {
+	span := min(o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut)
 	if span == 0 {
 		return 0
 	}
-	return max(0, t.DetectWithin+span-o.Unheard)
+	return max(0, t.DetectWithin+span-o.EchoAge)
 }
 
-// leavesFor is how long a machine that takes leaves the peer what is not quick.
-func (o Observation) leavesFor() time.Duration {
+// peerRideOut is how long a machine that takes leaves the peer what is not quick.
+func (o Observation) peerRideOut() time.Duration {
 	return lease.Stretch(max(o.PeerPromise.RideOut.Span, o.Promise.RideOut.Span))
 }
 
-// Curfew ends the ride-out of the held lease early, because the peer may be counting already.
-type Curfew struct {
+// RideOutCap ends the ride-out of the held lease early, because the peer may be counting already.
+type RideOutCap struct {
 	Set bool
 	In  time.Duration
 }
 
-// curfew applies to a machine that gives up its data, or has yet to find out whether it must.
-func (s State) curfew(solo soloRideOut, o Observation, t lease.Timing) Curfew {
-	missed := o.Unheard > o.missedAfter(t) || o.peerMayCount()
+// rideOutCap applies to a machine that gives up its data, or has yet to find out whether it must.
+func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideOutCap {
+	missed := o.EchoAge > o.missedAfter(t) || o.peerMayCount()
 	undecided := missed && !o.Survey.done()
-	in := o.keepsFor(t)
+	in := o.ownRideOutLeft(t)
 	switch {
 	case o.Settings.Takeover != Everything:
-		return Curfew{}
+		return RideOutCap{}
 	case s.givesUp(), undecided:
-	case solo.holds:
+	case solo.active:
 		in = max(in, time.Duration(solo.left))
 	default:
-		return Curfew{}
+		return RideOutCap{}
 	}
-	return Curfew{Set: true, In: in}
+	return RideOutCap{Set: true, In: in}
 }
 
 // diskStall is a time in which writes hang on either machine.
@@ -62,8 +62,8 @@ type diskStall struct {
 	lasted   time.Duration
 }
 
-// excuses says whether a stall explains why the two cannot share a log.
-func (s *diskStall) excuses(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
+// tolerated says whether a stall explains why the two cannot share a log.
+func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
 	hangs := o.eitherDiskHangs(t)
 	s.recovery.run(elapsed, hangs, t.Patience)
 	s.lasted += elapsed
@@ -77,5 +77,5 @@ func (s *diskStall) excuses(elapsed time.Duration, logWorks bool, o Observation,
 func (o Observation) diskHangs(t lease.Timing) bool { return o.WriteAge > t.Stall }
 
 func (o Observation) eitherDiskHangs(t lease.Timing) bool {
-	return o.Contact == InTouch && (o.diskHangs(t) || o.Heard.DiskHangs)
+	return o.Contact == InTouch && (o.diskHangs(t) || o.PeerHeartbeat.DiskHangs)
 }

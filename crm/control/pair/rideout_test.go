@@ -12,7 +12,7 @@ import (
 
 var fourTicks = [2]time.Duration{4 * tick, 4 * tick}
 
-var patientLayouts = map[string]layout{
+var rideOutLayouts = map[string]layout{
 	"a device":        {links: 1, rideOut: fourTicks, fencing: true, deviceTime: 2 * tick},
 	"unequal records": {links: 1, rideOut: [2]time.Duration{4 * tick, tick}, fencing: true, deviceTime: 2 * tick},
 	"a tie-breaker":   {links: 1, rideOut: fourTicks, fencing: true, deviceTime: 2 * tick, tieBreaker: true},
@@ -46,7 +46,7 @@ func TestEveryStoryWithARideOut(t *testing.T) {
 		[]event{{"both are reported to be off", func(s *site) { s.saysOff = [2]bool{s.fencing, s.fencing} }}},
 	)
 	total := 0
-	for name, l := range patientLayouts {
+	for name, l := range rideOutLayouts {
 		for l.active = range 2 {
 			s := newSite(l)
 			s.events = 2
@@ -65,19 +65,19 @@ func TestHiccupsDoNoHarm(t *testing.T) {
 		"pause": (*site).standStill, "pause of the clock too": (*site).standStillWithItsClock,
 		"unplugged": setPort(unplugged), "blocked": setPort(blocked), "deaf": setPort(deaf),
 	} {
-		for layoutName, l := range patientLayouts {
+		for layoutName, l := range rideOutLayouts {
 			for story := range 4 {
 				l.active = story % 2
 				s := newSite(l)
 				fault(&s, story/2)
 				for at := range restTicks {
 					if at == 3 {
-						s.mend()
+						s.repair()
 					}
 					s.tick()
 					active, idle := s.hosts[l.active], s.hosts[1-l.active]
 					stays := func(v service) bool { return active.runs[v] && !idle.runs[v] }
-					if active.duties.Fence || idle.duties.Fence || !stays(database) || !(l.quick || stays(address)) {
+					if active.actions.Fence || idle.actions.Fence || !stays(database) || !(l.quick || stays(address)) {
 						t.Fatalf("%s, %s, story %d, tick %d:\n%+v\n%+v", name, layoutName, story, at, active, idle)
 					}
 				}
@@ -118,7 +118,7 @@ func TestWhoFencesWhenWithARideOut(t *testing.T) {
 			o.PeerBoot++
 		}
 		took := time.Duration(0)
-		for d := m.Step(0, o); !d.Duties.Fence && took < never; d = m.Step(s/10, o) {
+		for d := m.Step(0, o); !d.Actions.Fence && took < never; d = m.Step(s/10, o) {
 			took += s / 10
 		}
 		if took != c.want {
@@ -131,7 +131,7 @@ func TestWhenDataIsTaken(t *testing.T) {
 	got := after(eitherName[0], func(o *Observation) {
 		o.Settings.Takeover = Everything
 		o.PeerPromise = lease.Record{GiveUp: 20 * time.Second, RideOut: lease.RideOut{Span: 9 * time.Second}}
-	}, func(d Decision) bool { return d.Ripe })
+	}, func(d Decision) bool { return d.DataWaitOver })
 	if got.Truncate(time.Second) != 31*time.Second {
 		t.Errorf("after %v", got)
 	}
@@ -159,13 +159,13 @@ func TestOnlyQuickResourcesMoveAtOnce(t *testing.T) {
 func TestUnheard(t *testing.T) {
 	const s = time.Second
 	e := NewDetector(lease.Default(), 9, 0)
-	unheard := func(now time.Duration, echo Pulse) time.Duration {
-		e.Hear(now, Pulse{Stamp: Stamp{5, e.Last.Seq + 1}, Echo: echo.Stamp})
-		return e.Hearing(now, 0, Names{}).Unheard
+	unheard := func(now time.Duration, echo Heartbeat) time.Duration {
+		e.Receive(now, Heartbeat{Stamp: Stamp{5, e.Last.Seq + 1}, Echo: echo.Stamp})
+		return e.ContactState(now, 0, Names{}).EchoAge
 	}
-	first := e.Next(s, Pulse{State: Together})
-	got := []time.Duration{unheard(s, Pulse{}), unheard(5*s, first), unheard(7*s, e.Next(6*s, Pulse{State: Isolated})), unheard(9*s, e.Next(8*s, Pulse{State: Yielded}))}
-	if !slices.Equal(got, []time.Duration{neverHeard, 4 * s, 6 * s, s}) {
+	first := e.Next(s, Heartbeat{State: Together})
+	got := []time.Duration{unheard(s, Heartbeat{}), unheard(5*s, first), unheard(7*s, e.Next(6*s, Heartbeat{State: Isolated})), unheard(9*s, e.Next(8*s, Heartbeat{State: Yielded}))}
+	if !slices.Equal(got, []time.Duration{noEcho, 4 * s, 6 * s, s}) {
 		t.Errorf("got %v", got)
 	}
 }
@@ -184,7 +184,7 @@ func TestStalledDisk(t *testing.T) {
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
 		m.Step(0, o)
 		o.Committed, o.Order.RideOut = false, c.rideOut
-		o.WriteAge, o.Heard.DiskHangs = c.own, c.peers
+		o.WriteAge, o.PeerHeartbeat.DiskHangs = c.own, c.peers
 		took := time.Second
 		for m.Step(time.Second, o).State == Together && took < time.Hour {
 			took += time.Second
@@ -199,7 +199,7 @@ func TestForeseenFencingAfterAQuickAddress(t *testing.T) {
 	s := Settings{Fencing: true, Takeover: Addresses, TieBreakers: []string{"192.0.2.1"}, Delay: defaultDelay}
 	for quick, want := range map[uint64]time.Duration{0: usualRideOut, 1: usualRideOut + 2*defaultDelay} {
 		promise := lease.Record{RideOut: lease.RideOut{Span: usualRideOut, Quick: quick}}
-		dead := Side{Name: "a", Promise: promise, Runs: Standing{HasAddress: true}}
+		dead := Side{Name: "a", Promise: promise, Runs: Rank{HasAddress: true}}
 		if got := Foresee(lease.Default(), s, Side{Name: "b", Promise: promise}, dead).Fences; got.Truncate(time.Second) != want {
 			t.Errorf("digest %d: after %v, want %v", quick, got, want)
 		}
@@ -210,16 +210,16 @@ func TestForeseenFencingAfterAQuickAddress(t *testing.T) {
 func TestOutageRightAfterAMeeting(t *testing.T) {
 	for pause, overslept := range map[time.Duration]bool{time.Second / 2: false, 5 * time.Second: true} {
 		o := atRest(eitherName[0])
-		o.Order.RideOut, o.Unheard = usualRideOut, 10*time.Second
+		o.Order.RideOut, o.EchoAge = usualRideOut, 10*time.Second
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
-		m.state, o.Talk = Meeting, Settled
+		m.state, o.MeetResult = Meeting, Settled
 		if d := m.Step(0, o); d.State != Together {
 			t.Fatalf("after the meeting: %s", d.State)
 		}
 		o.Contact, o.Leased = Silent, false
 		m.Step(pause, o)
-		if m.race.overslept != overslept {
-			t.Errorf("a step of %s: overslept is %t", pause, m.race.overslept)
+		if m.race.noticedLate != overslept {
+			t.Errorf("a step of %s: overslept is %t", pause, m.race.noticedLate)
 		}
 	}
 }

@@ -66,11 +66,11 @@ func (s Scope) withVacated(d dependencies, some ids) ids {
 }
 
 // Scope returns the scope that follows an earlier one in a state. ripe says that the peer's give-up bound is over.
-func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
-	contested := base.Contested || f.Outclaimed
+func (s State) Scope(base Scope, f Facts, dataWaitOver bool) Scope {
+	contested := base.Contested || f.LostAddressConflict
 	base = Scope{Self: base.Self, Peer: base.Peer, Own: base.Own, Limit: f.Limit}
 	switch {
-	case s == Provisional && f.Armed && ripe:
+	case s == Provisional && f.Armed && dataWaitOver:
 		base.Takes = f.Takeover
 	case s == Provisional:
 		base.Takes = min(f.Takeover, Addresses)
@@ -81,7 +81,7 @@ func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
 	if s.takesVacant(f.Takeover) {
 		base.Vacancy = f.Vacancy
 	}
-	if f.Without == OwnOnly {
+	if f.DisabledRule == OwnOnly {
 		base.Takes = Everything
 	}
 	return base

@@ -53,9 +53,9 @@ const (
 
 // disk is what outlasts a boot.
 type disk struct {
-	seat    Seat
-	end     uint64 // of the log
-	history History
+	voteRole VoteRole
+	end      uint64 // of the log
+	history  History
 }
 
 type host struct {
@@ -72,10 +72,10 @@ type session struct {
 	on, daemon, leaving bool
 	armed, dirty        bool
 	machine             Machine
-	duties              Duties
-	sent, heard         Pulse
-	beacon              Sighting // the one that it sends
-	talk                Talk
+	actions             Actions
+	sent, heard         Heartbeat
+	beacon              PeerBeacon // the one that it sends
+	talk                MeetResult
 	proof               Source
 	attempt             time.Duration // for how long it has been fencing
 	attemptEnded        bool
@@ -106,7 +106,7 @@ type site struct {
 func newSite(l layout) site {
 	s := site{layout: &l}
 	for i := range s.hosts {
-		s.hosts[i].disk = disk{seat: Voter, end: 1}
+		s.hosts[i].disk = disk{voteRole: Voter, end: 1}
 		s.boot(i)
 	}
 	s.rest()
@@ -115,9 +115,9 @@ func newSite(l layout) site {
 
 func (s *site) boot(i int) {
 	h := &s.hosts[i]
-	machine, first := Start(coarse, h.seat, false, AllRules)
+	machine, first := Start(coarse, h.voteRole, false, AllRules)
 	machine.timing = &coarse
-	h.session = session{on: true, daemon: true, machine: machine, duties: first.Duties, unheard: s.longestUnheard()}
+	h.session = session{on: true, daemon: true, machine: machine, actions: first.Actions, unheard: s.longestUnheard()}
 	h.shot, h.history.Fresh = false, false
 }
 
@@ -164,7 +164,7 @@ func (s *site) connected() bool {
 }
 
 func (s *site) shared() bool {
-	return s.connected() && s.hosts[0].seat == Voter && s.hosts[1].seat == Voter
+	return s.connected() && s.hosts[0].voteRole == Voter && s.hosts[1].voteRole == Voter
 }
 
 func answer(yes bool) Answer {
@@ -208,9 +208,9 @@ func (s *site) observe(i int) Observation {
 	o := Observation{
 		Names:    Names{siteNames[i], siteNames[1-i]},
 		Settings: Settings{Fencing: s.fencing, Takeover: s.takeover, Delay: 3 * tick, DeviceDelay: s.deviceDelay[i], PeerDeviceDelay: s.deviceDelay[1-i]},
-		Seat:     me.seat, Armed: me.armed, Dirty: me.dirty, History: me.history, Applied: me.end, LastIndex: me.end, Committed: true,
+		VoteRole: me.voteRole, Armed: me.armed, Dirty: me.dirty, History: me.history, Applied: me.end, LastIndex: me.end, Committed: true,
 		Leased: s.shared() || s.state(i) == Alone, Policy: lease.PolicyIgnore, PeerPromise: lease.Record{GiveUp: 2 * tick}, Leaving: me.leaving,
-		Hearing: Hearing{Heard: me.heard, Current: true}, Talk: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
+		ContactState: ContactState{PeerHeartbeat: me.heard, Current: true}, MeetResult: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
 		Precheck: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
 	}
 	o.Settings.DeviceTimeout = s.timeout
@@ -221,25 +221,25 @@ func (s *site) observe(i int) Observation {
 		o.Settings = o.Settings.withNodeInMaintenance()
 	}
 	if s.hears(i) {
-		o.Heard, o.Contact = s.hosts[1-i].sent, OneWay
+		o.PeerHeartbeat, o.Contact = s.hosts[1-i].sent, OneWay
 	}
 	if s.inTouch() {
 		o.Contact = InTouch
 	}
-	if me.duties.Survey {
+	if me.actions.Survey {
 		o.Survey = s.survey(i)
 	}
 	o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span = s.rideOut[i], s.rideOut[1-i]
-	o.Unheard = me.unheard
+	o.EchoAge = me.unheard
 	if s.adjacent() {
-		o.Sighting = s.hosts[1-i].beacon
+		o.PeerBeacon = s.hosts[1-i].beacon
 	}
-	o.Ping.Answered = me.duties.Ping && s.tieBreaker && s.pings(i)
-	if me.duties.AskPower {
+	o.Ping.Answered = me.actions.Ping && s.tieBreaker && s.pings(i)
+	if me.actions.AskPower {
 		o.Power = Power{PeerOff: s.saysOff[1-i], SelfOn: !s.saysOff[i]}
 	}
-	o.Order = o.order(me.sent.Standing, o.Heard.Standing)
-	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Standing, o.Heard.Standing) {
+	o.Order = o.order(me.sent.Rank, o.PeerHeartbeat.Rank)
+	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Rank, o.PeerHeartbeat.Rank) {
 		o.Order = Order{Unsure: true, Opens: o.lower(), RideOut: o.Order.RideOut}
 	}
 	o.Runs.HasAddress = me.runs[address]
@@ -285,25 +285,25 @@ func (s *site) work(i int) {
 	for elapsed, again := passed, true; again && me.daemon; elapsed = 0 {
 		o, was := s.observe(i), s.state(i)
 		d := me.machine.Step(elapsed, o)
-		again = d.State != was || d.Duties.Survey != me.duties.Survey || (d.Duties.AskPower && !me.duties.AskPower)
+		again = d.State != was || d.Actions.Survey != me.actions.Survey || (d.Actions.AskPower && !me.actions.AskPower)
 		me.machine.parted = 0 // they would grow for ever
 		me.machine.parting = parting{}
 		me.machine.flapping = flapping{}
-		d.Pulse.RidingOut = false
+		d.Heartbeat.RidingOut = false
 		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
-		me.heard, me.sent = o.Heard, d.Pulse
+		me.heard, me.sent = o.PeerHeartbeat, d.Heartbeat
 		me.sent.Seq, me.sent.Echo = 1, Stamp{}
-		me.duties, me.armed = d.Duties, d.Duties.Arm
-		me.beacon = Sighting{}
-		if s.lan && d.Duties.Beacon {
-			me.beacon = Sighting{Seen: true, Beacon: d.Beacon}
+		me.actions, me.armed = d.Actions, d.Actions.Arm
+		me.beacon = PeerBeacon{}
+		if s.lan && d.Actions.Beacon {
+			me.beacon = PeerBeacon{Seen: true, Beacon: d.Beacon}
 		}
 		me.history.Shared = d.Shared
 		me.proof, me.attemptEnded = Nobody, false
 		me.talk = Untried
 		s.act(i, was, d)
 	}
-	if me.duties.Meet {
+	if me.actions.Meet {
 		me.talk = s.meet(i)
 	}
 }
@@ -317,17 +317,17 @@ func (s *site) act(i int, was State, d Decision) {
 		}
 		unnoticeable := me.runs[database] && !me.runs[address] && s.pings(i) && !s.hears(1-i) // the price of everything
 		s.excused = s.excused || (s.takeover == Everything && unnoticeable)
-		s.runBranch(i, d.State.Scope(Scope{}, d.Facts, d.Ripe))
+		s.runBranch(i, d.State.Scope(Scope{}, d.Facts, d.DataWaitOver))
 	case d.State == Proven:
-		me.seat = OnlyVoter
+		me.voteRole = OnlyVoter
 		me.history = History{Shared: me.history.Shared, Fork: me.end, Waited: d.Waited, Fresh: true}
 		me.end++
 	case d.ResignationIsOver():
 		s.powerOff(i)
-	case d.Duties.Discard:
-		me.disk, me.restored = disk{seat: Nonvoter}, false
+	case d.Actions.Discard:
+		me.disk, me.restored = disk{voteRole: Nonvoter}, false
 		s.boot(i)
-	case d.Duties.StopAll:
+	case d.Actions.StopAll:
 		clear(me.runs[:])
 	case was == Listening && d.State == Alone:
 		blind := !s.adjacent() && me.port != unplugged && (!s.tieBreaker || s.passesFrames(i))
@@ -352,7 +352,7 @@ func (s *site) runBranch(i int, scope Scope) {
 	}
 }
 
-func (s *site) meet(i int) Talk {
+func (s *site) meet(i int) MeetResult {
 	me, peer := &s.hosts[i], s.hosts[1-i]
 	rest := me.runs
 	for v := range rest {
@@ -373,7 +373,7 @@ func (s *site) meet(i int) Talk {
 func (s *site) askDevice(i int) {
 	me := &s.hosts[i]
 	switch {
-	case !me.duties.Fence:
+	case !me.actions.Fence:
 		me.attempt, me.agent = 0, 0
 	case me.attempt < s.deviceDelay[i]:
 		me.attempt += tick
@@ -398,7 +398,7 @@ func (s *site) runDevices() {
 		}
 		s.hosts[i].shot = s.hosts[i].on
 		s.powerOff(i)
-		if by := &s.hosts[1-i]; by.duties.Fence {
+		if by := &s.hosts[1-i]; by.actions.Fence {
 			by.proof, by.attemptEnded = Device, true
 		}
 	}
@@ -411,19 +411,19 @@ func (s *site) replicate(i int) {
 		me.dirty = false
 	}
 	switch {
-	case !s.connected(), me.seat == Nonvoter, me.duties.Withhold, peer.seat == OnlyVoter:
-	case me.seat == Voter:
+	case !s.connected(), me.voteRole == Nonvoter, me.actions.Withhold, peer.voteRole == OnlyVoter:
+	case me.voteRole == Voter:
 		if me.end > peer.end {
-			peer.seat, peer.end = Voter, me.end
+			peer.voteRole, peer.end = Voter, me.end
 			peer.restored = false
 		}
-	case peer.seat == Voter || peer.end != me.end:
+	case peer.voteRole == Voter || peer.end != me.end:
 		s.mixed = s.mixed || me.restored
-		peer.seat, peer.end = Nonvoter, me.end
+		peer.voteRole, peer.end = Nonvoter, me.end
 		peer.restored, peer.dirty = false, false
 	case peer.leaving:
 	default:
-		me.seat, peer.seat = Voter, Voter
+		me.voteRole, peer.voteRole = Voter, Voter
 		me.end++
 		peer.end++
 		me.history.Fork = 0

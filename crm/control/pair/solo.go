@@ -22,12 +22,12 @@ func PingEvery(t lease.Timing) time.Duration { return min(t.DetectWithin, time.S
 type soloRideOut struct {
 	steady time.Duration // for how long the pings have been answered without a gap
 	left   countdown     // of the ride-out
-	holds  bool
+	active bool
 }
 
-// follow lets time pass. Answers renew the ride-out only once they have lasted for so long that a living peer has found the addresses in use.
+// update lets time pass. Answers renew the ride-out only once they have lasted for so long that a living peer has found the addresses in use.
 // A machine whose network has returned in time may wait for that.
-func (r *soloRideOut) follow(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
+func (r *soloRideOut) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
 	span := min(o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span)
 	if span == 0 || !was.needsSoloRideOut(f) {
 		*r = soloRideOut{}
@@ -40,7 +40,7 @@ func (r *soloRideOut) follow(elapsed time.Duration, was State, o Observation, f 
 		r.steady = 0
 	}
 	r.left.run(elapsed, r.steady == surveyed, t.DetectWithin+span-o.Ping.Age)
-	r.holds = !r.left.over() || (r.holds && connected)
+	r.active = !r.left.over() || (r.active && connected)
 }
 
 // needsSoloRideOut says whether the machine would give its data up for want of a tie-breaker.

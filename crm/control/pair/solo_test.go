@@ -23,17 +23,17 @@ func TestHowLongASoloRideOutLasts(t *testing.T) {
 		o.PeerPromise = o.Promise
 		o.Ping.Answered = true
 		f := Facts{Takeover: Everything}
-		h.follow(s, Provisional, o, f, lease.Default())
+		h.update(s, Provisional, o, f, lease.Default())
 		var lasted time.Duration
-		for h.holds && lasted < never {
+		for h.active && lasted < never {
 			lasted += pace
 			o.Ping.Age += pace
 			if c.answers(lasted) {
 				o.Ping.Age = 0
 			}
-			h.follow(pace, Provisional, o, f, lease.Default())
-			if curfew := Provisional.curfew(h, Observation{Settings: Settings{Takeover: Everything}}, lease.Default()); curfew.Set != h.holds {
-				t.Fatalf("%s: after %v the curfew is %+v", name, lasted, curfew)
+			h.update(pace, Provisional, o, f, lease.Default())
+			if rideOutCap := Provisional.rideOutCap(h, Observation{Settings: Settings{Takeover: Everything}}, lease.Default()); rideOutCap.Set != h.active {
+				t.Fatalf("%s: after %v the curfew is %+v", name, lasted, rideOutCap)
 			}
 		}
 		if lasted.Truncate(s) != c.want {

@@ -16,12 +16,12 @@ import (
 type Taker struct {
 	Name  string
 	Reach Reach
-	// Brief says that it runs release 1.0.0, which takes resources whatever depends on them.
-	Brief bool
+	// Legacy says that it runs release 1.0.0, which takes resources whatever depends on them.
+	Legacy bool
 }
 
-// Leaves returns what the end of the held lease spares: all that an isolated machine would keep too.
-func (t Taker) Leaves(v *effective.View) lease.Spared {
+// Spared returns what the end of the held lease spares: all that an isolated machine would keep too.
+func (t Taker) Spared(v *effective.View) lease.Spared {
 	ceded := readDependencies(v).ceded(t.Reach, t.Name)
 	var kept []string
 	var keepsAddress, losesAddress, losesData bool
@@ -30,7 +30,7 @@ func (t Taker) Leaves(v *effective.View) lease.Spared {
 			continue
 		}
 		address := risk.Of(r.Agent()) == risk.Address
-		if ceded[r.ID] || (t.Brief && t.Reach.Covers(v, r)) {
+		if ceded[r.ID] || (t.Legacy && t.Reach.Covers(v, r)) {
 			losesAddress = losesAddress || address
 			losesData = losesData || risk.MayShareData(v, r)
 			continue
@@ -41,8 +41,8 @@ func (t Taker) Leaves(v *effective.View) lease.Spared {
 	return lease.Spared{Resources: strings.Join(kept, " "), Addresses: keepsAddress && !losesAddress, Data: len(kept) > 0 && !losesData}
 }
 
-// Meanwhile returns what is spared after a change, until [Taker.Leaves] has answered again. An outdated answer must not let data run twice.
-func (t Taker) Meanwhile(outdated lease.Spared) lease.Spared {
+// InterimSpared returns what is spared after a change, until [Taker.Spared] has answered again. An outdated answer must not let data run twice.
+func (t Taker) InterimSpared(outdated lease.Spared) lease.Spared {
 	if t.Reach == Everything {
 		return lease.Spared{}
 	}

@@ -42,7 +42,7 @@ func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
 // Secluded says whether its raft must be cut off from the peer.
 func (s State) Secluded() bool {
-	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.ousted()
+	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.evicted()
 }
 
 // Sole says whether it goes on, or is about to go on, as the only voter.
@@ -51,13 +51,13 @@ func (s State) Sole() bool { return s == Proven || s.leads() }
 // leads says whether its log is the one that the peer must follow.
 func (s State) leads() bool { return s == Alone || s == Inviting }
 
-// ousted says whether it must run nothing.
-func (s State) ousted() bool { return s == Overruled || s == Removed }
+// evicted says whether it must run nothing.
+func (s State) evicted() bool { return s == Overruled || s == Removed }
 
 // initial is the state in which a daemon starts. The only voter is armed if its proof is of this boot (rule P11).
-func initial(seat Seat, armed bool) State {
+func initial(role VoteRole, armed bool) State {
 	switch {
-	case seat != OnlyVoter:
+	case role != OnlyVoter:
 		return Unpaired
 	case armed:
 		return Alone
@@ -70,19 +70,19 @@ func (s State) After(f Facts) State {
 	switch {
 	case s == Removed, s == Overruled && !f.Confirmed:
 		return s
-	case f.Seat == NoPair:
+	case f.VoteRole == NoPair:
 		return Unpaired
-	case f.Disowned:
+	case f.Revoked:
 		return Removed
-	case f.Superseded && f.Without != NewerProof:
+	case f.Superseded && f.DisabledRule != NewerProof:
 		return Overruled
-	case f.Seat == OnlyVoter:
+	case f.VoteRole == OnlyVoter:
 		return s.onlyVoter(f)
 	case s == Proven, s == Resigned && f.Leaving:
 		return s
 	case f.proven():
 		return Proven
-	case f.Older:
+	case f.PeerTooOld:
 		return Unpaired
 	case s.Apart():
 		return s.apart(f)
@@ -101,7 +101,7 @@ func (s State) sharing(f Facts) State {
 	switch {
 	case s == Unpaired && f.Dirty: // the last run of the daemon ended on a branch
 		return Meeting
-	case f.resigns() && f.Armed && f.Without != DisarmFirst:
+	case f.resigns() && f.Armed && f.DisabledRule != DisarmFirst:
 		return Resigning
 	case f.resigns():
 		return Resigned
@@ -116,17 +116,17 @@ func (s State) sharing(f Facts) State {
 	case !f.Armed && f.Idle && f.Vacancy.Vacant != "":
 		return Waiting
 	}
-	return f.home()
+	return f.sharedLogState()
 }
 
 // apart is After on a branch.
 func (s State) apart(f Facts) State {
 	switch {
-	case f.Contact == InTouch && f.Talk > Unreached:
+	case f.Contact == InTouch && f.MeetResult > Unreached:
 		return Meeting
 	case f.cutOff() && !f.Spared:
 		return Isolated
-	case s == Isolated, f.GivesWay, f.Outclaimed && f.Takeover > Nothing:
+	case s == Isolated, f.GivesWay, f.LostAddressConflict && f.Takeover > Nothing:
 		return Yielded
 	case f.MayTake():
 		return Provisional
@@ -137,12 +137,12 @@ func (s State) apart(f Facts) State {
 // meeting is After while the two find out what runs twice.
 func meeting(f Facts) State {
 	switch {
-	case f.Contact != InTouch || f.Talk == Unreached:
+	case f.Contact != InTouch || f.MeetResult == Unreached:
 		return Waiting
-	case f.Talk != Settled, f.Armed && f.Peer.leads():
+	case f.MeetResult != Settled, f.Armed && f.Peer.leads():
 		return Meeting
 	}
-	return f.home()
+	return f.sharedLogState()
 }
 
 // onlyVoter is After for a machine whose log needs no peer.

@@ -21,7 +21,7 @@ const (
 // stops does not count the wait for the results to reach the log, which needs the peer. Release 1.0.0 does not know the rule.
 func (o Observation) stops() Stops {
 	switch {
-	case !o.MustSettle, !o.Held, o.Heard.Brief:
+	case !o.MustSettle, !o.Held, o.PeerHeartbeat.Legacy:
 		return NoStops
 	case o.StopFailed:
 		return StopFailed
@@ -37,15 +37,15 @@ type peerStops struct {
 	meeting countdown // the two may need this long to meet afterwards
 }
 
-// excuses says whether stops in good order explain why the two do not share a log. One that hangs usually fails by its own timeout.
+// tolerated says whether stops in good order explain why the two do not share a log. One that hangs usually fails by its own timeout.
 // The give-up bound alone would be too short, because it leaves out harmless resources.
-func (s *peerStops) excuses(elapsed time.Duration, o Observation, t lease.Timing) bool {
-	reported := o.Contact == InTouch && o.Heard.Stops != NoStops
+func (s *peerStops) tolerated(elapsed time.Duration, o Observation, t lease.Timing) bool {
+	reported := o.Contact == InTouch && o.PeerHeartbeat.Stops != NoStops
 	s.meeting.run(elapsed, reported, t.Patience)
 	s.lasted += elapsed
 	if !reported {
 		s.lasted = 0
 	}
 	late := s.lasted > max(o.PeerPromise.GiveUp+t.Patience, lease.StallPatience)
-	return o.Contact == InTouch && !s.meeting.over() && !late && o.Heard.Stops != StopFailed
+	return o.Contact == InTouch && !s.meeting.over() && !late && o.PeerHeartbeat.Stops != StopFailed
 }

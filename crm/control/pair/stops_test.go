@@ -12,13 +12,13 @@ func TestHowLongStopsPutOffTheFencing(t *testing.T) {
 		var s peerStops
 		var o Observation
 		o.Contact = InTouch
-		o.Heard.Stops = Stopping
+		o.PeerHeartbeat.Stops = Stopping
 		o.PeerPromise.GiveUp = 100 * time.Second
 		var waited time.Duration
-		for waited < time.Hour && s.excuses(time.Second, o, lease.Timing{Patience: 6 * time.Second}) {
+		for waited < time.Hour && s.tolerated(time.Second, o, lease.Timing{Patience: 6 * time.Second}) {
 			waited += time.Second
 			if waited == 20*time.Second {
-				o.Heard.Stops = then
+				o.PeerHeartbeat.Stops = then
 			}
 		}
 		if waited != want {
@@ -29,7 +29,7 @@ func TestHowLongStopsPutOffTheFencing(t *testing.T) {
 
 func TestOwnPauseIsNoFaultOfTheLog(t *testing.T) {
 	o := atRest(eitherName[0])
-	m, _ := Start(lease.Default(), o.Seat, true, AllRules)
+	m, _ := Start(lease.Default(), o.VoteRole, true, AllRules)
 	m.Step(0, o)
 	o.Leased = false
 	if d := m.Step(12*time.Second, o); d.Facts.Stuck {

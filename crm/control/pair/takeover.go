@@ -13,15 +13,15 @@ type takeover struct {
 	tieBreaker countdown // until its answers count again: the cable may be back, and the peer not heard yet
 	neighbour  countdown // likewise
 	carrier    countdown // likewise
-	// outlasted says that a tie-breaker has answered since the peer fell silent.
-	outlasted bool
+	// answeredSince says that a tie-breaker has answered since the peer fell silent.
+	answeredSince bool
 
 	claim    countdown // until it gives way to another claimant
 	announce countdown // until it tells the network again meanwhile
 
-	allowed time.Duration // for how long rule P7 has held
-	ceded   time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
-	ripe    bool
+	allowed      time.Duration // for how long rule P7 has held
+	ceded        time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
+	dataWaitOver bool
 
 	out      time.Duration // for how long the peer has been out
 	takesAll bool          // and not only what is quick
@@ -34,8 +34,8 @@ type takeover struct {
 // claimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
 func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
 
-// judgeNetwork fills in the facts that come from surveys.
-func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
+// updateNetwork fills in the facts that come from surveys.
+func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	s := o.Survey
 	if !s.done() {
 		*k = takeover{ceded: k.ceded, out: k.out}
@@ -55,16 +55,16 @@ func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, 
 	s.NoCarrier = !k.carrier.over()
 	f.Survey = s
 
-	k.outlasted = o.Contact == Silent && (k.outlasted || (s.done() && s.TieBreaker == Answered))
+	k.answeredSince = o.Contact == Silent && (k.answeredSince || (s.done() && s.TieBreaker == Answered))
 }
 
-// outclaimed is [Facts.Outclaimed]. A machine that has taken the data, and has served it, waits until the other has had its time to give way.
-func (k *takeover) outclaimed(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
+// losesConflict is [Facts.Outclaimed]. A machine that has taken the data, and has served it, waits until the other has had its time to give way.
+func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
 	var wait time.Duration
 	if o.lower() {
 		wait += claimWait(t)
 	}
-	tookData := k.ripe && o.Settings.Takeover == Everything
+	tookData := k.dataWaitOver && o.Settings.Takeover == Everything
 	if tookData && r == Reachable {
 		wait += 2 * claimWait(t)
 	}
@@ -74,7 +74,7 @@ func (k *takeover) outclaimed(elapsed time.Duration, r Reachability, o Observati
 
 // spared is rule P14.
 func (k *takeover) spared(o Observation) bool {
-	blameless := k.outlasted || o.Heard.NoTieBreaker
+	blameless := k.answeredSince || o.PeerHeartbeat.NoTieBreaker
 	switch o.Settings.Takeover {
 	case Addresses:
 		return blameless
@@ -91,34 +91,34 @@ func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing
 	return due
 }
 
-// ripens says whether a machine in a state may take data: rule P7 has held without a break for the ride-out and the give-up bound.
-func (k *takeover) ripens(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
+// waitForData says whether a machine in a state may take data: rule P7 has held without a break for the ride-out and the give-up bound.
+func (k *takeover) waitForData(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
 	switch {
 	case f.Covered:
 		k.ceded = 0
 	case s.givesUp():
 		k.ceded = max(k.ceded, o.Promise.GiveUp)
 	}
-	bound := k.bound(o, t)
+	bound := k.dataWait(o, t)
 	k.allowed = min(k.allowed+elapsed, bound)
 	if !s.Apart() || !f.MayTake() {
 		k.allowed = 0
 	}
-	k.ripe = s == Provisional && (k.ripe || k.allowed == bound)
-	return k.ripe
+	k.dataWaitOver = s == Provisional && (k.dataWaitOver || k.allowed == bound)
+	return k.dataWaitOver
 }
 
-func (k *takeover) bound(o Observation, t lease.Timing) time.Duration {
-	return t.DetectWithin + o.leavesFor() + o.PeerPromise.GiveUp + k.ceded
+func (k *takeover) dataWait(o Observation, t lease.Timing) time.Duration {
+	return t.DetectWithin + o.peerRideOut() + o.PeerPromise.GiveUp + k.ceded
 }
 
 // takesIn is [Decision.TakesIn].
 func (k *takeover) takesIn(s State, f Facts, o Observation, t lease.Timing) time.Duration {
 	counting := s == Provisional && f.Takeover == Everything && f.Armed && f.MayTake()
-	if !counting || k.ripe {
+	if !counting || k.dataWaitOver {
 		return 0
 	}
-	return k.bound(o, t) - k.allowed
+	return k.dataWait(o, t) - k.allowed
 }
 
 // forces is rule P20.
@@ -130,18 +130,18 @@ func (k *takeover) forces(elapsed time.Duration, o Observation, t lease.Timing) 
 	late := max(0, t.DetectWithin-o.Promise.RideOut.Span) // it has taken that long to find out
 	k.force.run(elapsed, !k.stopping, max(0, o.ForceAfter-late))
 	k.stopping = true
-	return k.force.over() || o.Unheard == neverHeard // an earlier run of the daemon may have used up the time
+	return k.force.over() || o.EchoAge == noEcho // an earlier run of the daemon may have used up the time
 }
 
 // limit is rule P17. A machine that has booted alone has had a wait of its own, and takes no data.
 func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
-	k.out = min(k.out+elapsed, o.leavesFor())
+	k.out = min(k.out+elapsed, o.peerRideOut())
 	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {
 		k.out = 0
 	}
 	takes := s == Provisional || (s == Waiting && f.Vacancy.Vacant != "")
-	k.takesAll = takes && (k.takesAll || k.out == o.leavesFor() || !f.Armed)
-	k.cedesAll = s.givesUp() && (k.cedesAll || o.keepsFor(t) == 0)
+	k.takesAll = takes && (k.takesAll || k.out == o.peerRideOut() || !f.Armed)
+	k.cedesAll = s.givesUp() && (k.cedesAll || o.ownRideOutLeft(t) == 0)
 	switch {
 	case takes && !k.takesAll:
 		return Limit{OnlyQuick: true, PeersQuick: o.PeerPromise.RideOut.Quick}

@@ -23,7 +23,7 @@ func ofEach(name string, do func(s *site, i int)) []event {
 
 func setPort(p port) func(*site, int) { return func(s *site, i int) { s.hosts[i].port = p } }
 
-func (s *site) mend() {
+func (s *site) repair() {
 	s.hosts[0].port, s.hosts[1].port = forwarding, forwarding
 	s.hosts[0].noLAN, s.hosts[1].noLAN = false, false
 	s.cutLinks, s.segregated = 0, false
@@ -48,7 +48,7 @@ func (s *site) failToStop(i int) {
 	if me := &s.hosts[i]; me.runs[database] {
 		me.session = session{on: true}
 		me.runs[database] = true
-		s.excused = s.excused || s.takeover == Everything || s.hosts[1-i].seat == OnlyVoter
+		s.excused = s.excused || s.takeover == Everything || s.hosts[1-i].voteRole == OnlyVoter
 	}
 }
 
@@ -61,7 +61,7 @@ func (s *site) confirm(i int) {
 
 func (s *site) restore() {
 	me := &s.hosts[s.active]
-	if s.snapshot.seat != NoPair && s.commands[s.active] == 0 {
+	if s.snapshot.voteRole != NoPair && s.commands[s.active] == 0 {
 		me.disk, me.restored = s.snapshot, true
 		s.snapshot = disk{}
 		s.boot(s.active)
@@ -91,7 +91,7 @@ var events = slices.Concat(
 		{"the devices fail or recover", func(s *site) { s.devicesFail = s.fencing && !s.devicesFail }},
 		{"the active machine is put in maintenance", func(s *site) { s.maintenance = s.maintenance || (s.shared() && s.takeover > Nothing) }},
 		{"the snapshot is restored", (*site).restore},
-		{"the network is mended", (*site).mend},
+		{"the network is mended", (*site).repair},
 	},
 )
 
@@ -262,14 +262,14 @@ func TestWhoSurvives(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		fault            func(s *site, active int)
-		mended           bool
+		repaired         bool
 		activeOn, idleOn bool
 	}{
 		"all links are cut":            {fault: cut, activeOn: true},
 		"the idle one is unplugged":    {fault: ofIdle(unplugged), activeOn: true},
 		"its port does not forward":    {fault: ofIdle(blocked), activeOn: true},
 		"the active one is unplugged":  {fault: setPort(unplugged), idleOn: true},
-		"the switch is away, and back": {fault: switchReboots, mended: true, activeOn: true, idleOn: true},
+		"the switch is away, and back": {fault: switchReboots, repaired: true, activeOn: true, idleOn: true},
 	} {
 		for layoutName, l := range layouts {
 			for l.active = 0; l.fencing && l.active < 2; l.active++ {
@@ -278,8 +278,8 @@ func TestWhoSurvives(t *testing.T) {
 				for range restTicks { // at each moment of the turns
 					s.tick()
 					end := s
-					if c.mended {
-						end.mend()
+					if c.repaired {
+						end.repair()
 						end.rest()
 					}
 					if active, idle := end.hosts[l.active].on, end.hosts[1-l.active].on; active != c.activeOn || idle != c.idleOn {

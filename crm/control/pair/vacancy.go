@@ -46,15 +46,15 @@ type vacancyTimer struct {
 // vacancyWait outlasts the restart of an address, and two surveys.
 func vacancyWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
 
-// follow returns [Facts.Vacancy]. An address stays vacant there, because this machine may have started it.
-func (v *vacancyTimer) follow(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) Vacancy {
+// update returns [Facts.Vacancy]. An address stays vacant there, because this machine may have started it.
+func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) Vacancy {
 	wait := vacancyWait(t)
 	switch {
-	case f.Takeover == Nothing, f.Outclaimed, f.GivesWay, !was.takesVacant(f.Takeover):
+	case f.Takeover == Nothing, f.LostAddressConflict, f.GivesWay, !was.takesVacant(f.Takeover):
 		*v = vacancyTimer{}
 		return Vacancy{}
 	case was == Yielded: // the peer goes first
-		wait += t.Patience + o.leavesFor()
+		wait += t.Patience + o.peerRideOut()
 	}
 	v.lasted = min(v.lasted+min(elapsed, t.DetectWithin), wait) // a pause of this machine confirms nothing
 	connected := f.connected() && f.Neighbour != Unanswered

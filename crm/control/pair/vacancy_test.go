@@ -12,8 +12,8 @@ import (
 
 func TestWhichAddressesAreVacant(t *testing.T) {
 	peer := []Station{{MAC: "peer"}}
-	got := Segment{}.Judge([]Probe{
-		{ID: "answers", Peers: true, Asked: true, Stations: peer},
+	got := Segment{}.Summarize([]Probe{
+		{ID: "answers", Peers: true, Asked: true, Responders: peer},
 		{ID: "beacon", Peers: true, Asked: true, InBeacon: true},
 		{ID: "unasked", Peers: true},
 		{ID: "silent", Peers: true, Asked: true},
@@ -65,7 +65,7 @@ func TestWhatAVacancyLetsAMachineTake(t *testing.T) {
 func TestYieldedMachineKeepsWhatThePeerHasLeftVacant(t *testing.T) {
 	for _, text := range []string{"", "group g app vip"} {
 		c := onPaper(t, "a", "primitive ip IPaddr2\n"+text)
-		scope := Yielded.Scope(scopeOn(c, "a"), Facts{Takeover: Addresses, Outclaimed: true}, false)
+		scope := Yielded.Scope(scopeOn(c, "a"), Facts{Takeover: Addresses, LostAddressConflict: true}, false)
 		scope = Yielded.Scope(scope, Facts{Takeover: Addresses, Survey: Survey{Vacancy: Vacancy{"vip", "ip"}}}, false)
 		if got := played(t, scope, c); got != "-ip" {
 			t.Errorf("%q: got %q", text, got)
@@ -87,7 +87,7 @@ func TestWhenAVacancyCounts(t *testing.T) {
 		"it has yielded":   {Yielded, func(*Facts, time.Duration) {}, wait + timing.Patience},
 		"and given data":   {Yielded, func(f *Facts, _ time.Duration) { f.Takeover = Everything }, never},
 		"it gives way":     {Yielded, func(f *Facts, _ time.Duration) { f.GivesWay = true }, never},
-		"it is outclaimed": {Yielded, func(f *Facts, _ time.Duration) { f.Outclaimed = true }, never},
+		"it is outclaimed": {Yielded, func(f *Facts, _ time.Duration) { f.LostAddressConflict = true }, never},
 		"it is isolated":   {Isolated, func(*Facts, time.Duration) {}, never},
 		"maintenance":      {Waiting, func(f *Facts, _ time.Duration) { f.Takeover = Nothing }, never},
 		"it hears":         {Waiting, func(f *Facts, _ time.Duration) { f.Contact = InTouch }, never},
@@ -104,7 +104,7 @@ func TestWhenAVacancyCounts(t *testing.T) {
 		for at := time.Duration(0); at < time.Minute && got == never; at += step {
 			f := Facts{Takeover: Addresses, Survey: Survey{TieBreaker: Answered, Vacancy: vacancy}}
 			c.change(&f, at)
-			if timer.follow(step, c.state, Observation{Survey: f.Survey}, f, timing) == vacancy {
+			if timer.update(step, c.state, Observation{Survey: f.Survey}, f, timing) == vacancy {
 				got = max(at, step)
 			}
 		}

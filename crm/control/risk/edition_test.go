@@ -36,7 +36,7 @@ func row(name string, kindOf func(resources.AgentID) Kind) (letters string) {
 
 // knownNames are those of today's tables and of all editions, and some with a version inside.
 func knownNames() []string {
-	all := slices.Concat(bearable, slices.Collect(maps.Keys(kinds)), []string{"php8.2-fpm", "php74-php-fpm"})
+	all := slices.Concat(harmlessOwn, slices.Collect(maps.Keys(kinds)), []string{"php8.2-fpm", "php74-php-fpm"})
 	for _, kind := range []servers.Kind{servers.Web, servers.Database, servers.DNS, servers.Other} {
 		for _, unit := range servers.Units(kind) {
 			s, _ := servers.Named(unit)
@@ -44,7 +44,7 @@ func knownNames() []string {
 		}
 	}
 	for _, k := range released {
-		all = slices.Concat(all, k.bearable, slices.Concat(k.exact[:]...), slices.Concat(k.servers[:]...))
+		all = slices.Concat(all, k.harmless, slices.Concat(k.exact[:]...), slices.Concat(k.servers[:]...))
 	}
 	return slices.Compact(slices.Sorted(slices.Values(all)))
 }

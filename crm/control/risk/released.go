@@ -10,9 +10,9 @@ import (
 
 // This file has the kinds as each released edition knew them. Add to it, but never change it.
 
-// knowledge is all that one edition knows.
-type knowledge struct {
-	bearable []string // Systole's own agents of the kind [None]
+// editionTable is all that one edition knows.
+type editionTable struct {
+	harmless []string // Systole's own agents of the kind [None]
 	exact    names    // by their plain names, in any class
 	servers  names    // units also with what packagers add to a name
 }
@@ -20,9 +20,9 @@ type knowledge struct {
 // names lists the names of each kind.
 type names [Data + 1][]string
 
-var released = []knowledge{
+var released = []editionTable{
 	first: {
-		bearable: strings.Fields("ipvs realserver script notify track vrrp"),
+		harmless: strings.Fields("ipvs realserver script notify track vrrp"),
 		exact: names{
 			None:    strings.Fields("Dummy Delay Route IPsrcaddr ping pingd ClusterMon MailTo nginx httpd apache"),
 			Address: {"IPaddr2"},
@@ -34,11 +34,11 @@ var released = []knowledge{
 		},
 	},
 	1: { // release 1.2.0
-		bearable: strings.Fields("ipvs realserver script notify track vrrp relay"),
+		harmless: strings.Fields("ipvs realserver script notify track vrrp relay"),
 		exact:    exactSince1, servers: serversSince1,
 	},
 	2: { // release 1.3.0
-		bearable: strings.Fields("ipvs realserver script notify track vrrp relay entrance gate check"),
+		harmless: strings.Fields("ipvs realserver script notify track vrrp relay entrance gate check"),
 		exact:    exactSince1, servers: serversSince1,
 	},
 }
@@ -60,8 +60,8 @@ var (
 	}
 )
 
-func (k knowledge) kindOf(id resources.AgentID) Kind {
-	if id.Provider == "systole" && slices.Contains(k.bearable, id.Type) {
+func (k editionTable) kindOf(id resources.AgentID) Kind {
+	if id.Provider == "systole" && slices.Contains(k.harmless, id.Type) {
 		return None
 	}
 	if kind := k.exact.find(equals(plainName(id))); kind != Unknown {

@@ -43,8 +43,8 @@ var kinds = map[string]Kind{
 
 var serverKinds = map[servers.Risk]Kind{servers.Harmless: None, servers.WrongAnswers: Clients, servers.Corruption: Data}
 
-// bearable are Systole's own agents of the kind [None]; another provider may use the name for something else.
-var bearable = []string{
+// harmlessOwn are Systole's own agents of the kind [None]; another provider may use the name for something else.
+var harmlessOwn = []string{
 	"ipvs",             // reached through an address
 	"entrance",         // only tells directors when to wait
 	"realserver",       // keeps quiet about its address
@@ -77,7 +77,7 @@ func Server(id resources.AgentID) (s servers.Server) {
 }
 
 func ofAgent(id resources.AgentID) Kind {
-	if id.Provider == "systole" && slices.Contains(bearable, id.Type) {
+	if id.Provider == "systole" && slices.Contains(harmlessOwn, id.Type) {
 		return None
 	}
 	return kinds[plainName(id)]

@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-func TestLook(t *testing.T) {
+func TestFindUnfenced(t *testing.T) {
 	const fs = "primitive fs ocf:heartbeat:Filesystem params device=/dev/sdb directory=/srv fstype="
 	const two = "node a\nnode b\nproperty stonith-enabled=false\n"
 	for _, c := range []struct {
@@ -45,8 +45,8 @@ func TestLook(t *testing.T) {
 		if strings.Join(u.Data, " ") != c.data || strings.Join(u.Unknown, " ") != c.unknown || u.Accepted != c.accepted {
 			t.Errorf("%s\n%+v", c.text, u)
 		}
-		if said := u.Sentence(); (said == "") != (c.data == "") || strings.Contains(said, "accepted on") != (c.accepted != "") {
-			t.Errorf("%s\nsays %q", c.text, said)
+		if output := u.Sentence(); (output == "") != (c.data == "") || strings.Contains(output, "accepted on") != (c.accepted != "") {
+			t.Errorf("%s\nsays %q", c.text, output)
 		}
 	}
 }

@@ -172,7 +172,7 @@ func expand(value, current string) (string, error) {
 	case value == "value++":
 		step = 1
 	case strings.HasPrefix(value, "value+="):
-		n, err := number(value[len("value+="):])
+		n, err := parseScore(value[len("value+="):])
 		if err != nil {
 			return "", fmt.Errorf("invalid increment %q: expected value++ or value+=NUMBER", value)
 		}
@@ -180,7 +180,7 @@ func expand(value, current string) (string, error) {
 	default:
 		return value, nil
 	}
-	n, _ := number(current)
+	n, _ := parseScore(current)
 	n = max(-infinity, min(infinity, n+step))
 	switch n {
 	case infinity:
@@ -191,7 +191,7 @@ func expand(value, current string) (string, error) {
 	return strconv.Itoa(n), nil
 }
 
-func number(s string) (int, error) {
+func parseScore(s string) (int, error) {
 	switch s {
 	case "INFINITY", "+INFINITY":
 		return infinity, nil

@@ -15,9 +15,9 @@ type deferral struct {
 	ended     bool             // the stops are due as usual, until there is a lease again
 }
 
-// Defer takes the resources whose stop may be deferred from the CIB at the index. Like [Right.Request], it changes nothing
+// Defer takes the resources whose stop may be deferred from the CIB at the index. Like [Permit.Request], it changes nothing
 // without a lease, or before the node has caught up.
-func (r *Right) Defer(resources lease.Primitives, index uint64) {
+func (r *Permit) Defer(resources lease.Primitives, index uint64) {
 	r.change(func() {
 		if index >= r.index && !r.expired() && resources != r.deferral.resources {
 			r.deferral.resources = resources
@@ -27,7 +27,7 @@ func (r *Right) Defer(resources lease.Primitives, index uint64) {
 }
 
 // deferrable returns the resources whose stop is deferred under a policy. It needs the lock.
-func (r *Right) deferrable(policy lease.Policy) lease.Primitives {
+func (r *Permit) deferrable(policy lease.Policy) lease.Primitives {
 	if r.deferral.ended || policy != lease.PolicyStop || r.held > 0 {
 		return ""
 	}
@@ -35,17 +35,17 @@ func (r *Right) deferrable(policy lease.Policy) lease.Primitives {
 }
 
 // Deferring says that the lease has ended and the stops are deferred. Guarded addresses are then configured, but silent.
-func (r *Right) Deferring() bool {
+func (r *Permit) Deferring() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.deferring()
 }
 
 // deferring needs the lock.
-func (r *Right) deferring() bool { return r.expired() && r.state().deferrable != "" }
+func (r *Permit) deferring() bool { return r.expired() && r.state().deferrable != "" }
 
 // endDeferral makes the deferred stops due.
-func (r *Right) endDeferral() {
+func (r *Permit) endDeferral() {
 	r.change(func() {
 		if r.deferring() {
 			r.deferral.ended = true
@@ -53,16 +53,16 @@ func (r *Right) endDeferral() {
 	})
 }
 
-// defers says whether there is nothing to stop yet. It ends the deferral if a resource is due that cannot wait, because its stop
+// deferStops says whether there is nothing to stop yet. It ends the deferral if a resource is due that cannot wait, because its stop
 // may need the others to stop first.
-func (k *Keeper) defers(ctx context.Context) bool {
-	if !k.right.Deferring() {
+func (k *Enforcer) deferStops(ctx context.Context) bool {
+	if !k.permit.Deferring() {
 		return false
 	}
 	if k.exec.Loaded(ctx) && len(k.exec.Unspared()) == 0 {
 		k.deferredUntil = k.cfg.Clock()
 		return true
 	}
-	k.right.endDeferral()
+	k.permit.endDeferral()
 	return false
 }

@@ -27,27 +27,27 @@ func TestNewDaemonKeepsItsDeferrableResources(t *testing.T) {
 
 func TestDeferredStops(t *testing.T) {
 	timing := halfSecond()
-	grant := func(r *Right) {
+	grant := func(r *Permit) {
 		r.Granted(lease.Grant{DC: "a", Term: 1, Node: "x", Incarnation: 1, Seq: r.Beat(0).Seq, Length: timing.NodeLease})
 	}
-	prolong := func(r *Right) { r.Granted(lease.Prolong(r.Beat(0), timing)) }
-	resume := func(r *Right) {
+	prolong := func(r *Permit) { r.Granted(lease.Prolong(r.Beat(0), timing)) }
+	resume := func(r *Permit) {
 		g := lease.Prolong(r.Beat(0), timing)
 		g.Interim = false
 		r.Granted(g)
 	}
-	hello := func(r *Right) { r.Hello(lease.Hello{DC: "a", Term: 1}) }
+	hello := func(r *Permit) { r.Hello(lease.Hello{DC: "a", Term: 1}) }
 
 	for name, c := range map[string]struct {
-		messages        []func(*Right)
+		messages        []func(*Permit)
 		leased, stopDue bool
 	}{
 		"nobody answers":              {},
-		"a machine only prolongs":     {messages: []func(*Right){prolong}},
-		"a branch lets it resume":     {messages: []func(*Right){resume}, leased: true},
-		"a DC says hello":             {messages: []func(*Right){hello}, stopDue: true},
-		"a DC grants a lease":         {messages: []func(*Right){grant, grant}, stopDue: true},
-		"a branch comes after the DC": {messages: []func(*Right){hello, resume}, stopDue: true},
+		"a machine only prolongs":     {messages: []func(*Permit){prolong}},
+		"a branch lets it resume":     {messages: []func(*Permit){resume}, leased: true},
+		"a DC says hello":             {messages: []func(*Permit){hello}, stopDue: true},
+		"a DC grants a lease":         {messages: []func(*Permit){grant, grant}, stopDue: true},
+		"a branch comes after the DC": {messages: []func(*Permit){hello, resume}, stopDue: true},
 	} {
 		now := time.Hour
 		r := New(Config{Node: "x", Timing: timing, Clock: func() time.Duration { return now }}, 1, lease.PolicyStop, Kept{})

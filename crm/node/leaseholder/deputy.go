@@ -23,11 +23,11 @@ type Note interface {
 // LeaveAlone tells the deputy to stop nothing.
 const LeaveAlone time.Duration = -1
 
-// StandIn is what a deputy does when its daemon is dead: it waits for the end of the lease, and then does what the node has
+// RunDeputy is what a deputy does when its daemon is dead: it waits for the end of the lease, and then does what the node has
 // promised for that moment. It returns when that is done. The results stay in the executor's record, for the next daemon.
-func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
+func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	kept, ok := cfg.Store.Load()
-	if cfg.Broken.Deserted || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
+	if cfg.Broken.NoDeputy || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
 		return nil
 	}
 	due := kept.End + kept.Reprieve.Span
@@ -35,7 +35,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	if kept.Reprieve.Quick != "" {
 		first = kept.End
 	}
-	if !inChargeAt(ctx, cfg, kept, first) {
+	if !waitInCharge(ctx, cfg, kept, first) {
 		return context.Cause(ctx)
 	}
 	r := New(cfg, kept.Incarnation, kept.Policy, kept)
@@ -45,15 +45,15 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 		<-ctx.Done()
 		return context.Cause(ctx)
 	}
-	k := NewKeeper(r, executor.New(e))
+	k := NewEnforcer(r, executor.New(e))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
-	if cfg.Clock() < due && !k.defers(ctx) {
+	if cfg.Clock() < due && !k.deferStops(ctx) {
 		k.stopQuick(ctx)
 	}
-	if !inChargeAt(ctx, cfg, kept, due) {
+	if !waitInCharge(ctx, cfg, kept, due) {
 		cancel()
 		return <-ended
 	}
@@ -62,7 +62,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	if needed {
 		cfg.Log.Warn("the daemon has died and this node's lease has expired; the deputy process is now applying no-quorum-policy to this node's resources")
 	}
-	for needed && !k.act(ctx, r.look()) {
+	for needed && !k.applyPolicy(ctx, r.snapshot()) {
 		select {
 		case err := <-ended:
 			return err
@@ -76,10 +76,10 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	return <-ended
 }
 
-// inChargeAt waits for a moment. It returns false if ctx ends before, or if a daemon of an earlier release, which has no deputies, takes over.
-func inChargeAt(ctx context.Context, cfg Config, kept Kept, moment time.Duration) bool {
+// waitInCharge waits for a moment. It returns false if ctx ends before, or if a daemon of an earlier release, which has no deputies, takes over.
+func waitInCharge(ctx context.Context, cfg Config, kept Kept, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
-		if !wake.Sleep(ctx, min(left, lookAgain)) {
+		if !wake.Sleep(ctx, min(left, pollInterval)) {
 			return false
 		}
 		now, _ := cfg.Store.Load()
@@ -92,9 +92,9 @@ func inChargeAt(ctx context.Context, cfg Config, kept Kept, moment time.Duration
 
 // awaitSpared waits until each spared resource has been without an operation once. The end of the executor would kill a
 // start or a stop that the daemon has left behind.
-func (k *Keeper) awaitSpared(ctx context.Context) {
+func (k *Enforcer) awaitSpared(ctx context.Context) {
 	idle := map[string]bool{}
-	for busy := true; busy && wake.Sleep(ctx, lookAgain); {
+	for busy := true; busy && wake.Sleep(ctx, pollInterval); {
 		busy = false
 		for _, a := range k.exec.Active() {
 			idle[a.ID] = idle[a.ID] || a.InFlight == ""

@@ -46,15 +46,15 @@ func (a allowance) stricter(other allowance, grace time.Duration) allowance {
 	return a
 }
 
-func (k *Keeper) allowance() allowance { return allowance(k.bound.allowance.Load()) }
+func (k *Enforcer) allowance() allowance { return allowance(k.bound.allowance.Load()) }
 
 // ForceAfter is the time that a fixed bound leaves for stops in good order; 0 if the bound is not fixed.
-func (k *Keeper) ForceAfter() time.Duration { return k.allowance().fixed() }
+func (k *Enforcer) ForceAfter() time.Duration { return k.allowance().fixed() }
 
 // Force kills and stops what the end of the held right would, although the right lasts.
-func (k *Keeper) Force(ctx context.Context) error {
-	k.right.forcing.Add(1)
-	defer k.right.forcing.Add(-1)
+func (k *Enforcer) Force(ctx context.Context) error {
+	k.permit.forcing.Add(1)
+	defer k.permit.forcing.Add(-1)
 	if len(k.exec.Unspared()) == 0 {
 		return nil
 	}

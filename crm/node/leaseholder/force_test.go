@@ -16,8 +16,8 @@ func (n *savedNote) Save(value time.Duration) { n.value = value }
 func TestForceFollowsWhatThePeerKnows(t *testing.T) {
 	const s = time.Second
 	cfg := Config{Timing: halfSecond(), Note: &savedNote{}}
-	newRun := func() *Keeper {
-		return NewKeeper(New(cfg, 1, lease.PolicyIgnore, Kept{}), executor.New(executor.Config{}))
+	newRun := func() *Enforcer {
+		return NewEnforcer(New(cfg, 1, lease.PolicyIgnore, Kept{}), executor.New(executor.Config{}))
 	}
 	k := newRun()
 	for _, step := range []struct {

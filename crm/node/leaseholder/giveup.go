@@ -48,7 +48,7 @@ type ordered struct {
 }
 
 // GiveUp is the bound to promise. When it returns, force will come in time for it, whoever has to use it. facts is called under a lock.
-func (k *Keeper) GiveUp(facts func() Facts) time.Duration {
+func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
 	b := &k.bound
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -76,17 +76,17 @@ func (k *Keeper) GiveUp(facts func() Facts) time.Duration {
 }
 
 // promiseFixed leaves half of the bound for clearing away what force leaves. The caller holds the bound's lock.
-func (k *Keeper) promiseFixed(f Facts) allowance {
+func (k *Enforcer) promiseFixed(f Facts) allowance {
 	least := k.cfg.Timing.GiveUp
 	k.bound.promise(f.Recorded, least, max(least, f.Fixed))
 	return fixedAllowance(f.Fixed / 2)
 }
 
 // promiseTimeouts promises the sum of the stop timeouts. The caller holds the bound's lock.
-func (k *Keeper) promiseTimeouts(running []*executor.Active, f Facts) allowance {
+func (k *Enforcer) promiseTimeouts(running []*executor.Active, f Facts) allowance {
 	least := k.cfg.Timing.GiveUp
 	active, all := k.stops(running, f)
-	relied := k.bound.promise(f.Recorded, least+active, least+coarse(all))
+	relied := k.bound.promise(f.Recorded, least+active, least+roundUp(all))
 	less := k.allowance().deduction() // as long as the DC may rely on what an earlier run has promised
 	if f.Current {
 		relied, less = min(relied, f.Recorded), 0
@@ -109,7 +109,7 @@ func (b *bound) covers(recorded, need time.Duration) bool { return min(recorded,
 
 // Covers says whether the bound in the CIB covers the stop of what an order may activate. If not, the next
 // GiveUp asks for it, unless the order has not come again until the given time.
-func (k *Keeper) Covers(op resources.Op, until time.Time, facts func() Facts) bool {
+func (k *Enforcer) Covers(op resources.Op, until time.Time, facts func() Facts) bool {
 	if !op.Action.MayActivate() || k.cfg.harmless(op.Agent) {
 		return true
 	}
@@ -130,7 +130,7 @@ func (k *Keeper) Covers(op resources.Op, until time.Time, facts func() Facts) bo
 
 // stops is the time for stopping what could hurt, one after the other as the executor does: for what is running
 // here, and for that and what is ordered. The caller holds the bound's lock.
-func (k *Keeper) stops(running []*executor.Active, f Facts) (active, all time.Duration) {
+func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.Duration) {
 	now := time.Now()
 	maps.DeleteFunc(k.bound.ordered, func(_ string, o ordered) bool { return now.After(o.until) })
 	for _, a := range running {
@@ -149,7 +149,7 @@ func (k *Keeper) stops(running []*executor.Active, f Facts) (active, all time.Du
 // grace is how long the stops of these resources may take after the end of the lease before force is used; 0 if none of them can hurt.
 // It goes by the executor's record, or by the configured time-out where that is given and shorter. It does not depend on
 // whether the cluster fences: somebody may turn fencing off while this node is cut off.
-func (k *Keeper) grace(running []*executor.Active, configured func(resources.Op) time.Duration) time.Duration {
+func (k *Enforcer) grace(running []*executor.Active, configured func(resources.Op) time.Duration) time.Duration {
 	var sum time.Duration
 	for _, a := range running {
 		switch {
@@ -168,9 +168,9 @@ func forStops(bound time.Duration) time.Duration { return bound * 7 / 8 }
 
 func (c Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
 
-// coarse rounds up to a quarter of the order of magnitude: each other value costs
+// roundUp rounds up to a quarter of the order of magnitude: each other value costs
 // a commit and is waited for, and many resources start one after the other.
-func coarse(d time.Duration) time.Duration {
+func roundUp(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
 	}

@@ -31,13 +31,13 @@ func TestCoarse(t *testing.T) {
 		{0, 0}, {1, time.Second}, {4 * time.Second, 4 * time.Second}, {5 * time.Second, 6 * time.Second},
 		{20 * time.Second, 24 * time.Second}, {40 * time.Second, 48 * time.Second},
 	} {
-		if got := coarse(c.d); got != c.want || got < c.d {
+		if got := roundUp(c.d); got != c.want || got < c.d {
 			t.Errorf("coarse(%v) = %v, want %v", c.d, got, c.want)
 		}
 	}
 	values := map[time.Duration]bool{}
 	for n := range 100 {
-		values[coarse(time.Duration(n)*20*time.Second)] = true
+		values[roundUp(time.Duration(n)*20*time.Second)] = true
 	}
 	if len(values) > 40 {
 		t.Errorf("%d different bounds while 100 resources start", len(values))

@@ -11,14 +11,14 @@ import (
 	"systole/resources/executor"
 )
 
-// Keeper keeps true what this node has promised for the time without a lease: in most cases that nothing runs (rule N2 in
+// Enforcer keeps true what this node has promised for the time without a lease: in most cases that nothing runs (rule N2 in
 // crm/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its own timer and asks
 // nobody. The kernel guard has silenced the addresses already.
-type Keeper struct {
-	cfg   Config
-	right *Right
-	exec  *executor.Executor
-	bound bound
+type Enforcer struct {
+	cfg    Config
+	permit *Permit
+	exec   *executor.Executor
+	bound  bound
 
 	// Run's goroutine owns these.
 	done  lease.Policy  // what has been carried out since the lease ended
@@ -28,9 +28,9 @@ type Keeper struct {
 	deferredUntil time.Duration
 }
 
-// NewKeeper makes the keeper of a right. It does nothing before Run.
-func NewKeeper(r *Right, exec *executor.Executor) *Keeper {
-	k := &Keeper{cfg: r.cfg, right: r, exec: exec}
+// NewEnforcer makes the keeper of a right. It does nothing before Run.
+func NewEnforcer(r *Permit, exec *executor.Executor) *Enforcer {
+	k := &Enforcer{cfg: r.cfg, permit: r, exec: exec}
 	if note := r.cfg.Note; note != nil {
 		k.bound.allowance.Store(int64(note.Load()))
 	}
@@ -38,31 +38,31 @@ func NewKeeper(r *Right, exec *executor.Executor) *Keeper {
 }
 
 // Run works until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Enforcer) Run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	defer k.cfg.Ending.Close()
-	wait.Go(func() { k.cfg.Ending.Run(k.right.wake) })
+	wait.Go(func() { k.cfg.Ending.Run(k.permit.wake) })
 	for {
-		timer.Reset(k.look(ctx))
+		timer.Reset(k.reconcile(ctx))
 		select {
 		case <-ctx.Done():
 			return
-		case <-k.right.moved:
+		case <-k.permit.changed:
 		case <-timer.C:
 		}
 	}
 }
 
-// lookAgain is how often the keeper looks while there is no lease, and a deputy while there still is one: its timers stand
+// pollInterval is how often the keeper looks while there is no lease, and a deputy while there still is one: its timers stand
 // still while the machine is suspended, the lease does not.
-const lookAgain = 250 * time.Millisecond
+const pollInterval = 250 * time.Millisecond
 
-// look compares what is promised with what is so, makes up for the difference, and returns when to look again.
-func (k *Keeper) look(ctx context.Context) time.Duration {
-	s := k.right.look()
+// reconcile compares what is promised with what is so, makes up for the difference, and returns when to look again.
+func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
+	s := k.permit.snapshot()
 	if left := s.end - k.cfg.Clock(); left > 0 {
 		if k.done != lease.NoPolicy {
 			k.done = lease.NoPolicy
@@ -74,47 +74,47 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	if s.end == 0 {
 		return time.Hour
 	}
-	if k.defers(ctx) {
-		return min(lookAgain, cmp.Or(k.right.UntilDue(), lookAgain))
+	if k.deferStops(ctx) {
+		return min(pollInterval, cmp.Or(k.permit.UntilDue(), pollInterval))
 	}
-	if k.cfg.Clock() < s.over {
+	if k.cfg.Clock() < s.rideOutEnd {
 		return k.stopQuick(ctx)
 	}
-	if k.since != s.over || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
+	if k.since != s.rideOutEnd || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy
 	}
-	if !k.right.fulfils(k.done, s.policy) {
-		if !k.right.settle(lease.NoPolicy) {
+	if !k.permit.fulfils(k.done, s.policy) {
+		if !k.permit.settle(lease.NoPolicy) {
 			return 0
 		}
-		if !k.act(ctx, s) {
+		if !k.applyPolicy(ctx, s) {
 			return k.pause()
 		}
-		k.done, k.since, k.limit = s.policy, s.over, 0
+		k.done, k.since, k.limit = s.policy, s.rideOutEnd, 0
 	}
-	if !k.right.MustSettle() {
-		return lookAgain
+	if !k.permit.MustSettle() {
+		return pollInterval
 	}
 	if k.delivered(ctx) {
-		k.right.settle(k.done)
+		k.permit.settle(k.done)
 	}
 	return 0
 }
 
-// actAgain is after how long the policy is tried again if it could not be carried out. Until it has succeeded, the
+// policyRetry is after how long the policy is tried again if it could not be carried out. Until it has succeeded, the
 // node asks for no new lease: a service that may still run here must not become active again.
-const actAgain = 5 * time.Second
+const policyRetry = 5 * time.Second
 
 // pause is how long to wait before that. It ends when it is time for force.
-func (k *Keeper) pause() time.Duration {
+func (k *Enforcer) pause() time.Duration {
 	if left := k.limit - k.cfg.Clock(); left > 0 {
-		return min(actAgain, left)
+		return min(policyRetry, left)
 	}
-	return actAgain
+	return policyRetry
 }
 
-// act carries out the policy that the DC relies on, and says whether that succeeded.
-func (k *Keeper) act(ctx context.Context, s standing) bool {
+// applyPolicy carries out the policy that the DC relies on, and says whether that succeeded.
+func (k *Enforcer) applyPolicy(ctx context.Context, s permitState) bool {
 	k.cfg.Log.Log(ctx, events.LevelNotable, "node lease ended: no DC has answered", "policy", s.policy.String())
 	var err error
 	switch s.policy {
@@ -130,7 +130,7 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 	default:
 		err = k.stop(ctx, max(s.due, k.deferredUntil), s.policy == lease.PolicyDemote)
 	}
-	k.right.stopFailed.Store(err != nil)
+	k.permit.stopFailed.Store(err != nil)
 	if err != nil && ctx.Err() == nil {
 		k.cfg.Log.Error("some resources may still be running here, so this node stays out of the cluster: stop them by hand, or reboot the machine",
 			"policy", s.policy.String(), "err", err)
@@ -143,7 +143,7 @@ const LeaseEnded = "the node lease ended"
 
 // stop stops, or demotes, what runs here. What is still there when its time is over is killed, and
 // stopped once more, since killing leaves parts: without fencing another node starts it soon.
-func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error {
+func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) error {
 	all := k.exec.StopUnspared
 	if demote {
 		all = k.exec.DemoteAll
@@ -174,11 +174,11 @@ func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error
 // delivered waits a moment for the results of all operations up to the end of the lease to be in the cluster's log. When a node comes
 // back, the DC deletes its history and probes everything. If an old result came after that, the resource would seem to
 // be active on two nodes.
-func (k *Keeper) delivered(ctx context.Context) bool {
+func (k *Enforcer) delivered(ctx context.Context) bool {
 	if k.done.Keeps() {
 		return true // nothing was stopped, so old results are still true
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookAgain)
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	await := k.exec.Settled
 	if len(k.exec.Active()) > len(k.exec.Unspared()) { // the operations of spared resources go on
@@ -191,7 +191,7 @@ func (k *Keeper) delivered(ctx context.Context) bool {
 	return err == nil
 }
 
-func (k *Keeper) resume(ctx context.Context) {
+func (k *Enforcer) resume(ctx context.Context) {
 	k.cfg.Log.Info("this node has a lease again and may run resources")
 	if err := k.exec.Thaw(ctx); err != nil && ctx.Err() == nil {
 		k.cfg.Log.Warn("some resources could not be unfrozen", "err", err)

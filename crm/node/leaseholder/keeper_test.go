@@ -44,7 +44,7 @@ func TestStricterPolicyAfterTheEnd(t *testing.T) {
 				Sink:   func(context.Context, []executor.Report) error { return nil },
 			})
 			go exec.Run(t.Context())
-			go NewKeeper(r, exec).Run(t.Context())
+			go NewEnforcer(r, exec).Run(t.Context())
 			if err := exec.Execute(t.Context(), executor.Order{Op: resources.Op{Resource: "db", Action: resources.ActionStart}}); err != nil {
 				t.Fatal(err)
 			}

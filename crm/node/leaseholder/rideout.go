@@ -18,8 +18,8 @@ type lapse struct {
 	failed bool
 }
 
-// owed is the lapse that the keeper has to answer now. It needs the lock.
-func (r *Right) owed() lapse {
+// pendingLapse is the lapse that the keeper has to answer now. It needs the lock.
+func (r *Permit) pendingLapse() lapse {
 	s := r.state()
 	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves() && s.deferrable == ""
 	if r.lapse.end == 0 && r.expired() && stopsQuick && s.end != r.quickDone {
@@ -29,14 +29,14 @@ func (r *Right) owed() lapse {
 }
 
 // MustStopQuick says that the lease has ended, and that the quick resources have not stopped yet.
-func (r *Right) MustStopQuick() bool {
+func (r *Permit) MustStopQuick() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.owed().end > 0
+	return r.pendingLapse().end > 0
 }
 
 // noteQuickStops takes the outcome of the quick resources' stops.
-func (r *Right) noteQuickStops(err error) {
+func (r *Permit) noteQuickStops(err error) {
 	r.mu.Lock()
 	r.lapse.failed = err != nil
 	r.mu.Unlock()
@@ -44,24 +44,24 @@ func (r *Right) noteQuickStops(err error) {
 }
 
 // endLapse needs the lock.
-func (r *Right) endLapse() {
+func (r *Permit) endLapse() {
 	r.quickDone = r.state().end
 	r.lapse = lapse{}
 }
 
 // Spares says whether an instance may go on now if there is no lease.
-func (r *Right) Spares(instance string) bool {
+func (r *Permit) Spares(instance string) bool {
 	r.mu.Lock()
-	quick := r.owed().quick
+	quick := r.pendingLapse().quick
 	s := r.state()
 	r.mu.Unlock()
-	ridesOut := s.rideOut.Span > 0 && r.cfg.Clock() < s.over && !quick.Has(instance)
+	ridesOut := s.rideOut.Span > 0 && r.cfg.Clock() < s.rideOutEnd && !quick.Has(instance)
 	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance) || s.deferrable.Has(instance)
 }
 
 // Request takes the ride-out to ask for from the CIB at the index. It changes nothing while the node rides out, or has not caught up with
 // what an earlier run of the daemon had read.
-func (r *Right) Request(rideOut lease.Reprieve, index uint64) {
+func (r *Permit) Request(rideOut lease.Reprieve, index uint64) {
 	r.change(func() {
 		if index >= r.index && !r.expired() && r.lease.Request(rideOut) {
 			r.policyIndex = index
@@ -70,37 +70,37 @@ func (r *Right) Request(rideOut lease.Reprieve, index uint64) {
 }
 
 // RideOut is the span that is in force.
-func (r *Right) RideOut() time.Duration { return r.look().rideOut.Span }
+func (r *Permit) RideOut() time.Duration { return r.snapshot().rideOut.Span }
 
 // RidesOut says that the lease has ended, and that the policy is not due yet.
-func (r *Right) RidesOut() bool {
+func (r *Permit) RidesOut() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.expired() && !r.ended()
 }
 
 // UntilDue is how long it is until the policy is due: the rest of the lease, and the ride-out.
-func (r *Right) UntilDue() time.Duration { return max(0, r.look().over-r.cfg.Clock()) }
+func (r *Permit) UntilDue() time.Duration { return max(0, r.snapshot().rideOutEnd-r.cfg.Clock()) }
 
 // Lapses counts how often the right has come back after its end.
-func (r *Right) Lapses() uint64 { return r.lapses.Load() }
+func (r *Permit) Lapses() uint64 { return r.lapses.Load() }
 
 // Stopping says that the node is carrying out its policy, and that nothing has failed so far.
-func (r *Right) Stopping() bool {
+func (r *Permit) Stopping() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ended() && r.unsettled() && !r.stopFailed.Load()
 }
 
 // StopFailed says that the keeper's last attempt to carry out the policy has failed.
-func (r *Right) StopFailed() bool { return r.stopFailed.Load() }
+func (r *Permit) StopFailed() bool { return r.stopFailed.Load() }
 
 // stopQuick stops the quick resources, until the policy is due at the latest. It returns when to look again.
-func (k *Keeper) stopQuick(ctx context.Context) time.Duration {
-	if !k.right.MustStopQuick() {
-		return min(lookAgain, k.right.UntilDue())
+func (k *Enforcer) stopQuick(ctx context.Context) time.Duration {
+	if !k.permit.MustStopQuick() {
+		return min(pollInterval, k.permit.UntilDue())
 	}
-	ctx, cancel := context.WithTimeout(ctx, k.right.UntilDue())
+	ctx, cancel := context.WithTimeout(ctx, k.permit.UntilDue())
 	defer cancel()
 	var err error
 	if !k.exec.Loaded(ctx) || len(k.exec.Unspared()) > 0 {
@@ -109,9 +109,9 @@ func (k *Keeper) stopQuick(ctx context.Context) time.Duration {
 	if ctx.Err() != nil {
 		return 0
 	}
-	k.right.noteQuickStops(err)
+	k.permit.noteQuickStops(err)
 	if err != nil {
-		return min(actAgain, k.right.UntilDue())
+		return min(policyRetry, k.permit.UntilDue())
 	}
 	return 0
 }

@@ -1,8 +1,8 @@
 // Package leaseholder holds a node's right to run resources, and does what the node has promised to do when that right expires.
 //
-// [Right] is the node lease with all that must follow it: the kernel guard, an alarm, and a copy for the next run of the
-// daemon. [Keeper] says how long the stops here may take, and carries out the policy when the lease has ended.
-// [StandIn] does the same in another process when the daemon is dead. None of them needs the network or a disk.
+// [Permit] is the node lease with all that must follow it: the kernel guard, an alarm, and a copy for the next run of the
+// daemon. [Enforcer] says how long the stops here may take, and carries out the policy when the lease has ended.
+// [RunDeputy] does the same in another process when the daemon is dead. None of them needs the network or a disk.
 // DESIGN.md has the rules.
 package leaseholder
 
@@ -36,7 +36,7 @@ type Config struct {
 
 // Rules are safety rules that a simulation may switch off, to check that it notices. Nothing but tests may set one.
 type Rules struct {
-	Deserted bool // nobody acts for a dead daemon
+	NoDeputy bool // nobody acts for a dead daemon
 	Once     bool // the keeper acts once for each end of the lease, also if the policy becomes stricter afterwards
 }
 
@@ -80,45 +80,45 @@ type Kept struct {
 	Deferrable lease.Primitives
 }
 
-// Right is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
+// Permit is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
 // daemon.
 //
-// Set what the node promises with [Right.Promise] and [Right.Request], send each [Right.Beat] to the DC, and pass the answer to
-// [Right.Granted]. Ask [Right.Order] before acting on an order. A Right never stops a resource; its [Keeper] does. It is safe for
+// Set what the node promises with [Permit.Promise] and [Permit.Request], send each [Permit.Beat] to the DC, and pass the answer to
+// [Permit.Granted]. Ask [Permit.Order] before acting on an order. A Permit never stops a resource; its [Enforcer] does. It is safe for
 // concurrent use, and nobody waits while holding its lock.
-type Right struct {
+type Permit struct {
 	cfg         Config
 	incarnation uint64
-	moved       chan struct{} // tells the keeper to look again
+	changed     chan struct{} // tells the keeper to look again
 	lapses      atomic.Uint64
 	forcing     atomic.Int32 // calls of Keeper.Force, which no ride-out holds up
 	stopFailed  atomic.Bool  // the keeper's last attempt to carry out the policy
 
-	mu          sync.Mutex
-	lease       *lease.NodeLease
-	done        lease.Policy  // what has been carried out since the lease ended; NoPolicy for nothing
-	index       uint64        // of the CIB that promises were read from last
-	promised    lease.Policy  // what the beats say
-	policyIndex uint64        // of the first CIB with that policy, ride-out and deferral
-	heldBack    time.Duration // since when a new policy waits for a lease; 0 if none does
-	stricter    time.Duration // when the policy last changed without a lease
-	ticked      time.Duration // the end at the last tick
-	held        time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
-	spared      lease.Spared  // see Spare
-	curfew      time.Duration // see Curfew
-	resting     bool          // see Rest
-	lapse       lapse
-	deferral    deferral
-	quickDone   time.Duration // the last end whose quick resources have stopped
+	mu            sync.Mutex
+	lease         *lease.NodeLease
+	done          lease.Policy  // what has been carried out since the lease ended; NoPolicy for nothing
+	index         uint64        // of the CIB that promises were read from last
+	promised      lease.Policy  // what the beats say
+	policyIndex   uint64        // of the first CIB with that policy, ride-out and deferral
+	heldBack      time.Duration // since when a new policy waits for a lease; 0 if none does
+	stricter      time.Duration // when the policy last changed without a lease
+	ticked        time.Duration // the end at the last tick
+	held          time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
+	spared        lease.Spared  // see Spare
+	rideOutCap    time.Duration // see Curfew
+	guardReleased bool          // see Rest
+	lapse         lapse
+	deferral      deferral
+	quickDone     time.Duration // the last end whose quick resources have stopped
 }
 
 // New makes the right of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
 // has saved, or zero: the rest of its lease is taken over.
-func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right {
+func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Permit {
 	if cfg.Ending == nil {
 		cfg.Ending = NewTimerAlarm()
 	}
-	r := &Right{cfg: cfg, incarnation: incarnation, moved: make(chan struct{}, 1), promised: policy,
+	r := &Permit{cfg: cfg, incarnation: incarnation, changed: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
 	r.lease.AdoptReprieve(kept.Reprieve)
 	r.deferral.resources = kept.Deferrable
@@ -138,35 +138,35 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 // not done yet. Until it is, this node neither asks for a lease nor takes one: a
 // grant that comes just after the end would wake addresses, and keep services,
 // that may have begun elsewhere, and a beat would promise what is not true.
-func (r *Right) MustSettle() bool {
+func (r *Permit) MustSettle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.unsettled()
 }
 
-func (r *Right) unsettled() bool {
+func (r *Permit) unsettled() bool {
 	return r.lapse.failed || (r.ended() && !r.deferring() && !r.fulfils(r.done, r.state().policy))
 }
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
-func (r *Right) fulfils(done, policy lease.Policy) bool {
+func (r *Permit) fulfils(done, policy lease.Policy) bool {
 	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
 }
 
 // expired says that there has been a lease, and that it is over. It needs the lock.
-func (r *Right) expired() bool {
+func (r *Permit) expired() bool {
 	end := r.state().end
 	return end > 0 && r.cfg.Clock() >= end
 }
 
 // ended says that the ride-out is over too. It needs the lock.
-func (r *Right) ended() bool {
+func (r *Permit) ended() bool {
 	s := r.state()
-	return s.end > 0 && r.cfg.Clock() >= s.over
+	return s.end > 0 && r.cfg.Clock() >= s.rideOutEnd
 }
 
 // settle notes what has been carried out since the lease ended, and says whether it is still over.
-func (r *Right) settle(done lease.Policy) bool {
+func (r *Permit) settle(done lease.Policy) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.ended() {
@@ -180,7 +180,7 @@ func (r *Right) settle(done lease.Policy) bool {
 }
 
 // Remaining implements resources.Lease.
-func (r *Right) Remaining() time.Duration {
+func (r *Permit) Remaining() time.Duration {
 	now := r.cfg.Clock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,7 +188,7 @@ func (r *Right) Remaining() time.Duration {
 }
 
 // Granting says whether this node has a lease from a DC, and which policy the DC has on record for it at most.
-func (r *Right) Granting() (bool, lease.Policy) {
+func (r *Permit) Granting() (bool, lease.Policy) {
 	now := r.cfg.Clock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,7 +197,7 @@ func (r *Right) Granting() (bool, lease.Policy) {
 
 // Hold is for a machine of a pair, which has promised ignore although its peer may take over without proof. The right then lasts for the span
 // from now, and all that is not spared stops if Hold is not called again in time. 0 ends that.
-func (r *Right) Hold(span time.Duration) {
+func (r *Permit) Hold(span time.Duration) {
 	r.change(func() {
 		if r.held = 0; span > 0 {
 			r.held = r.cfg.Clock() + span
@@ -205,11 +205,11 @@ func (r *Right) Hold(span time.Duration) {
 	})
 }
 
-// Curfew ends the ride-out of a held right at a moment on the clock, or with the right if that lasts longer. 0 lifts it.
-func (r *Right) Curfew(at time.Duration) { r.change(func() { r.curfew = at }) }
+// CapRideOut ends the ride-out of a held right at a moment on the clock, or with the right if that lasts longer. 0 lifts it.
+func (r *Permit) CapRideOut(at time.Duration) { r.change(func() { r.rideOutCap = at }) }
 
 // Spare sets what the end of a held right leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
-func (r *Right) Spare(s lease.Spared) {
+func (r *Permit) Spare(s lease.Spared) {
 	r.change(func() {
 		if !r.expired() {
 			r.spared = s
@@ -218,23 +218,23 @@ func (r *Right) Spare(s lease.Spared) {
 }
 
 // Spared is what the end of the right would leave alone now.
-func (r *Right) Spared() lease.Spared { return r.look().spared }
+func (r *Permit) Spared() lease.Spared { return r.snapshot().spared }
 
-// Held says whether [Right.Hold] is in effect, perhaps from an earlier run of the daemon.
-func (r *Right) Held() bool {
+// Held says whether [Permit.Hold] is in effect, perhaps from an earlier run of the daemon.
+func (r *Permit) Held() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.held > 0
 }
 
 // End is the instant the right ends or has ended.
-func (r *Right) End() time.Duration { return r.look().end }
+func (r *Permit) End() time.Duration { return r.snapshot().end }
 
 // Policy is what to do when it ends.
-func (r *Right) Policy() lease.Policy { return r.look().policy }
+func (r *Permit) Policy() lease.Policy { return r.snapshot().policy }
 
 // Pace is how often to beat.
-func (r *Right) Pace() time.Duration {
+func (r *Permit) Pace() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lease.Pace()
@@ -243,21 +243,21 @@ func (r *Right) Pace() time.Duration {
 // Beat makes the next beat. It may cut the lease (after a restart grant): the
 // guard must know before the beat leaves, since the DC may count on the shorter
 // lease as soon as it has it.
-func (r *Right) Beat(applied uint64) lease.Beat {
+func (r *Permit) Beat(applied uint64) lease.Beat {
 	r.mu.Lock()
 	before := r.state()
 	b := r.lease.Beat(r.cfg.Clock(), applied)
 	after := r.state()
 	r.mu.Unlock()
 	if after != before {
-		r.tell(after)
+		r.publish(after)
 		r.wake()
 	}
 	return b
 }
 
 // Order says whether an order of the term may be acted on, and acknowledges the term.
-func (r *Right) Order(dc string, term, beat uint64) error {
+func (r *Permit) Order(dc string, term, beat uint64) error {
 	now := r.cfg.Clock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -266,7 +266,7 @@ func (r *Right) Order(dc string, term, beat uint64) error {
 }
 
 // Hello acknowledges a new DC's term. If it returns true, the caller must send a beat at once.
-func (r *Right) Hello(h lease.Hello) bool {
+func (r *Permit) Hello(h lease.Hello) bool {
 	r.endDeferral()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -275,7 +275,7 @@ func (r *Right) Hello(h lease.Hello) bool {
 
 // Promise takes what is to be promised from the CIB at the index. While this node has not
 // caught up with what an earlier run of the daemon had read, its policy stays.
-func (r *Right) Promise(p lease.Record, index uint64) {
+func (r *Permit) Promise(p lease.Record, index uint64) {
 	r.mu.Lock()
 	before := r.state()
 	switch {
@@ -299,14 +299,14 @@ func (r *Right) Promise(p lease.Record, index uint64) {
 	after := r.state()
 	r.mu.Unlock()
 	if after != before {
-		r.tell(after)
+		r.publish(after)
 		r.wake()
 	}
 }
 
 // holdsBack says whether a new policy must wait. Without a lease, a stricter one stops what runs here. But a node that
 // learns of it has just got its network back, and will most likely have a lease in a moment. Until then it keeps its old promise.
-func (r *Right) holdsBack(policy lease.Policy) bool {
+func (r *Permit) holdsBack(policy lease.Policy) bool {
 	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.Proves() || r.lease.Policy().Proves() {
 		return false
 	}
@@ -321,7 +321,7 @@ func (r *Right) holdsBack(policy lease.Policy) bool {
 const leastHoldBack = 3 * time.Second
 
 // DC is whom this node last acknowledged.
-func (r *Right) DC() (name string, term uint64) {
+func (r *Permit) DC() (name string, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lease.DC()
@@ -329,7 +329,7 @@ func (r *Right) DC() (name string, term uint64) {
 
 // Granted takes the answer to a beat. Until the quick resources have stopped it relaxes no promise: a policy that
 // keeps resources would open the guard.
-func (r *Right) Granted(g lease.Grant) {
+func (r *Permit) Granted(g lease.Grant) {
 	r.change(func() {
 		if r.deferring() && !g.Prolongs() { // the DC may have started the resources elsewhere
 			r.deferral.ended = true
@@ -341,28 +341,28 @@ func (r *Right) Granted(g lease.Grant) {
 }
 
 // Lead is called on the DC whenever its DC lease, which lasts until end, was renewed.
-func (r *Right) Lead(term uint64, end time.Duration) {
+func (r *Permit) Lead(term uint64, end time.Duration) {
 	r.change(func() { r.lease.Lead(term, end) })
 }
 
 // Follow ends Lead. It is not refused to a node that must settle: it lengthens nothing.
-func (r *Right) Follow() {
+func (r *Permit) Follow() {
 	r.mu.Lock()
 	r.lease.Follow()
 	r.mu.Unlock()
 	r.wake()
 }
 
-// change runs f under the lock, unless this node [Right.MustSettle], then hands the new end on to the kernel guard
+// change runs f under the lock, unless this node [Permit.MustSettle], then hands the new end on to the kernel guard
 // and the keeper. The guard gets the remaining lease at this very moment, never
 // a constant: a late grant must not lengthen it.
-func (r *Right) change(f func()) {
+func (r *Permit) change(f func()) {
 	r.mu.Lock()
 	if r.unsettled() {
 		r.mu.Unlock()
 		return
 	}
-	r.owed()
+	r.pendingLapse()
 	before := r.state()
 	f()
 	after := r.state()
@@ -376,30 +376,30 @@ func (r *Right) change(f func()) {
 	}
 	r.mu.Unlock()
 	if after != before {
-		r.tell(after)
+		r.publish(after)
 	}
 	if after.end < before.end || before.end <= now && after != before {
 		r.wake()
 	}
 }
 
-// standing is what guard and keeper must know: when the right ends, and what happens then.
-type standing struct {
-	end        time.Duration
-	over       time.Duration // the end of the ride-out
-	due        time.Duration // since when the policy has to be carried out: over, or later
-	usual      time.Duration // length of the leases granted
-	policy     lease.Policy
-	index      uint64 // of the CIB of the newest policy promised
-	rests      bool
-	spared     lease.Spared
-	rideOut    lease.Reprieve
-	deferrable lease.Primitives
+// permitState is what guard and keeper must know: when the right ends, and what happens then.
+type permitState struct {
+	end           time.Duration
+	rideOutEnd    time.Duration // the end of the ride-out
+	due           time.Duration // since when the policy has to be carried out: over, or later
+	usual         time.Duration // length of the leases granted
+	policy        lease.Policy
+	index         uint64 // of the CIB of the newest policy promised
+	guardReleased bool
+	spared        lease.Spared
+	rideOut       lease.Reprieve
+	deferrable    lease.Primitives
 }
 
 // Tick is called every beat where no grant comes, now and then elsewhere: an end that has
 // not moved since is told to the guard once more, which may have left it to the next.
-func (r *Right) Tick() {
+func (r *Permit) Tick() {
 	r.mu.Lock()
 	s := r.state()
 	still := s.end == r.ticked
@@ -410,24 +410,24 @@ func (r *Right) Tick() {
 	}
 }
 
-// Rest leaves addresses in peace that nobody manages, when the daemon ends in good order: the DC knows that they are
+// ReleaseGuard leaves addresses in peace that nobody manages, when the daemon ends in good order: the DC knows that they are
 // still here. The next daemon puts them under its lease again.
-func (r *Right) Rest() {
+func (r *Permit) ReleaseGuard() {
 	r.mu.Lock()
-	r.resting = true
+	r.guardReleased = true
 	s := r.state()
 	r.mu.Unlock()
 	r.renew(s)
 }
 
-func (r *Right) look() standing {
+func (r *Permit) snapshot() permitState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state()
 }
 
 // state needs the lock.
-func (r *Right) state() standing {
+func (r *Permit) state() permitState {
 	end, policy := r.lease.End(), r.lease.Policy()
 	var spared lease.Spared
 	if r.held > 0 && policy == lease.PolicyIgnore {
@@ -435,21 +435,21 @@ func (r *Right) state() standing {
 		end, policy = max(end, r.held), lease.PolicyStop
 	}
 	rideOut := r.lease.Reprieve()
-	if r.held > 0 && r.curfew > 0 {
-		rideOut.Span = min(rideOut.Span, max(r.curfew-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
+	if r.held > 0 && r.rideOutCap > 0 {
+		rideOut.Span = min(rideOut.Span, max(r.rideOutCap-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
 	}
 	over := end + rideOut.Span
 	if r.lapse.end > 0 {
 		end = r.lapse.end
 		rideOut.Quick = r.lapse.quick
 	}
-	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, rideOut, r.deferrable(policy)}
+	return permitState{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.guardReleased, spared, rideOut, r.deferrable(policy)}
 }
 
-func (r *Right) wake() { wake.Nudge(r.moved) }
+func (r *Permit) wake() { wake.Nudge(r.changed) }
 
-// tell hands on what has changed. The alarm is set again by every grant, so nobody wakes up at an end that has moved on.
-func (r *Right) tell(s standing) {
+// publish hands on what has changed. The alarm is set again by every grant, so nobody wakes up at an end that has moved on.
+func (r *Permit) publish(s permitState) {
 	r.renew(s)
 	r.cfg.Ending.Set(max(0, s.end-r.cfg.Clock()))
 	if r.cfg.Store == nil {
@@ -457,7 +457,7 @@ func (r *Right) tell(s standing) {
 	}
 	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.rideOut}
 	kept.Deferrable = s.deferrable
-	if s.due > s.over {
+	if s.due > s.rideOutEnd {
 		kept.End = s.due
 		kept.Reprieve = lease.Reprieve{}
 	}
@@ -465,10 +465,10 @@ func (r *Right) tell(s standing) {
 }
 
 // renew gives the guard what remains.
-func (r *Right) renew(s standing) {
+func (r *Permit) renew(s permitState) {
 	switch {
 	case r.cfg.Guard == nil:
-	case s.rests || s.policy.Keeps() || s.spared.Addresses:
+	case s.guardReleased || s.policy.Keeps() || s.spared.Addresses:
 		r.cfg.Guard.Renew(Forever)
 	default:
 		r.cfg.Guard.Renew(max(0, s.end-r.cfg.Clock()))

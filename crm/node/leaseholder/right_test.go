@@ -85,12 +85,12 @@ func TestGuardFollowsThePromise(t *testing.T) {
 }
 
 // The guard may leave a little to the next call: an end that stays for a tick is said once more.
-func TestGuardIsToldOfAnEndThatStays(t *testing.T) {
+func TestGuardIsRenewedAtAnUnchangedEnd(t *testing.T) {
 	now := time.Hour
 	guard := &recordingGuard{}
 	timing := halfSecond()
 	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Kept{})
-	told := func(what string, want ...time.Duration) {
+	reported := func(what string, want ...time.Duration) {
 		t.Helper()
 		r.Tick()
 		if !slices.Equal(guard.renewals, want) {
@@ -98,14 +98,14 @@ func TestGuardIsToldOfAnEndThatStays(t *testing.T) {
 		}
 		guard.renewals = nil
 	}
-	told("before the first grant")
+	reported("before the first grant")
 	b := r.Beat(0)
 	r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
-	told("after a grant", timing.NodeLease)
+	reported("after a grant", timing.NodeLease)
 	now += timing.Beat
-	told("a beat later", timing.NodeLease-timing.Beat)
+	reported("a beat later", timing.NodeLease-timing.Beat)
 	now += timing.NodeLease
-	told("after the end")
+	reported("after the end")
 }
 
 // recordingAlarm remembers what it was set to last.

@@ -13,7 +13,7 @@ import (
 // This file makes this machine the only voter, or gives its log up to a peer that is.
 
 // goAlone takes the peer's vote away. If the peer has only resigned, what it has left running stays on record.
-func (p *Partner) goAlone(ctx context.Context, peer string, d pair.Decision, fenced command.Fencing) {
+func (p *Loop) goAlone(ctx context.Context, peer string, d pair.Decision, fenced command.Fencing) {
 	var entries []command.Entry
 	switch stamp := p.entry(""); {
 	case d.Facts.Fenced || d.Facts.Confirmed:
@@ -28,28 +28,28 @@ func (p *Partner) goAlone(ctx context.Context, peer string, d pair.Decision, fen
 		if err := p.markProof(d.Waited, time.Now()); err != nil {
 			return err
 		}
-		defer wake.Nudge(p.again)
+		defer wake.Nudge(p.wakeup)
 		return p.cfg.Store.GoAlone(ctx, entries...)
 	})
 }
 
 // readFork finds out where the log of this only voter has left that of its peer.
-func (p *Partner) readFork(ctx context.Context) {
+func (p *Loop) readFork(ctx context.Context) {
 	p.retry(ctx, "reading the log", func() error {
 		index, err := p.cfg.Store.BeforeServers()
-		p.tell(ctx, func() { p.marks.Fork = index }) // zero after an error
+		p.changeIfActive(ctx, func() { p.marks.Fork = index }) // zero after an error
 		return err
 	})
 }
 
-func (p *Partner) stopAll(ctx context.Context) {
+func (p *Loop) stopAll(ctx context.Context) {
 	p.retry(ctx, "yielding to the other machine", func() error {
 		return p.cfg.Executor.StopAll(ctx, "the other machine has continued without this one")
 	})
 }
 
 // discard gives up the log (rules P10 and P12). outlived is a run of the daemon that the next one must come after.
-func (p *Partner) discard(ctx context.Context, outlived uint64) {
+func (p *Loop) discard(ctx context.Context, outlived uint64) {
 	p.retry(ctx, "discarding this machine's log", func() error {
 		if err := errors.Join(p.cfg.Store.SetNote(noteShared, 0), p.cfg.Store.SetNote(noteOutlived, outlived)); err != nil {
 			return err

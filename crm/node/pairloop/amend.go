@@ -45,7 +45,7 @@ func readAmended(s *store.Store, boot uint64) (amended, error) {
 	return a, nil
 }
 
-func (p *Partner) saveAmended(a amended) error {
+func (p *Loop) saveAmended(a amended) error {
 	text, err := json.Marshal(a)
 	if err != nil {
 		return err
@@ -57,22 +57,22 @@ func (p *Partner) saveAmended(a amended) error {
 	return nil
 }
 
-func (p *Partner) amended() amended {
+func (p *Loop) amended() amended {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.marks.amended
 }
 
 // Amend makes a user's change of the configuration on the branch, if [pair.Scope.Amend] or [pair.Scope.Grant] allows it.
-func (p *Partner) Amend(ctx context.Context, e command.Entry) (command.Reply, error) {
+func (p *Loop) Amend(ctx context.Context, e command.Entry) (command.Reply, error) {
 	select {
 	case p.amending <- struct{}{}:
 		defer func() { <-p.amending }()
 	case <-ctx.Done():
 		return command.Reply{}, context.Cause(ctx)
 	}
-	regime, snap := p.Regime(), p.cfg.Store.Snapshot()
-	if regime.Scope == nil || !snap.Apart {
+	mode, snap := p.Mode(), p.cfg.Store.Snapshot()
+	if mode.Scope == nil || !snap.Apart {
 		return command.Reply{}, pair.ErrNeedsPeer
 	}
 	after, reply := command.Apply(snap.CIB, e)
@@ -80,7 +80,7 @@ func (p *Partner) Amend(ctx context.Context, e command.Entry) (command.Reply, er
 		return reply, nil
 	}
 	earlier := p.amended()
-	next, err := earlier.with(snap.CIB, after, regime)
+	next, err := earlier.with(snap.CIB, after, mode)
 	if err != nil {
 		return command.Reply{}, err
 	}
@@ -101,10 +101,10 @@ func (p *Partner) Amend(ctx context.Context, e command.Entry) (command.Reply, er
 }
 
 // with returns the note after a change of the branch.
-func (a amended) with(before, after *cib.CIB, regime pair.Regime) (_ amended, err error) {
-	scope, takeover := regime.Scope, regime.Report.Facts.Takeover
+func (a amended) with(before, after *cib.CIB, mode pair.Mode) (_ amended, err error) {
+	scope, takeover := mode.Scope, mode.Report.Facts.Takeover
 	a.Own = scope.Own
-	if asked := scope.Asked(before, after); len(asked) > 0 {
+	if asked := scope.RequestedHolds(before, after); len(asked) > 0 {
 		a.Holds, err = scope.Grant(a.Holds, asked, effective.Read(before.Root(), time.Now()), takeover)
 		return a, err
 	}
@@ -113,7 +113,7 @@ func (a amended) with(before, after *cib.CIB, regime pair.Regime) (_ amended, er
 }
 
 // commitAmendments writes them into the log.
-func (p *Partner) commitAmendments(ctx context.Context) error {
+func (p *Loop) commitAmendments(ctx context.Context) error {
 	p.amending <- struct{}{}
 	defer func() { <-p.amending }()
 	a := p.amended()
@@ -124,7 +124,7 @@ func (p *Partner) commitAmendments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e := p.replaying(c, a)
+	e := p.replayEntry(c, a)
 	_, reply := command.Apply(c, e)
 	if reply.Code != exit.OK { // trying again would keep the pair without a DC for ever
 		p.cfg.Log.Error("the changes that were made without the peer no longer fit the configuration; make them again", "err", reply.Err())
@@ -134,8 +134,8 @@ func (p *Partner) commitAmendments(ctx context.Context) error {
 	return p.saveAmended(amended{})
 }
 
-// replaying returns the entry that makes amendments in one version of a CIB.
-func (p *Partner) replaying(c *cib.CIB, a amended) command.Entry {
+// replayEntry returns the entry that makes amendments in one version of a CIB.
+func (p *Loop) replayEntry(c *cib.CIB, a amended) command.Entry {
 	e := p.entry(command.KindCIB)
 	runs := map[string]bool{}
 	for _, active := range p.cfg.Executor.Active() {

@@ -13,34 +13,34 @@ import (
 
 // This file sends and hears the beacons (rule P24).
 
-// station is what the beacons need to know of the addresses, as of the last survey or precheck.
-type station struct {
-	own, peers pair.CallSign
+// beaconConfig is what the beacons need to know of the addresses, as of the last survey or precheck.
+type beaconConfig struct {
+	own, peers pair.SenderID
 	devices    []string // those to send on
 }
 
-// sighted is the peer's newest beacon.
-type sighted struct {
+// receivedBeacon is the peer's newest beacon.
+type receivedBeacon struct {
 	beacon pair.Beacon
 	at     time.Duration // on the clock; 0 for never
 }
 
-func (s sighted) asOf(now time.Duration) pair.Sighting {
+func (s receivedBeacon) asOf(now time.Duration) pair.PeerBeacon {
 	if s.at == 0 {
-		return pair.Sighting{}
+		return pair.PeerBeacon{}
 	}
-	return pair.Sighting{Seen: true, Age: max(0, now-s.at), Beacon: s.beacon}
+	return pair.PeerBeacon{Seen: true, Age: max(0, now-s.at), Beacon: s.beacon}
 }
 
-func (p *Partner) sighting() pair.Sighting {
+func (p *Loop) peerBeacon() pair.PeerBeacon {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.sighted.asOf(p.cfg.Clock())
+	return p.lastBeacon.asOf(p.cfg.Clock())
 }
 
-// station has no devices if all addresses share one, because there is nothing to compare then.
-func (at attachments) station(self, peer string) station {
-	s := station{own: pair.CallSignOf(self, at.virtual()), peers: pair.CallSignOf(peer, at.virtual())}
+// beaconConfig has no devices if all addresses share one, because there is nothing to compare then.
+func (at attachments) beaconConfig(self, peer string) beaconConfig {
+	s := beaconConfig{own: pair.SenderIDOf(self, at.virtual()), peers: pair.SenderIDOf(peer, at.virtual())}
 	all := map[string]bool{}
 	for _, a := range at.each {
 		if a.Loopback || all[a.Device] {
@@ -71,7 +71,7 @@ func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 }
 
 // movable is [pair.Survey.Movable]. It reads the log, because a branch may have dropped the peer's attributes.
-func (p *Partner) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
+func (p *Loop) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
 	c, _, err := p.cfg.Store.Tail()
 	if err != nil {
 		p.cfg.Log.Debug("cannot find out what the peer could take over", "err", err)
@@ -93,10 +93,10 @@ func (p *Partner) movable(addresses []address, taker pair.Taker) (set pair.Addre
 	return set
 }
 
-func (p *Partner) keepBeaconing(ctx context.Context) {
+func (p *Loop) keepBeaconing(ctx context.Context) {
 	for {
 		p.mu.Lock()
-		s, beacon := p.station, p.decision.Beacon
+		s, beacon := p.beacons, p.decision.Beacon
 		p.mu.Unlock()
 		p.broadcast(s, beacon)
 		if !wake.Sleep(ctx, pair.BeaconEvery(p.cfg.Timing)) {
@@ -105,7 +105,7 @@ func (p *Partner) keepBeaconing(ctx context.Context) {
 	}
 }
 
-func (p *Partner) broadcast(s station, beacon pair.Beacon) {
+func (p *Loop) broadcast(s beaconConfig, beacon pair.Beacon) {
 	for _, device := range s.devices {
 		if err := p.cfg.Wire.Broadcast(device, beacon.Encode(s.own)); err != nil {
 			p.cfg.Log.Debug("cannot send a beacon", "dev", device, "err", err)
@@ -114,7 +114,7 @@ func (p *Partner) broadcast(s station, beacon pair.Beacon) {
 }
 
 // sendTestBeacon leaves out the devices on the links' cable, which would be gone when it matters.
-func (p *Partner) sendTestBeacon(s station, links []string) {
+func (p *Loop) sendTestBeacon(s beaconConfig, links []string) {
 	s.devices = slices.DeleteFunc(slices.Clone(s.devices), func(device string) bool {
 		cable := p.cfg.Wire.Cabling(device).Cable
 		return cable != "" && slices.Contains(links, cable)
@@ -122,9 +122,9 @@ func (p *Partner) sendTestBeacon(s station, links []string) {
 	p.broadcast(s, pair.Beacon{})
 }
 
-func (p *Partner) listenForBeacons(ctx context.Context) {
+func (p *Loop) listenForBeacons(ctx context.Context) {
 	for {
-		if err := p.cfg.Wire.Listen(ctx, p.hearBeacon); err != nil {
+		if err := p.cfg.Wire.Listen(ctx, p.receiveBeacon); err != nil {
 			p.cfg.Log.Debug("cannot listen for beacons", "err", err)
 		}
 		if !wake.Sleep(ctx, precheckEvery) {
@@ -133,14 +133,14 @@ func (p *Partner) listenForBeacons(ctx context.Context) {
 	}
 }
 
-func (p *Partner) hearBeacon(mac string, payload []byte) {
+func (p *Loop) receiveBeacon(mac string, payload []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	beacon, ok := pair.DecodeBeacon(payload, p.station.peers)
-	if !ok || p.station.peers == (pair.CallSign{}) {
+	beacon, ok := pair.DecodeBeacon(payload, p.beacons.peers)
+	if !ok || p.beacons.peers == (pair.SenderID{}) {
 		return
 	}
-	p.sighted = sighted{beacon, p.cfg.Clock()}
-	p.learned.segment = p.learned.segment.Recognise(mac)
-	p.cables.heard, p.cables.unheard = p.station.peers, 0
+	p.lastBeacon = receivedBeacon{beacon, p.cfg.Clock()}
+	p.learned.segment = p.learned.segment.WithBeaconSender(mac)
+	p.cables.heard, p.cables.unheard = p.beacons.peers, 0
 }

@@ -16,7 +16,7 @@ import (
 // This file begins and ends the branch, keeps its scope (rule P6), and cleans up after it (rule P9).
 
 // readTail reads the whole log once, because a daemon that starts without its peer has applied none of it.
-func (p *Partner) readTail(ctx context.Context) {
+func (p *Loop) readTail(ctx context.Context) {
 	p.retry(ctx, "reading the log", func() error {
 		c, index, err := p.cfg.Store.Tail()
 		p.change(func() { p.tail, p.tailAt = c, index }) // zero after an error
@@ -25,15 +25,15 @@ func (p *Partner) readTail(ctx context.Context) {
 }
 
 // keepBranch begins the branch if there is none, and gives it the scope of the state.
-func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
+func (p *Loop) keepBranch(d pair.Decision, n findings, peer string) {
 	was := p.scope // only the loop changes it
 	if was == nil {
 		if was = p.beginBranch(d.Facts, n, peer); was == nil {
 			return
 		}
 	}
-	scope := d.State.Scope(*was, d.Facts, d.Ripe)
-	if len(p.dormant) > 0 && d.Facts.Unreplaced() {
+	scope := d.State.Scope(*was, d.Facts, d.DataWaitOver)
+	if len(p.dormant) > 0 && d.Facts.PeerHasNotTakenOver() {
 		scope = scope.Resume(p.dormant, effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now()), d.Facts)
 		p.dormant = nil
 	}
@@ -42,11 +42,11 @@ func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 	}
 	p.change(func() { p.scope = &scope })
 	p.jobs.end("take")
-	p.jobs.keep("take", true, func(ctx context.Context) { p.take(ctx, scope) })
+	p.jobs.ensure("take", true, func(ctx context.Context) { p.take(ctx, scope) })
 }
 
 // beginBranch returns the first scope; nil if the log cannot be read.
-func (p *Partner) beginBranch(f pair.Facts, n news, peer string) *pair.Scope {
+func (p *Loop) beginBranch(f pair.Facts, n findings, peer string) *pair.Scope {
 	c, index := n.tail, n.tailAt
 	if p.cfg.Store.LastIndex() != index || p.cfg.Store.Snapshot().Index > 0 {
 		var err error
@@ -58,13 +58,13 @@ func (p *Partner) beginBranch(f pair.Facts, n news, peer string) *pair.Scope {
 	scope := &pair.Scope{Self: p.cfg.Name, Peer: peer, Own: p.owns(command.RecordOf(c, p.cfg.Name))}
 	earlier := p.amended()
 	if earlier.Boot != 0 {
-		c, _ = command.Apply(c, p.replaying(c, earlier))
+		c, _ = command.Apply(c, p.replayEntry(c, earlier))
 		*scope = scope.Resume(earlier.Own, effective.Read(c.Root(), time.Now()), f)
 	}
 	p.dormant = nil
 	if p.dirty() {
 		p.dormant = p.owned()
-		for _, e := range p.forgetting(c) {
+		for _, e := range p.forgetEntries(c) {
 			c, _ = command.Apply(c, e)
 		}
 		if stops := scope.TakeAgain(c, f.Takeover, time.Now()); len(stops.Results) > 0 {
@@ -72,13 +72,13 @@ func (p *Partner) beginBranch(f pair.Facts, n news, peer string) *pair.Scope {
 		}
 	}
 	p.change(func() { p.scope = scope })
-	_, term := p.cfg.Right.DC()
+	_, term := p.cfg.Permit.DC()
 	p.cfg.Store.Branch(c, index, term, p.beforeEntry)
 	return scope
 }
 
 // beforeEntry makes this machine dirty before its branch takes something that the log will lack.
-func (p *Partner) beforeEntry(e command.Entry) error {
+func (p *Loop) beforeEntry(e command.Entry) error {
 	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold {
 		return nil
 	}
@@ -86,10 +86,10 @@ func (p *Partner) beforeEntry(e command.Entry) error {
 }
 
 // markDirty notes that the log no longer says what runs here.
-func (p *Partner) markDirty() error {
+func (p *Loop) markDirty() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
-	if p.dirty() || p.cfg.Without == pair.ProbeAgain {
+	if p.dirty() || p.cfg.DisabledRule == pair.ProbeAgain {
 		return nil
 	}
 	if err := p.saveOwned(); err != nil {
@@ -101,7 +101,7 @@ func (p *Partner) markDirty() error {
 }
 
 // take records as stopped what this machine takes from its peer, and has the controller plan for a new scope.
-func (p *Partner) take(ctx context.Context, scope pair.Scope) {
+func (p *Loop) take(ctx context.Context, scope pair.Scope) {
 	p.retry(ctx, "taking over from "+scope.Peer, func() error {
 		stops := scope.Take(p.cfg.Store.Snapshot().CIB, time.Now())
 		if len(stops.Results) == 0 {
@@ -118,7 +118,7 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 }
 
 // interruptGivenUp ends the starts and promotions of what is given up, because the peer waits only for as long as the stops may take.
-func (p *Partner) interruptGivenUp(ctx context.Context, scope pair.Scope) {
+func (p *Loop) interruptGivenUp(ctx context.Context, scope pair.Scope) {
 	view := effective.Read(p.cfg.Store.Snapshot().CIB.Root(), time.Now())
 	for _, a := range p.cfg.Executor.Active() {
 		if a.InFlight.MayActivate() && scope.MustStop(view, a.ID) {
@@ -128,7 +128,7 @@ func (p *Partner) interruptGivenUp(ctx context.Context, scope pair.Scope) {
 }
 
 // planAfterRelease has the controller plan again when all that is given up has stopped.
-func (p *Partner) planAfterRelease(ctx context.Context, scope pair.Scope) {
+func (p *Loop) planAfterRelease(ctx context.Context, scope pair.Scope) {
 	snap := p.cfg.Store.Snapshot()
 	released := scope.Released(effective.Read(snap.CIB.Root(), time.Now()))
 	for ; !released(snap.CIB); snap = p.cfg.Store.Snapshot() {
@@ -142,12 +142,12 @@ func (p *Partner) planAfterRelease(ctx context.Context, scope pair.Scope) {
 }
 
 // force ends what the scheduler has not stopped in time (rule P20).
-func (p *Partner) force(ctx context.Context) {
-	p.retry(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Keeper.Force(ctx) })
+func (p *Loop) force(ctx context.Context) {
+	p.retry(ctx, "stopping the resources before takeover-deadline", func() error { return p.cfg.Enforcer.Force(ctx) })
 }
 
 // endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.
-func (p *Partner) endBranch() {
+func (p *Loop) endBranch() {
 	p.jobs.end("take")
 	if c := p.cfg.Store.EndBranch(); c != nil {
 		p.carried = changes(command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name), command.RecordOf(c, p.cfg.Name))
@@ -171,10 +171,10 @@ func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	return all
 }
 
-// forgetting returns the entries that delete this machine's history. That of a lost node cannot be deleted, and no DC would
+// forgetEntries returns the entries that delete this machine's history. That of a lost node cannot be deleted, and no DC would
 // record that this one is back while it is dirty. So it says that itself. So does one that has left and runs something again:
 // the DC would not wait for its probes.
-func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
+func (p *Loop) forgetEntries(c *cib.CIB) (entries []command.Entry) {
 	id := command.NodeID(c, p.cfg.Name)
 	r := command.RecordOf(c, p.cfg.Name)
 	rightlySilent := r.Silent() && len(p.cfg.Executor.Active()) == 0
@@ -184,19 +184,19 @@ func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
 	return append(entries, command.ForgetAll(id, p.entry("")))
 }
 
-// doubting returns the entries that have the peer probed for what a live migration may have brought there. Only this machine's history
+// reprobeTargets returns the entries that have the peer probed for what a live migration may have brought there. Only this machine's history
 // tells of the migration, so they must come before that is deleted.
-func (p *Partner) doubting(c *cib.CIB) (entries []command.Entry) {
-	for _, doubt := range command.Doubtful(c, p.cfg.Name, "") {
-		if target := command.RecordOf(c, doubt.Node); target.Online {
-			entries = append(entries, command.ForgetHistory(target.ID, doubt.Resource, p.entry("")))
+func (p *Loop) reprobeTargets(c *cib.CIB) (entries []command.Entry) {
+	for _, uncertain := range command.Doubtful(c, p.cfg.Name, "") {
+		if target := command.RecordOf(c, uncertain.Node); target.Online {
+			entries = append(entries, command.ForgetHistory(target.ID, uncertain.Resource, p.entry("")))
 		}
 	}
 	return entries
 }
 
 // forget has the log forget this machine's history, so that the next DC probes everything here.
-func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
+func (p *Loop) forget(ctx context.Context, carried []command.AttrChange) {
 	p.retry(ctx, "recording this node's changes in the replicated log", func() error {
 		if err := p.cfg.Executor.Delivered(ctx); err != nil { // an old result would bring part of the history back
 			return err
@@ -213,7 +213,7 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 		if err != nil {
 			return err
 		}
-		for _, e := range append(p.doubting(c), p.forgetting(c)...) {
+		for _, e := range append(p.reprobeTargets(c), p.forgetEntries(c)...) {
 			if err := p.cfg.Commit(ctx, e); err != nil {
 				return err
 			}
@@ -231,9 +231,9 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 }
 
 // Planner returns a planner that keeps to the scope of a branch.
-func (p *Partner) Planner(plan controller.Planner) controller.Planner {
+func (p *Loop) Planner(plan controller.Planner) controller.Planner {
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		if scope := p.Regime().Scope; scope != nil {
+		if scope := p.Mode().Scope; scope != nil {
 			c = scope.Input(c, now)
 		}
 		return plan(c, now)

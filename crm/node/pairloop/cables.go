@@ -15,16 +15,16 @@ import (
 type cables struct {
 	exposure pair.Exposure
 	spares   map[string]string // pair.Card.Spares
-	heard    pair.CallSign     // of the last beacon; other addresses need another test
+	heard    pair.SenderID     // of the last beacon; other addresses need another test
 	unheard  int               // how many checks in a row have wanted a beacon
 }
 
-// patientChecks is how many of those are no trouble: the peer reads the wish, and grants it, at its own pace.
-const patientChecks = 4
+// maxMissedBeacons is how many of those are no trouble: the peer reads the wish, and grants it, at its own pace.
+const maxMissedBeacons = 4
 
 // checkCables is part of each precheck.
-func (p *Partner) checkCables(ctx context.Context, peer string, at attachments) {
-	s := at.station(p.cfg.Name, peer)
+func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
+	s := at.beaconConfig(p.cfg.Name, peer)
 	var links []string
 	var placements []pair.Placement
 	if s.devices != nil {
@@ -32,14 +32,14 @@ func (p *Partner) checkCables(ctx context.Context, peer string, at attachments) 
 	}
 	exposure, spares := pair.Expose(links, placements), pair.Spares(placements, at.virtual())
 	var wanted bool
-	p.tell(ctx, func() {
-		p.station = s
+	p.changeIfActive(ctx, func() {
+		p.beacons = s
 		p.cables.exposure, p.cables.spares = exposure, spares
 		p.cables.unheard++
 		if exposure.Cable == "" || p.cables.heard == s.peers {
 			p.cables.unheard = 0
 		}
-		wanted = p.learned.card.WantsBeacon
+		wanted = p.learned.peerInfo.WantsBeacon
 	})
 	if wanted {
 		p.sendTestBeacon(s, links)
@@ -47,7 +47,7 @@ func (p *Partner) checkCables(ctx context.Context, peer string, at attachments) 
 }
 
 // linkCables returns the cable of each link. One that leaves the local networks is taken to follow the default route.
-func (p *Partner) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
+func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (all []string) {
 	for _, link := range p.cfg.Fabric.Peer(peer).Links {
 		far, _ := netip.ParseAddrPort(link.Addr) // no device leads to an invalid one
 		direct := p.cfg.Wire.Attachment(map[string]string{"ip": far.Addr().WithZone("").String()}, nil)
@@ -57,7 +57,7 @@ func (p *Partner) linkCables(peer string, defaultRoute pair.Attachment) (all []s
 }
 
 // placements has the first address of each device, leaving out those that stay without a carrier.
-func (p *Partner) placements(at attachments) (all []pair.Placement) {
+func (p *Loop) placements(at attachments) (all []pair.Placement) {
 	seen := map[string]bool{}
 	for i, a := range at.each {
 		params := at.addresses[i].params
@@ -70,9 +70,9 @@ func (p *Partner) placements(at attachments) (all []pair.Placement) {
 }
 
 // exposure is [pair.Report.Exposure]. It needs the lock.
-func (p *Partner) exposure() pair.Exposure {
+func (p *Loop) exposure() pair.Exposure {
 	e := p.cables.exposure
-	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.card.Spares[e.Kept]
-	e.Deaf = p.cables.unheard > patientChecks
+	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.peerInfo.Spares[e.Kept]
+	e.Deaf = p.cables.unheard > maxMissedBeacons
 	return e
 }

@@ -24,7 +24,7 @@ import (
 
 // fixture has a real store and a real executor, in virtual time.
 type fixture struct {
-	*Partner
+	*Loop
 	t     *testing.T
 	disk  *store.Memory
 	agent *fakeAgent
@@ -108,12 +108,12 @@ func newFixture(t *testing.T) *fixture {
 
 	own := incarnation(5, 0)
 	holder := leaseholder.Config{Node: "a", Timing: timing, Clock: clock, Log: log}
-	f.Partner = New(Config{
+	f.Loop = New(Config{
 		Name: "a", Incarnation: own, Timing: timing, Clock: clock, Log: log, Store: s, Fabric: network, Executor: e,
-		Right: leaseholder.New(holder, own, lease.PolicyIgnore, leaseholder.Kept{}), Wire: fakeWire{},
+		Permit: leaseholder.New(holder, own, lease.PolicyIgnore, leaseholder.Kept{}), Wire: fakeWire{},
 	})
 	t.Cleanup(f.end)
-	f.peer, f.decision.State, f.decision.Facts.Seat = "b", pair.Together, pair.Voter
+	f.peer, f.decision.State, f.decision.Facts.VoteRole = "b", pair.Together, pair.Voter
 	return f
 }
 

@@ -15,8 +15,8 @@ type jobs struct {
 	wait    sync.WaitGroup
 }
 
-// keep starts a job when it is first wanted, and cancels it when it no longer is.
-func (j *jobs) keep(name string, wanted bool, run func(context.Context)) {
+// ensure starts a job when it is first wanted, and cancels it when it no longer is.
+func (j *jobs) ensure(name string, wanted bool, run func(context.Context)) {
 	switch _, started := j.running[name]; {
 	case !wanted:
 		j.end(name)
@@ -39,12 +39,12 @@ func (j *jobs) end(name string) {
 const retryAfter = time.Second
 
 // retry repeats a step until it succeeds, and says whether it has.
-func (p *Partner) retry(ctx context.Context, what string, step func() error) bool {
-	said := ""
+func (p *Loop) retry(ctx context.Context, what string, step func() error) bool {
+	lastErr := ""
 	return wake.Until(ctx, retryAfter, func() bool {
 		err := step()
-		if err != nil && ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
+		if err != nil && ctx.Err() == nil && err.Error() != lastErr {
+			lastErr = err.Error()
 			p.cfg.Log.Error(what+" failed; retrying", "err", err)
 		}
 		return err == nil

@@ -46,7 +46,7 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 	boot := controller.Boot(incarnation)
 	m = Marks{Armed: note(noteArmed) == boot, Dirty: note(noteDirty) == boot, AloneSince: note(noteAloneSince)}
 	m.History = pair.History{Shared: note(noteShared), Waited: time.Duration(note(noteWaited)), Fresh: note(noteProven) == boot}
-	if seat, _ := seatOf(s); seat == pair.Voter { // a snapshot has only what is committed
+	if role, _ := voteRoleOf(s); role == pair.Voter { // a snapshot has only what is committed
 		m.Shared = max(m.Shared, s.Snapshot().Index)
 	}
 	if err == nil {
@@ -62,7 +62,7 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 func Outlived(s *store.Store) (uint64, error) { return s.Note(noteOutlived) }
 
 // markProof notes what decides between two machines that have both gone alone.
-func (p *Partner) markProof(waited time.Duration, now time.Time) error {
+func (p *Loop) markProof(waited time.Duration, now time.Time) error {
 	since := uint64(now.UnixNano())
 	p.change(func() {
 		p.marks.AloneSince = since
@@ -72,7 +72,7 @@ func (p *Partner) markProof(waited time.Duration, now time.Time) error {
 }
 
 // keepShared saves History.Shared when the two have come together, and after each change of the configuration.
-func (p *Partner) keepShared(ctx context.Context) {
+func (p *Loop) keepShared(ctx context.Context) {
 	for ctx.Err() == nil {
 		snap := p.cfg.Store.Snapshot()
 		if p.await(ctx, func() bool { return p.marks.Shared >= snap.Index }) {
@@ -88,7 +88,7 @@ func (p *Partner) keepShared(ctx context.Context) {
 }
 
 // markForBoot writes a note that holds for this boot.
-func (p *Partner) markForBoot(name string, on bool) error {
+func (p *Loop) markForBoot(name string, on bool) error {
 	if on {
 		return p.cfg.Store.SetNote(name, controller.Boot(p.cfg.Incarnation))
 	}
@@ -96,16 +96,16 @@ func (p *Partner) markForBoot(name string, on bool) error {
 }
 
 // keepArmed keeps the mark on the disk as the loop wants it.
-func (p *Partner) keepArmed(ctx context.Context) {
+func (p *Loop) keepArmed(ctx context.Context) {
 	for wanted := true; p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }); wanted = !wanted {
-		p.change(func() { p.marks.Armed = wanted || p.decision.Duties.Arm })
-		if !p.awaitAt(ctx, &p.arming, func() bool { return p.decision.Duties.Arm != wanted }) {
+		p.change(func() { p.marks.Armed = wanted || p.decision.Actions.Arm })
+		if !p.awaitAt(ctx, &p.arming, func() bool { return p.decision.Actions.Arm != wanted }) {
 			return
 		}
 	}
 }
 
-func (p *Partner) dirty() bool {
+func (p *Loop) dirty() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.marks.Dirty

@@ -73,7 +73,7 @@ func TestBranchTakesResultsOnlyWhenDirtyOnDisk(t *testing.T) {
 			if err := f.beforeEntry(command.Entry{Kind: c.kind}); (err != nil) != c.refused {
 				t.Errorf("got the error %v, want a refusal: %t", err, c.refused)
 			}
-			onDisk, planless := f.marksAt(incarnation(5, 1)).Dirty, f.Regime().PlansNothing
+			onDisk, planless := f.marksAt(incarnation(5, 1)).Dirty, f.Mode().PlansNothing
 			if onDisk != c.dirty || planless != c.dirty {
 				t.Errorf("dirty on the disk: %t, no DC plans: %t; want %t", onDisk, planless, c.dirty)
 			}

@@ -28,15 +28,15 @@ type Side struct {
 	Runs []string `json:"runs"`
 }
 
-func (s Side) pulse() pair.Pulse { return s.Head.Join(s.Tail) }
+func (s Side) heartbeat() pair.Heartbeat { return s.Head.Join(s.Tail) }
 
 // side fails if the disk takes no writes: such a machine cannot share a log.
-func (p *Partner) side() (Side, error) {
+func (p *Loop) side() (Side, error) {
 	err := p.markForBoot(noteWriteTest, true)
 	p.mu.Lock()
 	head, tail := p.sent.Split()
 	s := Side{Head: head, Tail: &tail}
-	if p.detector.Last.Brief { // it refuses a request with a field that it does not know
+	if p.detector.Last.Legacy { // it refuses a request with a field that it does not know
 		s.Tail = nil
 	}
 	p.mu.Unlock()
@@ -49,14 +49,14 @@ func (p *Partner) side() (Side, error) {
 }
 
 // silenced says whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
-func (p *Partner) silenced(a *executor.Active) bool {
-	r := p.cfg.Right
+func (p *Loop) silenced(a *executor.Active) bool {
+	r := p.cfg.Permit
 	ended := r.MustSettle() || r.MustStopQuick()
 	return risk.Of(a.Op.Agent) == risk.Address && ended && !r.Policy().Keeps() && !r.Spares(a.ID)
 }
 
 // exclusive lists the active resources that may exist only once.
-func (p *Partner) exclusive() (all []*executor.Active) {
+func (p *Loop) exclusive() (all []*executor.Active) {
 	for _, a := range p.running() {
 		switch anonymous := a.Op.Meta["clone"] != "" && a.Op.Meta["globally_unique"] != "true"; {
 		case anonymous && a.Role != executor.RolePromoted:
@@ -69,7 +69,7 @@ func (p *Partner) exclusive() (all []*executor.Active) {
 }
 
 // running lists the active resources that have not failed, in the order in which they must stop: addresses, then the newest.
-func (p *Partner) running() []*executor.Active {
+func (p *Loop) running() []*executor.Active {
 	var addresses, others []*executor.Active
 	for _, a := range slices.Backward(p.cfg.Executor.Active()) {
 		switch {
@@ -84,16 +84,16 @@ func (p *Partner) running() []*executor.Active {
 }
 
 // Answer answers the peer's request to meet.
-func (p *Partner) Answer(ctx context.Context, from string, theirs Side) (Side, error) {
+func (p *Loop) Answer(ctx context.Context, from string, theirs Side) (Side, error) {
 	if !p.cfg.Executor.Loaded(ctx) { // before that, nothing seems to run here
 		return Side{}, executor.ErrClosed
 	}
-	p.hear(from, theirs.pulse(), (*pair.Detector).Learn)
+	p.receive(from, theirs.heartbeat(), (*pair.Detector).ReceiveInMeeting)
 	return p.side()
 }
 
-// knock calls an absent peer again and again. One that has removed this machine refuses its certificate.
-func (p *Partner) knock(ctx context.Context, peer string) {
+// checkRevoked calls an absent peer again and again. One that has removed this machine refuses its certificate.
+func (p *Loop) checkRevoked(ctx context.Context, peer string) {
 	refused := func() bool {
 		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())
 		defer cancel()
@@ -104,25 +104,25 @@ func (p *Partner) knock(ctx context.Context, peer string) {
 		return errors.Is(err, transport.ErrDisowned) || errors.Is(err, transport.ErrApart)
 	}
 	if wake.Until(ctx, retryAfter, refused) {
-		p.change(func() { p.disowned = true })
+		p.change(func() { p.revoked = true })
 	}
 }
 
 // meet talks with the peer again and again, and reports each outcome to the loop.
-func (p *Partner) meet(ctx context.Context, n pair.Names) {
+func (p *Loop) meet(ctx context.Context, n pair.Names) {
 	if !p.await(ctx, func() bool { return p.sent.State == p.decision.State }) {
 		return
 	}
 	for pause := p.cfg.Timing.Beat; ; pause = min(2*pause, p.cfg.Timing.DetectWithin) {
-		talk := p.talkWith(ctx, n)
-		p.tell(ctx, func() { p.talk = talk })
+		result := p.meetOnce(ctx, n)
+		p.changeIfActive(ctx, func() { p.meetResult = result })
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
 	}
 }
 
-func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
+func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 	var theirs Side
 	mine, err := p.side()
 	if err == nil {
@@ -134,19 +134,19 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 		p.cfg.Log.Debug("could not rejoin the peer", "err", err)
 		return pair.Unreached
 	}
-	p.hear(n.Peer, theirs.pulse(), (*pair.Detector).Learn)
+	p.receive(n.Peer, theirs.heartbeat(), (*pair.Detector).ReceiveInMeeting)
 	var twice []string
 	for _, a := range p.exclusive() {
 		if slices.Contains(theirs.Runs, a.ID) {
 			twice = append(twice, a.ID)
 		}
 	}
-	own, its := mine.pulse(), theirs.pulse()
+	own, its := mine.heartbeat(), theirs.heartbeat()
 	p.mu.Lock()
-	own.Verdicts = p.sent.Verdicts
-	its.Verdicts = p.detector.Last.Verdicts
+	own.Assessments = p.sent.Assessments
+	its.Assessments = p.detector.Last.Assessments
 	p.mu.Unlock()
-	switch n.Settle(own, its, len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
+	switch n.Settle(own, its, len(twice) > 0 && p.cfg.DisabledRule != pair.SettleFirst) {
 	case pair.ShareTheLog:
 		return pair.Settled
 	case pair.StayApart:
@@ -162,7 +162,7 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 }
 
 // withUsers returns some instances and those that use their data, in the order in which they must stop. The peer may have started only part of a site.
-func (p *Partner) withUsers(instances []string) []*executor.Active {
+func (p *Loop) withUsers(instances []string) []*executor.Active {
 	v := effective.Read(p.Known(p.cfg.Store.Snapshot()).CIB.Root(), time.Now())
 	users := pair.UsersOf(v, instances)
 	return slices.DeleteFunc(p.running(), func(a *executor.Active) bool {
@@ -173,7 +173,7 @@ func (p *Partner) withUsers(instances []string) []*executor.Active {
 }
 
 // stop stops resources one after the other. Their results wait for the log, and a DC that planned before would see them on both machines.
-func (p *Partner) stop(ctx context.Context, twice []*executor.Active, peer string) {
+func (p *Loop) stop(ctx context.Context, twice []*executor.Active, peer string) {
 	_ = p.markDirty() // they must stop even if the disk takes no writes
 	for _, a := range twice {
 		p.cfg.Log.Warn("a resource, or one that it needs, is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)

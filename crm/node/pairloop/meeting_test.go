@@ -39,7 +39,7 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 		err     error
 		stops   string
 		dirty   bool
-		want    pair.Talk
+		want    pair.MeetResult
 	}{
 		"nothing runs twice":    {peer: pair.Meeting, runs: "other", want: pair.Settled},
 		"the lighter one stops": {peer: pair.Meeting, runs: "mail", stops: "mail", dirty: true, want: pair.Unsettled},
@@ -54,7 +54,7 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 			for _, id := range []string{"fs", "db", "vip", "mail"} {
 				f.execute(id, start)
 			}
-			theirs := pair.Pulse{State: c.peer}
+			theirs := pair.Heartbeat{State: c.peer}
 			f.sent.State = pair.Meeting
 			if c.heavier {
 				f.sent.Weight = pair.Weight{Active: 4}
@@ -66,7 +66,7 @@ func TestMeetingStopsWhatRunsOnBoth(t *testing.T) {
 				*out.(*Side) = Side{Head: head, Tail: &tail, Runs: strings.Fields(c.runs)}
 				return c.err
 			}
-			got := f.talkWith(t.Context(), pair.Names{Self: "a", Peer: "b"})
+			got := f.meetOnce(t.Context(), pair.Names{Self: "a", Peer: "b"})
 			if stops := f.agent.stops(); got != c.want || stops != c.stops || f.dirty() != c.dirty {
 				t.Errorf("got %v, the stops %q, dirty %t; want %v, %q, %t",
 					got, stops, f.dirty(), c.want, c.stops, c.dirty)

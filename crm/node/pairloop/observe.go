@@ -16,34 +16,34 @@ import (
 // This file gathers what crm/control/pair decides by. It must draw no conclusions.
 
 // observe also takes the news, and returns the time since its last call.
-func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) {
+func (p *Loop) observe() (o pair.Observation, n findings, elapsed time.Duration) {
 	now, snap := p.cfg.Clock(), p.cfg.Store.Snapshot()
 	elapsed = now - p.stepped
 	p.stepped = now
 
 	p.mu.Lock() // no pulse is heard meanwhile, so none is newer than the log that it is compared with
-	seat, peer := seatOf(p.cfg.Store)
+	role, peer := voteRoleOf(p.cfg.Store)
 	if peer != "" {
-		p.listenTo(peer)
+		p.setPeer(peer)
 	}
-	n = p.news
+	n = p.findings
 	p.proof, p.attemptEnded = pair.Proof{}, false
-	c := n.view(snap)
+	c := n.newestCIB(snap)
 	o = pair.Observation{
-		Names: pair.Names{Self: p.cfg.Name, Peer: p.peer}, Seat: seat, Applied: snap.Index, LastIndex: p.cfg.Store.LastIndex(),
+		Names: pair.Names{Self: p.cfg.Name, Peer: p.peer}, VoteRole: role, Applied: snap.Index, LastIndex: p.cfg.Store.LastIndex(),
 		Armed: p.marks.Armed, Dirty: p.marks.Dirty, History: p.marks.History, Since: p.marks.AloneSince,
-		Leaving: n.leaving, Talk: n.talk, Disowned: n.disowned, Survey: n.survey, Precheck: p.lastPrecheck(),
+		Leaving: n.leaving, MeetResult: n.meetResult, Revoked: n.revoked, Survey: n.survey, Precheck: p.lastPrecheck(),
 		Proof: n.proof, PeerBoot: p.peerBoot(), AttemptEnded: n.attemptEnded, DeviceBusy: n.fencings > 0, Power: n.power,
 		Promise: command.RecordOf(c, p.cfg.Name).Promise, PeerPromise: command.RecordOf(c, p.peer).Promise,
 	}
 	p.detector.Resume(now, elapsed, p.decision)
-	o.Hearing = p.detector.Hearing(now, o.PeerPromise.Restart, o.Names)
+	o.ContactState = p.detector.ContactState(now, o.PeerPromise.Restart, o.Names)
 	p.mu.Unlock()
 	for _, a := range p.cfg.Executor.Active() {
 		o.Runs.Add(a.Op.Agent, a.Role == executor.RolePromoted)
 	}
 	o.UnrecordedFailure = p.cfg.Executor.HasUnrecordedFailure()
-	if seat == pair.NoPair {
+	if role == pair.NoPair {
 		return o, n, elapsed
 	}
 
@@ -51,16 +51,16 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	if n.pinged > 0 {
 		o.Ping = pair.Ping{Answered: true, Age: max(0, now-n.pinged)}
 	}
-	o.Sighting = n.sighted.asOf(now)
+	o.PeerBeacon = n.lastBeacon.asOf(now)
 	o.Committed = p.cfg.Store.Committed()
 	o.WriteAge = p.cfg.Store.WriteAge()
-	o.Leased, o.Policy = p.cfg.Right.Granting()
-	o.ForceAfter = p.cfg.Keeper.ForceAfter()
-	o.MustSettle = p.cfg.Right.MustSettle()
+	o.Leased, o.Policy = p.cfg.Permit.Granting()
+	o.ForceAfter = p.cfg.Enforcer.ForceAfter()
+	o.MustSettle = p.cfg.Permit.MustSettle()
 	if o.MustSettle {
-		o.Held = p.cfg.Right.Held()
+		o.Held = p.cfg.Permit.Held()
 		o.Unspared = len(p.cfg.Executor.Unspared()) > 0
-		o.StopFailed = p.cfg.Right.StopFailed()
+		o.StopFailed = p.cfg.Permit.StopFailed()
 	}
 	links := p.cfg.Fabric.Peer(peer)
 	o.Links = len(links.Links)
@@ -68,8 +68,8 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	return o, n, elapsed
 }
 
-// seatOf reads this node's place from the newest configuration.
-func seatOf(s *store.Store) (_ pair.Seat, peer string) {
+// voteRoleOf reads this node's place from the newest configuration.
+func voteRoleOf(s *store.Store) (_ pair.VoteRole, peer string) {
 	servers := store.Principals(s.Servers())
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
 	if len(servers) != 2 || i < 0 {
@@ -93,7 +93,7 @@ type settings struct {
 }
 
 // settingsOf reads the devices only when the two have parted, because that takes longer.
-func (p *Partner) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
+func (p *Loop) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
 	s, now := &p.settings, time.Now()
 	expired := !s.Until.IsZero() && !now.Before(s.Until)
 	if c != s.of || expired {

@@ -14,7 +14,7 @@ import (
 // This file finds out what is this machine's own on a branch (rule P6), and keeps that for a daemon that is stopped and started meanwhile.
 
 // owns returns [pair.Scope.Own] for a branch that begins with this record.
-func (p *Partner) owns(record command.NodeRecord) map[string]bool {
+func (p *Loop) owns(record command.NodeRecord) map[string]bool {
 	own := map[string]bool{}
 	for _, a := range p.cfg.Executor.Active() {
 		history := record.History(a.ID)
@@ -54,9 +54,9 @@ func readOwned(s *store.Store, boot uint64) (map[string]bool, error) {
 }
 
 // saveOwned notes nothing as owned if there is no branch.
-func (p *Partner) saveOwned() error {
+func (p *Loop) saveOwned() error {
 	note := owned{Boot: controller.Boot(p.cfg.Incarnation)}
-	if scope := p.Regime().Scope; scope != nil {
+	if scope := p.Mode().Scope; scope != nil {
 		note.Own = scope.Own
 	}
 	text, err := json.Marshal(note)
@@ -67,7 +67,7 @@ func (p *Partner) saveOwned() error {
 	return p.cfg.Store.SetTextNote(noteOwned, text)
 }
 
-func (p *Partner) owned() map[string]bool {
+func (p *Loop) owned() map[string]bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.marks.owned

@@ -34,8 +34,8 @@ type Config struct {
 	Log         *slog.Logger
 	Store       *store.Store
 	Fabric      transport.Fabric
-	Right       *leaseholder.Right
-	Keeper      *leaseholder.Keeper
+	Permit      *leaseholder.Permit
+	Enforcer    *leaseholder.Enforcer
 	Executor    *executor.Executor
 	Wire        Wire
 	Marks       Marks
@@ -51,25 +51,25 @@ type Config struct {
 	AwaitOff func(ctx context.Context, node string) bool
 	SeenOn   func(context.Context) bool
 	// Post hands an event to the controller, Hurry has a beat sent, Tell and TellHiccup report to people. None of them may wait.
-	Post       func(controller.Event)
-	Hurry      func()
-	Tell       func(pair.Report)
-	TellHiccup func(peer string, h pair.Hiccup)
+	Post         func(controller.Event)
+	BeatNow      func()
+	Notify       func(pair.Report)
+	NotifyHiccup func(peer string, h pair.Hiccup)
 
-	Without pair.Rule // for tests
+	DisabledRule pair.Rule // for tests
 }
 
-// Partner runs this machine's half of a pair. Make it with [New] before the store runs, and call [Partner.Run] once.
+// Loop runs this machine's half of a pair. Make it with [New] before the store runs, and call [Loop.Run] once.
 //
-// Pass it the datagrams of other nodes ([Partner.Hear], [Partner.Overhear]) and the peer's requests ([Partner.Answer], [Partner.Card]).
-// Ask [Partner.Regime] what the node may do now. Call [Partner.BeginFencing] before every fencing, or its success is no proof, and
-// [Partner.Resign] before a shutdown. It is safe for concurrent use.
-type Partner struct {
+// Pass it the datagrams of other nodes ([Loop.Hear], [Loop.Overhear]) and the peer's requests ([Loop.Answer], [Loop.NetInfo]).
+// Ask [Loop.Mode] what the node may do now. Call [Loop.BeginFencing] before every fencing, or its success is no proof, and
+// [Loop.Resign] before a shutdown. It is safe for concurrent use.
+type Loop struct {
 	cfg      Config
-	again    chan struct{}      // wakes the loop
+	wakeup   chan struct{}      // wakes the loop
 	writing  chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
 	amending chan struct{}      // likewise for the amendments; taken before writing
-	moved    wake.Bell          // rings after each step
+	stepDone wake.Bell          // rings after each step
 	arming   wake.Bell          // rings when the duty to be armed begins or ends
 	end      context.CancelFunc // of the jobs' life
 
@@ -79,33 +79,33 @@ type Partner struct {
 	decision    pair.Decision
 	reunions    pair.Reunions
 	peer        string
-	sent        pair.Pulse
+	sent        pair.Heartbeat
 	scope       *pair.Scope   // nil without a branch
 	pause       time.Duration // of a restart without a grant
-	curfew      time.Duration // on the clock; 0 for none
+	rideOutCap  time.Duration // on the clock; 0 for none
 	turnEnds    time.Duration // on the clock
 	tieBreakers []string
 	prechecked  prechecked
 	learned     learned
-	station     station
+	beacons     beaconConfig
 	cables      cables
-	news
+	findings
 
-	loop
+	loopState
 }
 
-// news is what jobs and callers have found out for the next step.
-type news struct {
-	spared   lease.Spared
-	leaving  bool
-	disowned bool
-	talk     pair.Talk
-	survey   pair.Survey
-	pinged   time.Duration // see keepPinging; 0 for never
-	sighted  sighted
-	power    pair.Power
-	tail     *cib.CIB // the CIB after the whole log, as it was at the start
-	tailAt   uint64
+// findings is what jobs and callers have found out for the next step.
+type findings struct {
+	spared     lease.Spared
+	leaving    bool
+	revoked    bool
+	meetResult pair.MeetResult
+	survey     pair.Survey
+	pinged     time.Duration // see keepPinging; 0 for never
+	lastBeacon receivedBeacon
+	power      pair.Power
+	tail       *cib.CIB // the CIB after the whole log, as it was at the start
+	tailAt     uint64
 
 	proof        pair.Proof
 	fenced       command.Fencing // the record of that proof
@@ -114,16 +114,16 @@ type news struct {
 	failure      string // why the last attempt failed
 }
 
-// view is the newest CIB that is known. After a start the log is applied only when there is a leader.
-func (n *news) view(snap store.Snapshot) *cib.CIB {
+// newestCIB is the newest CIB that is known. After a start the log is applied only when there is a leader.
+func (n *findings) newestCIB(snap store.Snapshot) *cib.CIB {
 	if snap.Index < n.tailAt {
 		return n.tail
 	}
 	return snap.CIB
 }
 
-// loop is what only the loop's goroutine uses.
-type loop struct {
+// loopState is what only the loop's goroutine uses.
+type loopState struct {
 	machine  pair.Machine
 	jobs     jobs
 	stepped  time.Duration        // when the last step was made
@@ -134,22 +134,22 @@ type loop struct {
 }
 
 // New makes the partner. The store must not run yet, because its log may be one that the peer must not get.
-func New(cfg Config) *Partner {
-	p := &Partner{cfg: cfg, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
+func New(cfg Config) *Loop {
+	p := &Loop{cfg: cfg, wakeup: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
 	p.stepped = cfg.Clock()
 	p.detector = pair.NewDetector(cfg.Timing, cfg.Incarnation, p.stepped)
 	p.jobs.running = map[string]context.CancelFunc{}
 	p.jobs.life, p.end = context.WithCancel(context.Background())
-	seat, peer := seatOf(cfg.Store)
+	role, peer := voteRoleOf(cfg.Store)
 	p.peer = peer
-	p.recallSegment()
-	p.machine, p.decision = pair.Start(cfg.Timing, seat, cfg.Marks.Armed, cfg.Without)
-	p.leave(pair.Decision{}, p.decision)
+	p.loadSegment()
+	p.machine, p.decision = pair.Start(cfg.Timing, role, cfg.Marks.Armed, cfg.DisabledRule)
+	p.applyTransition(pair.Decision{}, p.decision)
 	return p
 }
 
 // Run works until ctx is done.
-func (p *Partner) Run(ctx context.Context) {
+func (p *Loop) Run(ctx context.Context) {
 	context.AfterFunc(ctx, p.end)
 	if !p.cfg.Executor.Loaded(ctx) {
 		return
@@ -159,17 +159,17 @@ func (p *Partner) Run(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		timer.Reset(cmp.Or(p.step(), time.Hour))
-		if p.moved.Ring(); !p.sleep(ctx, timer.C) {
+		if p.stepDone.Ring(); !p.sleep(ctx, timer.C) {
 			return
 		}
 	}
 }
 
 // sleep returns when it is time for the next step; false if ctx has ended.
-func (p *Partner) sleep(ctx context.Context, timer <-chan time.Time) bool {
+func (p *Loop) sleep(ctx context.Context, timer <-chan time.Time) bool {
 	for {
 		next := p.cfg.Store.Snapshot().Next
-		if seat, _ := seatOf(p.cfg.Store); seat != p.decision.Facts.Seat { // only the loop changes the decision
+		if role, _ := voteRoleOf(p.cfg.Store); role != p.decision.Facts.VoteRole { // only the loop changes the decision
 			return ctx.Err() == nil
 		}
 		select {
@@ -177,7 +177,7 @@ func (p *Partner) sleep(ctx context.Context, timer <-chan time.Time) bool {
 			return false
 		case <-timer:
 			return true
-		case <-p.again:
+		case <-p.wakeup:
 			return true
 		case <-next:
 		}
@@ -186,32 +186,32 @@ func (p *Partner) sleep(ctx context.Context, timer <-chan time.Time) bool {
 
 // Tick is called for each beat of the node. A pair at rest makes its step then, so that its pulse leaves with the beat.
 // A timer of its own would wake both machines once more. It never waits.
-func (p *Partner) Tick() {
+func (p *Loop) Tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if atRest(p.decision) {
-		wake.Nudge(p.again)
+		wake.Nudge(p.wakeup)
 	}
 }
 
-// AwaitFirstPulse returns when this run of the daemon has sent a pulse, or at once if the node is in no pair.
-func (p *Partner) AwaitFirstPulse(ctx context.Context) {
+// AwaitFirstHeartbeat returns when this run of the daemon has sent a pulse, or at once if the node is in no pair.
+func (p *Loop) AwaitFirstHeartbeat(ctx context.Context) {
 	p.await(ctx, func() bool {
-		seat, _ := seatOf(p.cfg.Store)
-		return seat == pair.NoPair || p.sent.Seq > 0
+		role, _ := voteRoleOf(p.cfg.Store)
+		return role == pair.NoPair || p.sent.Seq > 0
 	})
 }
 
 // change sets fields under the lock, and has the loop look at them.
-func (p *Partner) change(set func()) {
+func (p *Loop) change(set func()) {
 	p.mu.Lock()
 	set()
 	p.mu.Unlock()
-	wake.Nudge(p.again)
+	wake.Nudge(p.wakeup)
 }
 
-// tell is change for a job, whose news no longer counts when it has been ended.
-func (p *Partner) tell(job context.Context, set func()) {
+// changeIfActive is change for a job, whose news no longer counts when it has been ended.
+func (p *Loop) changeIfActive(job context.Context, set func()) {
 	p.change(func() {
 		if job.Err() == nil {
 			set()
@@ -220,43 +220,43 @@ func (p *Partner) tell(job context.Context, set func()) {
 }
 
 // Hear takes a datagram if it is a pulse. It never waits.
-func (p *Partner) Hear(from string, payload []byte) (taken bool) {
-	if !pair.IsPulse(payload) {
+func (p *Loop) Receive(from string, payload []byte) (taken bool) {
+	if !pair.IsHeartbeat(payload) {
 		return false
 	}
-	pulse, err := pair.Decode(payload)
+	heartbeat, err := pair.Decode(payload)
 	if err != nil {
 		p.cfg.Log.Debug("cannot decode a heartbeat from the other node of the pair", "from", from, "err", err)
 		return true
 	}
-	p.hear(from, pulse, (*pair.Detector).Hear)
+	p.receive(from, heartbeat, (*pair.Detector).Receive)
 	return true
 }
 
-// unanswered is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
-const unanswered = 3
+// answerEvery is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
+const answerEvery = 3
 
-func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Detector, time.Duration, pair.Pulse)) {
+func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.Detector, time.Duration, pair.Heartbeat)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.decision.Facts
-	if f.Seat == pair.NoPair && from != "" {
-		p.listenTo(from)
+	if f.VoteRole == pair.NoPair && from != "" {
+		p.setPeer(from)
 	}
 	if from != p.peer || f.Withdrawn {
 		return
 	}
 	was := p.detector.Last.State
-	take(&p.detector, p.cfg.Clock(), pulse)
+	take(&p.detector, p.cfg.Clock(), heartbeat)
 	is := p.detector.Last.State
-	hurried := p.detector.Last.Seq >= p.sent.Echo.Seq+unanswered
+	hurried := p.detector.Last.Seq >= p.sent.Echo.Seq+answerEvery
 	if was != is || hurried || f.Contact != pair.InTouch {
-		wake.Nudge(p.again)
+		wake.Nudge(p.wakeup)
 	}
 }
 
-// listenTo makes a node the peer. It needs the lock.
-func (p *Partner) listenTo(peer string) {
+// setPeer makes a node the peer. It needs the lock.
+func (p *Loop) setPeer(peer string) {
 	if peer != p.peer {
 		p.peer = peer
 		p.detector.Forget(p.cfg.Clock())
@@ -264,31 +264,31 @@ func (p *Partner) listenTo(peer string) {
 }
 
 // Overhear notes another datagram of a node. incarnation is that of a beat, else 0. It never waits.
-func (p *Partner) Overhear(from string, incarnation uint64) {
+func (p *Loop) NoteTraffic(from string, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if from == p.peer && !p.decision.Facts.Withdrawn {
-		p.detector.Overhear(p.cfg.Clock(), incarnation)
+		p.detector.NoteTraffic(p.cfg.Clock(), incarnation)
 	}
 }
 
 // Known returns a snapshot of this node with the newest CIB that it knows of, for people: a machine that has booted alone has applied nothing.
-func (p *Partner) Known(snap store.Snapshot) store.Snapshot {
+func (p *Loop) Known(snap store.Snapshot) store.Snapshot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	snap.CIB = p.view(snap)
+	snap.CIB = p.newestCIB(snap)
 	return snap
 }
 
-// Regime returns the rules under which the node works now.
-func (p *Partner) Regime() pair.Regime {
+// Mode returns the rules under which the node works now.
+func (p *Loop) Mode() pair.Mode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.decision.Regime(p.report(), p.scope, p.marks.Dirty, p.detector.Last.Dirty && p.peerIsHeard())
+	return p.decision.Mode(p.report(), p.scope, p.marks.Dirty, p.detector.Last.Dirty && p.peerIsHeard())
 }
 
-// Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Partner.Stay].
-func (p *Partner) Resign(ctx context.Context) {
+// Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Loop.Stay].
+func (p *Loop) Resign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
 	p.change(func() { p.leaving = true })
@@ -296,10 +296,10 @@ func (p *Partner) Resign(ctx context.Context) {
 }
 
 // Stay ends Resign, and Pause.
-func (p *Partner) Stay() { p.change(func() { p.leaving, p.pause = false, 0 }) }
+func (p *Loop) Stay() { p.change(func() { p.leaving, p.pause = false, 0 }) }
 
 // Pause prepares a restart of the daemon on a branch, where nobody can grant one. It returns false in other states.
-func (p *Partner) Pause(span time.Duration) (apart bool) {
+func (p *Loop) Pause(span time.Duration) (apart bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.decision.State.Apart() {
@@ -310,22 +310,22 @@ func (p *Partner) Pause(span time.Duration) (apart bool) {
 }
 
 // hold needs the lock.
-func (p *Partner) hold() {
-	if p.decision.Duties.Hold > pair.Nothing {
-		p.cfg.Right.Hold(max(p.cfg.Timing.NodeLease, p.pause))
+func (p *Loop) hold() {
+	if p.decision.Actions.Hold > pair.Nothing {
+		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.pause))
 	} else {
-		p.cfg.Right.Hold(0)
+		p.cfg.Permit.Hold(0)
 	}
-	p.cfg.Right.Curfew(p.curfew)
+	p.cfg.Permit.CapRideOut(p.rideOutCap)
 }
 
 // await returns when a condition holds, which is called under the lock, or when ctx ends.
-func (p *Partner) await(ctx context.Context, holds func() bool) bool {
-	return p.awaitAt(ctx, &p.moved, holds)
+func (p *Loop) await(ctx context.Context, holds func() bool) bool {
+	return p.awaitAt(ctx, &p.stepDone, holds)
 }
 
 // awaitAt is await for a condition that changes only when a bell rings.
-func (p *Partner) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) bool {
+func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) bool {
 	for ctx.Err() == nil {
 		moved := bell.Wait()
 		p.mu.Lock()
@@ -343,7 +343,7 @@ func (p *Partner) awaitAt(ctx context.Context, bell *wake.Bell, holds func() boo
 }
 
 // report needs the lock.
-func (p *Partner) report() pair.Report {
+func (p *Loop) report() pair.Report {
 	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.learned.text,
 		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.lastPrecheck().TieBreaker == pair.Unanswered}
 	r.TakesIn = pair.WholeSeconds(p.decision.TakesIn)
@@ -355,12 +355,12 @@ func (p *Partner) report() pair.Report {
 }
 
 // entry makes a log entry in the name of the daemon.
-func (p *Partner) entry(kind command.Kind) command.Entry {
+func (p *Loop) entry(kind command.Kind) command.Entry {
 	return command.OwnEntry(kind, p.cfg.Name, time.Now())
 }
 
 // Reunions returns how often the peer has stopped acting on its own in this run of the daemon.
-func (p *Partner) Reunions() pair.Reunions {
+func (p *Loop) Reunions() pair.Reunions {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.reunions

@@ -15,8 +15,8 @@ import (
 // This file gets proof that the peer is off (rule P3).
 
 // BeginFencing must be called before any node is fenced. end takes the record of a success, or nil.
-func (p *Partner) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
-	if !p.Regime().Needs(node) {
+func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
+	if !p.Mode().Needs(node) {
 		return func(*command.Fencing) {}
 	}
 	p.mu.Lock()
@@ -35,8 +35,8 @@ func (p *Partner) BeginFencing(node string, from pair.Source) (end func(*command
 
 // Outlast returns the context for fencing a node on somebody's request. The death of the peer ends the DC's term and its connections,
 // before the device has answered. So the end of ctx takes effect only when the peer is heard afterwards, or is no longer needed.
-func (p *Partner) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
-	if !p.Regime().Needs(node) {
+func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
+	if !p.Mode().Needs(node) {
 		return ctx, func() {}
 	}
 	lasting, cancel := context.WithCancelCause(p.jobs.life)
@@ -55,39 +55,39 @@ func (p *Partner) Outlast(ctx context.Context, node string) (_ context.Context, 
 }
 
 // peerBoot is the peer's newest boot that a pulse or the log has told of. It needs the lock.
-func (p *Partner) peerBoot() uint64 {
-	return controller.Boot(max(p.detector.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), p.peer).Incarnation))
+func (p *Loop) peerBoot() uint64 {
+	return controller.Boot(max(p.detector.Last.Incarnation, command.RecordOf(p.newestCIB(p.cfg.Store.Snapshot()), p.peer).Incarnation))
 }
 
 // Heard returns the newest known boot of a node, and whether the node is the peer and has been heard within detect-within.
-func (p *Partner) Heard(node string) (boot uint64, lately bool) {
+func (p *Loop) Heard(node string) (boot uint64, lately bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if node != p.peer || p.decision.Facts.Seat == pair.NoPair {
+	if node != p.peer || p.decision.Facts.VoteRole == pair.NoPair {
 		return 0, false
 	}
 	return p.peerBoot(), p.peerIsHeard() || p.decision.State == pair.Removed
 }
 
 // peerIsHeard needs the lock.
-func (p *Partner) peerIsHeard() bool {
+func (p *Loop) peerIsHeard() bool {
 	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
 }
 
 // AwaitAlone returns when this machine has gone alone with the proof that it has just been given.
-func (p *Partner) AwaitAlone(ctx context.Context) error {
+func (p *Loop) AwaitAlone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
 	if p.await(ctx, func() bool { return p.decision.State == pair.Alone }) {
 		return nil
 	}
-	r := p.Regime().Report
+	r := p.Mode().Report
 	return fmt.Errorf(`timed out waiting for this machine to take over from %s (this machine's state is %q, expected "alone"); `+
 		"see the daemon's log for the reason", r.Peer, r.State)
 }
 
 // fence makes one attempt. A machine whose disk takes no writes could not go on alone, so it does not fence.
-func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) {
+func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
 	err := p.markForBoot(noteWriteTest, true)
@@ -101,7 +101,7 @@ func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) 
 	default:
 		err = p.cfg.Fence(ctx, peer, reason)
 	}
-	p.tell(ctx, func() {
+	p.changeIfActive(ctx, func() {
 		p.attemptEnded = true
 		if err != nil {
 			p.failure = err.Error()
@@ -110,7 +110,7 @@ func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) 
 }
 
 // Turn waits for this machine's turn to fence, and returns a context that ends with it (rule P13).
-func (p *Partner) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
+func (p *Loop) Turn(ctx context.Context) (context.Context, context.CancelFunc) {
 	p.await(ctx, func() bool { return p.turnEnds > p.cfg.Clock() })
 	turn, end := context.WithCancel(ctx)
 	go func() {
@@ -122,13 +122,13 @@ func (p *Partner) Turn(ctx context.Context) (context.Context, context.CancelFunc
 	return turn, end
 }
 
-func (p *Partner) turnLasts() time.Duration {
+func (p *Loop) turnLasts() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.turnEnds - p.cfg.Clock()
 }
 
-func (p *Partner) fenceReason() string {
+func (p *Loop) fenceReason() string {
 	p.mu.Lock()
 	f := p.decision.Facts
 	p.mu.Unlock()
@@ -139,19 +139,19 @@ func (p *Partner) fenceReason() string {
 }
 
 // askPower asks the devices about the peer, and then about this machine (rule P16).
-func (p *Partner) askPower(ctx context.Context, peer string) {
+func (p *Loop) askPower(ctx context.Context, peer string) {
 	if !p.cfg.AwaitOff(ctx, peer) {
 		return
 	}
-	p.tell(ctx, func() { p.power.PeerOff = true })
+	p.changeIfActive(ctx, func() { p.power.PeerOff = true })
 	if !wake.Sleep(ctx, p.cfg.Timing.Beat) { // that may be enough, and the fencing then needs the device
 		return
 	}
 	on := p.cfg.SeenOn(ctx)
-	p.tell(ctx, func() { p.power.SelfOn = on })
+	p.changeIfActive(ctx, func() { p.power.SelfOn = on })
 }
 
-func (p *Partner) silence() time.Duration {
+func (p *Loop) silence() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.detector.Silence(p.cfg.Clock())

@@ -12,7 +12,7 @@ import (
 
 func (f *fixture) hearBoot(from string, boot uint64) {
 	stamp := pair.Stamp{Incarnation: incarnation(boot, 0), Seq: 1}
-	f.Hear(from, pair.Pulse{Stamp: stamp, State: pair.Together}.Encode())
+	f.Receive(from, pair.Heartbeat{Stamp: stamp, State: pair.Together}.Encode())
 }
 
 // Rule P3. A proof names the boot in which the fencing began, so that a later one makes it void.
@@ -47,7 +47,7 @@ func TestOnlyThePeerIsHeard(t *testing.T) {
 		time.Sleep(f.cfg.Timing.DetectWithin)
 		synctest.Wait()
 		f.hearBoot("c", 4)
-		f.Overhear("c", 0)
+		f.NoteTraffic("c", 0)
 		if boot, lately := f.Heard("b"); boot != 3 || lately {
 			t.Errorf("after c's pulse: got boot %d, lately %t; want 3, false", boot, lately)
 		}
@@ -93,7 +93,7 @@ func TestFenceAgentRunsOnlyInItsTurn(t *testing.T) {
 		began := time.Now()
 		time.AfterFunc(2*time.Second, func() {
 			f.change(func() { f.turnEnds = f.cfg.Clock() + 3*time.Second })
-			f.moved.Ring()
+			f.stepDone.Ring()
 		})
 		turn, end := f.Turn(t.Context())
 		defer end()

@@ -15,22 +15,22 @@ import (
 
 // This file finds out, while the two are together, who else answers for their addresses, and keeps that on the disk.
 
-// PathCard is the request for the peer's [pair.Card]. Release 1.0.0 does not know it.
-const PathCard = "/rpc/pair/card"
+// PathNetInfo is the request for the peer's [pair.NetInfo]. Release 1.0.0 does not know it.
+const PathNetInfo = "/rpc/pair/card"
 
 const noteSegment = "segment"
 
 // learned is what learnSegment has found.
 type learned struct {
-	segment pair.Segment
-	proxied []string // pair.Card.Proxied
-	text    string   // pair.Report.Proxied
-	card    pair.Card
+	segment  pair.Segment
+	proxied  []string // pair.Card.Proxied
+	text     string   // pair.Report.Proxied
+	peerInfo pair.NetInfo
 }
 
-// Card answers the peer's request.
-func (p *Partner) Card() pair.Card {
-	c := pair.Card{MACs: p.cfg.Wire.MACs()}
+// NetInfo answers the peer's request.
+func (p *Loop) NetInfo() pair.NetInfo {
+	c := pair.NetInfo{MACs: p.cfg.Wire.MACs()}
 	for _, a := range p.cfg.Executor.Active() {
 		settled := a.Role == executor.RoleStarted && (a.InFlight == "" || a.InFlight == "monitor")
 		if settled && risk.Of(a.Op.Agent) == risk.Address {
@@ -45,15 +45,15 @@ func (p *Partner) Card() pair.Card {
 	return c
 }
 
-func (p *Partner) cardOf(ctx context.Context, peer string) (c pair.Card, err error) {
+func (p *Loop) fetchNetInfo(ctx context.Context, peer string) (c pair.NetInfo, err error) {
 	ctx, cancel := context.WithTimeout(ctx, precheckEvery)
 	defer cancel()
-	err = p.cfg.Query(ctx, peer, PathCard, struct{}{}, &c)
+	err = p.cfg.Query(ctx, peer, PathNetInfo, struct{}{}, &c)
 	return c, err
 }
 
-// recallSegment reads what earlier runs have learned. Without it every answer counts, which is safe.
-func (p *Partner) recallSegment() {
+// loadSegment reads what earlier runs have learned. Without it every answer counts, which is safe.
+func (p *Loop) loadSegment() {
 	text, err := p.cfg.Store.TextNote(noteSegment)
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, &p.learned.segment)
@@ -64,7 +64,7 @@ func (p *Partner) recallSegment() {
 	p.cfg.Wire.SetProxies(p.learned.segment.Proxies)
 }
 
-func (p *Partner) saveSegment(g pair.Segment) {
+func (p *Loop) saveSegment(g pair.Segment) {
 	text, _ := json.Marshal(g)                    // it has only strings
 	saved, _ := p.cfg.Store.TextNote(noteSegment) // then it is written again
 	if bytes.Equal(text, saved) {
@@ -75,7 +75,7 @@ func (p *Partner) saveSegment(g pair.Segment) {
 	}
 }
 
-func (p *Partner) segment() pair.Segment {
+func (p *Loop) segment() pair.Segment {
 	p.mu.Lock()
 	g := p.learned.segment
 	p.mu.Unlock()
@@ -87,10 +87,10 @@ func (p *Partner) segment() pair.Segment {
 const probePause = 250 * time.Millisecond
 
 // learnSegment asks for the addresses one by one, again and again.
-func (p *Partner) learnSegment(ctx context.Context, peer string) {
+func (p *Loop) learnSegment(ctx context.Context, peer string) {
 	for ctx.Err() == nil {
 		addresses := p.addresses(peer)
-		theirs := p.meetCard(ctx, peer)
+		theirs := p.refreshNetInfo(ctx, peer)
 		var proxied []string
 		for _, a := range addresses {
 			if p.learnAddress(ctx, peer, a) {
@@ -101,7 +101,7 @@ func (p *Partner) learnSegment(ctx context.Context, peer string) {
 			}
 		}
 		g := p.segment()
-		p.tell(ctx, func() {
+		p.changeIfActive(ctx, func() {
 			p.cfg.Wire.SetProxies(g.Proxies)
 			p.learned.proxied = proxied
 			p.learned.text = g.Describe(slices.Concat(proxied, theirs.Proxied))
@@ -111,25 +111,25 @@ func (p *Partner) learnSegment(ctx context.Context, peer string) {
 	}
 }
 
-// meetCard returns an empty card if the peer sends none. What it has told before still counts then: it may just have died.
-func (p *Partner) meetCard(ctx context.Context, peer string) pair.Card {
-	theirs, err := p.cardOf(ctx, peer)
+// refreshNetInfo returns an empty card if the peer sends none. What it has told before still counts then: it may just have died.
+func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
+	theirs, err := p.fetchNetInfo(ctx, peer)
 	if err != nil {
-		return pair.Card{}
+		return pair.NetInfo{}
 	}
-	p.tell(ctx, func() {
-		p.learned.segment = p.learned.segment.Meet(theirs)
-		p.learned.card = theirs
+	p.changeIfActive(ctx, func() {
+		p.learned.segment = p.learned.segment.WithPeerInfo(theirs)
+		p.learned.peerInfo = theirs
 	})
 	return theirs
 }
 
-// followCard asks for the peer's card after each change of the CIB. An address may have started on a device that the
+// followNetInfo asks for the peer's card after each change of the CIB. An address may have started on a device that the
 // last card lacks, and its answers would pass for a proxy's.
-func (p *Partner) followCard(ctx context.Context, peer string) {
+func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	for {
 		changed := p.cfg.Store.Snapshot().Next
-		p.meetCard(ctx, peer)
+		p.refreshNetInfo(ctx, peer)
 		if !wake.Sleep(ctx, probePause) {
 			return
 		}
@@ -142,21 +142,21 @@ func (p *Partner) followCard(ctx context.Context, peer string) {
 }
 
 // learnAddress asks only for an address that is up, because a probe would fail the duplicate detection of a start.
-func (p *Partner) learnAddress(ctx context.Context, peer string, a address) (proxied bool) {
+func (p *Loop) learnAddress(ctx context.Context, peer string, a address) (proxied bool) {
 	held := func() bool {
 		if a.here {
-			return slices.Contains(p.Card().Holds, a.params["ip"])
+			return slices.Contains(p.NetInfo().Holds, a.params["ip"])
 		}
-		return slices.Contains(p.meetCard(ctx, peer).Holds, a.params["ip"])
+		return slices.Contains(p.refreshNetInfo(ctx, peer).Holds, a.params["ip"])
 	}
 	if !held() {
 		return false
 	}
 	probe := p.probe(ctx, a, false)
-	if len(probe.Stations) == 0 || !held() {
+	if len(probe.Responders) == 0 || !held() {
 		return false
 	}
 	g, proxied := p.segment().Learn(probe)
-	p.tell(ctx, func() { p.learned.segment = g })
+	p.changeIfActive(ctx, func() { p.learned.segment = g })
 	return proxied
 }

@@ -21,25 +21,25 @@ type sparing struct {
 }
 
 // keepSpared hands the newest answer on, and asks again when the question has changed.
-func (p *Partner) keepSpared(taker pair.Taker, c *cib.CIB) {
+func (p *Loop) keepSpared(taker pair.Taker, c *cib.CIB) {
 	question := sparing{taker, c.Configuration(), risk.Common(c.Root())}
 	p.mu.Lock()
 	if question != p.sparing {
 		p.jobs.end("spare")
 		p.sparing = question
-		p.spared = taker.Meanwhile(p.cfg.Right.Spared())
+		p.spared = taker.InterimSpared(p.cfg.Permit.Spared())
 	}
 	spared := p.spared
 	p.mu.Unlock()
-	p.cfg.Right.Spare(spared)
-	p.jobs.keep("spare", taker.Reach > pair.Nothing, func(ctx context.Context) { p.findSpared(ctx, taker, c) })
+	p.cfg.Permit.Spare(spared)
+	p.jobs.ensure("spare", taker.Reach > pair.Nothing, func(ctx context.Context) { p.findSpared(ctx, taker, c) })
 }
 
-func (p *Partner) findSpared(ctx context.Context, taker pair.Taker, c *cib.CIB) {
+func (p *Loop) findSpared(ctx context.Context, taker pair.Taker, c *cib.CIB) {
 	for {
 		v := effective.Read(c.Root(), time.Now())
-		spared := taker.Leaves(v)
-		p.tell(ctx, func() { p.spared = spared })
+		spared := taker.Spared(v)
+		p.changeIfActive(ctx, func() { p.spared = spared })
 		if v.RecheckBy.IsZero() || !wake.Sleep(ctx, max(time.Until(v.RecheckBy), p.cfg.Timing.Beat)) {
 			return
 		}

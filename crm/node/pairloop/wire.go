@@ -54,7 +54,7 @@ type address struct {
 }
 
 // addresses lists those that should run on one machine, in the order of the configuration.
-func (p *Partner) addresses(peer string) (all []address) {
+func (p *Loop) addresses(peer string) (all []address) {
 	c := p.Known(p.cfg.Store.Snapshot()).CIB
 	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
 	own, onAuxiliaries := command.RecordOf(c, p.cfg.Name).MayRun(), p.onAuxiliaries(c)
@@ -73,7 +73,7 @@ func (p *Partner) addresses(peer string) (all []address) {
 }
 
 // onAuxiliaries lists what may run on them. An answer for an address among these says nothing about the peer.
-func (p *Partner) onAuxiliaries(c *cib.CIB) (ids []string) {
+func (p *Loop) onAuxiliaries(c *cib.CIB) (ids []string) {
 	for _, s := range p.cfg.Store.Servers() {
 		if s.Auxiliary {
 			ids = append(ids, command.RecordOf(c, s.Node).MayRun()...)
@@ -83,7 +83,7 @@ func (p *Partner) onAuxiliaries(c *cib.CIB) (ids []string) {
 }
 
 // keepSurveying asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
-func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
+func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	t := p.cfg.Timing
 	tieBreakers := settings.TieBreakers
 	grace, used := firstGrace, map[string]bool{}
@@ -94,12 +94,12 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 		addresses := p.addresses(peer)
 		g := p.segment()
 		probes := p.ask(ctx, addresses, g, settings.Takeover)
-		sighting := p.sighting()
+		beacon := p.peerBeacon()
 		for i, a := range addresses {
 			used[a.id] = used[a.id] || a.recorded
-			probes[i].Used, probes[i].InBeacon = used[a.id], sighting.Runs(i)
+			probes[i].Used, probes[i].InBeacon = used[a.id], beacon.Runs(i)
 		}
-		s := g.Judge(probes, settings.Takeover)
+		s := g.Summarize(probes, settings.Takeover)
 		s.TieBreaker = tieBreaker
 		s.Neighbour = resolved()
 		after := p.attach(addresses, nil)
@@ -110,10 +110,10 @@ func (p *Partner) keepSurveying(ctx context.Context, peer string, settings pair.
 			s.Movable = p.movable(addresses, pair.Taker{Name: peer, Reach: settings.Takeover})
 		}
 		grace = t.DetectWithin / 2
-		p.tell(ctx, func() {
-			p.cfg.Wire.SetProxies(g.Excused(probes, settings.Takeover))
+		p.changeIfActive(ctx, func() {
+			p.cfg.Wire.SetProxies(g.IgnoredMACs(probes, settings.Takeover))
 			p.survey = s
-			p.station = after.station(p.cfg.Name, peer)
+			p.beacons = after.beaconConfig(p.cfg.Name, peer)
 		})
 		if !wake.Sleep(ctx, pause) {
 			return
@@ -132,7 +132,7 @@ type attachments struct {
 }
 
 // attach looks at this machine's devices, and sends nothing.
-func (p *Partner) attach(addresses []address, tieBreakers []string) attachments {
+func (p *Loop) attach(addresses []address, tieBreakers []string) attachments {
 	at := attachments{addresses: addresses, defaultRoute: p.cfg.Wire.Attachment(nil, tieBreakers)}
 	for _, a := range addresses {
 		at.each = append(at.each, p.cfg.Wire.Attachment(a.params, tieBreakers))
@@ -152,7 +152,7 @@ func (at attachments) virtual() (ips []string) {
 }
 
 // resolve asks the neighbours in the background until result is called, and at least for grace. The first answer ends it.
-func (p *Partner) resolve(ctx context.Context, neighbours []pair.Neighbour, grace time.Duration) (result func() pair.Answer) {
+func (p *Loop) resolve(ctx context.Context, neighbours []pair.Neighbour, grace time.Duration) (result func() pair.Answer) {
 	if len(neighbours) == 0 {
 		return func() pair.Answer { return pair.Unasked }
 	}
@@ -190,7 +190,7 @@ type prechecked struct {
 }
 
 // lastPrecheck needs the lock.
-func (p *Partner) lastPrecheck() (s pair.Survey) {
+func (p *Loop) lastPrecheck() (s pair.Survey) {
 	s.Neighbour = p.prechecked.neighbour
 	if len(p.tieBreakers) > 0 && slices.Equal(p.prechecked.silent, p.tieBreakers) {
 		s.TieBreaker = pair.Unanswered
@@ -199,7 +199,7 @@ func (p *Partner) lastPrecheck() (s pair.Survey) {
 }
 
 // precheck finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
-func (p *Partner) precheck(ctx context.Context) {
+func (p *Loop) precheck(ctx context.Context) {
 	var missed []string // those that were silent at the last check
 	for {
 		p.mu.Lock()
@@ -213,7 +213,7 @@ func (p *Partner) precheck(ctx context.Context) {
 			own = hosts[i]
 		}
 		neighbour := resolved()
-		p.tell(ctx, func() { p.prechecked.neighbour = neighbour })
+		p.changeIfActive(ctx, func() { p.prechecked.neighbour = neighbour })
 		p.mu.Lock()
 		p.prechecked.own = own
 		switch {
@@ -235,7 +235,7 @@ func (p *Partner) precheck(ctx context.Context) {
 const pings = 3
 
 // ping returns as soon as one of the hosts answers.
-func (p *Partner) ping(ctx context.Context, hosts []string) pair.Answer {
+func (p *Loop) ping(ctx context.Context, hosts []string) pair.Answer {
 	if len(hosts) == 0 {
 		return pair.Unasked
 	}
@@ -259,7 +259,7 @@ func (p *Partner) ping(ctx context.Context, hosts []string) pair.Answer {
 }
 
 // keepPinging notes when the newest ping was sent that a tie-breaker has answered (rule P22).
-func (p *Partner) keepPinging(ctx context.Context, hosts []string) {
+func (p *Loop) keepPinging(ctx context.Context, hosts []string) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for ctx.Err() == nil {
@@ -269,7 +269,7 @@ func (p *Partner) keepPinging(ctx context.Context, hosts []string) {
 				defer cancel()
 				sent := p.cfg.Clock()
 				if p.cfg.Wire.Ping(asking, host) {
-					p.tell(ctx, func() { p.pinged = max(p.pinged, sent) })
+					p.changeIfActive(ctx, func() { p.pinged = max(p.pinged, sent) })
 				}
 			})
 		}
@@ -281,7 +281,7 @@ func (p *Partner) keepPinging(ctx context.Context, hosts []string) {
 const askAtOnce = 64
 
 // ask asks for all addresses.
-func (p *Partner) ask(ctx context.Context, addresses []address, g pair.Segment, reach pair.Reach) (probes []pair.Probe) {
+func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, reach pair.Reach) (probes []pair.Probe) {
 	for some := range slices.Chunk(addresses, askAtOnce) {
 		found := make([]pair.Probe, len(some))
 		var all sync.WaitGroup
@@ -305,20 +305,20 @@ func (p *Partner) ask(ctx context.Context, addresses []address, g pair.Segment, 
 // addressPingWait delays a takeover on a network that answers for a dead peer.
 const addressPingWait = 300 * time.Millisecond
 
-func (p *Partner) probe(ctx context.Context, a address, verify bool) pair.Probe {
-	stations, err := p.cfg.Wire.Stations(ctx, a.params, verify)
+func (p *Loop) probe(ctx context.Context, a address, verify bool) pair.Probe {
+	responders, err := p.cfg.Wire.Stations(ctx, a.params, verify)
 	if err != nil {
 		p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
 	}
 	unchecked := a.params["duplicate_check"] == "off"
 	return pair.Probe{
 		ID: a.id, IP: a.params["ip"], Here: a.here, Peers: a.peers, Unchecked: unchecked,
-		Asked: err == nil, Stations: stations,
+		Asked: err == nil, Responders: responders,
 	}
 }
 
 // announceAll wins the clients back after somebody else has had this machine's addresses.
-func (p *Partner) announceAll() {
+func (p *Loop) announceAll() {
 	for _, a := range p.cfg.Executor.Active() {
 		if risk.Of(a.Op.Agent) == risk.Address {
 			p.cfg.Wire.Announce(a.Op.Params)

@@ -13,7 +13,7 @@ import (
 // Try says why [Open] would fail, and leaves the device disarmed. It does not open a watchdog that might refuse to be disarmed
 // (nowayout): it is enough then that the kernel knows it and nobody has it open.
 func Try(path string, timeout time.Duration) error {
-	if described(path) != "" {
+	if sysfsDir(path) != "" {
 		if pid := holder(path); pid != "" {
 			return fmt.Errorf("watchdog %s: %w: process %s has it open (systemd opens it if RuntimeWatchdogSec is set)", path, unix.EBUSY, pid)
 		}
@@ -30,7 +30,7 @@ func Try(path string, timeout time.Duration) error {
 
 // MayStayArmed says that the driver might ignore [Device.Disarm] (nowayout), and reset the machine.
 func MayStayArmed(path string) bool {
-	dir := described(path)
+	dir := sysfsDir(path)
 	if dir == "" {
 		return false
 	}
@@ -39,10 +39,10 @@ func MayStayArmed(path string) bool {
 }
 
 // Same says whether two paths name one watchdog, as /dev/watchdog and /dev/watchdog0 do.
-func Same(a, b string) bool { return a == b || described(a) != "" && described(a) == described(b) }
+func Same(a, b string) bool { return a == b || sysfsDir(a) != "" && sysfsDir(a) == sysfsDir(b) }
 
-// described returns the directory of a watchdog in sysfs, "" if the kernel knows no watchdog with that device number.
-func described(path string) string {
+// sysfsDir returns the directory of a watchdog in sysfs, "" if the kernel knows no watchdog with that device number.
+func sysfsDir(path string) string {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
 		return ""
