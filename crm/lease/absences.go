@@ -2,13 +2,13 @@ package lease
 
 import "time"
 
-// Absences adds up for how long a node was out of contact, and forgives that with time (rule W7 in DESIGN.md). The zero value has none.
+// Absences detects a flapping node: it adds up the time without contact, and lets that sum decay (rule W7).
 //
-// Keep the result of [Absences.With] when an absence has ended. While one lasts, ask
-// With(lastContact, now, rideOut).Excessive(rideOut) and keep nothing.
+// Keep the result of [Absences.With] when an absence has ended. While one lasts, ask With(lastContact, now,
+// rideOut).Excessive(rideOut) and keep nothing. The zero value has no absences.
 type Absences struct {
-	sum   time.Duration // what was not forgiven yet when the last absence ended
-	ended time.Duration
+	sum   time.Duration // the sum when the last absence ended
+	ended time.Duration // when that was
 }
 
 const (
@@ -28,5 +28,5 @@ func (a Absences) With(from, to, rideOut time.Duration) Absences {
 	return Absences{sum: min(unforgiven+length, (rideOutsInARow+1)*rideOut), ended: to}
 }
 
-// Excessive says whether the absences amounted to a failure at the end of the last one.
+// Excessive reports whether the absences amounted to a failure at the end of the last one.
 func (a Absences) Excessive(rideOut time.Duration) bool { return a.sum > rideOutsInARow*rideOut }

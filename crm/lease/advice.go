@@ -19,7 +19,7 @@ func Smallest(m Measured) time.Duration {
 	return firstPassing(MinDetectWithin, m, func(v Violation) bool { return !v.Warning })
 }
 
-// firstPassing returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
+// firstPassing returns the smallest detect-within, from the given one upwards, without a violation that matters; or 0.
 func firstPassing(from time.Duration, m Measured, matters func(Violation) bool) time.Duration {
 	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
 		t, err := Derive(d)
@@ -79,7 +79,7 @@ func TooSlow(t Timing, m Measured) string {
 		t.DetectWithin, rounded(m.Fsync), rounded(max(m.WakeLag, m.Pause)), rounded(m.RTT), danger(m, worst), Remedy(t, m, worst.Name))
 }
 
-// Endangered says whether a slow machine needs an administrator: its usual delays are unsafe, or its worst one exceeds both detect-within and ride-out.
+// Endangered reports whether a slow machine needs an administrator: its usual delays are unsafe, or its worst one exceeds both detect-within and ride-out.
 func Endangered(t Timing, worst, usual Measured) bool {
 	unsafe := func(m Measured) bool {
 		return slices.ContainsFunc(Check(t, m), func(v Violation) bool { return !v.Warning && v.Name != ruleGiveUp && v.Name != ruleVoters })
@@ -90,7 +90,7 @@ func Endangered(t Timing, worst, usual Measured) bool {
 
 func (m Measured) riddenOut() bool { return m.RideOut > max(m.Pause, m.WakeLag, m.RTT) }
 
-// danger says what may follow from a broken rule, and leads up to its [Remedy].
+// danger returns the sentence about the consequences of a violation. It ends in the lead-in to a [Remedy].
 func danger(m Measured, v Violation) string {
 	switch {
 	case m.riddenOut():

@@ -19,7 +19,7 @@ type Measured struct {
 	Apply    time.Duration // longest apply of one batch, or restore of a snapshot
 	Voters   int           // voters of the raft configuration
 	Watchdog time.Duration // the stonith-watchdog-timeout that is in force, 0 without one
-	Stops    time.Duration // the longest sum of stop time-outs that may run one after the other, if nothing faster silences the node
+	Stops    time.Duration // the longest sum of stop timeouts that may run one after the other, if nothing faster silences the node
 	RideOut  time.Duration // T, as it is in force; it changes the advice, and no rule
 	Fencing  bool          // the cluster fences, so no give-up bound is relied on
 	Pausable bool          // some voter may be suspended or paused, such as a virtual machine, and there is no fencing

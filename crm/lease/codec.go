@@ -127,6 +127,7 @@ func Decode(b []byte) ([]Message, error) {
 	for len(r.rest) > 0 {
 		kind := r.byte()
 		m := r.message(kind)
+		// Extra messages that precede a message carry its newer fields. Those that follow it are left to appendOrMerge.
 		since, hasSince := sinceOf(m)
 		isUnreached := m == unreached
 		if hasSince || isUnreached {

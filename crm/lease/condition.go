@@ -2,17 +2,15 @@ package lease
 
 import "time"
 
-// This file tells the planner what the beats say about a node that is not missed yet (rule W6 in DESIGN.md).
+// This file gives the DC an early warning about a node that is not lost yet, so that it starts nothing there (rule W6).
 
-// Condition is what speaks against starting something on a ready node.
+// Condition has the reasons not to start a resource on a node that is otherwise ready.
 type Condition struct {
-	// Unleased says that its lease is ending. Within D it is missed, or gets leases again.
-	Unleased bool
-	// Stalled says that a write to its disk hangs.
-	Stalled bool
+	Unleased bool // its lease is ending; within detect-within it is missed, or gets leases again
+	Stalled  bool // a write to its disk hangs
 }
 
-// Condition is zero for a node that is not ready.
+// Condition returns the condition of a node. It is zero for a node that is not ready.
 func (d *Detector) Condition(now time.Duration, node string) Condition {
 	n := d.nodes[node]
 	if n == nil || n.state != ready || n.gone || n.record.Restart > 0 {

@@ -2,7 +2,8 @@ package lease
 
 import "time"
 
-// This file says when the silence of a node means what to the [Detector] (rules N3, N4, R4 and R5 in DESIGN.md).
+// This file computes when the [Detector] moves a silent node to its next state (rules N3, N4, R4 and R5): suspect (missed),
+// lapsed (its lease is over), lost (the ride-out too), silenced (its addresses are down), timed out (all has stopped).
 
 // deadline is the moment at which a node that stays silent enters a state.
 type deadline struct {
@@ -11,10 +12,11 @@ type deadline struct {
 	event EventKind
 }
 
-// nextDeadline returns false if more silence changes nothing.
+// nextDeadline returns the next state change of a node that stays silent, or false if there is none.
 func (d *Detector) nextDeadline(name string, n *trackedNode) (deadline, bool) {
 	if n.gone {
 		return deadline{}, false
+		// Proves is true of a policy under which the node stops its resources by itself.
 	}
 	suspectAt, leaseEnd := d.silence(name, n)
 	lostAt := d.lostAt(n, suspectAt)
@@ -73,7 +75,7 @@ func (d *Detector) silence(name string, n *trackedNode) (suspectAt, leaseEnd tim
 	return suspectAt, max(suspectAt, n.restartEnded+Stretch(max(longest, restart)))
 }
 
-// lostAt is when the DC stops waiting for a node. No proof depends on it.
+// lostAt returns when the DC stops waiting for a node. No proof depends on it.
 func (d *Detector) lostAt(n *trackedNode, suspectAt time.Duration) time.Duration {
 	if n.writtenOff || n.seenOff || n.verdict == Broken {
 		return suspectAt
@@ -106,13 +108,13 @@ func (d *Detector) SeenOff(node string) {
 	}
 }
 
-// stopNotice is what the DC has heard of a node's stops since the node was last ready.
+// stopNotice delays the fencing of a lost node whose beats say that it is stopping its resources.
 type stopNotice struct {
 	limit time.Duration // the stops are late from then on
 	until time.Duration // the node is not fenced before
 }
 
-// takeStoppingBeat takes a beat that asks for no lease (rule R5).
+// takeStoppingBeat handles a beat that asks for no lease, because its node is stopping its resources (rule R5).
 func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, valid bool) (answer Message, ok bool) {
 	if !d.isHeardBy(b) {
 		return Hello{DC: d.dc, Term: d.term}, valid
@@ -127,17 +129,16 @@ func (d *Detector) takeStoppingBeat(now time.Duration, b Beat, n *trackedNode, v
 	return nil, false
 }
 
-// Presence is what a fencing for silence must know of its target.
+// Presence reports whether a node that is about to be fenced for its silence is still lost.
 type Presence byte
 
-// The values of Presence.
 const (
-	Absent   Presence = iota
-	Stopping          // it is lost, but says that it is stopping its resources
-	Present           // it is not lost
+	Absent   Presence = iota // it is lost
+	Stopping                 // it is lost, but says that it is stopping its resources
+	Present                  // it is not lost
 )
 
-// Presence says whether a node is still lost.
+// Presence reports whether a node is still lost.
 func (d *Detector) Presence(now time.Duration, node string) Presence {
 	n := d.nodes[node]
 	switch {

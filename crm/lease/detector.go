@@ -9,7 +9,6 @@ import (
 // EventKind is what a [Detector] found out about a node.
 type EventKind byte
 
-// The kinds of events.
 const (
 	// NodeReady: the node sends beats and has acknowledged the DC's term (rule D4). The event comes again
 	// after a loss and for every new incarnation.
@@ -49,23 +48,22 @@ type Event struct {
 	Proof       time.Duration // time until NodeProven, for NodeLost; 0 when NodeProven will not come
 }
 
-// Detector tells the DC which nodes are ready, lost or proved silent (rules N3, N4 and D4 in DESIGN.md), and
+// Detector finds out for the DC which nodes are ready, lost or proved silent (rules N3, N4 and D4 in DESIGN.md), and
 // answers their beats. crm/node feeds it with beats and the time. Each term needs a new Detector.
 type Detector struct {
-	timing  Timing
-	dc      string
-	term    uint64
-	elected time.Duration
-	former  string
-	// answered is when the voters last answered an earlier leader; valid once told is true.
-	answered      time.Duration
-	answeredKnown bool
+	timing        Timing
+	dc            string // this node
+	term          uint64
+	elected       time.Duration // when it was elected
+	former        string        // the previous DC, or ""
+	answered      time.Duration // when the voters last answered an earlier leader
+	answeredKnown bool          // answered is valid
 	earlier       time.Duration // longest lease that an earlier DC may have granted without recording it
 	lastTick      time.Duration // when Tick last ran
 	fencing       bool          // only fencing proves that a lost node is silent
 	nodes         map[string]*trackedNode
 	names         []string // of nodes, sorted
-	events        []Event
+	events        []Event  // for the next Tick
 }
 
 // trackedNode is what the detector knows about one node.
@@ -76,38 +74,33 @@ type trackedNode struct {
 	asked      Record        // that new record
 	since      time.Duration // when it was last asked for
 
-	last         time.Duration // when the last sign of life was received, or the start of the term
-	readyAt      time.Duration // when a beat last found the node ready; 0 for never
-	restartEnded time.Duration // when a restart grant last ended, or the start of the term
-	beat         Beat          // the newest beat; its Seq is 0 before the first
-	fencedRun    uint64        // the last incarnation that was ended by fencing
-	ended        uint64        // the newest incarnation that was heard before that
-	state        nodeState
-	// acknowledged says that a beat has acknowledged the term. Until then a beat may be older than a grant of an earlier DC.
-	acknowledged bool
-	// verdict is the verdict of Health.
-	verdict Standing
-	// writtenOff and seenOff cut the ride-out short.
-	writtenOff, seenOff bool
+	last                time.Duration // when the last sign of life was received, or the start of the term
+	readyAt             time.Duration // when a beat last found the node ready; 0 for never
+	restartEnded        time.Duration // when a restart grant last ended, or the start of the term
+	beat                Beat          // the newest beat; its Seq is 0 before the first
+	fencedRun           uint64        // the last incarnation that was ended by fencing
+	ended               uint64        // the newest incarnation that was heard before that
+	state               nodeState
+	acknowledged        bool     // a beat has acknowledged the term; until then a beat may be older than an earlier DC's grant
+	verdict             Standing // of Health
+	writtenOff, seenOff bool     // either one cuts the ride-out short
 	stopping            stopNotice
-	// losses counts how often the node was missed in this term.
-	losses int
-	// recordBy is when the CIB must have the fencing that has made the state fenced; 0 if none has.
-	recordBy time.Duration
+	losses              int           // how often the node was missed in this term
+	recordBy            time.Duration // when the CIB must show the fencing that made the state fenced; 0 if there is none
 }
 
 type nodeState byte
 
 const (
-	waiting nodeState = iota // not yet heard in this term
-	ready
-	suspect
-	lapsed
-	lost
-	silenced
-	timedOut // its lease and its give-up bound are over
-	fenced   // until the CIB says gone
-	left
+	waiting  nodeState = iota // not yet heard in this term
+	ready                     // sends beats, and hears this DC
+	suspect                   // missed, but may return within its ride-out
+	lapsed                    // suspect, and its lease is over
+	lost                      // the ride-out is over too
+	silenced                  // lost, and its guarded addresses are silent
+	timedOut                  // its lease and its give-up bound are over
+	fenced                    // until the CIB says gone
+	left                      // has shut down in good order
 )
 
 func (s nodeState) ridesOut() bool { return s == suspect || s == lapsed }
@@ -153,7 +146,7 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 // is not reported, and a lost node that is stopping its services gets time for that (rule R5).
 func (d *Detector) Fencing(on bool) { d.fencing = on }
 
-// proves says whether the end of the node's lease will prove that the node is silent.
+// proves reports whether the end of the node's lease will prove that the node is silent.
 func (d *Detector) proves(n *trackedNode) bool { return !d.fencing && n.record.Policy.Proves() }
 
 // Forget drops a node that was removed from the cluster.
@@ -183,21 +176,21 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 // recorded. The node is then watched again: it is lost and fenced once more, or it comes back after its boot.
 const recordWithin = 10 * time.Second
 
-// Ignores says whether the beats of this run of a node's daemon count for nothing: it was fenced, or a later run was heard.
+// Ignores reports whether the beats of this run of a node's daemon count for nothing: it was fenced, or a later run was heard.
 func (d *Detector) Ignores(node string, incarnation uint64) bool {
 	n := d.nodes[node]
 	return n != nil && (incarnation <= n.fencedRun || incarnation < n.beat.Incarnation)
 }
 
-// Idle notes that a run of a node's daemon runs nothing, and has said so in a check that began after the last fencing.
-// So its beats are not late ones. They count from now on if the node is gone, unless this is the very run that was fenced (rule W4).
+// Idle records that a check after the last fencing has found this run of a node's daemon running nothing, so its beats are
+// no late ones. They count again if the node is gone, unless this very run was fenced (rule W4).
 func (d *Detector) Idle(node string, incarnation uint64) {
 	if n := d.nodes[node]; d.Ignores(node, incarnation) && n.gone && incarnation != n.ended {
 		n.fencedRun, n.beat = min(n.fencedRun, incarnation-1), Beat{}
 	}
 }
 
-// Stands sets the verdict of [Health] about a node. Until the first call it is [Working].
+// Stands records the verdict of [Health] about a node. Until the first call it is [Working].
 func (d *Detector) Stands(node string, s Standing) {
 	if n := d.nodes[node]; n != nil {
 		n.verdict = s
@@ -218,7 +211,8 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
 	acknowledged, first := n.acknowledged || b.Term >= d.term, n.beat.Seq == 0
-	if acknowledged && b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart) {
+	returnsGrant := b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart)
+	if acknowledged && returnsGrant {
 		n.restartEnded = now
 	}
 	b.Record.Lease = d.leaseToRecord(now, n)
@@ -227,7 +221,8 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	}
 	n.beat, n.acknowledged = b, acknowledged
 	hears := d.isHeardBy(b)
-	if (hears || first || d.timing.rules.oneWayIsAlive) && n.verdict != Broken || b.Leaving || !valid || b.Node == d.dc {
+	works := (hears || first || d.timing.rules.oneWayIsAlive) && n.verdict != Broken
+	if works || b.Leaving || !valid || b.Node == d.dc {
 		n.last = now
 	}
 	switch {
@@ -263,10 +258,9 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	return g, true
 }
 
-// isHeardBy says whether a beat shows that its node hears this DC.
+// isHeardBy reports whether a beat shows that its node hears this DC.
 func (d *Detector) isHeardBy(b Beat) bool { return b.Term >= d.term && b.Unanswered == 0 }
 
-// markReady makes a node ready.
 func (d *Detector) markReady(now time.Duration, n *trackedNode) {
 	e := Event{Kind: NodeReady, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Record: n.beat.Record}
 	if n.state.ridesOut() && n.readyAt > 0 {
@@ -292,7 +286,7 @@ func (d *Detector) longest(n *trackedNode) time.Duration {
 	return max(d.timing.NodeLease, n.record.Lease, d.earlier)
 }
 
-// ensureCommitted says whether the node's record is committed. If not, commit asks for that with
+// ensureCommitted reports whether the node's record is committed. If not, it asks for that with
 // NodeRecord, and repeats it after a while. A node that only asks for a restart grant goes on getting
 // its usual leases until the DC has committed the grant, because the DC may delay that for long.
 func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
@@ -306,14 +300,15 @@ func (d *Detector) ensureCommitted(now time.Duration, n *trackedNode) bool {
 		return true
 	}
 	again := now-n.since >= d.timing.NodeLease/2
-	if r != n.record && (!n.committing || r != n.asked || again) || n.committing && again {
+	notRequested := !n.committing || r != n.asked
+	if r != n.record && (notRequested || again) || n.committing && again {
 		n.asked, n.committing, n.since = r, true, now
 		d.emit(NodeRecord, n)
 	}
 	return settled && onlyLongerRestart(r, n.record)
 }
 
-// onlyLongerRestart says whether a record differs from the committed one only by a longer restart grant. It is safe if that is
+// onlyLongerRestart reports whether a record differs from the committed one only by a longer restart grant. It is safe if that is
 // committed at this moment: the DC would only notice a loss later.
 func onlyLongerRestart(r, committed Record) bool {
 	same := r
@@ -325,7 +320,7 @@ func (d *Detector) emit(k EventKind, n *trackedNode) {
 	d.events = append(d.events, Event{Kind: k, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Record: n.beat.Record})
 }
 
-// newer says whether a beat is newer than another of the same node; datagrams may arrive in any order.
+// newer reports whether a beat is newer than another of the same node; datagrams may arrive in any order.
 func newer(b, than Beat) bool {
 	if b.Incarnation != than.Incarnation {
 		return b.Incarnation > than.Incarnation

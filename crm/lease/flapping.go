@@ -22,7 +22,7 @@ type flapState struct {
 
 func (n *nodeHealth) rideOut() time.Duration { return n.beat.Record.RideOut.Span }
 
-// noteContact notes a contact with a node.
+// noteContact records a contact with a node, which may end an absence.
 func (h *Health) noteContact(n *nodeHealth, at time.Duration) {
 	if sum, absent := h.absentUntil(n, at); absent {
 		n.absences = sum
@@ -42,7 +42,8 @@ func (h *Health) absentUntil(n *nodeHealth, at time.Duration) (Absences, bool) {
 
 func (h *Health) heldUp(now time.Duration) bool { return now-h.judged > h.timing.DetectWithin/2 }
 
-// judgeFlapping decides which nodes flap. None does if the others are no majority without it.
+// judgeFlapping marks the nodes that flap, and clears those that are steady again. A node that the majority needs is never
+// marked.
 func (h *Health) judgeFlapping(now time.Duration, voters quorum.Voters, works func(node string) bool) {
 	if h.heldUp(now) || !voters.Met(works) {
 		h.cutOff = now

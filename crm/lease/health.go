@@ -6,18 +6,17 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 in DESIGN.md).
-// Its verdicts only withhold leases. Safety never depends on them.
+// This file lets the leader find nodes that send beats but do no work, as with a full disk or blocked TCP, and notice when
+// it should step down itself (rules W1 to W5). Its verdicts only withhold leases: safety never depends on them.
 
-// Trouble is what keeps a node that answers from working.
+// Trouble is the kind of fault that keeps a responding node from working.
 type Trouble byte
 
-// The kinds of trouble.
 const (
 	NoTrouble   Trouble = iota
 	Deaf                // its beats say that it does not hear the leader
-	NoDatagrams         // it answers on streams only
-	NoStreams           // a check does not get through to it
+	NoDatagrams         // it answers over TCP, but not over UDP
+	NoStreams           // a check over TCP does not get through to it
 	NoWayBack           // a check gets through, but the node cannot open a stream to the leader
 	LogUnheard          // it does not answer the entries of the log
 	LogRefused          // it answers that it cannot store them
@@ -26,14 +25,13 @@ const (
 	Flapping            // its absences have added up
 )
 
-// Standing is the verdict about a node.
+// Standing is the health state of a node.
 type Standing byte
 
-// The standings.
 const (
 	Working Standing = iota
-	Untried          // nothing speaks against the node, but it has not shown yet that it works
-	Broken           // it gets no lease until it has shown that
+	Untried          // no fault is known, but the node has not shown yet that it works
+	Broken           // it gets no lease until it has shown that it works
 )
 
 // Replication is what the leader's store knows about one peer in this term. Times are 0 for never.
@@ -54,9 +52,9 @@ type Health struct {
 	elected   time.Duration
 	nodes     map[string]*nodeHealth
 	unfit     time.Duration // since when the leader has had a reason to step down; 0 without one
-	termAcked bool          // a beat has acknowledged the term; before that, every node looks deaf
+	termAcked bool          // a beat has acknowledged the term; before that, every node seems deaf
 
-	stalled    bool          // the leader's own disk
+	stalled    bool          // the leader's own disk stalls
 	unwritable time.Duration // when there was last no majority that could write
 	judged     time.Duration // when Judge last ran
 	cutOff     time.Duration // when this leader was last held up, or without a working majority
@@ -67,17 +65,17 @@ type nodeHealth struct {
 	Replication
 	flapState
 	beat    Beat          // the last one received
-	beatAt  time.Duration // when
+	beatAt  time.Duration // when that came
 	acked   time.Duration // when a beat last showed that the node hears this leader
 	heard   time.Duration // when any datagram last came
 	back    time.Duration // since when datagrams have come without a gap of D
-	stalled time.Duration // when a beat last said that its disk stalls
-	ignored bool          // the last beat
-	broken  bool
+	stalled time.Duration // when a beat last reported that its disk stalls
+	ignored bool          // the detector ignores that beat
+	broken  bool          // see Broken
 
 	wanted   time.Duration // the node must pass a check that begins at this time or later
 	again    bool          // a request has failed, so another check is due
-	checking bool
+	checking bool          // a check is running
 	began    time.Duration // of the newest check
 	passed   time.Duration // when the newest check that was passed began
 	failing  time.Duration // when the first check since then began; 0 without one
@@ -108,13 +106,14 @@ func (h *Health) Forget(node string) { delete(h.nodes, node) }
 func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n := h.node(b.Node)
 	h.noteDatagram(n, now)
-	if b.Term >= h.term && b.Unanswered == 0 {
+	hearsLeader := b.Term >= h.term && b.Unanswered == 0
+	if hearsLeader {
 		h.noteContact(n, now)
 	}
 	if b.Incarnation != n.beat.Incarnation {
 		n.wanted = now
 	}
-	if b.Term >= h.term && b.Unanswered == 0 || !h.recent(now, n.beatAt) {
+	if hearsLeader || !h.recent(now, n.beatAt) {
 		n.acked = now
 	}
 	if b.Term >= h.term {
@@ -143,13 +142,13 @@ func (h *Health) noteDatagram(n *nodeHealth, at time.Duration) {
 
 func (h *Health) recent(now, at time.Duration) bool { return at > 0 && now-at < h.timing.DetectWithin }
 
-// Suspect asks for another check of a node, because a request to it has failed or is slow.
+// Suspect requests another check of a node, because a request to it has failed or is slow.
 func (h *Health) Suspect(node string) { h.node(node).again = true }
 
-// Distrust makes all checks of a node void that have begun so far.
+// Distrust invalidates all checks of a node that have begun so far.
 func (h *Health) Distrust(now time.Duration, node string) { h.node(node).wanted = now + 1 }
 
-// Due says whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and
+// Due reports whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and
 // then call [Health.Checked]. There are none in the first D of a term, when a failover may be under way.
 func (h *Health) Due(now time.Duration, node string) bool {
 	n := h.node(node)
@@ -177,7 +176,7 @@ func (h *Health) Checked(node string, found Trouble) bool {
 	return found == NoTrouble && n.passed >= n.wanted
 }
 
-// faultyFor is for how long a node has failed its checks or has not taken the log. Only time in which it was heard counts.
+// faultyFor returns for how long a node has failed its checks, or not taken the log, while it was heard.
 func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration) {
 	for _, since := range []time.Duration{n.failing, h.logOverdueSince(n)} {
 		if since > 0 && h.recent(now, n.heard) {
@@ -187,7 +186,7 @@ func (h *Health) faultyFor(now time.Duration, n *nodeHealth) (span time.Duration
 	return span
 }
 
-// logOverdueSince is since when a node has owed an answer to the log without a stall to excuse it; 0 if it owes none.
+// logOverdueSince returns since when a node has owed an answer to the log, not counting a reported disk stall; or 0.
 func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
 	if n.Stuck == 0 || n.Refuses {
 		return n.Stuck
@@ -199,7 +198,7 @@ func (h *Health) logOverdueSince(n *nodeHealth) time.Duration {
 // Stalls sets whether the leader's own disk stalls.
 func (h *Health) Stalls(stalled bool) { h.stalled = stalled }
 
-// writes says whether a node is there, and has not said that its disk stalls.
+// writes reports whether a node is there, and has not reported that its disk stalls.
 func (h *Health) writes(now time.Duration, node string) bool {
 	if node == h.self {
 		return true
@@ -208,12 +207,12 @@ func (h *Health) writes(now time.Duration, node string) bool {
 	return h.recent(now, n.heard) && !n.beat.Stalled
 }
 
-// follows says whether a node answers in this term, on datagrams or on a stream, and does not refuse the log.
+// follows reports whether a node answers in this term, on datagrams or on a stream, and does not refuse the log.
 func (h *Health) follows(now time.Duration, n *nodeHealth) bool {
 	return !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
 }
 
-// couldVote says whether a voter could help to elect another leader. One that has missed the election cannot follow until a stream
+// couldVote reports whether a voter could help to elect another leader. One that has missed the election cannot follow until a stream
 // has reached it, so its beats count too.
 func (h *Health) couldVote(now time.Duration, n *nodeHealth) bool {
 	deaf := h.termAcked && !h.recent(now, n.acked)
@@ -239,11 +238,11 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		h.unwritable = now
 	}
 	timeout := h.timing.Patience
-	flows := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 }
+	flows := func(name string) bool { return h.faultyFor(now, h.node(name)) < timeout/2 } // no lasting fault
 	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
-	sound := voters.Met(works)
+	sound := voters.Met(works) // a majority works, so faults are not this leader's own
 	h.judgeFlapping(now, voters, works)
-	var suspicion time.Duration // the newest beginning of trouble that may be this node's own fault
+	var suspicion time.Duration // the newest beginning of a fault that may be this leader's own
 	for _, n := range h.nodes {
 		switch faultyFor := h.faultyFor(now, n); {
 		case n.broken:
@@ -258,6 +257,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		n.again = n.again || n.began < suspicion
 	}
 
+	// The leader should step down only if the others could do better without it.
 	follows := func(name string) bool { return name != h.self && h.follows(now, h.node(name)) }
 	couldVote := func(name string) bool { return name != h.self && h.couldVote(now, h.node(name)) }
 	streams := func(name string) bool { return name == h.self || follows(name) && flows(name) }
@@ -297,7 +297,7 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 	return Untried
 }
 
-// Trouble is what people should be told about a node, and for how long it has lasted. A node that stays silent has none.
+// Trouble returns the fault to show for a node, and for how long it has lasted. A node that stays silent has none.
 func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration) {
 	n := h.node(node)
 	faultyFor := h.faultyFor(now, n)

@@ -11,11 +11,11 @@ import (
 // Leader computes when this node's lease as DC ends. For each voter it keeps when the newest request was sent
 // that the voter has answered with success (rule D1 in DESIGN.md). The zero value has no lease.
 type Leader struct {
-	length time.Duration
+	length time.Duration // of the lease
 	self   string
 	term   uint64
-	void   bool
-	sent   map[string]time.Duration
+	void   bool                     // the lease of this term has ended for good
+	sent   map[string]time.Duration // by voter: when the newest request that it answered was sent
 	older  map[string]time.Duration // when each voter last answered an older leader, at the latest
 	// counted is the latest beginning of a lease that this node had, in any term; valid if counts is true.
 	counted time.Duration
@@ -41,7 +41,7 @@ func (l *Leader) Granted(voter string, term uint64, sent time.Duration) {
 	}
 }
 
-// Told notes when a voter last answered an older leader, at the latest. Call it after Granted for the same voter.
+// Told records when a voter last answered an older leader, at the latest. Call it after Granted for the same voter.
 func (l *Leader) Told(voter string, term uint64, answered time.Duration) {
 	if old, known := l.older[voter]; term == l.term && (!known || answered < old) {
 		l.older[voter] = answered
@@ -49,7 +49,7 @@ func (l *Leader) Told(voter string, term uint64, answered time.Duration) {
 }
 
 // Former returns a time after which no majority of the voters answered an older leader. voters must be those of this
-// node's election. It returns false while too few voters have said when they last did ([Leader.Told]).
+// node's election. It returns false while too few voters have reported when they last did ([Leader.Told]).
 func (l *Leader) Former(term uint64, voters []string) (time.Duration, bool) {
 	var times []time.Duration
 	for _, v := range voters {

@@ -16,9 +16,8 @@ type Record struct {
 	Restart time.Duration
 	// Lease is the longest lease that any DC may have granted this node, without restart grants. The DC
 	// fills it in. 0 means that the last lease came from an older release, which does not record it.
-	Lease time.Duration
-	// RideOut puts the policy off.
-	RideOut RideOut
+	Lease   time.Duration
+	RideOut RideOut // delays the policy
 }
 
 // MaxRestart is the longest restart grant. While a node has one, the cluster does not notice that it has died.
@@ -73,15 +72,14 @@ type Renew struct {
 
 // Renewed says that the voter has renewed its promise. The promise begins when the Renew was sent.
 type Renewed struct {
-	Voter  string // raft id
-	Leader string
-	Term   uint64
-	Sent   time.Duration // of the Renew
-	Commit uint64        // commit index of the voter's raft; 0 when it does not follow this leader yet
-	Lease  time.Duration // of the Renew: the promise lasts long enough for this lease; 0 from older releases
-	Since  time.Duration // how long ago the voter last answered an older leader; 0 when it does not say
-	// Writable answers Renew.Stalled: for how long the voter's test writes have been quick.
-	Writable time.Duration
+	Voter    string // raft id
+	Leader   string
+	Term     uint64
+	Sent     time.Duration // of the Renew
+	Commit   uint64        // commit index of the voter's raft; 0 when it does not follow this leader yet
+	Lease    time.Duration // of the Renew: the promise lasts long enough for this lease; 0 from older releases
+	Since    time.Duration // how long ago the voter last answered an older leader; 0 when it does not say
+	Writable time.Duration // answers Renew.Stalled: for how long the voter's test writes have been quick
 }
 
 // Message is one of the datagrams above; see [Encode].

@@ -3,6 +3,7 @@ package lease
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -22,7 +23,7 @@ func (e OldTermError) Error() string {
 }
 
 // NodeLease is the lease of this node: while it lasts, the node may run cluster resources. It also keeps what the node
-// has told the DC about its behaviour without a lease (rules N1, N2 and D4 in DESIGN.md). crm/node owns it. It must
+// has promised the DC about its behaviour without a lease (rules N1, N2 and D4 in DESIGN.md). crm/node owns it. It must
 // never last longer than the DC can know.
 type NodeLease struct {
 	timing      Timing
@@ -43,11 +44,10 @@ type NodeLease struct {
 	askedSince  uint64        // first beat that carried promise.Policy
 	heard       time.Duration // when the last message of a DC came; 0 before the first
 	ordered     uint64        // the newest beat that an order of this term has named
-	request     request
-	rideOut     Reprieve // in force
+	request     request       // the ride-out that the beats ask for
+	rideOut     Reprieve      // in force
 }
 
-// sentBeat is a beat that was sent.
 type sentBeat struct {
 	seq     uint64
 	sent    time.Duration
@@ -72,7 +72,7 @@ func NewNodeLease(t Timing, node string, incarnation uint64, r Record) *NodeLeas
 
 // Adopt takes over the lease of an earlier run of this daemon, which it finds in a file that a reboot deletes: when it
 // ends, its usual length (0 from an older release, which means N) and the policy. That is safe, because no DC
-// can rely on anything that this node has not said in a beat. The first beat cuts a restart grant to the usual length.
+// can rely on anything that this node has not promised in a beat. The first beat cuts a restart grant to the usual length.
 func (n *NodeLease) Adopt(end, usual time.Duration, act Policy) {
 	n.end = end
 	if n.usual = n.timing.NodeLease; usual > 0 {
@@ -125,11 +125,8 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	if g.Node != n.node || g.Incarnation != n.incarnation || g.Term < n.term {
 		return false
 	}
-	i := 0
-	for i < len(n.asked) && n.asked[i].seq != g.Seq {
-		i++
-	}
-	if i == len(n.asked) {
+	i := slices.IndexFunc(n.asked, func(b sentBeat) bool { return b.seq == g.Seq })
+	if i < 0 {
 		return false
 	}
 	answered := n.asked[i]
@@ -204,7 +201,7 @@ func (n *NodeLease) Follow() {
 	}
 }
 
-// Order says whether the node may carry out an order now. It returns nil, ErrNoLease, ErrStale or OldTermError.
+// Order reports whether the node may carry out an order now. It returns nil, ErrNoLease, ErrStale or OldTermError.
 // term is the term of the DC that sent the order. beat is the newest beat that the DC had received from this
 // run of the daemon when it sent the order; 0 is an order of the DC to itself.
 func (n *NodeLease) Order(now time.Duration, term, beat uint64) error {
@@ -216,7 +213,8 @@ func (n *NodeLease) Order(now time.Duration, term, beat uint64) error {
 	}
 	b := n.recent[beat%maxSentBeats]
 	overtaken := beat < n.ordered // this shows its age even if the clock has stood still
-	if beat == 0 && n.isDC || beat > 0 && b.seq == beat && now < b.sent+n.granted() && !overtaken {
+	fresh := beat > 0 && b.seq == beat && now < b.sent+n.granted() && !overtaken
+	if beat == 0 && n.isDC || fresh {
 		n.ordered = beat
 		return nil
 	}

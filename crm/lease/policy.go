@@ -39,10 +39,10 @@ func ParsePolicy(s string) (Policy, error) {
 	return NoPolicy, fmt.Errorf("no-quorum-policy %q is not valid: use stop, suicide, demote, freeze or ignore", s)
 }
 
-// Proves says whether a node with this policy is surely silent once its lease and the give-up bound are over. With
+// Proves reports whether a node with this policy is surely silent once its lease and the give-up bound are over. With
 // the other policies it keeps services running, so the end of its lease proves nothing.
 func (p Policy) Proves() bool { return p == PolicyStop || p == PolicySuicide }
 
-// Keeps says whether a node with this policy goes on running everything when its lease ends. Then its kernel guard
+// Keeps reports whether a node with this policy goes on running everything when its lease ends. Then its kernel guard
 // must not silence anything either.
 func (p Policy) Keeps() bool { return p == PolicyFreeze || p == PolicyIgnore }

@@ -7,16 +7,14 @@ import (
 	"time"
 )
 
-// This file has the node's side of the ride-out (rules R1 to R3 in DESIGN.md).
+// This file has the node's side of the ride-out: a grace period after the end of its lease, in which it stops only the
+// quick resources, such as virtual IPs, and keeps the costly ones (rules R1 to R3 in DESIGN.md).
 
 // RideOut is the part of a [Record] that says what a node keeps running after the end of its lease, and for how long.
 type RideOut struct {
-	// Supported is false for a node whose release has no ride-out.
-	Supported bool
-	// Span is T: the node's policy is due this long after the end of its lease.
-	Span time.Duration
-	// Quick is the [Primitives.Digest] of what the node stops at the end of its lease all the same.
-	Quick uint64
+	Supported bool          // false for a node whose release has no ride-out
+	Span      time.Duration // T: the node's policy is due this long after the end of its lease
+	Quick     uint64        // the [Primitives.Digest] of the resources that stop at the end of the lease
 }
 
 // Reprieve is a [RideOut] with the ids of the quick resources in place of their digest. A node keeps this form, and sends
@@ -26,7 +24,7 @@ type Reprieve struct {
 	Quick Primitives
 }
 
-// Record is the ride-out as a node promises it.
+// Record returns the form that is sent in beats.
 func (r Reprieve) Record() RideOut {
 	return RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}
 }
@@ -39,13 +37,12 @@ func (r Reprieve) stricter(other Reprieve) Reprieve {
 // Primitives is a set of ids that can be compared: they are sorted, and separated by spaces.
 type Primitives string
 
-// PrimitivesOf makes a set.
 func PrimitivesOf(ids ...string) Primitives {
 	sorted := slices.Sorted(slices.Values(ids))
 	return Primitives(strings.Join(slices.Compact(sorted), " "))
 }
 
-// Has says whether a primitive, or an instance of one ("web:1"), is in the set.
+// Has reports whether a primitive, or an instance of one ("web:1"), is in the set.
 func (p Primitives) Has(instance string) bool {
 	primitive, _, _ := strings.Cut(instance, ":")
 	for id := range strings.FieldsSeq(string(p)) {
@@ -95,7 +92,7 @@ func (n *NodeLease) AdoptReprieve(r Reprieve) {
 	n.rideOut = r
 }
 
-// confirmRideOut takes a grant's answer to the request.
+// confirmRideOut puts the requested ride-out in force once a grant shows that it is committed.
 func (n *NodeLease) confirmRideOut(g Grant) {
 	switch {
 	case !g.RidesOut:

@@ -1,7 +1,7 @@
 package lease
 
-// Spared is what the end of a lease leaves alone, because no other node may take it over. Only a machine of a pair
-// spares anything (crm/node/leaseholder/DESIGN.md). The zero value spares nothing, and values can be compared.
+// Spared lists what keeps running when a lease ends, because no other node may take it over. Only a machine of a two-node
+// cluster spares anything. The zero value spares nothing, and values can be compared.
 type Spared struct {
 	// Resources are ids of primitives, separated by spaces.
 	Resources string
@@ -11,5 +11,5 @@ type Spared struct {
 	Data bool
 }
 
-// Has says whether a primitive, or an instance of one ("web:1"), is spared.
+// Has reports whether a primitive, or an instance of one ("web:1"), is spared.
 func (s Spared) Has(instance string) bool { return Primitives(s.Resources).Has(instance) }

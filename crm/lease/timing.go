@@ -10,7 +10,7 @@ import (
 type Timing struct {
 	DetectWithin  time.Duration // D: a node is lost this long after its last beat was received
 	Beat          time.Duration // h: time between two beats of a node, and between two renewals of the DC lease
-	Heartbeat     time.Duration // HB: raft's heartbeat, election and leader-lease time-outs
+	Heartbeat     time.Duration // HB: raft's heartbeat, election and leader-lease timeouts
 	Promise       time.Duration // P: after answering a leader, a voter helps no other candidate for this time
 	DCLease       time.Duration // L: length of the DC lease, from when the DC sent the requests that a majority answered
 	NodeLease     time.Duration // N: length of a node's lease, from when the node sent the beat that the DC answered
@@ -98,12 +98,12 @@ func derive(d time.Duration) Timing {
 // TCP, or a slow write to its disk.
 const busyAllowance = 5 * time.Second
 
-// StallPatience takes the place of Patience for a node that says that its disk stalls. A SAN may need that long to change its path.
+// StallPatience replaces the timeout Patience for a node whose disk stalls. A SAN may need that long to change paths.
 const StallPatience = time.Minute
 
-// Turn is how long a candidate waits, with some others before it: a slot for each of them, and one in which a leader
-// that was only late can still be heard. The first candidate cuts that short if the election, which takes about a slot,
-// would otherwise outlast the leases of healthy nodes.
+// Turn returns how long a candidate waits before an election if some others are ahead of it: a slot for each, and one in
+// which a late leader can still be heard. The first candidate waits less if the election, which takes about a slot, would
+// otherwise outlast the leases of healthy nodes.
 func (t Timing) Turn(before int) time.Duration {
 	if before > 0 {
 		return t.Slot * time.Duration(1+before)
@@ -124,7 +124,7 @@ func PromiseFor(dcLease time.Duration) time.Duration { return Stretch(dcLease + 
 func LongestDCLease() time.Duration { return derive(MaxDetectWithin).DCLease }
 
 // NodeLeaseOf is the length of the node leases that a DC grants whose own DC lease has the given length. Both are derived from
-// its detect-within, and older releases tell the others only their DC lease.
+// its detect-within, and older releases announce only their DC lease.
 func NodeLeaseOf(dcLease time.Duration) time.Duration {
 	p, start := PromiseFor(dcLease), derive(proportionalUpTo).Promise
 	d := min(p, start)*10/6 + max(0, p-start)*10/3

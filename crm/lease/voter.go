@@ -91,7 +91,7 @@ func (v *Voter) Release(leader string, term uint64) bool {
 	return true
 }
 
-// MayTimeoutNow says whether this voter may obey raft's message TimeoutNow ("become a candidate now") from this sender.
+// MayTimeoutNow reports whether this voter may obey raft's message TimeoutNow ("become a candidate now") from this sender.
 // Only the leader that has released it before may send that (rule V4).
 func (v *Voter) MayTimeoutNow(sender string) bool {
 	return sender == v.leader && v.released == v.term && v.term > 0
@@ -121,7 +121,7 @@ func (v *Voter) Floor() uint64 {
 	return floor
 }
 
-// MayCampaign says whether this voter may now help the candidate, or be it. A pre-vote is refused if not, so that it
+// MayCampaign reports whether this voter may now help the candidate, or be it. A pre-vote is refused if not, so that it
 // gives the same answer as the vote that would follow.
 func (v *Voter) MayCampaign(now time.Duration, candidate string) bool {
 	return now >= v.until || v.leader != "" && candidate == v.leader

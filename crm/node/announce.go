@@ -15,21 +15,22 @@ import (
 	"systole/crm/view/incident"
 )
 
-// This file announces problems as alerts and events. crm/problem/DESIGN.md says which node announces which.
+// This file is the loop of the problem monitor: it finds problems twice a second, and announces those that are new or
+// resolved as alerts and events. Each node announces its own; the DC also those that follow from the CIB.
 
 const (
-	// announceEvery is the pause between two looks. A look at a cluster in which nothing has changed costs next to nothing.
+	// announceEvery is the interval of the loop. A round in which nothing has changed costs next to nothing.
 	announceEvery = 500 * time.Millisecond
-	// judgeEvery is when the DC judges a CIB again that has not changed: rules and failure-timeout depend on the time.
-	// What the cluster is working on depends on it more, and is judged every judgeWorkEvery.
+	// judgeEvery is how often the DC evaluates an unchanged CIB again, because rules and failure-timeout depend on the
+	// time. While a start or recovery is under way, judgeWorkEvery applies.
 	judgeEvery     = 30 * time.Second
 	judgeWorkEvery = 3 * time.Second
-	// restFactor limits the judging of a large cluster to a small share of the time, up to longestRest: the machine may only have stood still.
+	// After an evaluation the monitor rests restFactor times as long as that took, but longestRest at most.
 	restFactor  = 20
 	longestRest = 10 * time.Second
 )
 
-// responsibility is what a node answers for, beside the problems that only it sees.
+// responsibility says which problems a node announces, beside those that only it sees.
 type responsibility uint8
 
 const (
@@ -48,7 +49,7 @@ func (l *problemMonitor) responsibility() responsibility {
 	return following
 }
 
-// verdict is the outcome of judging the cluster once.
+// verdict is the cached result of one evaluation, with the inputs that it depends on.
 type verdict struct {
 	judgement
 	of    *cib.CIB
@@ -132,15 +133,15 @@ func (l *problemMonitor) change(from, to responsibility) {
 	}
 }
 
-// inherit takes over what an earlier run of the daemon has announced. After a power cut or with a full disk, the journal gets
-// that only later, so inherit must be called again when the channel is closed.
+// inherit adopts the open problems that an earlier run of the daemon has announced. After a power cut or with a full disk,
+// the journal gets those only later, so call it again when the returned channel is closed.
 func (l *problemMonitor) inherit() <-chan struct{} {
 	_, grown := l.history.events.List(api.EventQuery{Last: 1}, nil)
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.name && !l.history.handled[p.ID()] })
 	return grown
 }
 
-// absent returns the nodes for whose outages the DC answers, because they cannot announce that these have ended.
+// absent returns the offline nodes, if this one is DC. It announces the end of their outages, because they cannot.
 func (l *problemMonitor) absent(w responsibility) (nodes []string) {
 	for r := range command.Records(l.cib()) {
 		if w == leading && !r.Online && r.Name != l.name {
@@ -160,7 +161,7 @@ func (l *problemMonitor) answerFor(absent []string) {
 	})
 }
 
-// takeOver goes on with problems that the history shows as open, so that they are not announced again.
+// takeOver adopts the open problems in the history for which mine is true, so that they are not announced again.
 func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
 	open := l.withServices(l.history.takeOver(mine))
 	l.mu.Lock()
@@ -168,6 +169,7 @@ func (l *problemMonitor) takeOver(mine func(problem.Problem) bool) {
 	l.book.Adopt(open)
 }
 
+// noteQuorum records whether there is quorum and, if there is no DC of the shared log, which nodes are silent.
 func (l *problemMonitor) noteQuorum(ctx context.Context) {
 	var silent []string
 	quorate := l.view.local.hasQuorum()
@@ -182,7 +184,7 @@ func (l *problemMonitor) noteQuorum(ctx context.Context) {
 	l.silent, l.quorate = silent, l.quorate || quorate
 }
 
-// evaluate judges the cluster, unless the last verdict still holds.
+// evaluate finds the problems in the CIB. It returns last if that is still valid.
 func (l *problemMonitor) evaluate(w responsibility, last verdict) verdict {
 	l.mu.Lock()
 	idle := w == following && !l.book.AwaitsRepair()

@@ -9,12 +9,13 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the part of the heart that answers datagrams. It runs under the heart's lock, and must never wait.
+// This file is the part of the heartbeater that handles incoming datagrams: beats, lease grants and the voters' promises.
+// It runs under the heartbeater's lock, and must never wait.
 
 // reply is the DC's answer to a node's beat.
 type reply struct {
 	to    string
-	grant bool // or else a Hello
+	grant bool // the message is a Grant, and not a Hello
 	lease.Message
 }
 
@@ -64,7 +65,7 @@ func senderOf(m lease.Message) string {
 	return ""
 }
 
-// fromDC says whether only a DC sends a message. The only voter has no DC but itself.
+// fromDC reports whether only a DC sends a message. The only voter has no DC but itself.
 func fromDC(m lease.Message) bool {
 	switch m.(type) {
 	case lease.Grant, lease.Hello:
@@ -73,6 +74,7 @@ func fromDC(m lease.Message) bool {
 	return false
 }
 
+// take handles one message of the lease protocol.
 func (h *heartbeater) take(m lease.Message) {
 	switch m := m.(type) {
 	case lease.Beat:
@@ -101,7 +103,7 @@ func (h *heartbeater) take(m lease.Message) {
 	}
 }
 
-// learnAnswered tells the detector when the former DC lost its lease, if enough voters have said when they last answered it.
+// learnAnswered passes to the detector when the former DC lost its lease, if enough voters have reported when they last answered it.
 func (h *heartbeater) learnAnswered() {
 	if h.detector == nil {
 		return

@@ -9,7 +9,7 @@ import (
 	"systole/crm/lease"
 )
 
-// outbox keeps what a heart sends.
+// outbox keeps what a heartbeater sends.
 type outbox struct {
 	transport.Fabric
 	sent []lease.Message
@@ -21,7 +21,7 @@ func (o *outbox) Send(_ string, _ transport.Channel, payload []byte) error {
 	return err
 }
 
-// answers returns what a heart sends when messages arrive together. The caller holds its lock.
+// answers returns what a heartbeater sends when messages arrive together. The caller holds its lock.
 func (h *heartbeater) answers(from string, messages ...lease.Message) []lease.Message {
 	o := &outbox{Fabric: h.fabric}
 	var all []transport.Datagram

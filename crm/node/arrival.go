@@ -30,12 +30,12 @@ type announcer struct {
 	rules  rules
 }
 
-// announce tells the target of a live migration what is about to arrive, and repeats that until the target has
+// announce sends the target of a live migration what is about to arrive, and repeats that until the target has
 // confirmed it. If it returns an error, the migration must not begin.
 func (a announcer) announce(ctx context.Context, o executor.Order) error {
 	target := o.Op.Meta["migrate_target"]
 	if len(a.fabric.Peer(target).Links) == 0 || a.rules.unannounced {
-		return nil // no daemon runs there that could be told
+		return nil // no daemon runs there that could be notified
 	}
 	m := arrivalMessage{Op: o.Op, StopTimeout: o.StopTimeout}
 	attempt := func() error {

@@ -70,23 +70,24 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 }
 
 const (
-	pathAttribute  = "/rpc/attribute"  // ?user=NAME and attrWish, answered with attrOutcome
+	pathAttribute  = "/rpc/attribute"  // ?user=NAME and attrRequest, answered with attrOutcome
 	pathAttributes = "/rpc/attributes" // answered with what is not in the CIB
 )
 
-// attrRequest is an update, with the value that the asking node has read in the CIB.
+// attrRequest is an update, with the value that the asking node has read in the CIB. Has is false if there is none.
 type attrRequest struct {
 	Update  attrs.Update
 	Current string
 	Has     bool
 }
 
-// attrOutcome says what the asking node must commit. It does that itself, so that the history has its user's name.
+// attrOutcome has the change that the asking node must commit itself, so that the history has its user's name, or an error.
 type attrOutcome struct {
 	Commit  *attrs.Change
 	Invalid string
 }
 
+// apply passes an update to this node's table.
 func (a *attributes) apply(w attrRequest) attrOutcome {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,17 +129,12 @@ func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []at
 	if node == "" {
 		owners = a.gateway.members()
 	}
-	answers := make([][]attrs.Change, len(owners))
-	var asking sync.WaitGroup
-	for i, owner := range owners {
-		asking.Go(func() {
-			var kept []attrs.Change
-			if a.askOwner(ctx, owner, pathAttributes, struct{}{}, &kept) {
-				answers[i] = slices.DeleteFunc(kept, func(c attrs.Change) bool { return c.Node != owner })
-			}
-		})
-	}
-	asking.Wait()
+	answers := api.FromAll(owners, func(owner string) (kept []attrs.Change) {
+		if !a.askOwner(ctx, owner, pathAttributes, struct{}{}, &kept) {
+			return nil
+		}
+		return slices.DeleteFunc(kept, func(c attrs.Change) bool { return c.Node != owner })
+	})
 	return slices.Concat(answers...)
 }
 

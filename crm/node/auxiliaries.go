@@ -9,8 +9,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the part of the heart that keeps auxiliaries serving while their pair has no DC (rules A2, A3 and A7 in
-// crm/control/pair/DESIGN.md). It runs under the heart's lock, and must never wait.
+// This file extends the leases of auxiliaries, the nodes without a vote beside a pair, while the pair has no DC (rules A2,
+// A3 and A7 in crm/control/pair/DESIGN.md). It runs under the heartbeater's lock, and must never wait.
 
 // prolong answers the beat of an auxiliary if no DC can.
 func (h *heartbeater) prolong(b lease.Beat) {
@@ -26,13 +26,13 @@ func (h *heartbeater) prolong(b lease.Beat) {
 	}
 }
 
-// intactNodes is the answer of [controller.Intact] for one CIB.
+// intactNodes caches the result of [controller.Intact] for one CIB: the auxiliaries from which no DC has moved anything.
 type intactNodes struct {
 	of    *cib.CIB
 	names []string
 }
 
-// mayResume says whether an auxiliary may go on after a gap in its lease. Only a branch is sure to have the whole log.
+// mayResume reports whether an auxiliary may go on after a gap in its lease. Only a branch is sure to have the whole log.
 func (h *heartbeater) mayResume(auxiliary string) bool {
 	snap := h.store.Snapshot()
 	if !snap.Apart {
@@ -44,7 +44,8 @@ func (h *heartbeater) mayResume(auxiliary string) bool {
 	return slices.Contains(h.intact.names, auxiliary)
 }
 
-// allowForProlonging makes the detector wait anew for the auxiliaries if the DC lease may have had a gap since the last call.
+// allowForProlonging restarts the detector's timers for the auxiliaries if the DC lease may have had a gap since the last
+// call, because the peer may have extended their leases in that gap.
 func (h *heartbeater) allowForProlonging() {
 	end := h.store.LeaseEnd(h.term) // before the clock is read, or a pause between the two could hide a gap
 	now := h.clock()

@@ -10,8 +10,7 @@ import (
 	"systole/resources"
 )
 
-// backend answers the requests of the API on this node; each part answers those about its own state. If only the DC can answer, it passes the request on to the
-// DC's API.
+// backend implements the API on this node by embedding the parts that answer it. They forward to the DC where needed.
 type backend struct {
 	*attributes
 	*history
@@ -26,7 +25,7 @@ type backend struct {
 
 var _ api.Backend = backend{}
 
-// failed turns an error of the CIB into one of the API.
+// failed turns an error of the CIB into one of the API. nil stays nil.
 func failed(err error) error {
 	if err == nil {
 		return nil

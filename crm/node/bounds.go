@@ -13,7 +13,7 @@ import (
 	"systole/crm/isotime"
 )
 
-// This file has the checks of a change that the node makes before it proposes it.
+// This file refuses configuration changes that are too large or unsafe, before the node proposes them.
 
 // smallChange is the size in bytes up to which a change is not checked against the limits. It cannot exceed them, and
 // checking takes longer the larger the configuration is.

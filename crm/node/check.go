@@ -16,7 +16,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file finds out whether orders can reach a node and its results can reach the DC (rule W2 in crm/lease/DESIGN.md).
+// This file tests the TCP path between the DC and a node in both directions. Beats use UDP, so a node can seem alive
+// although no order reaches it (rule W2 in crm/lease/DESIGN.md).
 
 const pathCheck = "/rpc/check"
 
@@ -81,7 +82,7 @@ func (c *checker) noteFailure(node string) {
 	c.failed[node] = true
 }
 
-// suspects says whether requests to a node fail or are slow.
+// suspects reports whether requests to a node fail or are slow.
 func (c *checker) suspects(node string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +94,7 @@ func (c *checker) suspects(node string) bool {
 	return c.failed[node]
 }
 
-// unreached says whether this node doubts that it reaches the DC. A failure with an earlier DC counts until something succeeds.
+// unreached reports whether requests to the DC fail or are slow. A failure with an earlier DC counts until one succeeds.
 func (c *checker) unreached(dc string) bool {
 	c.mu.Lock()
 	last := c.last
@@ -126,7 +127,7 @@ func (c *checker) check(ctx context.Context, node string, within time.Duration) 
 	return a, lease.NoTrouble
 }
 
-// exchange sends one checkMessage over a new stream. An older release does not know the request; that it says so is enough.
+// exchange sends one checkMessage over a new stream. An HTTP error, as from an older release, counts as success.
 func (c *checker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
 	end := c.begin(node)
 	defer func() { end(err) }()

@@ -13,7 +13,8 @@ import (
 	"systole/resources/executor"
 )
 
-// This file keeps the DC from planning with a check's result from before an outage (DESIGN.md, "Checks").
+// This file refreshes the node attributes in which health-check agents keep their results. An agent cannot write them
+// without a DC, and the next DC would otherwise start a virtual IP where the check passed before the outage.
 
 // checkResults writes the attributes that checks could not write, because there was no DC or no daemon.
 type checkResults struct {
@@ -39,13 +40,13 @@ func resultAttribute(op resources.Op) string {
 	return ""
 }
 
-// writeBefore returns when the log has the attributes that must precede a batch of results.
+// writeBefore commits the latest values of the attributes that a batch of results makes outdated.
 func (c *checkResults) writeBefore(ctx context.Context, batch []executor.Report) error {
 	names := c.outdatedBy(batch)
 	if len(names) == 0 {
 		return nil
 	}
-	if err := c.write(ctx, nil); err != nil { // waits for a DC, while the values may still change
+	if err := c.write(ctx, nil); err != nil { // an empty write waits for a DC, so the values are read after that
 		return err
 	}
 	var changes []command.AttrChange

@@ -86,7 +86,7 @@ type world struct {
 	slow   time.Duration              // every start and stop takes this long
 	failOn map[string]resources.Code  // "start r a" → code
 	reason string                     // what these calls say
-	hang   string                     // the call that only its time-out ends
+	hang   string                     // the call that only its timeout ends
 	works  map[string]time.Duration   // how long a call takes that shows progress meanwhile
 	meta   string                     // metadata of every agent
 	login  func(fencing.Call) error   // whether the fence device lets its agent in; may be nil

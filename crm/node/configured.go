@@ -17,8 +17,8 @@ import (
 	"systole/resources"
 )
 
-// configCache shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
-// times a second, so the view is made only when the configuration has changed. The zero value is ready.
+// configCache answers questions about the configuration from one shared view, which is rebuilt only after a change. Orders,
+// beats and the enforcer ask about many resources many times a second. The zero value is ready.
 type configCache struct {
 	mu       sync.Mutex // guards the rest: a view belongs to one goroutine at a time
 	view     *effective.View
@@ -29,7 +29,7 @@ type configCache struct {
 	rideOuts map[division.Layout]lease.Reprieve
 }
 
-// with lends the view of a CIB to a function that does not block.
+// with calls use, which must not block, with the view of c under the lock.
 func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -42,7 +42,7 @@ func (k *configCache) with(c *cib.CIB, use func(*effective.View)) {
 	use(k.view)
 }
 
-// followEdition discards the view when the nodes have come to know other servers.
+// followEdition discards the view when the cluster's edition of the agent kinds (crm/control/risk) has changed.
 func (k *configCache) followEdition(root *cib.Element) {
 	if root == k.root {
 		return
@@ -82,7 +82,7 @@ func (k *configCache) maxStartTime(c *cib.CIB, node, instance string) (limit tim
 	return limit
 }
 
-// isManaged says whether the cluster may start and stop an instance. One that is no longer configured is managed: it will be stopped.
+// isManaged reports whether the cluster may start and stop an instance. One that is no longer configured is managed: it will be stopped.
 func (k *configCache) isManaged(c *cib.CIB, instance string) (managed bool) {
 	k.with(c, func(v *effective.View) {
 		var known bool
@@ -96,7 +96,7 @@ func (k *configCache) isManaged(c *cib.CIB, instance string) (managed bool) {
 	return managed
 }
 
-// inMaintenance says whether a node is in maintenance.
+// inMaintenance reports whether a node is in maintenance.
 func (k *configCache) inMaintenance(c *cib.CIB, node string) (in bool) {
 	k.with(c, func(v *effective.View) { in = effective.InMaintenance(v.Node(node)) })
 	return in

@@ -17,8 +17,8 @@ import (
 	"systole/resources"
 )
 
-// This file brings the DC's orders to the nodes. What waits for a node goes in one message. The node then carries it out together, and the
-// results come together too: each entry in the log costs every node of the cluster more than the operation itself.
+// This file sends the DC's orders to the nodes, and repeats them until they are accepted. All orders that wait for a node
+// go in one message, so that their results come together too: a log entry costs more than a quick operation.
 
 // dispatcher delivers the orders of the present term. Only the driver's goroutine calls begin, order, withdraw and recall.
 type dispatcher struct {
@@ -34,7 +34,7 @@ type dispatcher struct {
 	term    context.Context
 	routes  map[string]*route // by node
 	sending chan struct{}     // has one item for each message with orders that is on its way
-	loads   sync.Map          // node → toldLoad
+	loads   sync.Map          // node → reportedLoad
 	wait    sync.WaitGroup
 }
 
@@ -45,13 +45,13 @@ type route struct {
 	validFrom atomic.Int64 // the orders of earlier transitions are withdrawn
 }
 
-// withdraws says whether an order must not be sent any more. One that may have arrived cannot be taken back.
+// withdraws reports whether an order must not be sent any more. One that may have arrived cannot be taken back.
 func (r *route) withdraws(p *pendingOrder) bool {
 	outdated := int64(p.Transition) < r.validFrom.Load()
 	return outdated && p.dependsOnWhatRuns() && !p.unanswered
 }
 
-// dependsOnWhatRuns says whether an order can go wrong if the node has stopped a resource since it was planned.
+// dependsOnWhatRuns reports whether an order can go wrong if the node has stopped a resource since it was planned.
 func (m orderMessage) dependsOnWhatRuns() bool {
 	switch m.Op.Action {
 	case resources.ActionStop, resources.ActionNotify, resources.ActionCancel:
@@ -63,7 +63,7 @@ func (m orderMessage) dependsOnWhatRuns() bool {
 // pendingOrder is an order that a node has neither accepted nor refused for good.
 type pendingOrder struct {
 	orderMessage
-	losses     int       // of the node, when the order was planned; see relyOn
+	losses     int       // how often the node had been lost when the order was planned; see relyOn
 	deadline   time.Time // set with the first attempt
 	unanswered bool      // an attempt had no answer, so the node may have the order
 }
@@ -119,7 +119,7 @@ func (c *dispatcher) routeTo(node string) *route {
 }
 
 // deliver sends a node its orders again and again until it accepts them or refuses them for good. It ends when the node is
-// lost or this node is no longer DC; then the controller need not be told.
+// lost or this node is no longer DC; then the controller need not be notified.
 func (c *dispatcher) deliver(ctx context.Context, node string, r *route) {
 	for left := range r.waiting.Batches(ctx) {
 		for ctx.Err() == nil {
@@ -140,7 +140,7 @@ func (c *dispatcher) deliver(ctx context.Context, node string, r *route) {
 	}
 }
 
-// dropWithdrawn tells the controller which orders are withdrawn, and returns the others.
+// dropWithdrawn reports to the controller which orders are withdrawn, and returns the others.
 func (c *dispatcher) dropWithdrawn(r *route, orders []*pendingOrder) (valid []*pendingOrder) {
 	for _, p := range orders {
 		if r.withdraws(p) {
@@ -246,7 +246,7 @@ func (c *dispatcher) sendOrders(ctx context.Context, node string, messages []ord
 	return a, nil
 }
 
-// noteLoad tells the controller how busy a node is, if that has changed.
+// noteLoad reports to the controller how busy a node is, if that has changed.
 func (c *dispatcher) noteLoad(node string, l controller.Load) {
 	now := time.Now()
 	old, _ := c.loads.Load(node)
@@ -257,7 +257,7 @@ func (c *dispatcher) noteLoad(node string, l controller.Load) {
 	c.post(controller.NodeLoad{Node: node, Load: l})
 }
 
-// reportedLoad is what the controller was last told about a node's load, and when.
+// reportedLoad is the load of a node that was last reported to the controller, and when.
 type reportedLoad struct {
 	controller.Load
 	at time.Time

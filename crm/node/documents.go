@@ -47,7 +47,7 @@ func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	})
 }
 
-// large says whether the histories in a CIB take more than about a megabyte.
+// large reports whether the histories in a CIB take more than about a megabyte.
 func large(c *cib.CIB) bool {
 	histories := 0
 	for r := range command.Records(c) {
@@ -108,6 +108,7 @@ func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBRep
 	return api.CIBReply{XML: part.String(), Version: s.CIB.Version().String(), Index: s.Index, Linearizable: linearizable}
 }
 
+// Propose implements api.Backend. It checks a change of the CIB, and commits it unless it is a dry run.
 func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
 	e, err := d.change(ctx, p)
 	if err != nil {

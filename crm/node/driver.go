@@ -90,7 +90,7 @@ func (d *driver) run(ctx context.Context) {
 	}
 }
 
-// followsChange says that the controller must first see the newest CIB: that with its own proposal, or with a node's earlier results.
+// followsChange reports whether the controller must get the newest CIB before this event, which refers to its content.
 func followsChange(e controller.Event) bool {
 	proposed, _ := e.(controller.Proposed)
 	_, answered := e.(controller.Answered)
@@ -127,7 +127,7 @@ const branchEnded = "the branch has ended"
 
 // step hands one event to the controller and carries out its effects, in order.
 func (d *driver) step(e controller.Event) {
-	if d.end != nil && d.apart && !d.store.DC().Apart { // the heart says so too, but the log's CIB may come first
+	if d.end != nil && d.apart && !d.store.DC().Apart { // the heartbeater says so too, but the log's CIB may come first
 		d.endTerm(branchEnded)
 		d.step(controller.Deposed{Cause: branchEnded})
 		if _, elected := e.(controller.Elected); elected {
@@ -258,7 +258,7 @@ func together(batch []controller.Propose) (p controller.Propose, ids []int) {
 	return p, ids
 }
 
-// madeAlready says whether a change was refused only because it was made already.
+// madeAlready reports whether a change was refused only because it was made already.
 func madeAlready(ch controller.Change, err error) bool {
 	switch ch.(type) {
 	case controller.ForgetHistory, controller.ForgetFailures, controller.NodeState:

@@ -11,19 +11,20 @@ import (
 	"systole/crm/control/risk"
 )
 
-// This file keeps the nodes' editions of the known servers in the CIB (crm/control/risk/DESIGN.md).
+// This file records in the CIB which version (edition) of the agent tables in crm/control/risk this release has, and
+// deletes the record of a node that was downgraded. The cluster goes by the oldest edition, so that all nodes agree.
 
 // renewsWithin is how long a node that has joined may take to record its edition, before it counts as downgraded.
 const renewsWithin = 10 * time.Second
 
-// editions belongs to the goroutine of keepEditions.
+// editions is the state of keepEditions.
 type editions struct {
 	name        string
 	incarnation uint64
-	// stale has since when each online node has had the record of an earlier run.
-	stale map[string]time.Time
+	stale       map[string]time.Time // by node: since when its record has been that of an earlier run
 }
 
+// keepEditions corrects the records whenever the CIB changes, until ctx is done.
 func (n *Node) keepEditions(ctx context.Context) {
 	e := editions{name: n.name, incarnation: n.incarnation}
 	for ctx.Err() == nil {
@@ -32,7 +33,7 @@ func (n *Node) keepEditions(ctx context.Context) {
 		if change != nil {
 			entry := n.gateway.entry(command.KindNode)
 			entry.Node = change
-			_, _ = n.gateway.propose(ctx, entry) // the next turn sees what has come of it
+			_, _ = n.gateway.propose(ctx, entry) // after an error the next round tries again
 		}
 		if change != nil || len(e.stale) > 0 {
 			wake.Sleep(ctx, sampleInterval)

@@ -29,7 +29,7 @@ type history struct {
 	events  *events.Recorder
 	gateway *gateway
 	pending *wake.Queue[command.Told]
-	// late are announcements of problems that only this node's journal has so far. Only the lookout's goroutine uses them.
+	// late are announcements of problems that only this node's journal has so far. Only the problem monitor's goroutine uses them.
 	late []command.Told
 	// handled has the IDs of the problems that this run has announced or taken over as its own. The same goroutine uses it.
 	handled map[string]bool
@@ -38,7 +38,7 @@ type history struct {
 // maxPendingEvents is how many events may wait for the log. If more come, they are dropped.
 const maxPendingEvents = 100
 
-// recordEvent has an event of the DC written into the log, for "crm history events". It never waits.
+// recordEvent queues an event of the DC for the log, for "crm history events". It never waits.
 func (h *history) recordEvent(t command.Told) {
 	if h.pending.Len() < maxPendingEvents {
 		h.pending.Post(t)
@@ -63,7 +63,8 @@ func (h *history) write(ctx context.Context, batch []command.Told) bool {
 	return err == nil
 }
 
-// announce makes events of problems. What the log cannot take is noted on this node at once, and handed in by a later call.
+// announce records changed problems as events. If the log cannot take them, they go to this node's journal at once, and a
+// later call commits them.
 func (h *history) announce(ctx context.Context, changes []problem.Problem, quorate bool) {
 	var batch []command.Told
 	for _, p := range changes {
@@ -79,8 +80,8 @@ func (h *history) announce(ctx context.Context, changes []problem.Problem, quora
 	}
 }
 
-// takeOver returns those of the open problems that this node answers for from now on. An earlier run of the daemon may have
-// announced its own without quorum, so they are handed in once more.
+// takeOver returns the open problems for which mine is true. It queues this node's own for the log once more, because an
+// earlier run of the daemon may have announced them without quorum.
 func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Problem) {
 	h.events.CatchUp()
 	for _, t := range h.events.Unresolved() {
@@ -95,8 +96,7 @@ func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Prob
 	return open
 }
 
-// writePending commits these events. Nothing else waits for that. What this node cannot commit, because it is no
-// longer DC, is lost.
+// writePending commits the queued events. Those that this node cannot commit, because it is no longer DC, are lost.
 func (h *history) writePending(ctx context.Context) {
 	for batch := range h.pending.Batches(ctx) {
 		e := h.gateway.entry(command.KindTold)

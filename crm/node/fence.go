@@ -23,8 +23,8 @@ import (
 	"systole/resources"
 )
 
-// This file carries out a fencing for the DC: it runs the fence device here, or on another node that can. The target
-// itself runs a device only to get its disks back.
+// This file carries out a fencing: it runs the fence device here or on another node, or else waits for the target's
+// watchdog. The target itself runs a device only to get its disks back.
 
 // byWatchdog appears in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
@@ -87,7 +87,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
-	heard = heard && !f.mode().Disconnected // the two part a moment before the last pulse is too old
+	heard = heard && !f.mode().Disconnected // the two part a moment before the last heartbeat is too old
 	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
 	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // before the watchdog too
 		err = cmp.Or(r.Recheck(ctx), err)
@@ -122,12 +122,12 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	return done, delegate
 }
 
-// askedByUser says whether "crm node fence" has marked a node.
+// askedByUser reports whether "crm node fence" has marked a node.
 func askedByUser(r command.NodeRecord) bool {
 	return r.FenceRequest() != "" && r.Attribute(command.AttrTerminateFor) == ""
 }
 
-// whyCancelled says why the cluster has called a fencing off. boot and heard are what the partner knew of the target when it began.
+// whyCancelled says why the cluster has called a fencing off. boot and heard describe the target when the fencing began.
 func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, heard bool) fencing.Cancelled {
 	why := "the state of the cluster changed"
 	switch newest, lately := f.proofs.Heard(target); {
@@ -144,7 +144,7 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 // writeDeferredEvents writes the events of cancelled fencings and of hiccups. Each waits for a DC, because there is usually none at that moment.
 func (f *fences) writeDeferredEvents(ctx context.Context) {
 	for batch := range f.deferredEvents.Batches(ctx) {
-		deadline := f.clock() + f.timing.Patience // what a branch takes stays on this node
+		deadline := f.clock() + f.timing.Patience // an event on a branch would stay on this node
 		wake.Until(ctx, f.timing.Beat, func() bool { return !f.mode().Disconnected || f.clock() > deadline })
 		e := f.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, batch
@@ -225,7 +225,8 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 	return tried, ""
 }
 
-// forDC runs a device for the DC. If that is the target, and no other DC can be elected without it, only this node learns of the success.
+// forDC runs a device at the DC's request. If the DC is the target and this node's peer, this node also records the proof,
+// because nobody else will learn of the success.
 func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result {
 	if !f.mode().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
 		return f.here(ctx, call)

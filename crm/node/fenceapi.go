@@ -35,7 +35,7 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
 }
 
-// awaitsProof says that a node is the peer of a pair that waits, so there is no other DC to ask.
+// awaitsProof reports whether a node is the peer of a pair that waits, so there is no other DC to ask.
 func (f *fences) awaitsProof(node string) bool {
 	r := f.mode()
 	_, heard := f.proofs.Heard(node)
@@ -58,7 +58,8 @@ func (f *fences) fencePeer(ctx context.Context, r api.FenceRequest) (api.FenceEv
 	return e, failed(f.proofs.AwaitAlone(ctx))
 }
 
-// correction checks that of a request. It is for root only, because a changed address gets the device's secrets.
+// correction validates a request's one-time override of device parameters. Only root may make one, because a changed
+// address would get the device's secrets.
 func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.Correction, err error) {
 	if r.Correction == nil {
 		return c, nil
@@ -85,6 +86,7 @@ func (f *fences) tolerated(r api.FenceRequest) (api.FenceEvent, bool) {
 	return api.FenceEvent{}, false
 }
 
+// fenceOnRequest fences a node for a user, and records the request and any failure as events.
 func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correction fencing.Correction) (api.FenceEvent, error) {
 	user := api.PeerFrom(ctx).User
 	f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))

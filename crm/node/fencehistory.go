@@ -14,11 +14,11 @@ import (
 	"systole/resources"
 )
 
-// This file sees to it that a fencing which has worked is on record, although its target is back early or the DC changes.
+// This file keeps successful fencings on record: when the target reboots before the agent has finished, and, by copying the
+// fencing history to all nodes, when the DC changes.
 
-// runToCompletion runs a device once. A virtual machine can be back before the agent has finished, which calls the fencing off. If the peer
-// was running when the device was asked, and has rebooted, the agent may still answer. It is not run again, and its word proves
-// nothing about the new boot (rule P3).
+// runToCompletion runs a device once. If the peer of a pair reboots so quickly that its return cancels ctx, the agent still
+// gets time to finish, and its success is recorded as an event. That is no proof about the new boot (rule P3).
 func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resources.Result {
 	boot, running := f.proofs.Heard(call.Target)
 	if !running || call.Action != call.Device.Action("reboot") || ctx.Err() != nil {
@@ -51,7 +51,7 @@ func (f *fences) runToCompletion(ctx context.Context, call fencing.Call) resourc
 
 const pathFenceHistory = "/rpc/fence-history"
 
-// historyVersion is a run of another node's daemon, and the edition of the history that it has got.
+// historyVersion says which version of the history a run of another node's daemon has received.
 type historyVersion struct {
 	incarnation uint64
 	edition     int

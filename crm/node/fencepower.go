@@ -16,7 +16,7 @@ import (
 // answersWithin is how long a running node may take to answer an empty request.
 const answersWithin = 3 * time.Second
 
-// Answers says whether another node's daemon answers a request now.
+// Answers reports whether another node's daemon answers a request now.
 func (n *Node) Answers(ctx context.Context, node string) bool {
 	return n.api.fences.answers(ctx, node, answersWithin)
 }
@@ -27,7 +27,7 @@ func (f *fences) answers(ctx context.Context, node string, within time.Duration)
 	return f.peers.call(ctx, node, "/rpc/done", struct{}{}, nil) == nil // every release answers it
 }
 
-// refute says whether a node that a device has just reported as off is running, and records that misreport.
+// refute reports whether a node that a device has just reported as off is running, and records that misreport.
 func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 	if !f.stillAnswers(ctx, call.Target) {
 		return false
@@ -43,7 +43,7 @@ func (f *fences) refute(ctx context.Context, call fencing.Call) bool {
 	return true
 }
 
-// stillAnswers is for a fencing, so it does not wait for a node that is known to be silent.
+// stillAnswers reports whether a node answers a request. It delays a fencing, so it skips a node known to be silent.
 func (f *fences) stillAnswers(ctx context.Context, node string) bool {
 	silent := f.heartbeater.misses(node)
 	if f.mode().Needs(node) {

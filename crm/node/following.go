@@ -11,8 +11,8 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the part of the heart that finds out, while this node leads, whether the others follow it: whether they take
-// its log and its orders. lease.Health decides. It runs under the heart's lock, and must never wait.
+// This file is the part of the heartbeater that checks, while this node leads, whether the others take its log and its
+// orders. lease.Health decides. It runs under the heartbeater's lock, and must never wait.
 
 // checkHealth hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
 // leader that cannot commit never becomes DC, and must still step down.
@@ -64,7 +64,7 @@ func (h *heartbeater) check(node string) {
 	})
 }
 
-// updateHealth tells the detector how a node stands, before the detector gets its beat.
+// updateHealth passes a beat to lease.Health, and its verdict to the detector. Call it before the detector gets the beat.
 func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
 	if h.health == nil || b.Node == h.name {
 		return
@@ -80,7 +80,7 @@ func (h *heartbeater) updateHealth(now time.Duration, b lease.Beat) {
 	h.detector.Stands(b.Node, h.health.Standing(now, b.Node))
 }
 
-// postConditions tells the controller what has changed about the nodes' leases and disks.
+// postConditions reports to the controller what has changed about the nodes' leases and disks.
 func (h *heartbeater) postConditions(now time.Duration) {
 	for _, name := range h.nodes {
 		condition := h.detector.Condition(now, name)
@@ -117,7 +117,7 @@ func (h *heartbeater) fault(node string) (string, time.Duration) {
 	return fmt.Sprintf(faultTexts[kind], node, h.name, cmp.Or(port, "7737"), addr), lasted
 }
 
-// faultTexts are the sentences, with the node, the DC, and the port and address in question.
+// faultTexts are the formats of those sentences. The arguments are the node, the DC, the port and the address.
 var faultTexts = [...]string{
 	lease.Deaf:        "Node %[1]s is sending heartbeats but is not receiving any from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
 	lease.NoDatagrams: "Node %[1]s responds to the DC (%[2]s) over TCP, but not over UDP: is UDP port %[3]s open on both nodes?",

@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// warns says whether the DC's status has a warning with the text, and counts it as a fault.
+// warns reports whether the DC's status has a warning with the text, and counts it as a fault.
 func (c *testCluster) warns(text string) bool {
 	dc := c.dc()
 	if dc == nil {

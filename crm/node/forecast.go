@@ -14,7 +14,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file keeps the failover forecast, so that it is made again only after a change.
+// This file caches the failover forecast (what would happen if a node failed), which is costly to compute.
 
 // forecastEvery is how often at most the DC makes a forecast that nobody has asked for, while nothing is blocked.
 const forecastEvery = 10 * time.Second
@@ -36,7 +36,7 @@ type forecastBasis struct {
 	auxiliaries           int
 }
 
-// get may return an outdated forecast of at most the given age. It never does if that would keep a problem open.
+// get returns the forecast for f. It may return an outdated one up to the given age, unless that shows a blocked failover.
 func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Forecast, outdated bool) {
 	s := f.Status
 	basis := forecastBasis{configuration: s.Source.Child("configuration"), status: s.Source.Child("status"), quorum: s.Quorum}
@@ -83,7 +83,7 @@ func (n *Node) Outage() (o forecast.Outage) {
 	return forecast.Depart(f, forecast.ShutDown, n.name)
 }
 
-// judgeOnce spares the second judgement of a command that has just asked for the problems.
+// judgeOnce is judge, but reuses a result for the same CIB from a moment ago.
 func (l *problemMonitor) judgeOnce(c *cib.CIB) judgement {
 	v := l.recent.Load()
 	if v != nil && v.of == c && !v.outdated && time.Since(v.at) < announceEvery {

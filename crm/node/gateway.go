@@ -129,7 +129,7 @@ func (g *gateway) commit(ctx context.Context, e command.Entry, propose proposeFu
 	return command.Reply{Code: exit.Old, Msg: "the change repeatedly conflicted with other changes to the CIB: try again", Version: g.cib().Version()}, e, nil
 }
 
-// noteIndex notes that this node's users were told that everything up to index is committed.
+// noteIndex records that this node has reported everything up to index as committed, so that later reads include it.
 func (g *gateway) noteIndex(index uint64) {
 	if g.store.DC().Leader == g.name { // it has applied that, and the index of a branch is not one of the log
 		return
@@ -138,7 +138,7 @@ func (g *gateway) noteIndex(index uint64) {
 	}
 }
 
-// caughtUp returns this node's copy of the CIB, with everything that its users were told is committed. If it takes
+// caughtUp returns this node's copy of the CIB, with everything that it has reported as committed. If it takes
 // too long to get that, it returns the copy as it is.
 func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
 	s := g.store.Snapshot()
@@ -273,7 +273,7 @@ func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there f
 	return out, err
 }
 
-// unanswered says whether a request to another node's API has got no answer, not even a refusal.
+// unanswered reports whether a request to another node's API has got no answer, not even a refusal.
 func unanswered(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && e.Code == api.CodeNotConnected || errors.Is(err, context.DeadlineExceeded)

@@ -7,17 +7,20 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/consensus/wake"
+	"systole/crm/control/division"
 	"systole/crm/control/pair"
 	"systole/crm/control/risk"
+	"systole/crm/effective"
 	"systole/crm/lease"
 	"systole/crm/node/leaseholder"
 	"systole/resources"
 	"systole/resources/executor"
 )
 
-// This file connects crm/node/leaseholder, which has the node lease and its end, with the configuration and the CIB.
+// This file connects crm/node/leaseholder, which stops the resources when the lease ends, with the node's Config and the
+// CIB. From the CIB it derives the give-up bound (how long those stops may take) and the ride-out (the delay before them).
 
-// permit is the part of the configuration that crm/node/leaseholder needs.
+// permit returns the part of the configuration that crm/node/leaseholder needs.
 func (c *Config) permit() leaseholder.Config {
 	return leaseholder.Config{
 		Node: c.Name, Timing: c.Timing, Clock: c.Clock, Log: c.Log, Guard: c.Guard, Store: c.Right, Note: c.Deputy, Ending: c.Ending,
@@ -36,14 +39,14 @@ func (c *Config) guarded(id resources.AgentID) bool {
 	return risk.Of(id) == risk.Address && c.harmless(id)
 }
 
-// StandIn is what a deputy does when its daemon is dead ([leaseholder.RunDeputy]). Of c it needs Name, Timing, Clock, Log, Right,
-// Deputy, Harmless, and what belongs to the executor.
+// RunDeputy stops the resources of a dead daemon; see [leaseholder.RunDeputy]. Of c it needs Name, Timing, Clock, Log,
+// Right, Deputy, Harmless, and the executor's fields.
 func StandIn(ctx context.Context, c Config) error {
 	c.Guard, c.Ending, c.Suicide = nil, nil, nil
 	return leaseholder.RunDeputy(ctx, c.permit(), c.executor())
 }
 
-// bound connects the keeper's give-up bound with what the CIB says about it.
+// bound connects the enforcer's give-up bound with what the CIB says about it.
 type bound struct {
 	name        string
 	incarnation uint64
@@ -57,13 +60,13 @@ type bound struct {
 	enforcer  *leaseholder.Enforcer
 	config    *configCache
 	departure *departure
-	beatNow   chan struct{} // tells the heart to send a beat at once
+	beatNow   chan struct{} // makes the heartbeater send a beat at once
 }
 
 // giveUp returns the bound to promise. It may take long.
 func (b *bound) giveUp() time.Duration { return b.enforcer.GiveUp(b.facts) }
 
-// facts is what the keeper must know for the give-up bound.
+// facts is what the enforcer must know for the give-up bound.
 func (b *bound) facts() leaseholder.Facts {
 	snap, voters := b.store.Snapshot(), b.store.Voters()
 	c := snap.CIB
@@ -76,7 +79,7 @@ func (b *bound) facts() leaseholder.Facts {
 	}
 }
 
-// budget is zero unless this node is in a pair that has takeover-deadline.
+// budget returns the split of takeover-deadline. It is zero unless this node is in a pair that has the option.
 func (b *bound) budget(c *cib.CIB) pair.Budget {
 	if !b.mode().KeepsRunning {
 		return pair.Budget{}
@@ -84,11 +87,52 @@ func (b *bound) budget(c *cib.CIB) pair.Budget {
 	return pair.ReadBudget(b.timing, optionsOf(c))
 }
 
-// covers says whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
+// covers reports whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
 func (b *bound) covers(op resources.Op) bool {
 	if optionsOf(b.cib()).Fencing() || b.enforcer.Covers(op, time.Now().Add(orderRetryFor), b.facts) {
 		return true
 	}
 	wake.Nudge(b.beatNow)
 	return false
+}
+
+// requestRideOut makes the next beats ask for the ride-out of the newest CIB. It may take long. It does nothing while a
+// machine of a pair is cut off, because the peer goes by the shared log.
+func (b *bound) requestRideOut() {
+	snap := b.store.Snapshot()
+	mode := b.mode()
+	if mode.Disconnected {
+		return
+	}
+	layout := division.Majority
+	if mode.KeepsRunning {
+		layout = division.Pair
+	}
+	var rideOut lease.Reprieve
+	// The DC is about to give such a node up. A ride-out after that would only delay the failover.
+	diskFailed := b.store.RefusesLog() || b.store.StalledAlone() > lease.StallPatience-3*sampleInterval
+	spent := diskFailed && layout == division.Majority
+	if command.AllRideOut(snap.CIB) && !spent {
+		rideOut = b.config.rideOut(snap.CIB, layout)
+	}
+	b.permit.Request(b.budget(snap.CIB).Shorten(rideOut), snap.Logged)
+	b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)
+}
+
+// deferrable returns the resources whose stop may wait for a DC. Only an auxiliary of a pair has any.
+func (b *bound) deferrable(c *cib.CIB) (ids lease.Primitives) {
+	if b.store.IsAuxiliary(b.name) && len(b.store.Voters()) <= pairSize {
+		b.config.with(c, func(v *effective.View) { ids = division.Deferrable(v, b.harmless) })
+	}
+	return ids
+}
+
+// LinkTimeout returns how long an address's link may be down before that is a failure: the ride-out if data is tied to it.
+func (n *Node) LinkPatience(resource string) (span time.Duration) {
+	n.intake.config.with(n.lastKnown(), func(v *effective.View) {
+		if division.TiedToData(v)[resource] {
+			span = n.permit.RideOut()
+		}
+	})
+	return span
 }

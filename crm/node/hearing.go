@@ -9,25 +9,26 @@ import (
 	"systole/crm/lease"
 )
 
-// This file tells others what the DC hears. It reads only what the heart has published, so it needs no lock.
+// This file lets other parts read what the DC knows from the nodes' beats. The heartbeater publishes it atomically, so no
+// lock is needed.
 
 // beatInfo is what the DC knows about a node from its beats.
 type beatInfo struct {
 	age         time.Duration // since the last sign of life
 	applied     uint64        // log index of its CIB
 	incarnation uint64        // run of its daemon
-	beat        uint64        // sequence of the newest
+	beat        uint64        // the sequence number of its newest beat
 	losses      int           // how often it was lost in this term
 	restart     bool          // it asks for a restart grant
-	stalled     bool          // its disk
+	stalled     bool          // a write to its disk hangs
 }
 
-// beatInfos has the hearing of each node. The heart writes it, and other parts read it.
+// beatInfos has the beatInfo of each node.
 type beatInfos struct {
 	atomic.Pointer[map[string]beatInfo]
 }
 
-// all returns nil before the first term as DC.
+// all returns the map by node name; nil before the first term as DC.
 func (h *beatInfos) all() map[string]beatInfo {
 	if m := h.Load(); m != nil {
 		return *m
@@ -35,7 +36,7 @@ func (h *beatInfos) all() map[string]beatInfo {
 	return nil
 }
 
-// ages has the time since the last sign of life of each node. A beat is none if its node does not hear the DC, or does not work.
+// ages returns the time since each node's last sign of life. A beat from a node that is deaf or broken does not count.
 func (h *beatInfos) ages() map[string]time.Duration {
 	ages := map[string]time.Duration{}
 	for name, of := range h.all() {
@@ -63,7 +64,7 @@ func (h *heartbeater) survey(ask []string) controller.Hearing {
 	return found
 }
 
-// misses says whether this node is DC and has had no sign of life from a node for detect-within.
+// misses reports whether this node is DC and has had no sign of life from a node for detect-within.
 func (h *heartbeater) misses(node string) bool {
 	age, heard := h.heard.ages()[node]
 	return h.heard.Load() != nil && (!heard || age >= h.timing.DetectWithin)

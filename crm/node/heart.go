@@ -23,12 +23,11 @@ import (
 	"systole/crm/options"
 )
 
-// heartbeater sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
-// others. The DC also finds lost nodes here. Nothing in this file may ever wait, because a late beat can cost a node
-// its services.
+// heartbeater sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the others.
+// The DC also finds lost nodes here. Nothing in this file may ever wait, because a late beat can cost a node its services.
 //
-// Three goroutines call it and do the work themselves, under its lock: the Fabric's reader, the alarm, and its own. Handing
-// the work to one goroutine would be simpler, but waking it dozens of times a second costs more than the work.
+// Three goroutines do its work, under its lock: the Fabric's reader, the alarm, and run. Handing the work to one goroutine
+// would be simpler, but waking that dozens of times a second costs more than the work.
 type heartbeater struct {
 	name   string
 	timing lease.Timing
@@ -47,7 +46,7 @@ type heartbeater struct {
 	bound       func() time.Duration       // the give-up bound; it may take long
 	unmanaged   func() bool                // nothing that runs here is managed; it may take long
 	post        func(controller.Event)
-	changed     func() // the CIB is another one
+	changed     func() // called when the CIB has changed
 	recordEvent func(command.Told)
 
 	requestRideOut func()                // it may take long
@@ -57,13 +56,13 @@ type heartbeater struct {
 	beatNow chan struct{}     // a promise has changed: send a beat at once
 	meter   meter
 
-	// The heart writes these values, and other parts read them.
+	// The heartbeater writes these values, and other parts read them.
 	heard   *beatInfos
 	dcSince atomic.Int64 // on Clock, when this node became DC
 	late    atomic.Int64 // on Clock, when this DC was last held up, or without a lease
 
 	life    context.Context // of run
-	workers sync.WaitGroup  // the alarm, the checks and the mark
+	workers sync.WaitGroup  // the alarm, the checks and markTerm
 
 	mu            sync.Mutex // protects the fields below
 	beating       bool       // between the beginning and the end of run
@@ -77,22 +76,22 @@ type heartbeater struct {
 	term          uint64          // of the detector
 	lastDetect    time.Duration   // on Clock, when the detector was last asked
 	contact       time.Duration   // on Clock, when the DC was last heard
-	granted       granted
-	leasedUntil   time.Duration // on Clock, the end of the DC lease when the detector was last asked
-	intact        intactNodes   // of the branch
-	replies       []reply       // to the beats that are being read
-	giveUp        time.Duration // the bound to promise
-	onlyUnmanaged bool          // the last answer of unmanaged
-	recheck       *time.Timer   // the detector's next deadline
-	nodes         []string      // configured, this one included
+	granted       granted         // this node's last lease
+	leasedUntil   time.Duration   // on Clock, the end of the DC lease when the detector was last asked
+	intact        intactNodes     // of the branch
+	replies       []reply         // to the beats that are being read
+	giveUp        time.Duration   // the bound to promise
+	onlyUnmanaged bool            // the last answer of unmanaged
+	recheck       *time.Timer     // the detector's next deadline
+	nodes         []string        // configured, this one included
 	expected      map[string]expectation
 	withheld      map[string]int // by node: how many callers keep it from getting a lease
 
-	peerSuspect bool                       // the controller of a branch has not been told yet that the peer is lost
-	conditions  map[string]lease.Condition // what the controller was last told
+	peerSuspect bool                       // the peer of a pair is missed, but not yet reported as lost
+	conditions  map[string]lease.Condition // as last reported to the controller
 }
 
-// expectation is what the detector was last told about a node.
+// expectation is what was last passed to the detector about a node.
 type expectation struct {
 	record lease.Record
 	gone   bool
@@ -135,7 +134,7 @@ func (h *heartbeater) run(ctx context.Context) {
 		case <-snap:
 			snap = h.store.Snapshot().Next // first, so that no change is missed that comes meanwhile
 			h.doWithBound(h.read)
-		case <-h.beatNow: // a promise changed: tell the DC now
+		case <-h.beatNow: // a promise changed: send it to the DC now
 			h.doWithBound(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
@@ -178,7 +177,7 @@ func (h *heartbeater) do(something func()) {
 	h.detect()
 }
 
-// doWithBound is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
+// doWithBound is do after updating the give-up bound and the ride-out. Those are slow, so it computes them without the lock.
 func (h *heartbeater) doWithBound(something func()) {
 	h.requestRideOut()
 	giveUp, handsOff := h.bound(), h.unmanaged()
@@ -211,7 +210,7 @@ func (h *heartbeater) read() {
 	h.applyCIB()
 }
 
-// applyCIB takes over what the CIB says about nodes and options.
+// applyCIB passes the nodes and options of the CIB on to the store, the permit and the detector.
 func (h *heartbeater) applyCIB() {
 	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
@@ -303,7 +302,7 @@ func (h *heartbeater) beat() {
 	}
 }
 
-// answered says whether the DC was heard recently.
+// answered reports whether the DC was heard recently.
 func (h *heartbeater) answered() bool { return h.clock()-h.contact < 2*h.timing.Beat }
 
 func (h *heartbeater) send(node string, msg []byte) {
@@ -315,7 +314,7 @@ func (h *heartbeater) send(node string, msg []byte) {
 	}
 }
 
-// fenced tells the detector that a fencing has ended the runs of a node's daemon up to this one. Their beats are ignored from now on.
+// fenced notifies the detector that a fencing has ended the runs of a node's daemon up to this one. Their beats are ignored from now on.
 func (h *heartbeater) fenced(node string, incarnation uint64) {
 	h.do(func() {
 		if h.detector != nil {
@@ -437,7 +436,7 @@ func (h *heartbeater) detect() {
 	}
 }
 
-// publishHeard makes the present state of all nodes visible to the API and to the electorate.
+// publishHeard makes the present state of all nodes visible to the API and to the voter manager.
 func (h *heartbeater) publishHeard(now time.Duration) {
 	out := make(map[string]beatInfo, len(h.nodes))
 	for _, name := range h.nodes {
@@ -480,7 +479,7 @@ func (h *heartbeater) event(e lease.Event) controller.Event {
 	return controller.Tick{}
 }
 
-// quorumWithout says whether the cluster can do without the node for a moment: it keeps its quorum, or it is a pair.
+// quorumWithout reports whether the cluster can do without the node for a moment: it keeps its quorum, or it is a pair.
 func (h *heartbeater) quorumWithout(node string) bool {
 	now := h.clock()
 	return h.mode().SparesOne || h.store.Voters().MetWithout(node, func(voter string) bool {

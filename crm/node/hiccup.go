@@ -12,7 +12,8 @@ import (
 	"systole/crm/service/events"
 )
 
-// This file has what the heart does about a hiccup: a silence, or a stall of the disk, from which a node returns in time.
+// This file handles a node that is silent, or whose disk stalls, but that recovers within the ride-out. Such a hiccup
+// cancels a pending fencing, and is recorded as an event.
 
 // errBack calls off a fencing for silence.
 const errBack = fencing.Cancelled("the node responded again before the fence device was used")
@@ -67,7 +68,7 @@ func hiccup(node string, length, rideOut time.Duration) command.Told {
 		Text: fmt.Sprintf("Node %s was out of contact for %.1f s and returned in time (ride-out is %v)", node, length.Seconds(), rideOut)}
 }
 
-// toleratesStalls says whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
+// toleratesStalls reports whether a stalled disk is waited for. A daemon learns the options only from the log, and cannot take that
 // while its disk stalls. So until then it asks to be waited for as a follower, and the DC decides.
 func (h *heartbeater) toleratesStalls() bool {
 	if h.snap.Index == 0 {

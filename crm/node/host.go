@@ -19,7 +19,7 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// host is what crm/service/cluster needs of this node to add, remove and show nodes. It keeps the CIB's list of nodes true.
+// host implements cluster.Host: it adds, removes and lists nodes for crm/service/cluster, in raft and in the CIB.
 type host struct {
 	name   string
 	timing lease.Timing
@@ -38,25 +38,23 @@ type host struct {
 	heard       *beatInfos
 	joinChecker *joinChecker
 	probation   probation
-	withhold    func(node string) (release func()) // its lease
+	withhold    func(node string) (release func()) // keeps a node from getting a lease
 	suspects    func() []string
 }
 
-// responds says whether a node is online, and not known to be silent.
+// responds reports whether a node is online, and not known to be silent.
 func (h *host) responds(r command.NodeRecord) bool {
 	return r.Online && !slices.Contains(h.suspects(), r.Name)
 }
 
-// DC implements cluster.Host.
 func (h *host) DC() (name string, here bool) {
 	d := h.store.DC()
 	return d.Leader, d.Active && !d.Apart
 }
 
-// Waiting implements cluster.Host.
 func (h *host) Waiting() error { return refuseWaiting(h.mode()) }
 
-// Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
+// Members implements cluster.Host. A node that was just started does not know the members before a DC has sent it the log;
 // Members waits for that.
 func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, dcWait, errNoDC)
@@ -82,13 +80,12 @@ func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 	return out, nil
 }
 
-// CIB implements cluster.Host.
 func (h *host) CIB(ctx context.Context) ([]byte, error) {
 	r, err := h.documents.CIB(ctx, false)
 	return []byte(r.XML), err
 }
 
-// Drain implements cluster.Host.
+// Drain moves all resources away and gives up the vote, before this node is removed. stay undoes that.
 func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 	if err := cmp.Or(h.voters.refuseLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
 		return nil, err
@@ -102,13 +99,10 @@ func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 	return stay, nil
 }
 
-// HandOver implements cluster.Host.
 func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx) }
 
-// Stop implements cluster.Host.
 func (h *host) Stop(cause string) { h.departure.stop(cause) }
 
-// Admit implements cluster.Host.
 func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 	unchanged := store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr, Auxiliary: h.store.IsAuxiliary(e.Name)}
 	if slices.Contains(h.store.Servers(), unchanged) {
@@ -175,7 +169,7 @@ func (h *host) markWitness(ctx context.Context) {
 	}
 }
 
-// Remove implements cluster.Host.
+// Remove deletes a node from raft, and then from the CIB.
 func (h *host) Remove(ctx context.Context, name string) error {
 	for _, s := range h.store.Servers() {
 		if s.Node == name {

@@ -5,8 +5,6 @@ import (
 	"systole/crm/node/leaseholder"
 )
 
-// This file numbers the runs of the daemon.
-
 // nextIncarnation returns the number of this run of the daemon. It is always higher than all earlier ones, even if the clock
 // was set back. The upper bits name the boot, the lower [controller.RestartBits] count the runs in it. A run takes
 // over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in

@@ -15,8 +15,7 @@ import (
 
 // This file saves what the scheduler was given, so that "crm simulate" can repeat its decisions.
 
-// savedInput is one input of the scheduler: the CIB, with the time of the plan in the attribute
-// execution-date.
+// savedInput is one input of the scheduler: the CIB, with the time of the plan in the attribute execution-date.
 type savedInput struct {
 	name string
 	cib  *cib.Element

@@ -21,7 +21,8 @@ import (
 	"systole/resources/executor"
 )
 
-// This file takes the node out of the cluster in good order. No wait here outlasts those who could answer it.
+// This file shuts a node down in good order: the DC moves its resources away, it gives up its vote and the DC role, and its
+// last beats say that it leaves. No wait here may outlast the nodes that could end it.
 
 const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
@@ -32,7 +33,7 @@ const (
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.
 	lastBeats = 3
-	// leavePoll is how often a node that leaves looks whether somebody can still answer, and the pause between its last beats.
+	// leavePoll is how often a leaving node checks whether a DC can still answer, and the pause between its last beats.
 	leavePoll = 20 * time.Millisecond
 )
 
@@ -64,7 +65,7 @@ type departure struct {
 	heard   *beatInfos
 	strays  strays
 
-	beatNow chan struct{}      // tells the heart to send a beat at once
+	beatNow chan struct{}      // makes the heartbeater send a beat at once
 	stop    func(cause string) // Config.Stop
 	show    func(text string)  // Config.Waiting
 
@@ -78,7 +79,7 @@ func (d *departure) at(s stage) bool { return stage(d.stage.Load()) == s }
 func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 
 // Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node
-// tells the others that it leaves. Without a DC it stops everything itself. The caller must cancel Run's context
+// announces that it leaves. Without a DC it stops everything itself. The caller must cancel Run's context
 // afterwards.
 func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
@@ -104,9 +105,8 @@ func (d *departure) Leave(ctx context.Context) error {
 	return d.announceLeaving(ctx)
 }
 
-// resign gives this machine's vote to the other one of a pair. A DC hands over first: otherwise the peer would have to wait until its
-// promise has run out, and this node's lease would end meanwhile. It must come after the stops: the DC takes the silence of a machine without a vote
-// for proof that they have succeeded.
+// resign gives this machine's vote to its peer, in a pair. A DC hands over first, or its lease would end while the peer
+// waits out its promise. Call it only after the stops: the DC takes the silence of a machine without a vote for proof.
 func (d *departure) resign(ctx context.Context) {
 	if d.mode().SparesOne {
 		d.handOver(ctx)
@@ -157,7 +157,7 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 }
 
 // leaveRunning prepares the end of the daemon while the cluster is in maintenance: all resources go on running. The DC
-// must not be told that this node leaves, because it would then take the resources for stopped. So the node counts as
+// must not learn that this node leaves, because it would then take the resources for stopped. So the node counts as
 // lost without proof until the daemon is back.
 func (d *departure) leaveRunning(ctx context.Context) error {
 	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; the cluster will manage them again when the daemon is back")
@@ -220,12 +220,12 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 	}
 }
 
-// idleWithoutLease says that a DC has nothing to do for this node, and that none is there for it.
+// idleWithoutLease reports whether this node has neither a lease nor an active resource.
 func (d *departure) idleWithoutLease() bool {
 	return d.permit.Remaining() == 0 && len(d.exec.Active()) == 0
 }
 
-// abandoned says that this node has been without a lease for longer than an election takes. A daemon that has just been started
+// abandoned reports whether this node has been without a lease for longer than an election takes. A daemon that has just been started
 // has more time to get its first one.
 func (d *departure) abandoned() bool {
 	span := d.timing.DetectWithin
@@ -261,7 +261,7 @@ func (d *departure) stopAlone(ctx context.Context) error {
 	return d.announceLeaving(ctx)
 }
 
-// announceLeaving gives up the DC's role, if this node has it, and tells the others that it leaves.
+// announceLeaving gives up the DC's role, if this node has it, and announces that it leaves.
 func (d *departure) announceLeaving(ctx context.Context) error {
 	d.deliverResults(ctx)
 	d.resign(ctx)
@@ -294,7 +294,7 @@ func (d *departure) shutdownOrdered() {
 	}
 }
 
-// run ends the daemon when the DC orders that unasked. A machine of a pair gives its vote back first.
+// run ends the daemon if the DC orders a shutdown that this node has not asked for. In a pair it resigns first.
 func (d *departure) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():

@@ -27,7 +27,7 @@ type liveness struct {
 	found atomic.Pointer[[]string] // by the last poll
 }
 
-// answersNow says whether a node shows a sign of life within confirmTimeout. It does not rely on a poll.
+// answersNow reports whether a node shows a sign of life within confirmTimeout. It does not rely on a poll.
 func (l *liveness) answersNow(ctx context.Context, node string) bool {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
@@ -35,7 +35,7 @@ func (l *liveness) answersNow(ctx context.Context, node string) bool {
 	return wake.Until(ctx, confirmRetry, func() bool { return transport.Alive(ctx, l.fabric, node, began) })
 }
 
-// try says whether a node answers at once, or was heard lately. That is enough for advice.
+// try reports whether a node answers at once, or was heard lately. That is enough for advice.
 func (l *liveness) try(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, announceEvery)
 	defer cancel()

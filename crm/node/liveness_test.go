@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// offersConfirmation says whether the problems or the status of a node name the command.
+// offersConfirmation reports whether the problems or the status of a node name the command.
 func (n *testNode) offersConfirmation() bool {
 	t := n.c.t
 	problems, err := n.Backend().Problems(t.Context())

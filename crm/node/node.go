@@ -4,16 +4,16 @@
 //
 // These are the main parts. They run at the same time, and all end before Run returns:
 //
-//	heart       sends and answers beats, and notices lost nodes; it never waits
-//	driver      runs the controller (crm/control/controller) while this node is DC
-//	keeper      stops everything when the node's lease ends
-//	intake      accepts or refuses the DC's orders
-//	reporter    writes the results of operations into the log
-//	alerts      runs the configured alert programs; see crm/service/alerts
-//	events      keeps what has happened, for "crm history events"; see crm/service/events
-//	lookout     finds problems, and announces them as events and alerts; see crm/problem
-//	servers     answer other nodes, the API, and nodes that want to join
-//	store, executor: see these packages
+//	heartbeater      sends and answers beats, and notices lost nodes; it never waits
+//	driver           runs the controller (crm/control/controller) while this node is DC
+//	enforcer         stops everything when the node's lease ends
+//	intake           accepts or refuses the DC's orders
+//	reporter         writes the results of operations into the log
+//	alerts           runs the configured alert programs; see crm/service/alerts
+//	events           keeps what has happened, for "crm history events"; see crm/service/events
+//	problemMonitor   finds problems, and announces them as events and alerts; see crm/problem
+//	servers          answer other nodes, the API, and nodes that want to join
+//	store, executor  see these packages
 //
 // They share one value, the node's lease (crm/lease.NodeLease). crm/node/leaseholder protects it with a lock; nobody may wait for
 // anything while holding that lock. DESIGN.md says how the parts work together and what happens when each fails.
@@ -51,44 +51,36 @@ import (
 
 // Config is everything a node gets from its caller. Fields without a remark are required.
 type Config struct {
-	// Name is the node's name in the cluster.
-	Name string
-	// Cluster is the cluster's name, Version the program's; for display.
-	Cluster, Version string
-	// Load says how busy this machine's processors are; may be nil.
-	Load func() controller.Load
-	// Witness votes and runs nothing.
-	Witness bool
+	Name             string                 // the node's name in the cluster
+	Cluster, Version string                 // the cluster's name and the program's version, for display
+	Load             func() controller.Load // how busy this machine's processors are; may be nil
+	Witness          bool                   // the node votes, and runs nothing
 
 	Fabric transport.Fabric
-	// Clock counts leases; everything else uses package time.
-	Clock  lease.Clock
+	Clock  lease.Clock // times the leases; everything else uses package time
 	Timing lease.Timing
-	// Alarm is the timer for the beats, Ending that for the end of this node's lease; nil means one of the Go runtime.
+	// Alarm is the timer for the beats, Ending that for the end of this node's lease. nil means a timer of the Go runtime.
 	Alarm, Ending leaseholder.Alarm
-	// Planner is the scheduler.
-	Planner controller.Planner
-	Log     *slog.Logger
+	Planner       controller.Planner // the scheduler
+	Log           *slog.Logger
 
-	// Store says where the log is kept. Node, Fabric, Timing, Clock and Log are
-	// filled in by [New].
+	// Store says where the log is kept. [New] fills in its Node, Fabric, Timing, Clock and Log.
 	Store store.Config
 	// Gossip returns the state of each node according to crm/consensus/membership, Warnings further sentences. Both are
 	// only for the status and may be nil.
 	Gossip   func() map[string]string
 	Warnings func(context.Context) []string
-	// Problems returns those that only the caller sees, such as broken links; may be nil. It must not wait.
+	// Problems returns the problems that only the caller sees, such as broken links; may be nil. It must not wait.
 	Problems func() []problem.Problem
 	// Assess completes a plain forecast with the open problems and the conditions; nil adds only the problems.
 	Assess func(context.Context, forecast.Forecast, []problem.Problem) forecast.Forecast
 	// LostAddress says what to do if the machine does not have the node's address, and else returns "". It may be nil.
 	LostAddress func() string
-	// Voters is how many nodes vote; 0 means store.DefaultVoters.
-	Voters int
+	Voters      int // how many nodes vote; 0 means store.DefaultVoters
 
 	// Lookup finds agents, as executor.Config has it.
 	Lookup func(resources.AgentID) (resources.Agent, error)
-	// Harmless says whether a resource of this agent is harmless after the end of the lease: Guard silences it, or it may
+	// Harmless reports whether a resource of this agent is harmless after the end of the lease: Guard silences it, or it may
 	// run on two nodes. If this node is lost, the cluster must wait until all other resources have surely stopped. nil
 	// means that no agent is harmless.
 	Harmless func(resources.AgentID) bool
@@ -96,16 +88,15 @@ type Config struct {
 	Catalog Catalog
 	// Fencer runs fence devices; nil means this node can run none.
 	Fencer Fencer
-	// Guard silences addresses when the lease ends, even if this process hangs or is
-	// dead; nil means that there is none.
+	// Guard silences addresses when the lease ends, even if this process hangs or is dead; may be nil.
 	Guard leaseholder.Guard
-	// FlushGuard returns when the kernel has what Guard was told last; nil means that it always has.
+	// FlushGuard returns when the kernel has Guard's last renewal; nil means that it always has.
 	FlushGuard func(context.Context)
 	// Wire lets a machine of a pair ask its networks; nil means that it cannot.
 	Wire Wire
-	// Watchdog is the time-out of this machine's watchdog; 0 without one.
+	// Watchdog is the timeout of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
-	// AllowWatchdog sets how much of the ride-out may be added to that time-out. A shorter span must hold when it returns nil. May be nil.
+	// AllowWatchdog sets how much of the ride-out may be added to that timeout. A shorter span must hold when it returns nil. May be nil.
 	AllowWatchdog func(time.Duration) error
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
@@ -116,7 +107,7 @@ type Config struct {
 	Right leaseholder.Store
 	// Kill ends by force what a resource's stop has not ended in time, as executor.Config has it.
 	Kill func(ctx context.Context, op resources.Op) error
-	// Deputy keeps a note for whoever calls [StandIn] if this process dies; nil means that there is nobody.
+	// Deputy keeps a note for whoever calls [RunDeputy] if this process dies; nil means that there is nobody.
 	Deputy leaseholder.Note
 	// Outlived finds operations that still run after the daemon was killed; see executor.Config.
 	Outlived func(prefix string) map[string]func(context.Context) error
@@ -138,8 +129,7 @@ type Config struct {
 
 	// Waiting shows the service manager what [Node.Leave] waits for, "" for nothing; may be nil.
 	Waiting func(text string)
-	// Stop must cancel Run's context. It is called when this node is to leave the cluster or to shut down. It is
-	// required.
+	// Stop must cancel Run's context. It is called when this node is to leave the cluster or to shut down.
 	Stop func(cause string)
 
 	rules rules // safety rules that tests switch off
@@ -185,7 +175,7 @@ type Node struct {
 	log         *slog.Logger
 	store       *store.Store
 
-	*departure   // Leave, Restart, Stay and RestartObstacle
+	*departure   // Leave, Restart, Stay and RestartBlocker
 	cfg          Config
 	admin        Administration
 	exec         *executor.Executor
@@ -291,28 +281,28 @@ func (n *Node) Remaining() time.Duration { return n.permit.Remaining() }
 // Lapses counts how often the lease has come back after its end.
 func (n *Node) Lapses() uint64 { return n.permit.Lapses() }
 
-// UntilDue is Remaining and the ride-out after it.
+// UntilDue returns the time until no-quorum-policy applies: the rest of the lease, and the ride-out after it.
 func (n *Node) UntilDue() time.Duration { return n.permit.UntilDue() }
 
 // RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
 func (n *Node) RideOutLeft() time.Duration { return min(n.permit.RideOut(), n.permit.UntilDue()) }
 
-// Ignoring says whether this node goes on with all its resources when its lease ends.
+// Ignoring reports whether this node goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.permit.Policy() == lease.PolicyIgnore }
 
-// WatchdogCounts says whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
+// WatchdogCounts reports whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
 func (n *Node) WatchdogCounts() bool {
 	return n.record().Watchdog > 0 && n.NeedsReset()
 }
 
-// NeedsReset says whether the watchdog must reset this machine if it has no lease, to end what runs here now.
+// NeedsReset reports whether the watchdog must reset this machine if it has no lease, to end what runs here now.
 func (n *Node) NeedsReset() bool {
 	spared := n.permit.Spared()
 	mustStop := func(a *executor.Active) bool { return !spared.Has(a.ID) }
 	return !n.Ignoring() && !spared.Data && slices.ContainsFunc(n.exec.Active(), mustStop)
 }
 
-// Tell sends an alert about an event that only this node knows about. It never waits.
+// Notify sends an alert about an event that only this node knows about. It never waits.
 func (n *Node) Tell(e alerts.Event) {
 	if n.alerts != nil {
 		n.alerts.Tell(e)

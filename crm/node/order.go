@@ -25,9 +25,10 @@ import (
 	"systole/resources/executor"
 )
 
-// This file accepts the orders of the DC, or refuses them.
+// This file accepts the DC's orders, such as "start web", and hands them to the executor. It refuses an order that is
+// stale, comes from a former DC, or needs something that the cluster has not recorded yet.
 
-// intake is the only way to this node's executor for what the DC, another node or a person wants done.
+// intake is the only way to this node's executor for what the DC, another node or a user wants done.
 type intake struct {
 	name        string
 	incarnation uint64
@@ -175,7 +176,7 @@ func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
 	return refused
 }
 
-// forWitness says whether a witness carries out an operation: it may still have resources from before it became one, which
+// forWitness reports whether a witness carries out an operation: it may still have resources from before it became one, which
 // must be monitored until they have left. It starts nothing and is not probed.
 func forWitness(op resources.Op) bool {
 	switch op.Action {

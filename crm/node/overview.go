@@ -33,7 +33,7 @@ type overview struct {
 	known   func(store.Snapshot) store.Snapshot
 	mode    func() pair.Mode
 
-	cfg         *Config // for what the daemon tells about itself
+	cfg         *Config // for the daemon's name, version and warnings
 	gateway     *gateway
 	permit      *leaseholder.Permit
 	joinChecker *joinChecker
@@ -59,6 +59,7 @@ func (o *overview) Status(ctx context.Context) (api.Status, error) {
 	return out, nil
 }
 
+// status builds the status from this node's state, and asks the DC for the transition and the nodes.
 func (o *overview) status(ctx context.Context) api.Status {
 	s := o.known(o.store.Snapshot())
 	d := o.store.DC()
@@ -103,7 +104,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 		return out
 	}
 	out.Transition.State = api.TransitionNoDC
-	// The short time-out lets the status of this node appear even if the DC does not answer.
+	// The short timeout lets the status of this node appear even if the DC does not answer.
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	there, err := ask(ctx, o.gateway, func() (api.Status, error) { return out, nil },
@@ -146,6 +147,7 @@ func (o *overview) warnings(ctx context.Context) []string {
 	return append(out, lossWarnings(o.cib(), time.Now(), o.liveness.answering())...)
 }
 
+// Settle implements api.Backend. It waits until the DC has nothing left to do, and outlasts a change of the DC.
 func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {
 	if timeout <= 0 {
 		timeout = time.Hour

@@ -26,19 +26,19 @@ import (
 	"systole/crm/status"
 )
 
-// This file connects crm/node/pairloop, the node's half of a pair, with the other parts. They ask only for the regime, and tell it what
-// they have to through the interfaces here.
+// This file connects the two-node protocol (crm/node/pairloop) with the other parts of a node. They only read its Mode, and
+// call it through the small interfaces here.
 
-// Wire is how a node asks its networks.
+// Wire is the access to ARP, ping and the network devices that a pair needs.
 type Wire = pairloop.Wire
 
-// pairParts is the node's half of a pair.
+// pairParts are the fields of Node that belong to the two-node protocol.
 type pairParts struct {
 	pairLoop    *pairloop.Loop
 	pairReports *wake.Queue[pair.Report]
 }
 
-// pairHeartbeats is told of all datagrams, and of each beat.
+// pairHeartbeats is what the heartbeater calls for each datagram and each beat.
 type pairHeartbeats interface {
 	Tick()
 	AwaitFirstHeartbeat(context.Context)
@@ -46,14 +46,14 @@ type pairHeartbeats interface {
 	NoteTraffic(from string, incarnation uint64)
 }
 
-// vote is told when the daemon is about to end.
+// vote is what departure calls before the daemon ends.
 type vote interface {
 	Resign(context.Context)
 	Pause(time.Duration) (apart bool)
 	Stay()
 }
 
-// proofs is told of all fencings.
+// proofs is what fences calls around each fencing.
 type proofs interface {
 	BeginFencing(node string, from pair.Source) (end func(*command.Fencing))
 	Outlast(ctx context.Context, node string) (_ context.Context, release func())
@@ -61,7 +61,7 @@ type proofs interface {
 	AwaitAlone(context.Context) error
 }
 
-// sourceOf says whose word a client's fencing is. A person's counts as a confirmation.
+// sourceOf returns the kind of proof that a client's fencing gives. A user's counts as a confirmation.
 func sourceOf(client string) pair.Source {
 	if client == ownClient {
 		return pair.Device
@@ -69,7 +69,7 @@ func sourceOf(client string) pair.Source {
 	return pair.Administrator
 }
 
-// connectPair makes the partner. It calls the parts that are made later only while the node runs.
+// connectPair makes the pair loop. Its callbacks use parts that are made later, but only once the node runs.
 func (n *Node) connectPair(marks pairloop.Marks, post func(controller.Event), beatNow chan struct{}) {
 	cfg := &n.cfg
 	n.pairReports = wake.NewQueue[pair.Report]()
@@ -117,7 +117,7 @@ func (n *Node) mode() pair.Mode {
 	return r
 }
 
-// known completes a snapshot, for a daemon that has read its log but could not apply it.
+// known returns s with the newest CIB, for a daemon that has read its log but could not apply it.
 func (n *Node) known(s store.Snapshot) store.Snapshot { return n.pairLoop.Known(s) }
 
 // seenOn asks the devices that may run on this node whether it has power.
@@ -127,7 +127,7 @@ func (f *fences) seenOn(ctx context.Context) bool {
 	return fencing.SeenOn(ctx, setup.ByPower(), f.name, f.limiter.Around(f.run))
 }
 
-// reportPairHiccup never waits. The event is written when the two have a DC again.
+// reportPairHiccup queues the event of a short outage, to be written when the two have a DC again. It never waits.
 func (n *Node) reportPairHiccup(peer string, h pair.Hiccup) {
 	event := hiccup(peer, h.Length, h.RideOut)
 	if h.Mutual {
@@ -137,7 +137,7 @@ func (n *Node) reportPairHiccup(peer string, h pair.Hiccup) {
 	n.api.fences.deferredEvents.Post(event)
 }
 
-// missPeer tells the controller of a branch that the peer is lost, once that is no hiccup any more.
+// missPeer notifies the controller of a branch that the peer is lost, once that is no hiccup any more.
 func (h *heartbeater) missPeer() {
 	r := h.mode()
 	if !r.RidingOut && r.Scope != nil {
@@ -153,7 +153,7 @@ func (n *Node) routePair(mux *http.ServeMux) {
 	mux.Handle("POST "+pairloop.PathNetInfo, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.pairLoop.NetInfo() }))
 }
 
-// reportPair turns the pair's news into alerts and events.
+// reportPair turns the pair's changes of state into alerts and events.
 func (n *Node) reportPair(ctx context.Context) {
 	for reports := range n.pairReports.Batches(ctx) {
 		for _, r := range reports {
@@ -190,7 +190,7 @@ func (n *Node) Pair() (pair.Report, bool) {
 	return r.Report, r.Paired
 }
 
-// Reunions counts those of this node's pair.
+// Reunions returns how often this node's pair has recovered from being apart.
 func (n *Node) Reunions() pair.Reunions { return n.pairLoop.Reunions() }
 
 // describePair adds the pair to a status.

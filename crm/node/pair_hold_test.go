@@ -16,7 +16,7 @@ func (c *testCluster) neverStopped(rsc, node string) {
 	}
 }
 
-// With its deputy, the end of the held lease is the deputy's work. Without, it is that of the next daemon's keeper, as after a stall.
+// With its deputy, the end of the held lease is the deputy's work. Without, it is that of the next daemon's enforcer, as after a stall.
 var daemonEnds = map[string]func(*testNode){"deputy": (*testNode).kill, "keeper": (*testNode).killBoth}
 
 func TestHeldLeaseSparesWhatThePeerMayNotTake(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"systole/crm/control/pair"
 )
 
-// After a stall the heart's goroutines wake in any order, and the one that beats may be the last by far.
+// After a stall the heartbeater's goroutines wake in any order, and the one that beats may be the last by far.
 func TestWaitingNodeDoesNotLoseItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t, takeover("fenced")...)

@@ -142,7 +142,7 @@ func TestThirdNodeThatFailsIsTakenOut(t *testing.T) {
 	}
 }
 
-// A pair replaces b with c. The daemon of c is older than that of b, so its pulses have lower stamps.
+// A pair replaces b with c. The daemon of c is older than that of b, so its heartbeats have lower stamps.
 func TestPairWithANewPeer(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
 		c, a, b := names.couple(t)

@@ -12,10 +12,10 @@ import (
 	"systole/resources"
 )
 
-// This file asks agents for their metadata, which says what a change of a parameter needs.
+// This file caches the agents' metadata, which says whether a changed parameter needs a restart or only a reload.
 
-// paramCache keeps what was read, for each agent once in a run of the daemon. Agents are asked
-// beside the first operation they are ordered to do, so that results need not wait for it.
+// paramCache reads the metadata of each agent once in a run of the daemon. The read begins with the agent's first
+// operation, so that the result need not wait for it.
 type paramCache struct {
 	lookup func(resources.AgentID) (resources.Agent, error)
 	log    *slog.Logger
@@ -25,7 +25,7 @@ type paramCache struct {
 	asked *wake.Queue[*reading]
 }
 
-// reading is one agent's; nothing of it changes once done is closed.
+// reading is the read of one agent's metadata. It does not change once done is closed.
 type reading struct {
 	agent  resources.AgentID
 	rules  transition.ParamRules
@@ -37,8 +37,7 @@ func newParamCache(lookup func(resources.AgentID) (resources.Agent, error), log 
 	return &paramCache{lookup: lookup, log: log, known: map[resources.AgentID]*reading{}, asked: wake.NewQueue[*reading]()}
 }
 
-// ask has the agent's metadata read, unless it was, or is being read. With again, an
-// agent that could not tell is asked once more.
+// ask begins to read an agent's metadata, unless that has begun before. With again, it repeats a read that has failed.
 func (m *paramCache) ask(id resources.AgentID, again bool) *reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -51,8 +50,7 @@ func (m *paramCache) ask(id resources.AgentID, again bool) *reading {
 	return r
 }
 
-// of is an agent's rules. Metadata that cannot be read, or not before ctx is done, says
-// nothing: then every change is a restart.
+// of waits for an agent's rules. If they cannot be read before ctx ends, it returns none, so every change is a restart.
 func (m *paramCache) of(ctx context.Context, id resources.AgentID) transition.ParamRules {
 	r := m.ask(id, false)
 	select {
@@ -68,7 +66,7 @@ func (n *Node) Private(ctx context.Context, id resources.AgentID) []string {
 	return n.intake.paramCache.of(ctx, id).Private()
 }
 
-// metadataTimeout bounds one question for metadata; scripts answer within a fraction of it.
+// metadataTimeout is how long an agent may take to print its metadata.
 const metadataTimeout = 5 * time.Second
 
 // run asks the agents, each in a goroutine of its own: one that hangs holds up no other.

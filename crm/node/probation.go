@@ -13,8 +13,8 @@ import (
 	"systole/crm/service/cluster"
 )
 
-// This file keeps the time short in which a cluster has three servers but two votes, and so survives no failure: a third
-// node is admitted only after its checks (vetting.go), and is taken out again if it does not earn its vote.
+// This file supervises a third node that joins a pair. Until it votes, the cluster has three servers but two votes, and
+// survives no failure. So it is admitted only after checks (joincheck.go), and removed again if it does not catch up.
 
 const (
 	// pairSize is the number of raft servers in a pair.
@@ -32,6 +32,7 @@ type probation struct {
 	attempts map[string]attempt // by node
 }
 
+// attempt is the progress of one joining node.
 type attempt struct {
 	admitted bool      // by this daemon
 	term     uint64    // in which it is watched; 0 if it is not
@@ -113,7 +114,7 @@ func (h *host) stalls(node string, applied uint64) bool {
 	return time.Since(a.advanced) > h.timing.Patience
 }
 
-// mayTurnAway says whether a node is new, and is known to run nothing.
+// mayTurnAway reports whether a node is new, and is known to run nothing.
 func (h *host) mayTurnAway(node string) bool {
 	c := h.cib()
 	record := command.RecordOf(c, node)
@@ -149,7 +150,7 @@ func nodeElement(c *cib.CIB, name string) *cib.Element {
 	return cib.New("node")
 }
 
-// hasSettings says whether an administrator has given a node attributes, which must not be lost.
+// hasSettings reports whether an administrator has given a node attributes, which must not be lost.
 func hasSettings(node *cib.Element) bool {
 	if command.MadeWitness(node) {
 		node = command.AsWitness(node, false)

@@ -25,12 +25,13 @@ import (
 	"systole/crm/view/health"
 )
 
-// This file answers what is wrong now. crm/view/health judges; here are the facts for it, and the problems that only this node sees.
+// This file finds what is wrong now, for "crm health". It collects the facts that crm/view/health evaluates, and adds the
+// problems that only this node sees.
 
-// startsWithin is how long a new daemon may look for a majority before that needs a person: the other nodes may be booting.
+// startsWithin is how long a new daemon may be without a majority before that is a problem: the others may be booting.
 const startsWithin = 30 * time.Second
 
-// problemMonitor owns the book of the problems that this node announces (announce.go). Nothing waits for it, and it needs neither a DC nor the log.
+// problemMonitor finds problems, and announces them (announce.go). Nothing waits for it, and it needs no DC and no log.
 type problemMonitor struct {
 	name    string
 	started time.Time
@@ -49,12 +50,12 @@ type problemMonitor struct {
 	recent     atomic.Pointer[verdict] // the last one, whoever has asked for it
 	services   atomic.Pointer[namedServices]
 
-	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
-	book    problem.Book
+	mu      sync.Mutex          // guards the rest; never held during an evaluation or a request
+	book    problem.Book        // the problems that this node has announced
 	silent  []string            // the voters that did not answer when they were last asked; nil with a DC
 	serving map[string][]string // see health.Facts
 	skew    clockSkew
-	quorate bool // at some time in this run of the daemon
+	quorate bool // this run of the daemon has had quorum
 }
 
 // Problems implements api.Backend.
@@ -81,7 +82,7 @@ func (l *problemMonitor) stillOff(ctx context.Context) (all []problem.Problem) {
 	return all
 }
 
-// shown completes what this node has found with what was announced.
+// shown merges the problems found here with those that were announced.
 func (l *problemMonitor) shown(found []problem.Problem) []problem.Problem {
 	l.mu.Lock()
 	mine := l.book.Open()
@@ -97,7 +98,7 @@ type namedServices struct {
 	of *cib.Element
 }
 
-// withServices sets the services of problems, and returns these.
+// withServices fills in the services that each problem affects, and returns all.
 func (l *problemMonitor) withServices(all []problem.Problem) []problem.Problem {
 	if len(all) == 0 {
 		return all
@@ -111,7 +112,7 @@ func (l *problemMonitor) withServices(all []problem.Problem) []problem.Problem {
 	return all
 }
 
-// judgement is what follows from one CIB.
+// judgement is the result of evaluating one CIB.
 type judgement struct {
 	found    []problem.Problem
 	forecast forecast.Forecast
@@ -153,7 +154,7 @@ func (l *problemMonitor) judge(c *cib.CIB, forecastAge time.Duration) (j judgeme
 	return j
 }
 
-// localProblems are the problems that only this node sees.
+// localProblems returns the problems that only this node sees.
 func (l *problemMonitor) localProblems() []problem.Problem {
 	v := l.view
 	all := slices.Concat(v.cfg.Problems(), l.notifier.Undelivered(), l.stayedOff(), l.addressLost(), l.wrongClock(),
@@ -190,7 +191,7 @@ func (l *problemMonitor) badDisk() []problem.Problem {
 	return found
 }
 
-// addressLost is reported only without contact, because a node behind NAT never has its address.
+// addressLost returns a problem if this machine lacks its cluster address and has lost contact. Behind NAT it never has it.
 func (l *problemMonitor) addressLost() []problem.Problem {
 	l.mu.Lock()
 	unanswered := l.silent != nil
@@ -217,7 +218,7 @@ func (l *problemMonitor) slow() []problem.Problem {
 	return l.fault("timing", "Node "+l.name+" is too slow for the cluster's timing", lease.TooSlow(l.timing, worst))
 }
 
-// fault makes one problem of sentences that have their remedy in them; none without sentences.
+// fault returns one warning about this machine with the sentences as its cause, or nil if there are none.
 func (l *problemMonitor) fault(subject, summary string, sentences ...string) []problem.Problem {
 	if len(sentences) == 0 {
 		return nil

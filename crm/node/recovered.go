@@ -9,7 +9,8 @@ import (
 	"systole/crm/problem"
 )
 
-// This file keeps an outage open after the start of its service, until the virtual IP has answered.
+// This file delays the all-clear after an outage: a service that has started again counts as down until its virtual IP has
+// answered a client check.
 
 // servesWithin bounds that wait. An address that has not answered by then is a problem of its own.
 const servesWithin = 40 * time.Second

@@ -101,7 +101,7 @@ func (in *intake) reload(ctx context.Context, instance string) *api.Error {
 	return &api.Error{Code: api.CodeError, Message: reason}
 }
 
-// lacksReload says whether an agent is known to have no reload. An OCF agent may answer anything to an action that it does not advertise.
+// lacksReload reports whether an agent is known to have no reload. An OCF agent may answer anything to an action that it does not advertise.
 func (in *intake) lacksReload(ctx context.Context, id resources.AgentID) bool {
 	if id.Class != resources.ClassOCF {
 		return id.Class == resources.ClassStonith

@@ -22,7 +22,7 @@ import (
 
 // This file writes the results of operations on this node into the cluster's log.
 
-// reporter is the executor's sink.
+// reporter takes the executor's results, redacts secrets in them, and commits them. It must never drop one.
 type reporter struct {
 	name  string
 	log   *slog.Logger
@@ -76,7 +76,7 @@ func (rp *reporter) secretsOf(ctx context.Context, op resources.Op) []string {
 	return rp.secrets[op.Resource]
 }
 
-// reportEnd tells the DC directly about the end of operations that leave no record in the CIB: notifications, and
+// reportEnd notifies the DC directly of the end of operations that leave no record in the CIB: notifications, and
 // operations that this node has cancelled because its lease had ended. Only a DC of an older release needs it: others read the log.
 func (rp *reporter) reportEnd(ctx context.Context, r executor.Report) {
 	k, err := transition.ParseKey(r.Key)
@@ -105,7 +105,8 @@ var roleChanges = map[resources.Action]string{
 // If it failed, or the agent has a remark on it, the end of its output is logged too: nothing else keeps that.
 func (rp *reporter) logResult(r executor.Report) {
 	rsc := r.Op.Instance
-	if res := r.Result; res.Output != "" && (res.Failed(r.Op) || res.Reason != "" && roleChanges[r.Op.Action] != "") {
+	hasRemark := r.Result.Reason != "" && roleChanges[r.Op.Action] != ""
+	if res := r.Result; res.Output != "" && (res.Failed(r.Op) || hasRemark) {
 		rp.log.Log(context.Background(), events.LevelNotable, "last output of the agent", "rsc", rsc, "op", r.Op.Action, "rc", int(res.Code), "output", res.Output)
 	}
 	switch {

@@ -21,6 +21,7 @@ import (
 
 // This file answers the API's requests about resources: cleanup, refresh, and declaring a failure.
 
+// Resource writes one log entry for each node and primitive that the request concerns.
 func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
 	if r.Node == "" && d.mode().Scope != nil { // the peer cannot be probed
 		r.Node = d.name

@@ -22,7 +22,7 @@ const grantWait = 10 * time.Minute
 // lasts for the pause, and returns when this node has it. The caller must then cancel Run's context and start the
 // daemon again within the pause, or call [Node.Stay]; otherwise the cluster starts the resources elsewhere. The DC lets only one node
 // restart at a time, and only if the others have quorum. Until then, and after an error, this node goes on as
-// before; [Node.RestartObstacle] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
+// before; [Node.RestartBlocker] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
 func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
 		return fmt.Errorf("the restart time is limited to %v, but %v was requested", lease.MaxRestart, pause)
@@ -43,6 +43,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	}
 }
 
+// obtainGrant waits for a lease that covers the pause, or returns at once if this node needs none.
 func (d *departure) obtainGrant(ctx context.Context, pause time.Duration) error {
 	if len(d.store.Voters().Without(d.name)) == 0 {
 		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
@@ -90,7 +91,7 @@ func (d *departure) askFor(pause time.Duration) {
 	}
 }
 
-// nothingToLose says that the lease, which a grant would prolong, is long gone, and that its end has nothing left to stop.
+// nothingToLose reports whether a restart needs no grant: the lease ended long ago, and nothing is left to stop.
 func (d *departure) nothingToLose() bool {
 	if d.permit.Deferring() && len(d.exec.Active()) > 0 { // the deputy would stop them
 		return false
@@ -99,7 +100,7 @@ func (d *departure) nothingToLose() bool {
 	return d.clock() >= d.permit.End()+d.permit.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.permit.Policy().Proves())
 }
 
-// RestartObstacle says what a restart is waiting for, as far as this node can tell.
+// RestartBlocker says what a restart is waiting for, as far as this node knows.
 func (d *departure) RestartObstacle() string {
 	if what := d.exec.Occupation(); what != "" {
 		return what + " has not finished"
@@ -123,7 +124,7 @@ func (d *departure) RestartObstacle() string {
 	return "other nodes are restarting first"
 }
 
-// othersStay says whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.
+// othersStay reports whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.
 func (d *departure) othersStay() bool {
 	for name, h := range d.heard.all() {
 		if name != d.name && (h.restart || command.RecordOf(d.cib(), name).Restarting()) {
@@ -134,7 +135,7 @@ func (d *departure) othersStay() bool {
 }
 
 // returnRestartGrant lets a new daemon send its first beat, which gives the restart grant back. The DC may rely on that beat
-// at once. So the kernel must have the shorter lease before, and the peer must have a pulse: beats alone look like a release
+// at once. So the kernel must have the shorter lease before, and the peer must have a heartbeat: beats alone look like a release
 // without pairs.
 func (h *heartbeater) returnRestartGrant(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)

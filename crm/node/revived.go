@@ -15,16 +15,17 @@ import (
 	"systole/resources/executor"
 )
 
-// This file is a node's part in failure-retry (crm/status/DESIGN.md). It never starts or stops anything.
+// This file notices when an administrator starts a failed unit by hand while the cluster waits to retry it (the option
+// failure-retry, crm/status/DESIGN.md). It never starts or stops anything.
 
-// isRetried says whether an instance has failure-retry. Its failed starts are then counted, for the back-off.
+// isRetried reports whether an instance has failure-retry. Its failed starts are then counted, for the back-off.
 func isRetried(c *cib.CIB, instance string) bool {
 	return slices.ContainsFunc(status.Unpack(c.Root(), time.Now()).Resources, func(r status.Resource) bool {
 		return r.FailureRetry > 0 && r.BaseID == status.BaseName(instance)
 	})
 }
 
-// manualStarts cleans up a failed unit that somebody has started during the pause before its retry, so that the cluster finds it running.
+// manualStarts polls such units, and clears their failures once they run, so that the cluster finds them running.
 type manualStarts struct {
 	name   string
 	log    *slog.Logger
@@ -83,6 +84,7 @@ func (v manualStarts) pausing(c *cib.CIB) (probes []resources.Op) {
 	return probes
 }
 
+// failedUnits returns a probe for each unit or init script that has a fail count here, and is stopped.
 func (v manualStarts) failedUnits(c *cib.CIB) map[string]resources.Op {
 	classes := []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
 	probes := map[string]resources.Op{}
@@ -101,7 +103,7 @@ func (v manualStarts) failedUnits(c *cib.CIB) map[string]resources.Op {
 	return probes
 }
 
-// probe asks the agent directly: a probe of these classes changes nothing, and must not hold up the retry.
+// probe clears a unit's failures if it is running. It bypasses the executor, so that it cannot hold up the retry.
 func (v manualStarts) probe(ctx context.Context, c *cib.CIB, probe resources.Op) {
 	agent, err := v.lookup(probe.Agent)
 	if err != nil {

@@ -18,7 +18,7 @@ func (n *Node) SBDDisks() (devices []string) {
 	return devices
 }
 
-// newestBoot returns the newest boot of a node that the log, a beat or a pulse has told of.
+// newestBoot returns the newest boot of a node that the log, a beat or a heartbeat has reported.
 func (f *fences) newestBoot(node string) uint64 {
 	recorded := command.RecordOf(f.lastKnown(), node).Incarnation
 	fromHeartbeat, _ := f.proofs.Heard(node)

@@ -16,7 +16,7 @@ import (
 	"systole/resources/executor"
 )
 
-// localView is what this node can tell about the cluster without a DC.
+// localView is what this node knows about the cluster by itself. The status uses it when there is no DC.
 type localView struct {
 	name  string
 	store replica
@@ -52,9 +52,9 @@ func (s localView) pairWithoutDC() []string {
 	return slices.Sorted(slices.Values(voters))
 }
 
-// shownCIB returns a copy of the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
-// lost, or what this node has stopped because of it. So this function changes the copy: have-quorum is 0, dc-uuid is empty, nodes that
-// gossip does not hear are offline, and this node's resources are as its executor knows them. The histories of other nodes stay as they were.
+// shownCIB returns the CIB as this node's users should see it. Without quorum nobody can update the CIB, so it changes a
+// copy: have-quorum is 0, dc-uuid is empty, nodes that gossip does not hear are offline, and this node's resources are as
+// its executor knows them. The histories of other nodes stay as they were.
 func (s localView) shownCIB(copied store.Snapshot) *cib.CIB {
 	c := s.known(copied).CIB
 	switch {
@@ -70,7 +70,7 @@ func (s localView) shownCIB(copied store.Snapshot) *cib.CIB {
 // heardWithin is longer than the pause between two probes of a link.
 const heardWithin = 30 * time.Second
 
-// unheard tells the nodes that gossip does not hear now. The gossip of a new daemon knows nobody yet, so the links decide then.
+// unheard returns a test of whether a node is silent, by gossip or, while that does not know the node yet, by its links.
 func (s localView) unheard() func(node string) bool {
 	gossip := s.gossip()
 	return func(node string) bool {

@@ -41,7 +41,8 @@ func (n *Node) membersOnly(next http.Handler) http.Handler {
 		peer := cmp.Or(transport.RequestPeer(r), api.PeerFrom(r.Context()).Node)
 		servers := n.store.Servers()
 		known := len(servers) == 0 || slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == peer })
-		if !known && !slices.Contains(openPaths, r.URL.Path) && (n.admin.Prefix == "" || !strings.HasPrefix(r.URL.Path, n.admin.Prefix)) {
+		forAdmin := n.admin.Prefix != "" && strings.HasPrefix(r.URL.Path, n.admin.Prefix)
+		if !known && !slices.Contains(openPaths, r.URL.Path) && !forAdmin {
 			respond(w, http.StatusForbidden, &api.Error{Code: api.CodePrivilege, Message: "node " + peer + " is not in the cluster yet"})
 			return
 		}
@@ -52,7 +53,7 @@ func (n *Node) membersOnly(next http.Handler) http.Handler {
 // openPaths are the requests that a new node gets before its log names all members.
 var openPaths = []string{pathOrder, pathOrders, pathDisk}
 
-// Older releases know only the first.
+// These are the paths for one order and for several. Older releases know only the first.
 const (
 	pathOrder  = "/rpc/order"
 	pathOrders = "/rpc/orders"

@@ -11,7 +11,8 @@ import (
 	"systole/resources/executor"
 )
 
-// This file finds out what the auxiliaries really serve while their pair has no DC, and so no log that would record it.
+// This file asks nodes directly what they run, for "crm health", while a pair has no DC and the CIB is therefore outdated.
+// It asks the auxiliaries, which are the nodes without a vote, and the peer.
 
 const pathServing = "/rpc/serving"
 

@@ -110,7 +110,7 @@ func TestNodeThatHearsNobody(t *testing.T) {
 				if got := c.world.count("start r1 " + n.name); got > 1 {
 					t.Errorf("started there %d times", got)
 				}
-				if options == nil { // fenced: the machine starts anew
+				if options == nil { // fenced: the machine starts again
 					n.powerOff()
 					n.start(nil)
 				}

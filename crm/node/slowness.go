@@ -10,12 +10,12 @@ import (
 	"systole/crm/lease"
 )
 
-// This file leaves a trace of a slow machine that outlasts the measurements: a line in the log, and an event for each long stall.
+// This file records that a machine is slow: one line in the log, and an event for each long stall of its disk.
 
 // judgeSpeedEvery is how often the measurements are compared with detect-within.
 const judgeSpeedEvery = 5 * time.Second
 
-// reportSlowness works until ctx is done.
+// reportSlowness does that until ctx is done.
 func (o *overview) reportSlowness(ctx context.Context) {
 	tick := time.NewTicker(judgeSpeedEvery)
 	defer tick.Stop()

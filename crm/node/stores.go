@@ -11,7 +11,7 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file says what each part may do with the store. [store.Store] documents the methods.
+// This file narrows the raft store to one interface for each part of the node. [store.Store] documents the methods.
 
 // replica reads this node's copy of the replicated state. It changes nothing.
 type replica interface {

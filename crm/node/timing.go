@@ -21,10 +21,10 @@ type meter struct {
 	rtt  samples
 	sent map[uint64]time.Duration // when each beat without an answer was sent, by sequence number
 
-	// A machine that stands still for a moment now and then is seldom caught by lag. It shows between two beats.
+	// A rare pause of the whole machine seldom shows in lag, but it does between two beats.
 	last   time.Duration // when the newest beat was sent
-	pause  time.Duration // the longest since the last look
-	pauses samples       // the same, of earlier looks
+	pause  time.Duration // the longest delay of a beat since the last sample
+	pauses samples       // the same, of earlier samples
 }
 
 // samples keeps the last measurements.
@@ -84,7 +84,7 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 	}
 }
 
-// minSamples is how many measurements it takes to tell a slow machine from a hiccup.
+// minSamples is how many measurements it takes to distinguish a slow machine from a hiccup.
 const minSamples = 120
 
 // usual returns the delays that one measurement in ten exceeds.

@@ -10,14 +10,14 @@ import (
 	"systole/resources/executor"
 )
 
-// This file tells a DC which operations a node is still running on earlier orders.
+// This file lets a DC ask which operations a node is still running on earlier orders, before it plans.
 
 const pathUnfinished = "/rpc/unfinished"
 
 // unfinishedWithin is short, because the DC makes no plan meanwhile. Without an answer it probes instead.
 const unfinishedWithin = time.Second
 
-// inquirer is both sides of the request.
+// inquirer sends that request for the DC, and answers it on each node.
 type inquirer struct {
 	name string
 	log  *slog.Logger
@@ -49,7 +49,7 @@ func (q inquirer) answer(r *http.Request, _ struct{}) (int, any) {
 	return http.StatusOK, all
 }
 
-// here returns when the results of all other operations are in the log.
+// here returns the operations that still run on this node, once the results of all others are in the log.
 func (q inquirer) here(ctx context.Context) (all []controller.Unfinished, _ error) {
 	orders, err := q.exec.Unfinished(ctx)
 	if err != nil {

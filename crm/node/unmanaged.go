@@ -12,8 +12,8 @@ import (
 	"systole/resources/plaintext"
 )
 
-// This file keeps the end of a lease from stopping resources that nobody would start again, and says so where it has stopped
-// them anyway. See "Unmanaged resources" in crm/node/leaseholder/DESIGN.md.
+// This file protects unmanaged resources, which nobody would start again, from being stopped at the end of the lease, and
+// warns if they were stopped anyway. See "Unmanaged resources" in crm/node/leaseholder/DESIGN.md.
 
 // unmanaged knows which resources on this node the cluster leaves alone.
 type unmanaged struct {
@@ -22,11 +22,12 @@ type unmanaged struct {
 
 	config *configCache
 	// stopped are the instances that the end of the lease has stopped here. The DC deletes the history of a lost node, so the
-	// cause must be told again with the probe that follows. Only the reporter's goroutine uses it.
+	// cause must be reported again with the probe that follows. Only the reporter's goroutine uses it.
 	stopped map[string]bool
 }
 
-// only says whether resources are active here, and the cluster manages none of them. Fence devices do not count.
+// only reports whether resources are active here, and all are unmanaged or the node is in maintenance. Fence devices do not
+// count.
 func (u *unmanaged) only(active []*executor.Active) (only bool) {
 	c := u.cib()
 	for _, a := range active {
@@ -41,7 +42,7 @@ func (u *unmanaged) only(active []*executor.Active) (only bool) {
 	return only
 }
 
-// stoppedByLease takes the results in their order, and says whether this one shows an unmanaged instance as the end of the lease has left it.
+// stoppedByLease reports whether a result shows an unmanaged instance that the lease's end has stopped. Call it in order.
 func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (so bool) {
 	switch {
 	case r.Cause == leaseholder.LeaseEnded && r.Op.Action == resources.ActionStop:
@@ -71,7 +72,7 @@ func (u *unmanaged) warnings() (out []string) {
 	return out
 }
 
-// handledSince says whether the cluster has done more than probe a resource, on any node, since the last operation of a history.
+// handledSince reports whether the cluster has done more than probe a resource, on any node, since the last operation of a history.
 func handledSince(c *cib.CIB, h command.History) bool {
 	return slices.ContainsFunc(slices.Collect(command.Records(c)), func(r command.NodeRecord) bool {
 		last := r.History(h.Resource()).Last()
@@ -79,7 +80,7 @@ func handledSince(c *cib.CIB, h command.History) bool {
 	})
 }
 
-// Manages says whether the cluster may start and stop an instance on this node.
+// Manages reports whether the cluster may start and stop an instance on this node.
 func (n *Node) Manages(instance string) bool {
 	c := n.lastKnown()
 	return n.intake.config.isManaged(c, instance) && !n.intake.config.inMaintenance(c, n.name)

@@ -25,17 +25,17 @@ const (
 	pathDisk = "/rpc/disk" // asks an entrant whether its disk takes writes
 )
 
-// blockerLasts is how long an obstacle is shown after it was last found. An entrant that runs asks again every second.
+// blockerLasts is how long a blocker is shown after it was last found. An entrant that runs asks again every second.
 const blockerLasts = time.Minute
 
-// joinChecker checks entrants, and remembers why they wait.
+// joinChecker tests the network and the disk of a joining node (the entrant), and remembers why it must wait.
 type joinChecker struct {
 	name   string
 	timing lease.Timing
 	store  joinCheckerStore
 
 	fabric transport.Fabric
-	// These are not the heart's: a failure with an entrant is no reason to doubt this node's own network.
+	// These are not the heartbeater's: a failure with an entrant is no reason to suspect this node's own network.
 	peers   caller
 	checker *checker
 
@@ -48,13 +48,13 @@ type blocker struct {
 	found time.Time
 }
 
-// vetRequest has the obstacle that the DC has found, if any, so that the status of both machines can show it.
+// vetRequest asks the peer to check an entrant. It has the blocker that the DC has found, if any, for the peer's status.
 type vetRequest struct {
 	Entrant cluster.Entrant `json:"entrant"`
 	Blocker string          `json:"obstacle,omitempty"`
 }
 
-// vet returns what keeps an entrant from working with this node or with its peer; "" if nothing does. known is an obstacle that needs no check.
+// vet returns what keeps an entrant from working with this node or with its peer; "" if nothing does. known is a blocker that needs no check.
 func (v *joinChecker) vet(ctx context.Context, e cluster.Entrant, peer, known string) string {
 	found := known
 	if found == "" {
@@ -136,7 +136,7 @@ func (v *joinChecker) takeDisk(*http.Request, struct{}) (int, any) {
 	return http.StatusOK, struct{}{}
 }
 
-// note remembers the obstacle of an entrant; "" forgets it.
+// note remembers the blocker of an entrant; "" forgets it.
 func (v *joinChecker) note(node, text string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

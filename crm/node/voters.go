@@ -37,7 +37,7 @@ type voterManager struct {
 	removing sync.Map // the nodes that must not get a vote, by name
 }
 
-// adjust makes all changes that are due. Only the DC can. It returns true if the next one takes the DC's own vote, so that it must hand over.
+// adjust makes all vote changes that are due, on the DC. It returns true if the DC must hand over, to lose its own vote.
 func (e *voterManager) adjust(ctx context.Context, heard map[string]beatInfo) (setsItselfAside bool) {
 	applied := e.store.Stats().Applied
 	peers := map[string]store.Peer{e.name: {}}
@@ -66,6 +66,7 @@ func (e *voterManager) adjust(ctx context.Context, heard map[string]beatInfo) (s
 	}
 }
 
+// make carries out one change of raft's configuration.
 func (e *voterManager) make(ctx context.Context, change store.MemberChange) error {
 	servers := e.store.Servers()
 	i := slices.IndexFunc(servers, func(s store.Server) bool { return s.ID == change.ID })
@@ -94,7 +95,7 @@ func (e *voterManager) voteless(c *cib.CIB) []string {
 	return names
 }
 
-// follows says whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
+// follows reports whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
 func (e *voterManager) follows(node string) bool {
 	if !e.store.Replication(e.store.DC().Term, node).Complete {
 		return false
@@ -131,7 +132,7 @@ func (e *voterManager) next(peers map[string]store.Peer) (store.MemberChange, bo
 	return store.NextChange(e.store.Servers(), peers, e.want)
 }
 
-// expected returns the change that the DC should make next, as far as any node can tell.
+// expected returns the change that the DC should make next, as far as any node can know.
 func (e *voterManager) expected() (store.MemberChange, bool) {
 	peers := map[string]store.Peer{}
 	for r := range command.Records(e.cib()) {
@@ -142,7 +143,7 @@ func (e *voterManager) expected() (store.MemberChange, bool) {
 	return e.next(peers)
 }
 
-// leaves says whether a node has asked to shut down, or is no longer expected.
+// leaves reports whether a node has asked to shut down, or is no longer expected.
 func leaves(r command.NodeRecord) bool {
 	since := r.Attribute("shutdown")
 	return since != "" && since != "0" || r.Dismissed()
@@ -165,7 +166,7 @@ func (e *voterManager) refuseLoss(name string) error {
 	return nil
 }
 
-// refusedVote gives the store's refusal to take a vote away its exit status. Other errors stay as they are.
+// refusedVote gives a store.MajorityError its exit status. Other errors stay as they are.
 func refusedVote(err error) error {
 	if _, refused := errors.AsType[*store.MajorityError](err); refused {
 		return &api.Error{Code: api.CodeUnsafe, Message: err.Error()}

@@ -11,9 +11,10 @@ import (
 	"systole/crm/exit"
 )
 
-// This file answers an administrator's changes while a machine of a pair waits for its peer.
+// This file handles configuration changes while a machine of a pair waits for its peer. It accepts the few that concern
+// only its own resources, and refuses the others with an explanation.
 
-// waitsAlone says that the machine has no DC and does not hear its peer, as after a boot alone.
+// waitsAlone reports whether the machine has no DC and does not hear its peer, as after a boot alone.
 func waitsAlone(r pair.Mode) bool { return r.Waits && r.Scope == nil && r.Report.Facts.PeerMissing() }
 
 // proposeApart makes a change that the machine can take by itself, and refuses any other.

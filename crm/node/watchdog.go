@@ -12,12 +12,9 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// This file fences nodes without a fence device, by their own watchdog. The daemon keeps its machine's watchdog from
-// resetting the machine. It stops doing that when its lease has ended and some resources may still run. So the DC
-// fences a node by granting it no more leases and waiting long enough.
-//
-// How long that takes, each node itself writes into its node_state. The DC must never rely on the option have-watchdog: it is
-// only a summary for people and the scheduler.
+// This file records the timeout of this node's watchdog in the CIB, for fencing without a device. The daemon stops feeding
+// the watchdog if its lease has ended and resources may still run, so the DC can fence a node by withholding its lease and
+// waiting that long. The DC must never rely on the option have-watchdog, which is only a summary.
 
 // watchdog keeps the CIB's record of this node's watchdog true.
 type watchdog struct {
@@ -31,20 +28,20 @@ type watchdog struct {
 	gateway *gateway
 }
 
-// recorded says whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started
+// recorded reports whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started
 // here.
 func (w *watchdog) recorded() bool {
 	recorded := w.record().Watchdog
 	return recorded == 0 || w.timeout > 0 && w.timeout <= recorded
 }
 
-// run keeps the time-out of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to
+// run keeps the timeout of this node's watchdog in the CIB. On the DC it also keeps the option have-watchdog up to
 // date.
 func (w *watchdog) run(ctx context.Context) {
 	for {
 		s, dc := w.store.Snapshot(), w.store.DC()
 		rideOut := w.rideOut(s.CIB)
-		// The record grows before the device's time-out does, and shrinks after it.
+		// The record grows before the device's timeout does, and shrinks after it.
 		if err := w.allow(min(rideOut, command.RecordOf(s.CIB, w.name).WatchdogRideOut)); err != nil {
 			w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
 			if !wake.Sleep(ctx, voterInterval) {
@@ -78,7 +75,7 @@ func (w *watchdog) run(ctx context.Context) {
 	}
 }
 
-// rideOut is how much the watchdog should add to its time-out.
+// rideOut is how much the watchdog should add to its timeout.
 func (w *watchdog) rideOut(c *cib.CIB) time.Duration {
 	if w.timeout == 0 {
 		return 0
@@ -114,7 +111,7 @@ func (w *watchdog) haveWatchdogEntry(c *cib.CIB) *command.Entry {
 	return &e
 }
 
-// watchdogsEverywhere says whether every node that may run something has a watchdog.
+// watchdogsEverywhere reports whether every node that may run something has a watchdog.
 func watchdogsEverywhere(c *cib.CIB) bool {
 	have := false
 	for e := range command.ClusterNodes(c) {

@@ -111,8 +111,8 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// connect makes the parts. Each is made after those that it calls; what must go the other way goes through the driver's
-// queue, heard, news or hurry.
+// connect makes the parts. Each is made after those that it calls. Signals in the other direction go through the driver's
+// queue, heard, changed or beatNow.
 func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controller.Event], marks pairloop.Marks) {
 	cfg, post := &n.cfg, forDriver.Post
 	heard, changed, beatNow := &beatInfos{}, &wake.Bell{}, make(chan struct{}, 1)
@@ -120,11 +120,13 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	unmanaged := &unmanaged{name: n.name, cib: n.cib,
 		config: config, stopped: map[string]bool{}}
 
+	// The way to other nodes and to the log.
 	checker := newChecker(cfg.Fabric, n.incarnation, func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 })
 	rpc := caller{&http.Client{Transport: watchedTransport{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
 	n.gateway = &gateway{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib,
 		fabric: cfg.Fabric, rpc: rpc, checker: checker}
 
+	// Running resources.
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
 	n.checks = &checkResults{name: n.name, gateway: n.gateway, active: func() []*executor.Active { return n.exec.Active() }}
@@ -139,6 +141,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	n.enforcer = leaseholder.NewEnforcer(n.permit, n.exec)
 	n.connectPair(marks, post, beatNow)
 
+	// Votes, leaving, and the lease.
 	voters := &voterManager{name: n.name, timing: n.timing, log: n.log, store: n.store, cib: n.cib, mode: n.mode,
 		want: cfg.Voters, rules: cfg.rules}
 	strays := strays{log: n.log, store: n.store, record: n.record,
@@ -161,6 +164,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		exec: n.exec, permit: n.permit, bound: bound, watchdog: watchdog,
 		config: config, paramCache: params}
 
+	// What the DC does: fencing, orders, and the controller.
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	history := &history{name: n.name, log: n.log, store: n.store, cib: n.cib,
@@ -178,6 +182,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		inquirer: inquirer{n.name, n.log, rpc, n.exec}, fences: fences, inputs: inputs, survey: n.heartbeater.survey, recordEvent: history.recordEvent, changed: changed.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
+	// The API, problems, and changes of membership.
 	local := localView{name: n.name, store: n.store, known: n.known,
 		permit: n.permit, exec: n.exec, gossip: cfg.Gossip, fabric: cfg.Fabric}
 	n.api = backend{

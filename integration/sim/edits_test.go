@@ -67,7 +67,7 @@ var edits = []edit{
 	{"A2 a bound voter prolongs", "consensus/store/auxiliary.go", "left == 0 &&", "left >= 0 &&", farmStory("cut_for_good")},
 	{"A2 a booted machine prolongs", "control/pair/regime.go", "d.Actions.Arm || s.Sole()", "true", farmStory("an_old_log")},
 	{"A3 a gap is no news", "lease/prolong.go", "n.last, n.restartEnded = now, now", "", "crm/lease.TestProlongedLeaseIsWaitedFor"},
-	{"A6 an auxiliary stops by itself", "node/rideout.go", "b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
+	{"A6 an auxiliary stops by itself", "node/giveup.go", "b.permit.Defer(b.deferrable(snap.CIB), snap.Logged)", "", unconfirmed},
 	{"A7 nothing is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "true", unconfirmed},
 	{"A7 what was taken is resumed", "node/auxiliaries.go", "!h.mayResume(b.Node)", "false", farmStory("a_replaced_director")},
 	{"A4 a fork goes unnoticed", "consensus/store/auxiliary.go", "!s.IsAuxiliary(s.cfg.Node) ||", "true ||", farmStory("an_old_proof")},

@@ -18,7 +18,7 @@ import (
 // IDs is a set of primitives.
 type IDs map[string]bool
 
-// Edges lead from a primitive to others.
+// Edges is a directed graph: it maps the id of a primitive to the ids that it points to.
 type Edges map[string][]string
 
 func (e Edges) add(from, to []string) {
@@ -41,7 +41,7 @@ func (e Edges) Reversed() Edges {
 	return back
 }
 
-// From returns what can be reached from a set in one step or more.
+// From returns the primitives that can be reached from start over one edge or more.
 func (e Edges) From(start IDs) IDs {
 	var queue []string
 	for id := range start {
@@ -60,17 +60,17 @@ func (e Edges) From(start IDs) IDs {
 // Dependencies are the relations among the primitives of a configuration.
 type Dependencies struct {
 	View *effective.View
-	// Prerequisites and Dependents are each other's reverse. They come from orders, groups and mandatory colocations.
+	// Prerequisites points to what a primitive depends on by an order, a group or a mandatory colocation; Dependents back.
 	Prerequisites, Dependents Edges
-	// Needs are the prerequisites without those of optional orders.
-	Needs Edges
-	// Apart leads to what must not run on the same node, Serialized to what must not start or stop at the same time. Both go both ways.
+	Needs                     Edges // Prerequisites without optional orders
+	// Apart joins primitives that must not share a node, Serialized those that must not start or stop at the same time.
 	Apart, Serialized Edges
-	// Colocated leads to what must run on the same node, Anchored to those of them that no instance on the other node would satisfy.
+	// Colocated points from a primitive to those that must run beside it. Anchored is the same without the edges from
+	// clones that run on several nodes, because a dependent can use their instance elsewhere.
 	Colocated, Anchored Edges
 }
 
-// Read finds the dependencies.
+// Read builds the dependency graphs from the constraints and groups of a configuration.
 func Read(v *effective.View) Dependencies {
 	d := Dependencies{View: v, Prerequisites: Edges{}, Dependents: Edges{}, Needs: Edges{}, Apart: Edges{}, Serialized: Edges{}, Colocated: Edges{}, Anchored: Edges{}}
 	root := v.Config.Source
@@ -89,6 +89,7 @@ func Read(v *effective.View) Dependencies {
 	return d
 }
 
+// readColocation adds the edges of a colocation. Only mandatory ones count, for or against.
 func (d Dependencies) readColocation(s *status.Status, b placement.Bond) {
 	primary := &s.Resources[b.Primary]
 	primaries, dependents := PrimitivesIn(primary.Config), PrimitivesIn(s.Resources[b.Dependent].Config)
@@ -112,7 +113,6 @@ func (d Dependencies) readColocation(s *status.Status, b placement.Bond) {
 	}
 }
 
-// orderKind is the kind of an order constraint.
 type orderKind uint8
 
 const (
@@ -131,6 +131,7 @@ func kindOf(kind, oldScore string) orderKind {
 	return mandatory
 }
 
+// readOrder adds the edges of an order constraint, with its resource sets.
 func (d Dependencies) readOrder(o *model.Order) {
 	kind := kindOf(o.Kind, o.Score)
 	d.depend(PrimitivesIn(d.View.Named(o.Then)...), PrimitivesIn(d.View.Named(o.First)...), kind)

@@ -5,8 +5,8 @@ import (
 	"systole/crm/options"
 )
 
-// EndPolicy is what a node must do when its lease ends. The option no-quorum-policy says it, unless the node has nothing that
-// the cluster would start again: in maintenance of the cluster, and when all that runs there is unmanaged.
+// EndPolicy returns what a node must do when its lease ends. That is no-quorum-policy, except where nobody would start the
+// resources again: ignore in maintenance, and freeze instead of a stop if all that runs there is unmanaged.
 func EndPolicy(o options.Options, onlyUnmanaged bool) lease.Policy {
 	p, _ := lease.ParsePolicy(o.NoQuorumPolicy())
 	switch {

@@ -11,18 +11,19 @@ import (
 	"systole/resources"
 )
 
-// This file says which of the two deadlines governs a resource.
+// This file decides which resources of a silent node are quick: they move as soon as its lease ends, like a lone virtual
+// IP. The others, like a database and its address, wait for the ride-out, in case the node returns.
 
 // Layout is the kind of cluster, as far as it decides what may move without fencing.
 type Layout uint8
 
-// The layouts.
 const (
 	Majority Layout = iota
 	Pair
 )
 
-// Reprieve is the ride-out that a configuration asks for. There is none where no machine would be fenced, and nothing is costly to stop.
+// RideOut returns the ride-out that a configuration asks for, with its quick resources. There is none if no machine would
+// be fenced, and nothing is costly to stop.
 func Reprieve(v *effective.View, layout Layout) lease.Reprieve {
 	d := Dependencies{View: v}
 	cheap := d.Where(func(r effective.Resource) bool { return !isDevice(r) && isCheap(v, r, layout) })
@@ -40,7 +41,7 @@ func Reprieve(v *effective.View, layout Layout) lease.Reprieve {
 
 func isDevice(r effective.Resource) bool { return r.Agent().Class == resources.ClassStonith }
 
-// isCheap says whether a primitive may start elsewhere as soon as its node's lease has ended.
+// isCheap reports whether a primitive may start elsewhere as soon as its node's lease has ended.
 func isCheap(v *effective.View, r effective.Resource, layout Layout) bool {
 	o := v.Options()
 	switch {
@@ -88,7 +89,7 @@ func TiedToData(v *effective.View) IDs {
 	return d.tiedTo(d.Where(func(r effective.Resource) bool { return !isDevice(r) && holdsState(v, r) }))
 }
 
-// Replicated says whether other nodes have instances of a primitive that do the same work.
+// Replicated reports whether other nodes have instances of a primitive that do the same work.
 func (d Dependencies) Replicated(r effective.Resource) bool {
 	clone, _ := d.View.Cloned(r)
 	return clone.Max > 1 && !clone.Unique && !clone.Promotable

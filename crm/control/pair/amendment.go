@@ -13,22 +13,22 @@ import (
 	"systole/crm/model"
 )
 
-// This file says which changes of the configuration a branch takes: those that switch this machine's own resources off and on.
-// They never widen its scope, and the log gets them before a DC plans again.
+// This file decides which configuration changes a machine accepts while it is cut off from its peer and works on a branch,
+// its private copy of the CIB. It accepts only amendments: changes that stop, start or unmanage its own resources, or set
+// its own standby. They never let it run more, and they are committed to the shared log before a DC plans again.
 
-// ErrNeedsPeer refuses a change that is no amendment.
+// ErrNeedsPeer is the error for a change that a machine must not make without its peer.
 var ErrNeedsPeer = errors.New("this change needs both nodes")
 
 // Amendment is a changed meta attribute of a resource or, without a Resource, a changed attribute of this node.
 type Amendment struct {
 	Resource string `json:"resource,omitempty"`
 	Name     string `json:"name"`
-	// Was is the value in the log. Either value is "" if the attribute is not set.
-	Was   string `json:"was,omitempty"`
-	Value string `json:"value,omitempty"`
+	Was      string `json:"was,omitempty"`   // the value in the shared log; "" if the attribute is not set
+	Value    string `json:"value,omitempty"` // the new value; "" deletes the attribute
 }
 
-// Amendments are all that the log lacks.
+// Amendments are the changes that the shared log does not have yet.
 type Amendments []Amendment
 
 const (
@@ -42,7 +42,7 @@ func (all Amendments) index(a Amendment) int {
 	return slices.IndexFunc(all, func(b Amendment) bool { return b.Resource == a.Resource && b.Name == a.Name })
 }
 
-// with adds an amendment. One that restores the value of the log leaves nothing behind.
+// with returns a copy that includes a. An amendment that restores the log's value cancels the earlier one.
 func (all Amendments) with(a Amendment) Amendments {
 	all = slices.Clone(all)
 	i := all.index(a)
@@ -56,7 +56,7 @@ func (all Amendments) with(a Amendment) Amendments {
 	return all
 }
 
-// Amend returns the amendments after a change of the branch, or the reason for which the branch does not take it.
+// Amend adds the difference between before and after to all, or returns why a branch refuses that change.
 func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now time.Time) (Amendments, error) {
 	if !cib.Equal(s.withoutAmendable(before.Configuration()), s.withoutAmendable(after.Configuration())) || !cib.Equal(before.Status(), after.Status()) {
 		return nil, ErrNeedsPeer
@@ -72,7 +72,7 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 		return nil, ErrNeedsPeer
 	}
 	for _, a := range made {
-		if a.Resource != "" && all.index(a) < 0 { // what was accepted can be undone
+		if a.Resource != "" && all.index(a) < 0 { // an accepted amendment can always be changed again
 			if err := s.checkEffective(is, a, made); err != nil {
 				return nil, err
 			}
@@ -82,7 +82,8 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 	return all, nil
 }
 
-// checkEffective refuses an amendment that would have no effect here. A member goes with its group or clone, if that is amended too.
+// checkEffective returns an error if the amended resource is neither this machine's own nor one that it takes over. A
+// member of a group or clone that gets the same amendment always passes.
 func (s Scope) checkEffective(d dependencies, a Amendment, made Amendments) error {
 	r, _ := d.View.Resource(a.Resource)
 	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return made.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0 }) {
@@ -101,7 +102,7 @@ func (s Scope) checkEffective(d dependencies, a Amendment, made Amendments) erro
 	return nil
 }
 
-// differences compares two configurations that have the same resources.
+// differences returns the amendments that turn was into is. Both must have the same resources.
 func (s Scope) differences(was, is *effective.View) (made Amendments) {
 	for _, r := range is.Resources() {
 		old, _ := was.Resource(r.ID)
@@ -147,8 +148,8 @@ func (s Scope) withoutAmendable(e *cib.Element) *cib.Element {
 	return e.WithChildren(kept...)
 }
 
-// Resume widens the scope of a later branch, as after a restart of the daemon. What an earlier branch has stopped is still this machine's
-// own, unless the peer may have taken it, or has been heard to be alone.
+// Resume adds to Own the instances that an earlier branch owned, so that they can be started again after a daemon restart.
+// It adds none if the machine is not armed, and none that the peer may have taken over.
 func (s Scope) Resume(earlier map[string]bool, v *effective.View, f Facts) Scope {
 	s.Own = maps.Clone(s.Own)
 	for instance, promoted := range earlier {

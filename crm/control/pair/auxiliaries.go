@@ -5,23 +5,25 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/control/controller"
 	"systole/crm/effective"
 	"systole/crm/options"
 )
 
-// This file says which nodes are to have no vote, so that the other two stay a pair ("Auxiliaries" in DESIGN.md).
+// This file reads from the configuration which nodes form a pair, and which are its auxiliaries: nodes without data that
+// get no vote under voting-nodes=data, such as web servers beside two database machines.
 
 // WatchdogVoters is how many voters it takes to fence by watchdog.
 const WatchdogVoters = 3
 
-// Auxiliaries returns the nodes from which the configuration takes the vote. Raft's configuration says which have none now.
+// Auxiliaries returns the nodes that should have no vote. Raft's configuration says which have none now.
 func Auxiliaries(root *cib.Element, now time.Time) []string {
 	return auxiliariesAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
 }
 
-// Dataless returns the nodes that voting-nodes=data is about, whether it is set or not, and whether the cluster
-// cannot do without their votes.
+// Dataless returns the nodes that would lose their vote under voting-nodes=data. needed is true if they must keep it,
+// because no voter would be left, or too few for watchdog fencing.
 func Dataless(root *cib.Element, now time.Time) (names []string, needed bool) {
 	return datalessAmong(readNodes(root, now), options.Read(root.Child("configuration"), now))
 }
@@ -49,7 +51,6 @@ func datalessAmong(nodes []effective.Attributes, o options.Options) (names []str
 	return names, voters == 0 || needsThirdVote
 }
 
-// nodeName is the attribute that has a node's name.
 const nodeName = "#uname"
 
 // withoutAuxiliaries returns the nodes that can be the two of a pair.
@@ -59,4 +60,23 @@ func withoutAuxiliaries(nodes []effective.Attributes, o options.Options) []effec
 		return nodes
 	}
 	return slices.DeleteFunc(slices.Clone(nodes), func(n effective.Attributes) bool { return slices.Contains(auxiliaries, n[nodeName]) })
+}
+
+// Machines returns the two members that are left without the auxiliaries; nil if there are more or fewer.
+func Machines(members, auxiliaries []string) []string {
+	isAuxiliary := func(node string) bool { return slices.Contains(auxiliaries, node) }
+	rest := slices.DeleteFunc(slices.Clone(members), isAuxiliary)
+	if len(rest) != 2 {
+		return nil
+	}
+	return rest
+}
+
+// MachinesIn returns the two nodes that a configuration makes a pair, or nil. It is for tools: daemons go by raft.
+func MachinesIn(root *cib.Element, now time.Time) []string {
+	doc, err := cib.FromRoot(root)
+	if err != nil {
+		return nil
+	}
+	return Machines(command.NodeNames(doc), Auxiliaries(root, now))
 }

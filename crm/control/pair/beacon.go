@@ -10,31 +10,29 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the frame by which two machines without a link compare their networks (rule P24). Other releases read
-// it, so fields may only be appended.
+// This file encodes beacons: Ethernet broadcasts by which two machines that have lost their cluster link report
+// which networks they still have (rule P24). Other releases read them, so fields may only be appended.
 
-// AddressSet is some of the cluster's addresses, by their places in the configuration. Beyond 64 they share bits,
-// which can only blur which of two damaged machines is better off.
+// AddressSet is a bit set of virtual IPs, indexed by their position in the configuration. Beyond 64 they share bits, which
+// can only blur which of two damaged machines is better off.
 type AddressSet uint64
 
-// With adds the address at a place.
+// With returns the set with the address at that position added.
 func (s AddressSet) With(place int) AddressSet { return s | 1<<(place%64) }
 
 // Beacon is what a machine broadcasts on the networks of its addresses.
 type Beacon struct {
-	// Ready says that the sender would take over if its peer gave way.
-	Ready bool
-	// Lacks and Holds are those of its [Survey].
-	Lacks, Holds AddressSet
+	Ready        bool       // the sender would take over if its peer gave up its addresses
+	Lacks, Holds AddressSet // the addresses whose network the sender has lost, and those that it runs
 }
 
-// betterThan says that the sender has every network that its peer has, and one more.
+// betterThan reports whether the sender has every network of a machine that lacks these addresses, and one more.
 func (b Beacon) betterThan(lacks AddressSet) bool { return b.Lacks&^lacks == 0 && b.Lacks != lacks }
 
-// SenderID tells the beacons of one machine from those of other pairs, and from those about other addresses.
+// SenderID distinguishes one machine's beacons from those of other pairs, or of another list of addresses.
 type SenderID [16]byte
 
-// SenderIDOf returns that of a node in a cluster with these virtual IPs.
+// SenderIDOf returns the SenderID of a node in a cluster with these virtual IPs.
 func SenderIDOf(node string, virtual []string) SenderID {
 	sum := sha256.Sum256([]byte(strings.Join(slices.Concat([]string{"systole beacon", node}, virtual), "\n")))
 	return SenderID(sum[:])
@@ -46,7 +44,7 @@ func (b Beacon) Encode(from SenderID) []byte {
 	return payload
 }
 
-// DecodeBeacon reads a payload; ok is false unless it is a beacon with this call sign.
+// DecodeBeacon reads a payload. ok is false unless it is a beacon from this sender.
 func DecodeBeacon(payload []byte, from SenderID) (b Beacon, ok bool) {
 	if len(payload) < len(from) || SenderID(payload) != from {
 		return Beacon{}, false
@@ -58,15 +56,15 @@ func DecodeBeacon(payload []byte, from SenderID) (b Beacon, ok bool) {
 // BeaconEvery is the interval of the beacons.
 func BeaconEvery(t lease.Timing) time.Duration { return PingEvery(t) }
 
-// PeerBeacon is the peer's newest beacon. The zero value is none.
+// PeerBeacon is the newest beacon received from the peer. Seen is false if there has been none.
 type PeerBeacon struct {
 	Seen bool
 	Age  time.Duration
 	Beacon
 }
 
-// recent allows for a lost beacon, and for a peer with a longer detect-within.
+// recent reports whether the beacon still counts. The limit allows for a lost one, and for a slower peer.
 func (s PeerBeacon) recent() bool { return s.Seen && s.Age <= 1500*time.Millisecond }
 
-// Runs says whether the peer runs the address at a place, as far as a recent beacon tells.
+// Runs reports whether a recent beacon says that the peer runs the address at that position.
 func (s PeerBeacon) Runs(place int) bool { return s.recent() && s.Holds.With(place) == s.Holds }

@@ -8,16 +8,14 @@ import (
 	"systole/crm/model"
 )
 
-// This file finds out, while the two are together, whether the loss of one cable would cost an address.
+// This file finds a weak spot in a pair's cabling for "crm health": one cable that carries both the only cluster link and a
+// virtual IP, while another virtual IP is on a different cable.
 
 // Cabling describes a network device.
 type Cabling struct {
-	// Cable is the device with the one cable that this one depends on; "" if there is none, as in a bond.
-	Cable string
-	// Private says that the peer cannot ask for an address there, so that one keeps nobody from taking over.
-	Private bool
-	// Own are the device's addresses.
-	Own []netip.Prefix
+	Cable   string         // the one physical device below this one; "" if there are several, as in a bond
+	Private bool           // the peer is not on this network, so an address here does not block its takeover
+	Own     []netip.Prefix // the device's addresses
 }
 
 // Placement is a virtual IP and its device.
@@ -41,7 +39,7 @@ func (p Placement) spare(virtual []netip.Addr) (found string) {
 	return found
 }
 
-// Spares is [NetInfo.Spares].
+// Spares maps each virtual IP to an address of this machine on the same device, which a second link could use.
 func Spares(placements []Placement, virtual []string) map[string]string {
 	var ips []netip.Addr
 	for _, text := range virtual {
@@ -60,13 +58,11 @@ func Spares(placements []Placement, virtual []string) map[string]string {
 type Exposure struct {
 	// Cable is its device, Lost the virtual IP on it, and Kept the other one.
 	Cable, Lost, Kept string
-	// Own and Peers are the machines' addresses on the network of Kept; "" if none is known.
-	Own, Peers string
-	// Deaf says that this machine has asked for a beacon, and none has come.
-	Deaf bool
+	Own, Peers        string // this machine's and the peer's address on the network of Kept; "" if unknown
+	Deaf              bool   // this machine has asked the peer for a test beacon, and none has arrived
 }
 
-// Expose takes the cable of each link, and the virtual IPs.
+// Expose returns the Exposure of a machine, given the cable of each cluster link and the devices of its virtual IPs.
 func Expose(links []string, placements []Placement) Exposure {
 	cables := slices.Compact(slices.Clone(links))
 	if len(cables) != 1 || cables[0] == "" {
@@ -80,10 +76,9 @@ func Expose(links []string, placements []Placement) Exposure {
 	return Exposure{Cable: cables[0], Lost: placements[lost].IP, Kept: placements[kept].IP}
 }
 
-// Impasse is why the peer would not take over from a machine that has lost the cable of an [Exposure].
+// Blocker is the reason why the peer would not take over from a machine that has lost the cable of an [Exposure].
 type Impasse uint8
 
-// The impasses.
 const (
 	NoImpasse  Impasse = iota
 	NeedsProof         // there is no fencing, and two-node-takeover is fenced
@@ -91,7 +86,7 @@ const (
 	NoBeacons          // the peer sends none, or the network drops them
 )
 
-// Impasse says what would keep rule P24 from saving the address.
+// Blocker returns what would prevent the failover if the exposed cable were cut (rule P24).
 func (r Report) Impasse(v *effective.View) Impasse {
 	s := Read(v.Options())
 	switch {
@@ -107,7 +102,8 @@ func (r Report) Impasse(v *effective.View) Impasse {
 	return NoImpasse
 }
 
-// tied leaves bans and maintenance aside, because another link would not overcome them.
+// tied reports whether an enabled address, or a resource that depends on one, cannot move without proof. It ignores bans
+// and maintenance, because a second link would not overcome them.
 func tied(v *effective.View, reach Reach) bool {
 	d := readDependencies(v)
 	enabled := ids{}

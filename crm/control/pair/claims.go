@@ -7,61 +7,56 @@ import (
 	"strings"
 )
 
-// This file decides whether an answer for a virtual IP can be the peer's (rule P7). Routers and switches may answer too.
+// This file decides whether an ARP or neighbour-discovery answer for a virtual IP may come from the peer. If so, the peer
+// may be alive, and a takeover without proof is blocked (rule P7). Routers with proxy ARP answer too, so the machines learn
+// each other's MAC addresses, and those of the proxies, while they are together.
 
-// Station is a MAC address that an answer has named.
+// Responder is a MAC address that was given as the answer for a virtual IP.
 type Station struct {
-	MAC string
-	// Relayed says that the answer has come from the network, so the station itself may be off.
-	Relayed bool
+	MAC     string
+	Relayed bool // a switch or router has answered on its behalf, so the host itself may be off
 }
 
-// Probe is what came of asking for one address.
+// Probe is the result of asking the network who has one virtual IP.
 type Probe struct {
-	// ID is that of the resource.
-	ID, IP string
+	ID, IP string // the resource's id, and its address
 	// Here and Peers say which machine runs it. Unchecked says that it has duplicate_check=off.
 	Here, Peers, Unchecked bool
 	// Used says that either machine has run it since the two parted, InBeacon that the peer's beacon says it does.
 	Used, InBeacon bool
-	// Asked is false if the question could not be sent.
-	Asked      bool
-	Responders []Station
-	// Pinged says that the address has answered a ping; see [Segment.NeedsPing].
-	Pinged bool
+	Asked          bool // false if the request could not be sent
+	Responders     []Station
+	Pinged         bool // the address has answered a ping; see [Segment.NeedsPing]
 }
 
-// NetInfo is what a machine tells its peer about itself while the two are together.
+// NetInfo is what a machine sends its peer about its own network setup while the two are together.
 type NetInfo struct {
 	// MACs are those of all its devices, Holds the virtual IPs that it has started.
-	MACs  []string `json:"macs"`
-	Holds []string `json:"holds"`
-	// Proxied are the virtual IPs for which it has seen the network answer.
-	Proxied []string `json:"proxied"`
+	MACs    []string `json:"macs"`
+	Holds   []string `json:"holds"`
+	Proxied []string `json:"proxied"` // the virtual IPs for which it has seen a proxy answer
 	// Spares has its own address on the network of some virtual IPs, for a further link.
-	Spares map[string]string `json:"spares,omitempty"`
-	// WantsBeacon asks for one, as a test of the networks that carry no link.
-	WantsBeacon bool `json:"wants_beacon,omitempty"`
+	Spares      map[string]string `json:"spares,omitempty"`
+	WantsBeacon bool              `json:"wants_beacon,omitempty"` // asks for a test beacon on the networks without a cluster link
 }
 
-// Segment is what a machine has learned about its network while the two were together. It is kept on the disk, and never changed in place.
+// Segment is what a machine has learned about the hosts on its network. It is saved on disk, and never changed in place.
 type Segment struct {
-	// Peer has the peer's MAC addresses. Release 1.0.0 does not tell them.
+	// Peer has the peer's MAC addresses. Release 1.0.0 does not send them.
 	Peer []string `json:"peer"`
 	// Proxies are, for each address, the third hosts that have answered while one of the two held it.
 	Proxies map[string][]string `json:"proxies"`
-	// Current says that the peer has told its MAC addresses to this run of the daemon.
+	// Current is true if the peer has sent its MAC addresses to this run of the daemon.
 	Current bool `json:"-"`
 	// Own has this machine's MAC addresses: one of its devices may answer another.
 	Own []string `json:"-"`
-	// Beacons has those from which the peer's beacons have come. It may have got a device since its last card.
+	// Beacons has the source MAC addresses of the peer's beacons, which may include a device that is newer than Peer.
 	Beacons []string `json:"-"`
 }
 
-// maxProxies is how many are remembered for one address.
 const maxProxies = 8
 
-// WithPeerInfo takes the peer's card. A station that turns out to be the peer is no proxy.
+// WithPeerInfo records the peer's MAC addresses, and removes them from the known proxies.
 func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 	g.Peer = peer.MACs
 	g.Current = len(peer.MACs) > 0
@@ -73,7 +68,8 @@ func (g Segment) WithPeerInfo(peer NetInfo) Segment {
 	return g
 }
 
-// Learn takes a probe for an address that one of the two held before and after it. proxied says that the network has answered.
+// Learn records the third hosts that answered a probe as proxies. One of the two machines must have held the address before
+// and after the probe. proxied is true if a proxy has answered.
 func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	for _, s := range p.Responders {
 		third := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
@@ -85,10 +81,9 @@ func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
 	return g, proxied
 }
 
-// maxBeaconSenders is how many senders are remembered.
 const maxBeaconSenders = 16
 
-// WithBeaconSender takes the sender of one of the peer's beacons.
+// WithBeaconSender records that one of the peer's beacons came from this MAC address.
 func (g Segment) WithBeaconSender(mac string) Segment {
 	if !g.isPeer(mac) {
 		g.Beacons = append([]string{mac}, g.Beacons[:min(len(g.Beacons), maxBeaconSenders-1)]...)
@@ -112,7 +107,8 @@ func (g Segment) withProxy(ip, mac string) Segment {
 	return g
 }
 
-// mayBePeer believes an unknown station if the peer may have got a new device unnoticed, or if a mistake would cost data.
+// mayBePeer reports whether a MAC address may be the peer's. An unknown one may if a mistake would cost data, or if the
+// peer's list is not current.
 func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	switch {
 	case g.isPeer(mac):
@@ -124,7 +120,7 @@ func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
 	return risksData || (!g.Current && !p.Unchecked)
 }
 
-// claimant returns the station whose answer counts as the peer's; "" if there is none.
+// claimant returns the MAC address whose answer counts as the peer's; "" if there is none.
 func (g Segment) claimant(p Probe, reach Reach) string {
 	for _, s := range p.Responders {
 		needsPing := s.Relayed || (p.Unchecked && !p.Here)
@@ -135,14 +131,14 @@ func (g Segment) claimant(p Probe, reach Reach) string {
 	return ""
 }
 
-// NeedsPing says that an answer would count as the peer's only if the address answered a ping as well.
+// NeedsPing reports whether an answer would count as the peer's only if the address answered a ping as well.
 func (g Segment) NeedsPing(p Probe, reach Reach) bool {
 	pinged := p
 	pinged.Pinged = true
 	return !p.Here && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
 }
 
-// Summarize returns the part of a survey that is about the addresses. One that could not be asked for says nothing about the peer.
+// Summarize fills in the address fields of a Survey. A probe that could not be sent says nothing about the peer.
 func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 	s := Survey{Addresses: Unanswered}
 	var holds, visible bool
@@ -169,7 +165,8 @@ func (g Segment) Summarize(probes []Probe, reach Reach) Survey {
 	return s
 }
 
-// IgnoredMACs lists the stations that must not keep an address from starting here: the known proxies, and third hosts that answer for what the peer ran.
+// IgnoredMACs returns, by address, the responders that must not keep it from starting here: the known proxies, and other
+// third hosts that answer for an address of either machine.
 func (g Segment) IgnoredMACs(probes []Probe, reach Reach) map[string][]string {
 	for _, p := range probes {
 		for _, s := range p.Responders {
@@ -181,7 +178,7 @@ func (g Segment) IgnoredMACs(probes []Probe, reach Reach) map[string][]string {
 	return g.Proxies
 }
 
-// Describe makes [Report.Proxied] of the addresses that the network answers for.
+// Describe formats the proxied addresses for [Report.Proxied].
 func (g Segment) Describe(proxied []string) string {
 	all := slices.Compact(slices.Sorted(slices.Values(proxied)))
 	for i, ip := range all {
@@ -192,10 +189,10 @@ func (g Segment) Describe(proxied []string) string {
 	return strings.Join(all, ", ")
 }
 
-// Claim is an answer for an address.
+// Claim says that the host with this MAC address has answered for a virtual IP.
 type Claim struct{ IP, MAC string }
 
-// proxyNote ends the sentence of two that are together. It is no warning, because the pair copes with it.
+// proxyNote returns the status text about ARP proxies, or "". It is no warning, because the pair copes with them.
 func (r Report) proxyNote() string {
 	if r.Proxied == "" || r.State != Together {
 		return ""
@@ -204,7 +201,7 @@ func (r Report) proxyNote() string {
 		"If the network has no ARP proxy, look for a host with a duplicate address."
 }
 
-// blockerNote ends the sentence of a machine that an answer keeps waiting.
+// blockerNote returns the status text about an answer that blocks the takeover, or "".
 func (r Report) blockerNote() string {
 	c := r.Facts.InUse
 	wouldStart := r.Facts.Takeover > Nothing || r.State == Listening

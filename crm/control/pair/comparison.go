@@ -9,30 +9,32 @@ import (
 	"systole/crm/lease"
 )
 
-// This file decides when a machine leaves its addresses to a peer with better networks (rule P24).
+// This file decides when a machine gives its virtual IPs to a peer with better networks (rule P24). Example: one cable of
+// node a carries both the cluster link and the web address, and is cut. The beacons of b, on a second network, say that b
+// still has the web network. So a stops its addresses, and b takes over.
 
-// concession is how far a machine has given way since the two parted.
+// concession reports whether this machine has given up its addresses since the two parted.
 type concession uint8
 
 const (
 	notConceded concession = iota
 	conceded
-	concessionUnused // the peer has not taken the addresses, so it gives way no more
+	concessionUnused // the peer did not take the addresses, so they are not given up again
 )
 
-// comparison is what a machine remembers of its networks and of the peer's beacons. Call judge at each step.
+// comparison compares this machine's networks with those in the peer's beacons. Call update at each step.
 type comparison struct {
-	lacks      AddressSet
-	restored   countdown // until a network that is back counts: the peer's may be about to return too
-	listening  countdown // until the peer's first beacon has had time to come
-	peerBetter countdown // the last better beacon counts for this long
-	needed     countdown // likewise, the last one that was a reason to give way
+	lacks      AddressSet // the addresses whose network was down at the last step
+	restored   countdown  // until a network that is back counts: the peer's may be about to return too
+	listening  countdown  // until the peer's first beacon has had time to come
+	peerBetter countdown  // runs while a beacon that showed better networks still counts
+	needed     countdown  // the same, for one that also showed that the peer could rescue an address
 
 	concession concession
-	vacant     time.Duration // for how long nobody has had what it has given up
+	vacant     time.Duration // for how long nobody has answered for the addresses that were given up
 }
 
-// update fills in [Facts.Outdone] and [Facts.GivesWay]. dataWait is how long the machine waits before it takes data.
+// update sets [Facts.PeerBetterConnected] and [Facts.GivesWay]. dataWait is the wait before data may be taken.
 func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observation, f *Facts, t lease.Timing) {
 	s, peer := o.Survey, o.PeerBeacon
 	if !s.done() {
@@ -61,14 +63,14 @@ func (c *comparison) update(elapsed, dataWait time.Duration, was State, o Observ
 	f.GivesWay = c.concession == conceded
 }
 
-// awaitData ends the concession when a peer that had the data would have stopped it.
+// awaitData ends the concession once the peer has been gone for so long that it would have stopped the data.
 func (c *comparison) awaitData(elapsed time.Duration, peerGone bool, wait time.Duration) {
 	if c.countVacancy(elapsed, peerGone) >= wait && c.needed.over() {
 		c.concession = notConceded
 	}
 }
 
-// awaitAddresses ends the concession when its reason has gone, or when the peer has had its time.
+// awaitAddresses ends the concession when its reason has gone, or when the peer has not taken the addresses in time.
 func (c *comparison) awaitAddresses(elapsed time.Duration, vacant bool, wait time.Duration) {
 	switch {
 	case c.needed.over():
@@ -86,10 +88,10 @@ func (c *comparison) countVacancy(elapsed time.Duration, vacant bool) time.Durat
 	return c.vacant
 }
 
-// listens says that the machine must not fence yet, because it may be about to be outdone.
+// listens reports whether fencing must wait, because a network was just lost and the peer's beacon may still come.
 func (c *comparison) listens() bool { return !c.listening.over() }
 
-// beacon is [Decision.Beacon]. A machine that has taken data is pinned by its own hold, and still ready.
+// beacon returns the beacon to send. A machine that has taken data is ready although its own hold pins it.
 func (c *comparison) beacon(dataWaitOver bool, o Observation, f Facts) Beacon {
 	takes := f.Takeover == Addresses || (f.Armed && (f.Takeover == Everything || f.Fencing))
 	free := (!o.Settings.Pinned || dataWaitOver) && !f.GivesWay
@@ -97,7 +99,7 @@ func (c *comparison) beacon(dataWaitOver bool, o Observation, f Facts) Beacon {
 	return Beacon{Ready: ready, Lacks: o.Survey.Lacks, Holds: o.Survey.Holds}
 }
 
-// forFencing is the observation for the turns, in which a machine that is outdone counts as unplugged.
+// forFencing returns the observation for the fencing turns, where worse networks count as a lost carrier.
 func (o Observation) forFencing(f Facts) Observation {
 	o.Survey.NoCarrier = o.Survey.NoCarrier || f.PeerBetterConnected
 	return o
@@ -117,7 +119,7 @@ func (t Taker) Movable(v *effective.View, running division.IDs) division.IDs {
 	return movable
 }
 
-// wouldStrand says whether something runs that cannot move, although it is an address or depends on one that runs.
+// wouldStrand reports whether a running address, or a running resource that depends on one, is not movable.
 func (d dependencies) wouldStrand(running, movable ids) bool {
 	addresses := d.Where(func(r effective.Resource) bool {
 		_, cloned := d.View.Cloned(r)

@@ -1,20 +1,24 @@
 package pair
 
 import (
+	"fmt"
 	"time"
 
+	"systole/crm/control/risk"
+	"systole/crm/effective"
 	"systole/crm/lease"
+	"systole/crm/model"
 	"systole/crm/options"
+	"systole/resources"
 )
 
-// This file divides takeover-deadline among the waits of a takeover (rule P20).
+// This file computes how long a takeover of data without proof waits: it splits the option takeover-deadline into failure
+// detection, ride-out and the time for stops (rule P20), and describes the result to users.
 
-// Budget is what a machine promises so that its peer takes data at the deadline. The zero value stands for no deadline.
+// Budget is the split of takeover-deadline. The zero value stands for no deadline.
 type Budget struct {
-	// Wait is from the last pulse to the takeover: the deadline, unless that is too short.
-	Wait time.Duration
-	// RideOut is the option ride-out, as far as it fits. GiveUp is the give-up bound, which has the rest.
-	RideOut, GiveUp time.Duration
+	Wait            time.Duration // from the last heartbeat to the takeover: the deadline, unless that is too short
+	RideOut, GiveUp time.Duration // the option ride-out, as far as it fits, and the rest, which is for stops
 }
 
 // leastForStops lets quick stops end in good order, and leaves a second to unmount and demote after a kill.
@@ -36,7 +40,7 @@ func ReadBudget(t lease.Timing, o options.Options) Budget {
 // detect-within takes over when Heartbeat did, or as soon after that as it can.
 func FromDeadtime(deadtime time.Duration) Budget { return divide(lease.Default(), deadtime, deadtime) }
 
-// divide is the inverse of the wait in [takeover.ripens], which begins one detect-within after the last pulse.
+// divide splits a deadline. It is the inverse of [takeover.dataWait], which begins detect-within after the last heartbeat.
 func divide(t lease.Timing, deadline, rideOut time.Duration) (b Budget) {
 	detection := 2 * t.DetectWithin
 	shortest := detection + t.DetectWithin + leastForStops
@@ -57,4 +61,35 @@ func (b Budget) Shorten(r lease.Reprieve) lease.Reprieve {
 	}
 	r.Span = min(r.Span, b.RideOut)
 	return r
+}
+
+// DescribeWait says how long two-node-takeover=everything waits before it takes data, with the default detect-within. The
+// sentence has no full stop, and is "" if no resource has to wait.
+func DescribeWait(v *effective.View) string {
+	o := v.Options()
+	if Read(o).Takeover != Everything || !Addresses.LeavesOut(v) {
+		return ""
+	}
+	const begins = "After a crash, the takeover of data begins in "
+	budget := ReadBudget(lease.Default(), o)
+	switch {
+	case budget.Wait == 0:
+		wait := lease.Stretch(o.RideOut()) + stopTimeouts(v)
+		return begins + "about " + WholeSeconds(wait).String() + " (ride-out and the stop timeouts); set takeover-deadline to choose the time"
+	case budget.RideOut < o.RideOut():
+		return begins + fmt.Sprintf("%v (takeover-deadline), which shortens ride-out to %v", budget.Wait, budget.RideOut)
+	}
+	return begins + fmt.Sprintf("%v (takeover-deadline)", budget.Wait)
+}
+
+// stopTimeouts estimates the give-up bound of a machine that runs everything.
+func stopTimeouts(v *effective.View) (sum time.Duration) {
+	for _, r := range v.Resources() {
+		kind := risk.Of(r.Agent())
+		harmless := kind == risk.None || kind == risk.Address || r.Agent().Class == resources.ClassStonith
+		if r.Kind == model.Primitive && !harmless {
+			sum += v.Op(r.Resource, string(resources.ActionStop), 0, false).Timeout()
+		}
+	}
+	return sum
 }

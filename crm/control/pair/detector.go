@@ -8,41 +8,36 @@ import (
 	"systole/crm/lease"
 )
 
-// This file numbers the pulses that a machine sends, and finds out from those that it receives how the two hear each other.
-
-// Detector is the failure detector of a pair: it says whether the two machines hear each other. Make one with [NewDetector] for each run
-// of the daemon.
+// Detector is the failure detector of a pair. Each heartbeat echoes the newest one that its sender has received, so the
+// detector knows whether datagrams pass in both directions. Make one with [NewDetector] for each run of the daemon.
 //
-// Pass each outgoing pulse through [Detector.Next], each incoming one to [Detector.Receive], and report other datagrams with
-// [Detector.NoteTraffic]. Before a step of the [Machine], call [Detector.Resume] and then [Detector.ContactState]. It never reads a clock, and is
-// not safe for concurrent use.
+// Pass outgoing heartbeats through [Detector.Next] and incoming ones to [Detector.Receive], and report other datagrams with
+// [Detector.NoteTraffic]. Before each [Machine.Step], call [Detector.Resume] and then [Detector.ContactState]. It never
+// reads a clock, and is not safe for concurrent use.
 type Detector struct {
-	timing   lease.Timing
-	own      Stamp // of the last pulse sent
-	floor    Stamp // of the first pulse since this machine last resigned
-	outlived uint64
-	// beforeGrant is the run of the peer that was heard last while it had no restart grant.
-	beforeGrant uint64
-	// sentRanks has each standing that may be the last one that the peer has heard, with the last pulse that had it.
-	sentRanks map[Rank]Stamp
-	// awaited is a pulse whose echo is awaited, echoed the last such pulse that has had one.
-	awaited, echoed sentHeartbeat
+	timing      lease.Timing
+	own         Stamp  // of the last heartbeat sent
+	floor       Stamp  // of the first heartbeat since this machine last resigned
+	outlived    uint64 // see [ContactState.Outlived]
+	beforeGrant uint64 // the peer's last incarnation that was heard without a restart grant
+	// sentRanks has each rank that may be the last one that the peer has received, with the last heartbeat that had it.
+	sentRanks       map[Rank]Stamp
+	awaited, echoed sentHeartbeat // the heartbeat whose echo is awaited, and the last such one that was echoed
 
-	// Last is the newest pulse of the peer.
-	Last        Heartbeat
-	heartbeatAt time.Duration // when that came; the start before the first
+	Last        Heartbeat     // the peer's newest heartbeat
+	heartbeatAt time.Duration // when Last came; before the first, when the detector was made
 	mutualUntil time.Duration // until when the peer is known to have heard this machine
 	trafficAt   time.Duration // when another datagram last came
-	legacySince time.Duration // since when a run of the peer has sent datagrams, but no pulse; 0 if none has
+	legacySince time.Duration // since when a run of the peer has sent datagrams, but no heartbeat; 0 if none has
 }
 
-// sentHeartbeat says when a pulse was sent. The zero value is no pulse.
+// sentHeartbeat says when a heartbeat was sent. The zero value is no heartbeat.
 type sentHeartbeat struct {
 	Stamp
 	at time.Duration
 }
 
-// noEcho is [ContactState.Unheard] before the first echo.
+// noEcho is the value of [ContactState.EchoAge] before the first echo.
 const noEcho time.Duration = math.MaxInt64
 
 // NewDetector makes the detector of a run. The peer counts as heard at its start.
@@ -58,7 +53,7 @@ func (d *Detector) Forget(now time.Duration) {
 	*d = fresh
 }
 
-// Next numbers the next pulse to send.
+// Next gives an outgoing heartbeat its sequence number, and remembers it.
 func (d *Detector) Next(now time.Duration, p Heartbeat) Heartbeat {
 	d.own.Seq++
 	if p.State == Resigned {
@@ -75,7 +70,7 @@ func (d *Detector) Next(now time.Duration, p Heartbeat) Heartbeat {
 	return p
 }
 
-// Receive takes a pulse, unless a newer one has come.
+// Receive records a heartbeat of the peer, unless a newer one has already come.
 func (d *Detector) Receive(now time.Duration, p Heartbeat) {
 	if !d.Last.before(p.Stamp) {
 		return
@@ -88,7 +83,7 @@ func (d *Detector) Receive(now time.Duration, p Heartbeat) {
 	if p.Echo.Incarnation > d.own.Incarnation {
 		d.outlived = p.Echo.Incarnation
 	}
-	if d.own.before(p.Echo) { // this machine has been set back, and the peer would take its pulses for late ones
+	if d.own.before(p.Echo) { // this machine was restored from a snapshot: skip ahead, or the peer ignores it
 		d.own = p.Echo
 		d.floor = Stamp{d.own.Incarnation, d.own.Seq + 1}
 	}
@@ -99,7 +94,7 @@ func (d *Detector) Receive(now time.Duration, p Heartbeat) {
 	maps.DeleteFunc(d.sentRanks, func(_ Rank, last Stamp) bool { return last.before(p.Echo) })
 }
 
-// ReceiveInMeeting takes a pulse that has come in a meeting. It is no contact: that needs datagrams, as the leases do.
+// ReceiveInMeeting records a heartbeat that came over TCP. That does not count as contact, which needs datagrams.
 func (d *Detector) ReceiveInMeeting(now time.Duration, p Heartbeat) {
 	d.trafficAt = now
 	if d.Last.before(p.Stamp) {
@@ -117,7 +112,7 @@ func (d *Detector) NoteTraffic(now time.Duration, incarnation uint64) {
 }
 
 // Resume lets the peer's silence count from now on if this machine has not been listening since its last decision: it was in no pair, or it
-// was held up, and the peer's pulses may be waiting to be read.
+// was held up, and the peer's heartbeats may be waiting to be read.
 func (d *Detector) Resume(now, elapsed time.Duration, last Decision) {
 	heldUp := last.State == Together && elapsed > d.timing.Beat+d.timing.DetectWithin/4
 	if heldUp || last.Facts.VoteRole == NoPair {
@@ -131,26 +126,23 @@ func (d *Detector) Silence(now time.Duration) time.Duration {
 	return now - max(d.heartbeatAt, d.trafficAt)
 }
 
-// ContactState is what a detector knows at one moment. [Facts] explains Current and Older.
+// ContactState is what a detector knows at one moment. [Facts] explains Current and PeerTooOld.
 type ContactState struct {
 	Contact Contact
-	// Lasts is how long the two stay in touch unless another pulse comes.
-	Lasts time.Duration
-	// Excused says that they count as in touch only because the peer has a restart grant.
-	Excused bool
+	Lasts   time.Duration // how long the two stay in touch unless another heartbeat comes
+	Excused bool          // they count as in touch only because the peer has a restart grant
 	// LeftoverGrant says that the peer has restarted, but still has the grant. It would miss this machine long before this one misses it.
 	LeftoverGrant bool
-	// EchoAge is the age of a pulse that the peer is known to have heard (rule P17). Unlike the contact, it includes a pause of this machine.
-	EchoAge time.Duration
-	// PeerHeartbeat is the peer's newest pulse; zero before the first.
-	PeerHeartbeat       Heartbeat
+	// EchoAge is the time since this machine sent a heartbeat that the peer has echoed. It includes pauses of this machine.
+	EchoAge             time.Duration
+	PeerHeartbeat       Heartbeat // the newest one; zero before the first
 	Current, PeerTooOld bool
-	// Outlived is a later run of this machine's daemon than the present one, which the peer has heard; 0 unless the machine has been set back.
+	// Outlived is a later incarnation of this daemon that the peer has heard. It is 0 unless this machine was restored.
 	Outlived uint64
 	Order    Order
 }
 
-// ContactState returns the present one. grace is the peer's restart grant, or 0.
+// ContactState returns the state at this moment. grace is the peer's restart grant, or 0.
 func (d *Detector) ContactState(now, grace time.Duration, n Names) ContactState {
 	if grace == 0 {
 		d.beforeGrant = d.Last.Incarnation
@@ -179,7 +171,8 @@ func (d *Detector) ContactState(now, grace time.Duration, n Names) ContactState 
 	return h
 }
 
-// order is sure if it is the same whichever pulse the peer has heard last. A daemon that has never heard its peer goes second.
+// order returns the order of the fencing turns. It is Unsure if it depends on which of this machine's heartbeats the peer
+// received last. A daemon that has never heard its peer goes second.
 func (d *Detector) order(n Names) (order Order) {
 	longest := d.Last.RideOut
 	for own := range d.sentRanks {

@@ -9,42 +9,59 @@ import (
 	"systole/crm/effective"
 )
 
-// This file divides the primitives into those that change machines without proof and those that stay. It reads only the
-// configuration, so the machine that takes and the one that gives up come to the same result.
+// This file computes which primitives change machines when one takes over without proof that the other is off. It reads
+// only the configuration, so the machine that takes and the one that gives up come to the same result.
+//
+// The examples use this configuration, and two-node-takeover=addresses unless they say otherwise:
+//
+//	db    a group of db-disk (an ext4 mount), db-ip and postgres
+//	web   a group of uploads (an NFS mount), web-ip and nginx
+//	ping  a clone that runs on both machines
 
 type ids = division.IDs
 
-// dependencies adds the pair's questions.
+// dependencies is the dependency graph of a configuration, with the pair's queries as methods.
 type dependencies struct{ division.Dependencies }
 
 func readDependencies(v *effective.View) dependencies { return dependencies{division.Read(v)} }
 
-// covered returns what a reach covers, except for data that could not be stopped: an unmanaged resource is using it, or one that
-// must stay with an unmanaged resource.
+// covered returns the managed primitives that two-node-takeover applies to, without data that cannot be stopped.
+// Example: uploads, web-ip, nginx, db-ip and ping. db-disk and postgres hold data, which only "everything" covers.
 func (d dependencies) covered(reach Reach) ids {
+	busy := d.busyData()
+	return d.Where(func(r effective.Resource) bool { return !busy[r.ID] && reach.Covers(d.View, r) })
+}
+
+// busyData returns the data that cannot be stopped, because something that cannot leave its machine uses it.
+// Example: db-disk, if postgres is unmanaged.
+func (d dependencies) busyData() (busy ids) {
+	// immobile is what cannot leave. It begins as postgres, and gains db-disk and then db-ip, until nothing is added.
 	immobile := d.Where(func(r effective.Resource) bool { return !managed(d.View, r) })
-	busyData := ids{}
 	for known := 0; known < len(immobile); {
 		known = len(immobile)
 		maps.Copy(immobile, d.Anchored.From(immobile))
 		inUse := d.Prerequisites.From(immobile)
-		busyData = d.Where(func(r effective.Resource) bool { return inUse[r.ID] && risk.MayShareData(d.View, r) })
-		maps.Copy(immobile, busyData)
+		busy = d.Where(func(r effective.Resource) bool { return inUse[r.ID] && risk.MayShareData(d.View, r) })
+		maps.Copy(immobile, busy)
 	}
-	return d.Where(func(r effective.Resource) bool { return !busyData[r.ID] && reach.Covers(d.View, r) })
+	return busy
 }
 
-// movable returns what a node takes from its peer: all within the reach that can run there without the rest.
+// movable returns the primitives that the node named taker starts: those that are covered, and can run there without the rest.
+// Example: uploads, web-ip, nginx and ping.
 func (d dependencies) movable(reach Reach, taker string) ids {
 	covered := d.covered(reach)
+	// After "crm resource ban web-ip TAKER", banned has web-ip, and withBanned has nginx, which must run beside it.
 	banned := d.Where(func(r effective.Resource) bool { return reach == Addresses && d.bannedByName(r, taker) })
 	withBanned := d.Colocated.From(banned)
+	// staying has db-disk and postgres. anchored adds db-ip, which must run beside db-disk.
 	staying := d.Where(func(r effective.Resource) bool { return !covered[r.ID] || banned[r.ID] || withBanned[r.ID] })
 	anchored := d.Anchored.From(staying)
 	return d.Where(func(r effective.Resource) bool { return !staying[r.ID] && !anchored[r.ID] })
 }
 
-// bannedByName leaves rules aside, because the two machines may evaluate them differently.
+// bannedByName reports whether a location constraint without a rule bans r from the node. Constraints with rules are
+// ignored, because the two machines may evaluate them differently.
 func (d dependencies) bannedByName(r effective.Resource, node string) bool {
 	constraints := d.View.Config.Source.Path("configuration", "constraints")
 	return slices.ContainsFunc(d.View.Bans(r, []effective.Attributes{d.View.Node(node)}), func(b effective.Ban) bool {
@@ -53,11 +70,13 @@ func (d dependencies) bannedByName(r effective.Resource, node string) bool {
 	})
 }
 
-// ceded returns what a machine stops so that its peer can take it. While it keeps data, it also keeps two things that the peer
-// can have at the same time: its instance of a clone that runs on both, and a network file system that is still in use.
+// ceded returns the primitives that this machine stops so that the taker can start them: the movable ones, except for those
+// that both machines can have at once. Example: uploads, web-ip and nginx. ping keeps running (onBoth). So would uploads
+// if postgres were ordered after it, because both machines can mount NFS (mounted).
 func (d dependencies) ceded(reach Reach, taker string) ids {
 	movable := d.movable(reach, taker)
-	inUse := d.Prerequisites.From(d.Where(func(r effective.Resource) bool { return !movable[r.ID] }))
+	staying := d.Where(func(r effective.Resource) bool { return !movable[r.ID] })
+	inUse := d.Prerequisites.From(staying)
 	return d.Where(func(r effective.Resource) bool {
 		onBoth := reach == Addresses && d.Replicated(r)
 		mounted := inUse[r.ID] && risk.Agreed(d.View, r.Agent()) == risk.Data && !risk.MayShareData(d.View, r)
@@ -65,7 +84,8 @@ func (d dependencies) ceded(reach Reach, taker string) ids {
 	})
 }
 
-// UsersOf returns the managed primitives that must stop before the data among some instances does.
+// UsersOf returns the managed primitives that depend on the data among some instances, and so must stop first. Example: for
+// db-disk, they are db-ip and postgres.
 func UsersOf(v *effective.View, instances []string) division.IDs {
 	data := ids{}
 	for _, instance := range instances {

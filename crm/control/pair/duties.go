@@ -1,36 +1,30 @@
 package pair
 
-// This file says what must be so, or under way, in each state.
+// This file maps each state to the actions that crm/node/pairloop must carry out, and decides how a meeting ends.
+//
+// A machine is armed once it knows that it has every committed change. Only an armed machine may fence its peer.
 
-// Actions are the orders for crm/node/pairloop.
+// Actions says what must be in effect now. crm/node/pairloop keeps a job running for as long as its field is set.
 type Actions struct {
-	// Arm is the mark that must be on the disk, Ignore that the beats must promise the policy ignore.
-	Arm, Ignore bool
-	// Hold is what stops unless the daemon keeps renewing its own lease.
-	Hold Reach
-	// Withhold says that the peer must not get the log yet (rule P12).
-	Withhold bool
-	// Survey asks for surveys of the network to decide by, Precheck for those that prepare for a failure.
-	Survey, Precheck bool
-	// Ping asks for [Ping].
-	Ping bool
-	// Beacon asks for broadcasting [Decision.Beacon].
-	Beacon bool
-	// Fence asks for one attempt to fence the peer, and for calling it off when it is no longer set.
-	Fence bool
-	// AskPower asks for [Power].
-	AskPower bool
-	// Meet asks for talks with the peer, CheckRevoked for finding out whether it still accepts this machine.
-	Meet, CheckRevoked bool
-	// Forget asks for the end of being dirty (rule P9).
-	Forget bool
-	// Force asks for killing what is given up and still runs (rule P20).
-	Force bool
-	// StopAll asks for stopping everything here, Discard for giving up the log.
-	StopAll, Discard bool
+	// Arm asks for the armed mark on disk. Ignore makes the beats promise no-quorum-policy=ignore.
+	Arm, Ignore  bool
+	Hold         Reach // which resources stop if the daemon dies, and so no longer renews its own lease
+	Withhold     bool  // send the peer no log entries yet (rule P12)
+	Survey       bool  // probe the network, to decide on a takeover
+	Precheck     bool  // probe it in advance, while the two are together
+	Ping         bool  // ping the tie-breakers; see [Ping]
+	Beacon       bool  // broadcast [Decision.Beacon]
+	Fence        bool  // make one attempt to fence the peer; clearing the field cancels it
+	AskPower     bool  // ask the fence devices for the [Power] state
+	Meet         bool  // negotiate the rejoin with the peer
+	CheckRevoked bool  // test whether the peer has revoked this node's certificate
+	Forget       bool  // have the log forget this machine's history, which clears the dirty mark (rule P9)
+	Force        bool  // kill what is given up and still runs (rule P20)
+	StopAll      bool  // stop all resources here
+	Discard      bool  // delete this machine's log
 }
 
-// Actions returns the duties of a state that [State.After] does not change for these facts.
+// Actions returns the actions of a state. The state must be stable: [State.After] does not change it for these facts.
 func (s State) Actions(f Facts) Actions {
 	outsideTheLog := s.Secluded() || (s == Newcomer && (f.Dirty || f.JustClean))
 	aboutToArm := s == Newcomer && f.VoteRole == Voter
@@ -56,13 +50,13 @@ func (s State) Actions(f Facts) Actions {
 	return d
 }
 
-// mayFence says whether the machine fences when it is its turn.
+// mayFence reports whether the machine fences when it is its turn.
 func (s State) mayFence(f Facts) bool {
 	armed := f.Armed || f.DisabledRule == ArmedFences
 	return s.Apart() && f.Fencing && armed && !f.cutOff()
 }
 
-// arms is rules P2 and P5.
+// arms reports whether the machine should be armed in this state (rules P2 and P5).
 func (s State) arms(f Facts) bool {
 	switch s {
 	case Unpaired, Resigning, Resigned, Overruled, Removed:
@@ -78,10 +72,9 @@ func (s State) arms(f Facts) bool {
 	return f.Armed
 }
 
-// Settlement is what a machine does after a talk with its peer (rule P8).
+// Settlement is what a machine does after one exchange with its returning peer (rule P8).
 type Settlement uint8
 
-// The settlements.
 const (
 	AskAgain Settlement = iota
 	StopDuplicates
@@ -90,14 +83,14 @@ const (
 	StayApart // on a branch, from which it can fence (rule P19)
 )
 
-// Settle decides from the pulses that the two have exchanged. duplicates says that something runs on both.
+// Settle decides from the heartbeats that the two have exchanged. duplicates is true if something runs on both.
 func (n Names) Settle(mine, theirs Heartbeat, duplicates bool) Settlement {
 	peer := theirs.stateFor(mine.History)
 	peerIsUndecided := peer.Secluded() && peer != Meeting
 	switch {
 	case theirs.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
 		return StayApart
-	case mine.State.Apart() && peer == Together && duplicates: // it has stood still, and meets as soon as it hears of this branch
+	case mine.State.Apart() && peer == Together && duplicates: // the peer was paused, and will meet once it hears of this branch
 		return StayApart
 	case mine.State != Meeting, peerIsUndecided:
 		return AskAgain

@@ -77,7 +77,7 @@ func (w world) mirrored() world {
 	return w
 }
 
-// shared says whether the log works with both.
+// shared reports whether the log works with both.
 func (w *world) shared() bool {
 	return !slices.ContainsFunc(w.m[:], func(m machine) bool { return !m.on || m.state.Secluded() || m.voteRole != Voter || m.promoting })
 }

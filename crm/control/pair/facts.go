@@ -1,11 +1,10 @@
 package pair
 
-// This file has what the next state depends on, and names the conditions of the rules.
+// This file defines Facts, the input of the state transitions in state.go, and the conditions that those test.
 
-// VoteRole is a machine's place in the newest configuration of its own log.
+// VoteRole says who votes, according to the newest raft configuration in this machine's log.
 type VoteRole uint8
 
-// The seats.
 const (
 	NoPair    VoteRole = iota // there are not exactly two servers
 	Nonvoter                  // only the peer votes
@@ -13,7 +12,7 @@ const (
 	OnlyVoter                 // the peer does not vote
 )
 
-// Contact is how the two hear each other.
+// Contact says in which directions heartbeats get through.
 type Contact uint8
 
 // The kinds of contact, the worst first.
@@ -23,10 +22,9 @@ const (
 	InTouch         // each hears the other
 )
 
-// MeetResult is the outcome of the newest attempt to meet the peer, made in the present state.
+// MeetResult is the outcome of the last attempt, in the present state, to negotiate a rejoin with the peer.
 type MeetResult uint8
 
-// The outcomes.
 const (
 	Untried   MeetResult = iota
 	Unreached            // the peer does not answer by TCP or is still stopping (rule P19), or one of the two cannot write to its disk
@@ -36,94 +34,76 @@ const (
 
 // Facts is what a [Machine] concludes from its observations so far.
 type Facts struct {
-	VoteRole VoteRole
-	// Armed is the mark of rule P2 as it is on the disk, Dirty that of rule P9.
-	Armed, Dirty bool
-	// JustClean says that it was dirty until a moment ago, so that no DC may have granted it a lease yet.
-	JustClean bool
-	// Covered says that this machine has a lease from the DC, that its seat is committed, and that the policy ignore is in force.
-	Covered bool
-	// Stuck says that the shared log has not worked for too long.
-	Stuck bool
-	// Idle says that nothing is left of a lease from the shared log, and that the peer has had its time to boot.
-	Idle bool
-	// Busy says that a service is active here.
-	Busy    bool
-	Leaving bool
+	VoteRole  VoteRole
+	Armed     bool // this machine knows that it has every committed change, so it may fence (rule P2)
+	Dirty     bool // it has started or stopped something that the shared log lacks (rule P9)
+	JustClean bool // it was dirty until a moment ago, so it may have no lease from a DC yet
+	Covered   bool // it has a lease from the DC, its vote role is committed, and the policy ignore is in force
+	Stuck     bool // the shared log has not worked for too long
+	Idle      bool // no lease from the shared log is left, and the peer has had its time to boot
+	Busy      bool // a service is active here
+	Leaving   bool // the daemon is shutting down
 
-	Contact Contact
-	// Peer is the state in the newest pulse; it counts only while the peer is heard.
-	Peer     State
-	PeerBusy bool
-	// PeerReturns says that the peer may run something that the log lacks, and still has time to say what.
-	PeerReturns bool
-	// PeerMayCount says that a peer that is restarting may be waiting for its takeover already, unheard (rule P17).
-	PeerMayCount bool
-	// Current says that the peer sent that pulse after it had heard that this machine does not resign (rule P5).
-	Current bool
-	// PeerTooOld says that the peer sends no pulses: it runs a release before 1.0.0.
-	PeerTooOld bool
-	// Revoked says that the peer has removed this machine from the cluster.
-	Revoked bool
-	// Compared says that the two histories have been compared, Superseded that this machine's has lost (rules P10 and P12).
-	Compared, Superseded bool
-	// Fenced says that a device has ended the peer's newest known boot, Confirmed that an administrator has, or says so.
-	Fenced, Confirmed bool
-	MeetResult        MeetResult
+	Contact      Contact
+	Peer         State // the state in the peer's newest heartbeat; it counts only while the peer is heard
+	PeerBusy     bool  // a service is active there
+	PeerReturns  bool  // the peer may run something that the log lacks, and still has time to report it
+	PeerMayCount bool  // a restarting peer may already be timing its takeover, unheard (rule P17)
+	Current      bool  // the peer sent that heartbeat after it heard that this machine does not resign (rule P5)
+	PeerTooOld   bool  // the peer sends no heartbeats: it runs a release before 1.0.0
+	Revoked      bool  // the peer has removed this machine from the cluster
+	Compared     bool  // the histories of the two logs have been compared
+	Superseded   bool  // this machine's log has lost that comparison (rules P10 and P12)
+	Fenced       bool  // a fence device has ended the peer's newest known boot
+	Confirmed    bool  // an administrator has done so, or confirms that the peer is off
+	MeetResult   MeetResult
 
 	// Fencing and Takeover are the cluster's options, as far as maintenance leaves them in force.
 	Fencing  bool
 	Takeover Reach
-	// Due says that an attempt to fence is to run now (rule P13).
-	Due bool
-	// Survey is the newest one, but a network that has been away counts only after a while. Without a tie-breaker, TieBreaker is Answered.
-	// Its Vacancy is the one that has lasted for long enough (rule P25).
+	Due      bool // an attempt to fence should run now (rule P13)
+	// Survey is the newest network survey, debounced: a network that returns, and a vacancy, count only after a while. If
+	// no tie-breaker is configured, TieBreaker is Answered.
 	Survey
-	// Spared says that this machine keeps its services although no tie-breaker answers (rules P14 and P22).
-	Spared bool
-	// Withdrawn says that this machine neither sends nor hears pulses, so that its peer takes over (rule P23).
-	Withdrawn bool
-	// LostAddressConflict says that somebody else answers for an address of this machine, which must give way.
-	LostAddressConflict bool
-	// PeerBetterConnected says that the peer has the better networks, GivesWay that it is to have the addresses (rule P24).
-	PeerBetterConnected, GivesWay bool
-	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).
-	Limit Limit
-	// Stops and PeerStops keep the two from sharing a log (rule P19). The peer's count only while it is heard.
-	Stops, PeerStops Stops
-	// DiskStalls says that a write that hangs is being waited for (rule P18).
-	DiskStalls bool
-	// RidingOut says that the parting may still turn out to be a hiccup, so that nobody is alerted. Unnoticed says that it has just ended so.
+	Spared              bool  // it keeps its services although no tie-breaker answers (rules P14 and P22)
+	Withdrawn           bool  // it flaps, and has broken off contact so that its peer takes over (rule P23)
+	LostAddressConflict bool  // another host answers for one of its addresses, and it must release them
+	PeerBetterConnected bool  // the peer's beacon shows better networks
+	GivesWay            bool  // this machine therefore leaves its addresses to the peer (rule P24)
+	Limit               Limit // how far the ride-out delays what it takes or gives up (rule P17)
+	Stops, PeerStops    Stops // stops after a lease's end, which delay a rejoin (rule P19); the peer's count only while it is heard
+	DiskStalls          bool  // a hanging disk write is being tolerated (rule P18)
+	// RidingOut: the peer may still return in time, so nobody is alerted. Unnoticed: it just has, without any alert.
 	RidingOut, Unnoticed bool
 
 	DisabledRule Rule // for tests
 }
 
-// peerIs says whether the peer is heard to be in a state.
+// peerIs reports whether the peer is heard to be in a state.
 func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s }
 
-// peerLeads says whether the peer is heard to be the only voter.
+// peerLeads reports whether the peer is heard to be the only voter.
 func (f Facts) peerLeads() bool { return f.Contact != Silent && f.Peer.leads() }
 
-// peerIsAbsent says that the peer is silent, or in no pair: it has an empty store, or other company.
+// peerIsAbsent reports whether the peer is silent, or in no pair: it has an empty store, or other company.
 func (f Facts) peerIsAbsent() bool { return f.Contact == Silent || f.Peer == Unpaired }
 
-// peerServesElsewhere says that the peer runs services in a cluster that is not this pair.
+// peerServesElsewhere reports whether the peer runs services in a cluster that is not this pair.
 func (f Facts) peerServesElsewhere() bool { return f.peerIs(Unpaired) && f.PeerBusy }
 
-// PeerMissing says that the peer has had its time to boot, and is absent.
+// PeerMissing reports whether the peer has had its time to boot, and is absent.
 func (f Facts) PeerMissing() bool { return f.Idle && f.peerIsAbsent() }
 
-// cutOff says that this machine reaches neither its peer nor a tie-breaker.
+// cutOff reports whether this machine reaches neither its peer nor a tie-breaker.
 func (f Facts) cutOff() bool { return f.Contact != InTouch && f.TieBreaker == Unanswered }
 
-// resigns says that the vote is to be given up. A dirty machine keeps it, because a peer that is alone plans from the log as it is (rule P9).
+// resigns reports whether the vote is to be given up. A dirty machine keeps it, because a peer that is alone plans from the log as it is (rule P9).
 func (f Facts) resigns() bool { return f.Leaving && !f.Dirty }
 
-// PeerHasWithdrawn says that the peer has stopped everything, and will give up its log.
+// PeerHasWithdrawn reports whether the peer has stopped everything, and will give up its log.
 func (f Facts) PeerHasWithdrawn() bool { return f.peerIs(Overruled) && f.Current && !f.PeerBusy }
 
-// proven is rules P2 and P3.
+// proven reports whether there is proof, which this machine may accept, that the peer runs nothing (rules P2 and P3).
 func (f Facts) proven() bool {
 	if f.Confirmed || f.PeerHasWithdrawn() {
 		return true
@@ -132,21 +112,23 @@ func (f Facts) proven() bool {
 	return accepts && (f.Fenced || f.peerIs(Resigned))
 }
 
-// peerIsOut says that the peer is silent, or is heard to give up.
+// peerIsOut reports whether the peer is silent, or is heard to give up.
 func (f Facts) peerIsOut() bool {
 	return f.Contact == Silent || (f.Contact == OneWay && f.Peer == Isolated)
 }
 
-// connected says that this machine could serve clients.
+// connected reports whether this machine could serve clients.
 func (f Facts) connected() bool { return f.TieBreaker == Answered && !f.NoCarrier }
 
-// MayTake is rule P7.
+// MayTake reports whether a takeover without proof is allowed: the option permits it, the peer is out, this machine's
+// network works, and nobody answers for the peer's addresses (rule P7).
 func (f Facts) MayTake() bool {
 	vacant := f.Addresses == Unanswered || f.DisabledRule == AskTheWire
 	return f.Takeover > Nothing && f.peerIsOut() && f.connected() && vacant
 }
 
-// mayResume is rule P11. Of two only voters that hear each other, one is overruled first.
+// mayResume reports whether a machine that booted as the only voter may start resources (rule P11). If the peer is an only
+// voter too, one of them is overruled first.
 func (f Facts) mayResume() bool {
 	switch {
 	case f.peerServesElsewhere():
@@ -157,13 +139,13 @@ func (f Facts) mayResume() bool {
 	return f.nobodyServes()
 }
 
-// nobodyServes says that this machine has listened on a network that works, and has found the addresses free.
+// nobodyServes reports whether this machine has listened on a network that works, and has found the addresses free.
 func (f Facts) nobodyServes() bool {
 	connected := (f.TieBreaker == Answered || f.Neighbour == Answered) && !f.NoCarrier
 	return f.Idle && connected && f.Addresses == Unanswered
 }
 
-// PeerHasNotTakenOver says that there is no sign of a peer that an administrator has let take over while this machine's daemon was stopped.
+// PeerHasNotTakenOver reports whether nothing suggests that the peer went on alone while this daemon was stopped.
 func (f Facts) PeerHasNotTakenOver() bool {
 	if f.Contact == Silent {
 		return f.nobodyServes()
@@ -182,7 +164,6 @@ func (f Facts) sharedLogState() State {
 // Rule names a safety rule that a test takes away, to see that it is missed. Nothing else may use one.
 type Rule uint8
 
-// The rules.
 const (
 	AllRules     Rule = iota
 	ArmedFences       // P2

@@ -6,25 +6,25 @@ import (
 	"systole/crm/lease"
 )
 
-// This file turns absences that add up into a failover (rule P23). The healthy machine only says so. The other one then behaves as if its
-// network had stayed down, so the failover needs no rule of its own.
+// This file turns many short outages of one machine into a failover (rule P23). The healthy machine adds them up, and sets
+// PeerFlaps in its heartbeats. The flapping one then withdraws: it acts as if its network had stayed down.
 
 // flapping is a machine's account of those absences of its peer that have cost clients the service.
 type flapping struct {
-	now      time.Duration
+	now      time.Duration // the sum of all steps, as a clock
 	peerBoot uint64
 	absences lease.Absences
 	absence  absence
 }
 
-// absence is the present one; zero while the two are in touch.
+// absence describes the present loss of contact. It is zero while the two are in touch.
 type absence struct {
 	lasted time.Duration
-	// vacant says that the peer's addresses went unanswered. connected and disconnected say that this machine's network was seen to work, and to fail.
+	// vacant: nobody answered for the peer's addresses. connected, disconnected: this machine's network worked, or failed.
 	vacant, connected, disconnected bool
 }
 
-// update lets time pass, and returns [Assessments.PeerFlaps].
+// update advances by one step, and reports whether the peer has been absent too much.
 func (a *flapping) update(elapsed time.Duration, o Observation, f Facts, t lease.Timing) bool {
 	span := o.PeerPromise.RideOut.Span
 	if !f.Armed || f.Withdrawn || o.PeerBoot != a.peerBoot {
@@ -59,20 +59,21 @@ func (a *absence) update(elapsed time.Duration, o Observation) {
 	a.vacant = a.vacant || o.Survey.Vacant
 }
 
-// isPeersFault is false if only the link was down, or this machine's network too, or if the peer served nobody.
+// isPeersFault reports whether the peer's services were down while this machine's network worked throughout.
 func (a absence) isPeersFault(o Observation) bool {
 	admitted := o.PeerHeartbeat.State == Isolated && o.PeerHeartbeat.Busy && !o.Order.Heavier && !o.Order.Unsure
 	return a.connected && !a.disconnected && (a.vacant || admitted)
 }
 
-// mustWithdraw says whether this machine accepts the peer's verdict. It does not if it has the same one of the peer, or if nothing would fail over.
+// mustWithdraw reports whether this machine must withdraw because the peer says that it flaps. It need not if it says the
+// same of the peer, or if nothing would fail over.
 func (o Observation) mustWithdraw(own Assessments) bool {
 	blamed := o.Contact == InTouch && !o.Excused && o.PeerHeartbeat.PeerFlaps && !own.PeerFlaps
 	failsOver := (o.Settings.Fencing || o.Settings.Takeover > Nothing) && !o.Settings.Pinned
 	return blamed && failsOver && o.Armed && o.VoteRole == Voter && o.Runs.Active > 0
 }
 
-// withdrawsFor is long enough for the peer to take over. It ends because the peer may fail to.
+// withdrawsFor returns how long a withdrawal lasts: long enough for a takeover, but finite, because that may fail.
 func (o Observation) withdrawsFor(t lease.Timing) time.Duration {
 	span := 2*(t.DetectWithin+o.peerRideOut()) + t.Patience // one ride-out until the addresses fall silent, and one of the peer's
 	if o.Settings.Takeover == Everything {

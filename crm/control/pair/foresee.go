@@ -6,35 +6,33 @@ import (
 	"systole/crm/lease"
 )
 
-// This file steps a machine through the death of its peer, for crm/control/forecast.
+// This file predicts the failover after one machine dies, for crm/control/forecast. It runs the real state machine on
+// made-up observations, and has no effect on the cluster.
 
-// Side is one machine while the two are together.
+// Side describes one machine before the failure.
 type Side struct {
 	Name    string
-	Promise lease.Record
-	Runs    Rank
-	// Own is [Scope.Own].
-	Own map[string]bool
+	Promise lease.Record    // its give-up bound and ride-out, as the log has them
+	Runs    Rank            // how much it runs
+	Own     map[string]bool // its active instances; true for promoted ones
 }
 
 // Prediction is what the survivor does. Times count from the death.
 type Prediction struct {
-	// Scopes are those with which it takes something before it fences.
-	Scopes []ScopeChange
-	// Fences is when it begins to fence at the latest; 0 for never.
-	Fences time.Duration
+	Scopes []ScopeChange // what it takes over before it fences, in order
+	Fences time.Duration // when it begins to fence at the latest; 0 for never
 }
 
-// ScopeChange is the beginning of a scope.
+// ScopeChange says after how long the survivor works with a new scope.
 type ScopeChange struct {
 	After time.Duration
 	Scope Scope
 }
 
-// BothArmed says whether either machine could go on without the other.
+// BothArmed reports whether either machine could go on without the other.
 func (r Report) BothArmed() bool { return r.State == Together && r.Facts.peerIs(Together) }
 
-// Foresee assumes that the survivor's network works, and that no fence device reports the peer as off.
+// Foresee predicts what the survivor does, if its network works and no fence device reports the peer as off.
 func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
 	p := foresee(t, afterDeath(s, survivor, dead, false), survivor.Own)
 	if s.Fencing { // a second link changes the order of the turns
@@ -43,7 +41,7 @@ func Foresee(t lease.Timing, s Settings, survivor, dead Side) Prediction {
 	return p
 }
 
-// afterDeath is what the survivor observes.
+// afterDeath returns what the survivor observes once its peer is dead.
 func afterDeath(s Settings, survivor, dead Side, secondLink bool) Observation {
 	rank := func(side Side) Rank {
 		side.Runs.HasThirdHost = s.hasThirdHost(secondLink)
@@ -65,6 +63,7 @@ func afterDeath(s Settings, survivor, dead Side, secondLink bool) Observation {
 // horizon is the wait beyond which nothing counts as automatic.
 const horizon = 24 * time.Hour
 
+// foresee steps a Machine through growing silence, until it fences or has taken all that it may.
 func foresee(t lease.Timing, o Observation, own map[string]bool) (p Prediction) {
 	m := Machine{timing: &t, state: Together, race: newRace()}
 	scope := Scope{Self: o.Self, Peer: o.Peer, Own: own}

@@ -6,24 +6,23 @@ import (
 	"systole/crm/lease"
 )
 
-// This file decides what people hear of a parting: one event for a hiccup, and alerts for anything more. No other decision depends on it.
+// This file decides how a loss of contact is reported: as one event if it ends within the ride-out and nothing has moved,
+// and otherwise by alerts. No other decision depends on it.
 
 // Hiccup is a loss of contact that has ended within the ride-out.
 type Hiccup struct {
 	Length, RideOut time.Duration
-	// Mutual says that the peer has noticed it too. One that has stood still has not.
-	Mutual bool
+	Mutual          bool // the peer has noticed it too; one that was paused has not
 }
 
-// parting is what a machine remembers from when it was last together.
+// parting tracks the time since the two were last together.
 type parting struct {
-	lasted, silence time.Duration
-	mutual          bool
-	// quiet says that this machine has alerted nobody, peerAlerted that the peer has.
-	quiet, peerAlerted bool
+	lasted, silence    time.Duration // the time since then, and the part of it without contact
+	mutual             bool          // the peer has been heard on a branch too
+	quiet, peerAlerted bool          // this machine has raised no alert; the peer has raised one
 }
 
-// update fills in Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved says that a quick resource has.
+// update sets Facts.RidingOut, Facts.Unnoticed and Decision.Hiccup. moved is true if a resource has changed machines.
 func (p *parting) update(elapsed time.Duration, was State, moved bool, o Observation, d *Decision, t lease.Timing) {
 	span := o.Order.RideOut
 	if !was.Secluded() {

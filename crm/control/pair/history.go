@@ -5,26 +5,24 @@ import (
 	"time"
 )
 
-// This file compares the histories of the two before their logs are joined (rules P10 and P12).
+// This file decides which machine must discard its log when the two logs have diverged: both went on alone, or one was
+// restored from a snapshot (rules P10 and P12). Both machines must come to the same result.
 
 // History is what a machine says about its log, and about the proof with which it last went alone.
 type History struct {
-	// Shared is the last entry that it knows to have been on both disks.
-	Shared uint64
-	// Fork is the last entry before it became the only voter; 0 if it is not, or does not know yet.
-	Fork uint64
-	// Waited is how long after the two had parted it got the proof. Fresh says that this was in its present boot.
-	Waited time.Duration
-	Fresh  bool
+	Shared uint64        // the last log index that it knows to have been on both disks
+	Fork   uint64        // the last index before it became the only voter; 0 if it is not, or does not know yet
+	Waited time.Duration // how long after the two parted it got the proof
+	Fresh  bool          // it got the proof in its present boot
 }
 
 // afterABoot is History.Waited for a machine that was not armed: its proof is later than any that its peer got while it was.
 const afterABoot = 100 * 365 * 24 * time.Hour
 
-// restored says that a machine is alone with a log that lacks entries which its disk once had.
+// restored reports whether a machine is alone with a log that lacks entries which its disk once had.
 func (h History) restored(peer History) bool { return h.Fork != 0 && h.Fork < peer.Shared }
 
-// stateFor is the sender's state as a machine with a history must take it: one that is about to be overruled leads nobody.
+// stateFor returns the sender's state, but Listening for a restored sender that is about to be overruled.
 func (p Heartbeat) stateFor(own History) State {
 	if p.State.leads() && p.History.restored(own) {
 		return Listening
@@ -32,7 +30,7 @@ func (p Heartbeat) stateFor(own History) State {
 	return p.State
 }
 
-// superseded says whether this machine must give up its log. mine is what it says about itself.
+// superseded reports whether this machine must discard its log. mine is its own heartbeat.
 func (o Observation) superseded(mine Heartbeat) bool {
 	theirs := o.PeerHeartbeat
 	lostEntries := o.Armed && o.VoteRole == Voter && o.LastIndex < theirs.History.Shared
@@ -44,7 +42,7 @@ func (o Observation) superseded(mine Heartbeat) bool {
 		return true
 	case !bothAlone, theirs.History.restored(mine.History):
 		return false
-	case theirs.Legacy: // it goes by the time of day, and both must come to the same result
+	case theirs.Legacy: // release 1.0.0 goes by the time of day, and both must agree
 		return cmp.Or(cmp.Compare(theirs.Since, mine.Since), cmp.Compare(o.Self, o.Peer)) > 0
 	case mine.History.Fork == 0, theirs.History.Fork == 0:
 		return false

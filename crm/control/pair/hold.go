@@ -10,30 +10,31 @@ import (
 	"systole/crm/effective"
 )
 
-// This file lets a branch take the hold of DRBD's fence-peer handlers (rule P21).
+// This file lets DRBD be promoted while the peer is gone (rule P21). DRBD's fence-peer handler must first add a constraint,
+// the hold, that bans the promoted role from all other nodes. A machine without its peer normally refuses new constraints,
+// so the hold is recognised here, granted if that is safe, and later replayed into the shared log.
 
-// HoldPrefix begins the id of the constraint with which those handlers keep an outdated disk from being promoted.
+// HoldPrefix is the prefix of a hold's id.
 const HoldPrefix = "drbd-fence-by-handler"
 
-// Hold is such a constraint: it keeps the promoted role of a clone from all nodes but one.
+// Hold is a location constraint that keeps the promoted role of a clone from all nodes but Node.
 type Hold struct {
 	ID           string `json:"id"`
 	RuleID       string `json:"rule_id"`
 	ExpressionID string `json:"expression_id"`
 	Clone        string `json:"clone"`
-	// Role is the handler's word for the promoted role.
-	Role string `json:"role"`
-	Node string `json:"node"`
+	Role         string `json:"role"` // the handler's word for the promoted role
+	Node         string `json:"node"`
 }
 
-// Element is the constraint in the CIB.
+// Element returns the constraint as XML.
 func (h Hold) Element() *cib.Element {
 	others := cib.New("expression", "attribute", "#uname", "operation", "ne", "value", h.Node, "id", h.ExpressionID)
 	rule := cib.New("rule", "role", h.Role, "score", "-INFINITY", "id", h.RuleID).Append(others)
 	return cib.New("rsc_location", "rsc", h.Clone, "id", h.ID).Append(rule)
 }
 
-// readHold returns false for a constraint that says anything more, or anything else.
+// readHold parses a constraint, and returns false unless it is exactly a hold.
 func readHold(e *cib.Element) (Hold, bool) {
 	rule, others := e.Child("rule"), e.Path("rule", "expression")
 	if others == nil || !strings.HasPrefix(e.ID(), HoldPrefix) {
@@ -68,7 +69,8 @@ func splitHolds(node string, configuration *cib.Element) (own Holds, rest *cib.E
 	return own, rest
 }
 
-// RequestedHolds returns the holds that a change asks for; none if it does anything else. A change that only raises the version renews this machine's holds.
+// RequestedHolds returns the holds that a change adds for this machine, or nil if it does anything else. A change that only
+// raises the version requests the existing ones again.
 func (s Scope) RequestedHolds(before, after *cib.CIB) Holds {
 	had, was := splitHolds(s.Self, before.Configuration())
 	has, is := splitHolds(s.Self, after.Configuration())
@@ -86,7 +88,7 @@ func (all Holds) without(some Holds) Holds {
 	return slices.DeleteFunc(slices.Clone(all), func(h Hold) bool { return slices.Contains(some, h) })
 }
 
-// Grant returns the holds of a branch with those that were asked for, or the reason for which it does not take them.
+// Grant adds the requested holds to all. It fails unless each clone was promoted here, or is being taken over.
 func (s Scope) Grant(all, asked Holds, v *effective.View, takeover Reach) (Holds, error) {
 	if takeover != Everything || s.Takes == Nothing {
 		return nil, ErrNeedsPeer
@@ -101,7 +103,7 @@ func (s Scope) Grant(all, asked Holds, v *effective.View, takeover Reach) (Holds
 	return slices.Concat(all.without(asked), asked), nil
 }
 
-// concerns says whether the clone has one of some primitives.
+// concerns reports whether the hold's clone contains one of the primitives.
 func (h Hold) concerns(v *effective.View, some ids) bool {
 	clone, configured := v.Resource(h.Clone)
 	return configured && slices.ContainsFunc(division.PrimitivesIn(clone.Resource), func(id string) bool { return some[id] })

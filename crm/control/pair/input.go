@@ -13,10 +13,11 @@ import (
 	"systole/resources"
 )
 
-// This file makes the scheduler plan no more than a scope allows, and no less.
+// This file rewrites the CIB that the ordinary scheduler gets while a machine is cut off from its peer, so that it plans
+// exactly what the Scope allows. The rewritten CIB is never stored.
 
-// Input is the CIB for the scheduler. The peer and the auxiliaries are online there and in maintenance, so their resources count as running, and whatever
-// depends on them stays. Resources outside the scope are unmanaged, and those that are given up are disabled.
+// Input returns the CIB for the scheduler. The peer and the auxiliaries appear online and in maintenance, so their
+// resources count as running. Resources outside the scope are unmanaged, and those that are given up are disabled.
 func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	if c.Section("resources") == nil {
 		return c
@@ -24,12 +25,12 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	d := readDependencies(effective.Read(c.Root(), now))
 	own, promoted := s.primitives(d.View)
 	givenUp := s.givenUp(d)
-	if command.RecordOf(c, s.Self).Attribute("shutdown") != "" { // what would be unmanaged here must stop too
+	if command.RecordOf(c, s.Self).Attribute("shutdown") != "" { // at a shutdown, everything must stop
 		s.Takes, s.Vacancy = Nothing, Vacancy{}
 		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
-	hidden := s.remoteDependents(c, d)
-	stranded := d.Colocated.From(hidden)
+	hidden := s.remoteDependents(c, d)   // hidden is deleted from the CIB
+	stranded := d.Colocated.From(hidden) // must run beside something hidden
 	maps.Copy(hidden, s.localConflicts(c, d, givenUp))
 
 	startable := s.withVacated(d, d.covered(s.Takes))
@@ -55,11 +56,12 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	entries := forget(c, d.View, s.Self, hidden, stamp)
 	for _, node := range s.otherNodes(c) {
 		entries = append(entries, freeze(c, node, stamp)...)
-		entries = append(entries, forget(c, d.View, node, givenUp, stamp)...) // it would be in maintenance with that node, and never stop here
+		// Without this, a resource that is given up would be in maintenance with that node, and never stop here.
+		entries = append(entries, forget(c, d.View, node, givenUp, stamp)...)
 		entries = append(entries, forget(c, d.View, node, hidden, stamp)...)
 	}
 	for _, e := range entries {
-		c, _ = command.Apply(c, e) // whatever is planned, Allows has the last word
+		c, _ = command.Apply(c, e) // errors are harmless: Scope.Allows checks every operation
 	}
 	input, err := cib.FromRoot(withSection(c.Root(), configuration))
 	if err != nil {
@@ -68,13 +70,14 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	return input
 }
 
-// otherNodes are the peer and the auxiliaries. None of them takes orders from a branch.
+// otherNodes returns the peer and the auxiliaries. None of them takes orders from a branch.
 func (s Scope) otherNodes(c *cib.CIB) []string {
 	auxiliaries := slices.DeleteFunc(command.NodeNames(c), func(node string) bool { return node == s.Self || node == s.Peer })
 	return append([]string{s.Peer}, auxiliaries...)
 }
 
-// remoteDependents returns the resources of the others that depend on one of this machine. The scheduler would wait for ever for them to stop.
+// remoteDependents returns the resources on other nodes that depend on one here. The scheduler would wait for ever for them
+// to stop, so they are hidden from it.
 func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	here, _ := s.primitives(d.View)
 	maps.Copy(here, s.movable(d))
@@ -88,8 +91,8 @@ func (s Scope) remoteDependents(c *cib.CIB, d dependencies) ids {
 	})
 }
 
-// localConflicts keeps a resource that stays from stopping with a prerequisite that is given up. The scheduler never sees
-// both: first only the prerequisite, until that has stopped, and from then on only the resource.
+// localConflicts returns what to hide so that a resource that stays does not stop with a prerequisite that is given up. The
+// scheduler first sees only the prerequisite, until that has stopped, and from then on only the resource.
 func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 	own, _ := s.primitives(d.View)
 	dependents := d.Dependents.From(givenUp)
@@ -107,7 +110,7 @@ func (s Scope) localConflicts(c *cib.CIB, d dependencies, givenUp ids) ids {
 	})
 }
 
-// mayHide is false for fence devices: without one the scheduler does nothing at all.
+// mayHide reports whether r may be hidden. A fence device may not: without one the scheduler does nothing.
 func mayHide(r effective.Resource) bool { return r.Agent().Class != resources.ClassStonith }
 
 // Released returns a test of whether all that is given up has stopped. [Scope.Input] changes at that moment, so it needs a new plan.
@@ -116,7 +119,7 @@ func (s Scope) Released(v *effective.View) func(*cib.CIB) bool {
 	return func(c *cib.CIB) bool { return !s.stillRuns(c, v, givenUp) }
 }
 
-// stillRuns says whether one of some primitives may be running here. One of its own that has not been probed yet may.
+// stillRuns reports whether one of some primitives may be running here. One of its own that has not been probed yet may.
 func (s Scope) stillRuns(c *cib.CIB, v *effective.View, some ids) bool {
 	unsure, _ := s.primitives(v)
 	for h := range command.RecordOf(c, s.Self).Histories() {

@@ -6,107 +6,88 @@ import (
 	"systole/crm/lease"
 )
 
-// This file turns observations and the time between them into facts, and those into a decision.
+// This file has the step function of the pair: Observation -> Facts -> State -> Decision. It owns all timers, and calls the
+// helpers in the other files. A branch is the private copy of the CIB that a machine uses while its peer is gone.
 
 // Observation is what a machine sees at one moment. It holds no conclusions.
 type Observation struct {
 	Names
 	Settings Settings
 
-	VoteRole VoteRole
-	// Armed and Dirty are the marks as they are on the disk.
-	Armed, Dirty bool
-	History      History
-	// Since is [Pulse.Since].
-	Since uint64
-	// Applied and LastIndex are places in the log. Committed says that all of it is known to be committed.
-	Applied, LastIndex uint64
-	Committed          bool
-	// WriteAge is how long the oldest unfinished write to the disk has taken.
-	WriteAge time.Duration
-	// UnrecordedFailure says that a resource has failed here, and that the log has not taken the result.
-	UnrecordedFailure bool
+	VoteRole           VoteRole
+	Armed, Dirty       bool // the marks as they are on disk; see [Facts]
+	History            History
+	Since              uint64        // see [Heartbeat.Since]
+	Applied, LastIndex uint64        // raft indexes
+	Committed          bool          // the whole log is known to be committed
+	WriteAge           time.Duration // the age of the oldest unfinished disk write
+	UnrecordedFailure  bool          // a resource has failed here, and the log does not have the result
 
-	// Leased says that a DC has granted a lease, for this Policy. MustSettle says that the end of the last one is not carried out yet.
-	Leased, MustSettle bool
-	Policy             lease.Policy
-	// Held says that the daemon holds the lease itself, Unspared that something runs which its end stops, StopFailed that this has failed.
-	Held, Unspared, StopFailed bool
-	// Promise and PeerPromise are those in the log.
-	Promise, PeerPromise lease.Record
-	Runs                 Rank
-	Leaving              bool
-	// ForceAfter is the time that a deadline leaves for stops in good order; 0 without one.
-	ForceAfter time.Duration
+	Leased               bool          // a DC has granted a lease
+	MustSettle           bool          // the stops after the end of the last lease are not done yet
+	Policy               lease.Policy  // the no-quorum-policy that the DC has on record
+	Held                 bool          // the daemon renews the lease itself
+	Unspared             bool          // something still runs that the end of the lease must stop
+	StopFailed           bool          // such a stop has failed
+	Promise, PeerPromise lease.Record  // each machine's policy, give-up bound and ride-out in the log
+	Runs                 Rank          // what runs here
+	Leaving              bool          // the daemon is shutting down
+	ForceAfter           time.Duration // the time that takeover-deadline leaves for orderly stops; 0 without it
 
 	ContactState
 	MeetResult     MeetResult
-	Links          int
+	Links          int // the number of cluster links
 	AllLinksSilent bool
 	Revoked        bool
 	Survey         Survey
 	Ping           Ping
 	PeerBeacon     PeerBeacon
-	// Precheck is what the third hosts answered while the two were together.
-	Precheck Survey
+	Precheck       Survey // what the tie-breakers and routers answered while the two were together
 
-	// Proof has come since the last step. PeerBoot is the peer's newest boot that a pulse or the log has told of.
-	Proof    Proof
-	PeerBoot uint64
-	// AttemptEnded says that the attempt of [Duties.Fence] is over, DeviceBusy that any fencing of the peer is running here.
-	AttemptEnded, DeviceBusy bool
-	Power                    Power
+	Proof        Proof  // a proof that has come since the last step
+	PeerBoot     uint64 // the peer's newest boot according to a heartbeat or the log
+	AttemptEnded bool   // the attempt that [Actions.Fence] asked for is over
+	DeviceBusy   bool   // some fencing of the peer is running here
+	Power        Power
 }
 
 // Source is who says that the peer is off.
 type Source uint8
 
-// The sources.
 const (
 	Nobody Source = iota
 	Device
 	Administrator
 )
 
-// Proof is the word that the peer is off (rule P3).
+// Proof is a report that the peer is off (rule P3).
 type Proof struct {
 	From Source
-	// Boot is the peer's newest boot that was known when the source was asked.
-	Boot uint64
+	Boot uint64 // the peer's newest known boot when the source was asked; a later boot voids the proof
 }
 
 // Decision is the outcome of a step.
 type Decision struct {
-	State   State
-	Facts   Facts
-	Actions Actions
-	// DataWaitOver says that the peer has had its time to stop what this machine takes.
-	DataWaitOver bool
-	// TakesIn is how long it is until it takes data; 0 unless that wait is running.
-	TakesIn time.Duration
-	// FenceWithin is how soon an attempt to fence must reach the device; after that the turn is too far gone.
-	FenceWithin time.Duration
-	// TurnLasts is for how much longer a fence agent of this machine may run; 0 outside its turns.
-	TurnLasts time.Duration
-	// RideOutCap is for [Duties.Hold].
-	RideOutCap RideOutCap
-	// Hiccup is one to report now, unless its length is 0.
-	Hiccup Hiccup
-	// Announce asks for telling the network again that the addresses are here.
-	Announce bool
-	// Waited is History.Waited if the machine goes alone now. Shared is the new History.Shared.
-	Waited time.Duration
-	Shared uint64
-	// Beacon is for [Duties.Beacon].
-	Beacon Beacon
-	// Heartbeat is the one to send, before [Detector.Next] has numbered it.
-	Heartbeat Heartbeat
+	State        State
+	Facts        Facts
+	Actions      Actions
+	DataWaitOver bool          // the peer has had its time to stop what this machine takes
+	TakesIn      time.Duration // the time until it takes data; 0 unless that wait is running
+	FenceWithin  time.Duration // how soon an attempt to fence must reach the device, to finish within the turn
+	TurnLasts    time.Duration // for how much longer a fence agent may run here; 0 outside this machine's turns
+	RideOutCap   RideOutCap    // limits the ride-out of the lease of [Actions.Hold]
+	Hiccup       Hiccup        // a short outage to report now, unless its length is 0
+	Announce     bool          // send gratuitous ARP for this machine's addresses
+	Waited       time.Duration // History.Waited if the machine goes alone now
+	Shared       uint64        // the new History.Shared
+	Beacon       Beacon        // to broadcast, if [Actions.Beacon] is set
+	Heartbeat    Heartbeat     // to send, once [Detector.Next] has numbered it
 }
 
 // countdown is the time that is left of a wait.
 type countdown time.Duration
 
-// run lets time pass, or begins the wait again.
+// run subtracts elapsed from the countdown, or sets it to span if restart is true.
 func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration) {
 	*c = max(0, *c-countdown(elapsed))
 	if restart {
@@ -117,7 +98,7 @@ func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration)
 func (c countdown) over() bool { return c == 0 }
 
 // Machine is the state machine of one half of a pair. Make it with [Start], and send [Machine.StartupHeartbeat] until the log has been read. From
-// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Actions], and send its pulse.
+// then on, call [Machine.Step] at least once in each beat interval, carry out the decision's [Actions], and send its heartbeat.
 //
 // It never acts or reads a clock, and belongs to one goroutine. Copies of it are independent, and can be compared.
 type Machine struct {
@@ -125,21 +106,21 @@ type Machine struct {
 	disabledRule Rule
 
 	state    State
-	peer     State // as last heard
-	rank     Rank
-	peerBoot uint64 // when the two parted
-	compared bool
-	parted   time.Duration // for how long it has been secluded
+	peer     State         // the peer's state as last heard
+	rank     Rank          // frozen when the two part
+	peerBoot uint64        // the peer's boot when the two parted
+	compared bool          // see Facts.Compared
+	parted   time.Duration // for how long it has been disconnected
 
-	boot        countdown     // the peer may be booting too
-	invitation  countdown     // the peer may say what it runs
-	branchLease countdown     // a lease may be the rest of a branch's
-	firstLease  countdown     // a DC that has waited for the end of being dirty may grant one
+	boot        countdown     // runs while the peer may still be booting
+	invitation  countdown     // runs while the peer may still report what it runs
+	branchLease countdown     // runs while a lease may be left over from a branch
+	firstLease  countdown     // runs after the dirty mark is cleared, until a DC can have granted a lease
 	stalled     time.Duration // for how long the shared log has not worked
-	applied     uint64        // its index when it last did
-	ordered     countdown     // the peer's silence may be the work of a fencing that was ordered
-	withdrawal  countdown     // rule P23
-	reunion     countdown     // the last meeting is too recent for this machine to have overslept since
+	applied     uint64        // the log index when it last worked
+	ordered     countdown     // runs while the peer's silence may be due to a fencing that was ordered
+	withdrawal  countdown     // runs while this machine has withdrawn for flapping (rule P23)
+	reunion     countdown     // runs just after a meeting, when an old echo does not indicate a pause
 
 	disk         diskStall
 	stops        peerStops
@@ -154,7 +135,7 @@ type Machine struct {
 	race         race
 }
 
-// Start makes the machine of a daemon that finds this seat and mark on its disk, and its decision until the first step.
+// Start returns the machine of a daemon with this vote role and mark on disk, and the decision until the first step.
 func Start(t lease.Timing, role VoteRole, armed bool, disabledRule Rule) (Machine, Decision) {
 	m := Machine{timing: &t, disabledRule: disabledRule, state: initial(role, armed), boot: countdown(bootWait(t)), race: newRace()}
 	actions := Actions{Arm: armed, Ignore: armed || role == OnlyVoter, Withhold: role == OnlyVoter}
@@ -164,7 +145,7 @@ func Start(t lease.Timing, role VoteRole, armed bool, disabledRule Rule) (Machin
 // bootWait is how long a daemon that has just started listens for its peer before it serves alone.
 func bootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
 
-// StartupHeartbeat is the pulse of a daemon that has not read its log yet, and so cannot make a step.
+// StartupHeartbeat is the heartbeat of a daemon that has not read its log yet, and so cannot make a step.
 func (m *Machine) StartupHeartbeat(o Observation) Heartbeat {
 	p := m.heartbeat(o)
 	p.Rank = o.Runs
@@ -176,8 +157,9 @@ func (m *Machine) StartupHeartbeat(o Observation) Heartbeat {
 	return p
 }
 
-// Step decides, some time after the last step. If the state has changed, the next step should follow at once.
+// Step makes the next decision, elapsed after the last. If the state has changed, step again at once.
 func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
+	// First the facts that the next state depends on. The order matters: later ones build on earlier ones.
 	was := m.state
 	f := Facts{
 		VoteRole: o.VoteRole, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, MeetResult: o.MeetResult,
@@ -201,6 +183,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	dataWaitOver := m.takeover.waitForData(elapsed, m.state, f, o, *m.timing)
 	m.reunion.run(elapsed, was == Meeting && m.state == Together, max(0, o.noticesWithin(*m.timing)-elapsed))
 
+	// Then the fencing turns. Their inputs are copied while the two share a log, and stay frozen once they have parted.
 	if !was.Secluded() {
 		m.rank = o.Runs
 		m.rank.HasThirdHost = o.Settings.hasThirdHost(o.Links > 1 && o.Precheck.Neighbour == Answered)
@@ -212,7 +195,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		m.parted, elapsed = 0, 0
 	}
 	m.parted += elapsed
-	peerHasRebooted := o.PeerBoot > m.peerBoot // it is not armed, so it takes no turns
+	peerHasRebooted := o.PeerBoot > m.peerBoot // then it is not armed, so it takes no turns
 	if peerHasRebooted {
 		o.Order.RideOut = 0
 	}
@@ -224,6 +207,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	mustNotFence := f.DiskStalls || peerIsStopping || m.comparison.listens()
 	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !mustNotFence, o.forFencing(f), *m.timing)
 
+	// Last the decision, with what the timers add to the actions of the state.
 	d := Decision{State: m.state, Facts: f, Actions: m.state.Actions(f), DataWaitOver: dataWaitOver, Waited: m.parted, Shared: o.History.Shared, Heartbeat: m.heartbeat(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
 	d.TurnLasts = m.race.turn
@@ -247,7 +231,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	return d
 }
 
-// updateLog finds out whether the shared log works for this machine.
+// updateLog sets the facts that say whether the shared log works for this machine.
 func (m *Machine) updateLog(elapsed time.Duration, o Observation, f *Facts) {
 	m.boot.run(elapsed, false, 0)
 	m.branchLease.run(elapsed, m.state.Apart(), m.timing.NodeLease)
@@ -269,7 +253,7 @@ func (m *Machine) updateLog(elapsed time.Duration, o Observation, f *Facts) {
 	f.Stuck = (!f.DiskStalls || repairWaits) && m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
 }
 
-// updatePeer weighs what the peer says, and what others say of it.
+// updatePeer sets the facts about the peer, from its heartbeat and from any proof.
 func (m *Machine) updatePeer(elapsed time.Duration, o Observation, f *Facts) {
 	if o.VoteRole == NoPair {
 		m.compared = true // whoever joins now brings no history
@@ -295,7 +279,7 @@ func (m *Machine) updatePeer(elapsed time.Duration, o Observation, f *Facts) {
 	}
 }
 
-// updateFlapping is both sides of rule P23.
+// updateFlapping decides whether this machine withdraws, and whether it reports the peer as flapping (rule P23).
 func (m *Machine) updateFlapping(elapsed time.Duration, o Observation, f *Facts) {
 	m.withdrawal.run(elapsed, o.mustWithdraw(m.assessments), o.withdrawsFor(*m.timing))
 	f.Withdrawn = !m.withdrawal.over() && o.VoteRole == Voter

@@ -118,7 +118,7 @@ func TestWeight(t *testing.T) {
 	}
 }
 
-// The standings of both change twice, and any of the pulses is lost.
+// The standings of both change twice, and any of the heartbeats is lost.
 func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 	ranks := []Rank{{}, {HasThirdHost: true, RideOut: time.Second}, {Weight: Weight{0, 1}}, {Weight{0, 2}, true, true, 0}}
 	sure := 0
@@ -233,7 +233,7 @@ func TestOusted(t *testing.T) {
 	}
 }
 
-// A peer that has removed this machine still answers its pulses, as one does that has lost its store.
+// A peer that has removed this machine still answers its heartbeats, as one does that has lost its store.
 func TestOnlyVoterBootsBesideAnUnpairedPeer(t *testing.T) {
 	for busy, want := range map[bool]State{false: Alone, true: Listening} {
 		o := atRest(eitherName[0])

@@ -7,39 +7,33 @@ import (
 	"time"
 )
 
-// This file has the datagram that the two send each other. Other releases read it, so fields may only be appended.
+// This file encodes the heartbeat datagram of a pair. Other releases read it, so fields may only be appended.
 
-// Stamp names one pulse: a run of a daemon, and a number within it.
+// Stamp identifies a heartbeat by the run of the daemon, and a sequence number within it.
 type Stamp struct{ Incarnation, Seq uint64 }
 
 func (s Stamp) before(other Stamp) bool {
 	return cmp.Or(cmp.Compare(s.Incarnation, other.Incarnation), cmp.Compare(s.Seq, other.Seq)) < 0
 }
 
-// Heartbeat is what a machine tells its peer in each beat interval.
+// Heartbeat is what a machine sends its peer in each beat interval.
 type Heartbeat struct {
 	Stamp
 	State State
 	Rank
-	// Busy says that a service is active on the sender. Dirty is the mark of rule P9.
-	Busy, Dirty bool
-	// NoTieBreaker says that none answered the sender while the two were together.
-	NoTieBreaker bool
-	// DiskHangs says that a write of the sender is overdue. RidingOut is [Facts.RidingOut].
-	DiskHangs, RidingOut bool
+	Busy, Dirty          bool // a service is active on the sender; it ran things that the log lacks (rule P9)
+	NoTieBreaker         bool // no tie-breaker answered the sender while the two were together
+	DiskHangs, RidingOut bool // a disk write of the sender is overdue; see [Facts.RidingOut]
 	History              History
 	Stops                Stops
 	Assessments
-	// Since is when the sender last went alone, in Unix nanoseconds. Only release 1.0.0 goes by it.
-	Since uint64
-	// Echo is the newest pulse that the sender has heard and acted on, Deaf how long ago that came.
-	Echo Stamp
-	Deaf time.Duration
-	// Legacy says that the sender runs release 1.0.0, which sends only the [Head].
-	Legacy bool
+	Since  uint64        // when the sender last went alone, in Unix nanoseconds; only release 1.0.0 goes by it
+	Echo   Stamp         // the newest heartbeat that the sender has received and acted on
+	Deaf   time.Duration // how long ago it received that
+	Legacy bool          // the sender runs release 1.0.0, which sends only the [Head]
 }
 
-// Head is the part of a pulse that release 1.0.0 knows.
+// Head is the part of a heartbeat that release 1.0.0 knows.
 type Head struct {
 	Stamp
 	State  State
@@ -60,14 +54,14 @@ type Tail struct {
 	Stops                                        Stops
 }
 
-// Assessments are the rest. They travel only in datagrams, because earlier releases refuse a meeting with a field that they do not know.
+// Assessments are the last part of a heartbeat. They travel only in datagrams, because earlier releases refuse a meeting
+// request with an unknown field.
 type Assessments struct {
 	Reachability Reachability
-	// PeerFlaps says that the receiver's absences have added up to a failure (rule P23).
-	PeerFlaps bool
+	PeerFlaps    bool // the receiver's absences have added up to a failure (rule P23)
 }
 
-// Split takes a pulse apart for sending, without its verdicts.
+// Split returns the two parts in which a heartbeat is sent. Its assessments are in neither.
 func (p Heartbeat) Split() (Head, Tail) {
 	head := Head{p.Stamp, p.State, p.Weight, p.Dirty, p.Since, p.Echo, p.Deaf}
 	switch p.State {
@@ -96,10 +90,10 @@ func (h Head) Join(tail *Tail) Heartbeat {
 	return p
 }
 
-// heartbeatKind is the first byte of a pulse. Releases before 1.0.0 take it for a version of crm/lease that they do not know.
+// heartbeatKind is the first byte of a heartbeat. Releases before 1.0.0 take it for a version of crm/lease that they do not know.
 const heartbeatKind = 'P'
 
-// Encode makes the datagram: the fields of head, tail and verdicts in their order.
+// Encode returns the datagram: heartbeatKind, and then head, tail and assessments in big-endian order.
 func (p Heartbeat) Encode() []byte {
 	head, tail := p.Split()
 	b, _ := binary.Append([]byte{heartbeatKind}, binary.BigEndian, head) // all fields have a fixed size
@@ -108,10 +102,10 @@ func (p Heartbeat) Encode() []byte {
 	return b
 }
 
-// IsHeartbeat says whether a datagram is meant to be one.
+// IsHeartbeat reports whether a datagram begins like a heartbeat.
 func IsHeartbeat(b []byte) bool { return len(b) > 0 && b[0] == heartbeatKind }
 
-// Decode reads a pulse.
+// Decode parses a heartbeat of any release.
 func Decode(b []byte) (Heartbeat, error) {
 	if !IsHeartbeat(b) {
 		return Heartbeat{}, fmt.Errorf("a datagram of %d bytes is not a pair heartbeat", len(b))

@@ -97,7 +97,7 @@ func TestEchoMustBeLaterThanAResignation(t *testing.T) {
 	}
 }
 
-// A former peer may become the peer again. It would take pulses whose numbers start again for late ones.
+// A former peer may become the peer again. It would take heartbeats whose numbers start again for late ones.
 func TestNumbersGoOnWhenThePeerChanges(t *testing.T) {
 	e := NewDetector(lease.Default(), 9, 0)
 	resigned := e.Next(0, Heartbeat{State: Resigned})

@@ -9,7 +9,9 @@ import (
 	"systole/resources"
 )
 
-// This file decides when a machine fences. The two take turns, so that they never switch each other off (rules P13, P15 and P16).
+// This file decides when a machine fences its peer. After a cut link both want to, so they take alternating turns
+// (turns.go), and never switch each other off (rules P13, P15 and P16). The heavier machine, which runs more, normally goes
+// first. The turns begin when the ride-out is over.
 
 // Names are those of a machine and its peer.
 type Names struct{ Self, Peer string }
@@ -19,18 +21,16 @@ func (n Names) lower() bool { return n.Self < n.Peer }
 // Weight is how much a machine runs.
 type Weight struct{ Promoted, Active uint32 }
 
-// heavier says whether this machine is the one to survive a partition.
+// heavier reports whether this machine is the one to survive a partition.
 func (n Names) heavier(own, theirs Weight) bool {
 	return cmp.Or(cmp.Compare(own.Promoted, theirs.Promoted), cmp.Compare(own.Active, theirs.Active), cmp.Compare(n.Peer, n.Self)) > 0
 }
 
-// Rank is all that the order of the turns depends on. It stays as it was when the two parted.
+// Rank is everything about a machine that the order of the turns depends on. It is frozen when the two part.
 type Rank struct {
 	Weight
-	// HasAddress says that the machine holds a virtual IP, HasThirdHost that it can test its own network.
-	HasAddress, HasThirdHost bool
-	// RideOut is the span in its record.
-	RideOut time.Duration
+	HasAddress, HasThirdHost bool          // it holds a virtual IP; it has a tie-breaker or router to test its network with
+	RideOut                  time.Duration // the ride-out that it has promised
 }
 
 // Add counts an active resource. Fence devices do not count, because any node can use them.
@@ -48,16 +48,13 @@ func (s *Rank) Add(agent resources.AgentID, promoted bool) {
 
 // Order is a machine's place in the turns.
 type Order struct {
-	Heavier bool
-	// Opens says that the first turn is its own.
-	Opens bool
-	// Unsure says that the peer may count otherwise, because it has not confirmed this machine's last standing.
-	Unsure bool
-	// RideOut is how long after the loss of contact the turns begin; if Unsure, the longest that the peer may go by.
-	RideOut time.Duration
+	Heavier bool          // this machine should survive a partition
+	Opens   bool          // this machine has the first turn
+	Unsure  bool          // the peer may count otherwise, because it has not confirmed this machine's last rank
+	RideOut time.Duration // the delay before the first turn; if Unsure, the longest that the peer may go by
 }
 
-// order gives the first turn to the lighter machine if that could see signs of the heavier one's death.
+// order returns this machine's place. The lighter one gets the first turn only if it could detect that the other is dead.
 func (n Names) order(own, theirs Rank) Order {
 	rideOut := max(own.RideOut, theirs.RideOut)
 	if n.heavier(own.Weight, theirs.Weight) {
@@ -66,8 +63,8 @@ func (n Names) order(own, theirs Rank) Order {
 	return Order{Opens: theirs.HasAddress && own.HasThirdHost, RideOut: rideOut}
 }
 
-// hasThirdHost is [Rank.HasThirdHost]. A cut between the two looks like a death, so a turn for such signs may reset the active machine.
-// That is not worth the little that it saves of sbd's wait, if a tie-breaker keeps a machine without a network from fencing.
+// hasThirdHost returns [Rank.HasThirdHost]. byLinks is true if there are several links and a router answers. With sbd and a
+// tie-breaker it is false: an extra turn would save little time, and could reset the active machine after a cut.
 func (s Settings) hasThirdHost(byLinks bool) bool {
 	if len(s.TieBreakers) > 0 {
 		return !s.ByDisk
@@ -75,7 +72,7 @@ func (s Settings) hasThirdHost(byLinks bool) bool {
 	return byLinks
 }
 
-// peerSeemsDead needs a third host, because a machine that is cut off sees the same silence.
+// peerSeemsDead reports whether the peer and its addresses are silent while a third host answers.
 func (o Observation) peerSeemsDead() bool {
 	byLinks := o.AllLinksSilent && o.Survey.Neighbour == Answered && o.Survey.Vacant
 	byTieBreaker := o.Survey.TieBreaker == Answered && o.Survey.Vacant
@@ -85,7 +82,8 @@ func (o Observation) peerSeemsDead() bool {
 // Power is what the fence devices have reported since the peer fell silent. It is no proof.
 type Power struct{ PeerOff, SelfOn bool }
 
-// early is rule P16. left is the time until the first turn.
+// early reports whether the peer may be fenced during the ride-out, of which left remains (rule P16). It must be silent,
+// and either reported as off or already being fenced on an order.
 func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
 	peerSilent := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
 	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
@@ -93,7 +91,7 @@ func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
 	return peerSilent && !o.Order.Unsure && endsInTime && (credible || ordered)
 }
 
-// unsureRounds is longer than any machine waits that is sure of the order.
+// unsureRounds is how many rounds a machine sits out if it is unsure of the order: more than any other wait.
 const unsureRounds = 3
 
 // headStart is how long this machine leaves the fencing to its peer.
@@ -116,37 +114,32 @@ const (
 	longestPause  = 16 * time.Second
 )
 
-// race is a machine's part in the turns, from when the two part until they share a log again.
+// race is a machine's state in the fencing turns, from when the two part until they share a log again.
 type race struct {
-	contact   Contact
-	noCarrier bool
-	phase     time.Duration // within the cycle
+	contact   Contact       // at the last step
+	noCarrier bool          // at the last step
+	phase     time.Duration // the position in the cycle of turns
 	allowed   time.Duration // for how long nothing has barred the fencing
-	holdOff   countdown     // the time to meet
-	pause     countdown
+	holdOff   countdown     // bars fencing after contact or the carrier returns, so that the two can meet
+	pause     countdown     // between two attempts
 	lastPause time.Duration
-	fencing   bool
+	fencing   bool          // an attempt is running
 	turn      time.Duration // [Decision.TurnLasts]
-	// unopposed says that the peer is known to fence nobody.
-	unopposed bool
+	unopposed bool          // the peer is known to fence nobody
 	// heardBriefly says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
 	// was in touch, and counts the turns from then.
 	heardBriefly bool
-	// noticedLate says that this machine has noticed the loss of contact much later than its peer.
-	noticedLate bool
-	// longestStep is the longest time between two steps since the two have been in touch again.
-	longestStep time.Duration
-	// justMet says that the peer was in touch a moment ago, even if the newest echo is from before the meeting.
-	justMet bool
+	noticedLate  bool          // this machine has noticed the loss of contact much later than its peer
+	longestStep  time.Duration // the longest time between two steps since the two have been in touch again
+	justMet      bool          // the peer was in touch a moment ago, even if the newest echo is older
 
-	lost        bool          // the contact, at some time; two that part for another reason have no ride-out
+	lost        bool          // contact was lost at some time; two that part for another reason have no ride-out
 	rideOutUsed time.Duration // how much of the ride-out has passed
-	ridingOut   bool
-	// ordered says that the peer was being fenced on an order when the two parted.
-	ordered bool
+	ridingOut   bool          // the ride-out is not over
+	ordered     bool          // the peer was being fenced on an order when the two parted
 }
 
-// newRace begins with a truce only if the two are in touch.
+// newRace returns a race that begins with a hold-off only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
 // noticesWithin is how soon after the last contact a machine must miss its peer for their turns to agree. An echo takes some beats.
@@ -154,7 +147,7 @@ func (o Observation) noticesWithin(t lease.Timing) time.Duration {
 	return o.missedAfter(t) + t.Heartbeat + o.Settings.turns(t).opening
 }
 
-// advance lets time pass. It returns what is left of the ride-out, and the moment of the cycle.
+// advance adds elapsed to the timers. It returns what is left of the ride-out, and the position in the cycle.
 func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
 	t := o.Settings.turns(timing)
 	span := o.Order.RideOut
@@ -177,13 +170,13 @@ func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing
 	r.rideOutUsed += waited
 	r.allowed = min(r.allowed+elapsed-waited, unsureRounds*t.round())
 	r.phase = (r.phase + elapsed) % t.cycle()
-	if o.Order.Unsure { // so may the peer be, with another span
+	if o.Order.Unsure { // the peer may be unsure too, and go by another ride-out
 		return span - r.rideOutUsed, r.phase
 	}
 	return span - r.rideOutUsed, t.shifted(r.phase, span)
 }
 
-// step says whether an attempt to fence is to run. may says that only the time speaks against it.
+// step reports whether an attempt to fence should run now. may is true if only the timetable could forbid it.
 func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease.Timing) bool {
 	t := o.Settings.turns(timing)
 	left, phase := r.advance(elapsed, o, timing)
@@ -218,7 +211,7 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	return r.fencing
 }
 
-// turnLasts is [Decision.TurnLasts].
+// turnLasts returns for how much longer a fence agent may run here; 0 outside this machine's turns.
 func (r *race) turnLasts(t turns, untilFirst, phase time.Duration, o Observation) time.Duration {
 	switch {
 	case r.unopposed:

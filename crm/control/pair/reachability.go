@@ -6,26 +6,26 @@ import (
 	"systole/crm/lease"
 )
 
-// This file finds out whether clients could reach a machine while the two were apart. That decides which of two copies stays (rule P8).
+// This file estimates whether clients could reach a machine while the two were apart. If a resource runs on both when they
+// meet again, the reachable machine keeps it (rule P8).
 
-// Reachability is a machine's own verdict on that. The numbers travel in pulses.
+// Reachability is a machine's own estimate. The numbers are sent in heartbeats, so they must not change.
 type Reachability uint8
 
-// The verdicts.
 const (
 	Unrated Reachability = iota // by a release before 1.2.0
 	Unreachable
 	Reachable
 )
 
-// reachabilityMeter weighs the recent time on a working network against that without one, so the moment in which a network returns decides nothing.
+// reachabilityMeter adds up recent time with and without a network, so that its return at the last moment decides nothing.
 type reachabilityMeter struct {
-	balance  time.Duration
-	received uint64
-	traffic  countdown // the last packet counts as a sign of a network for this long
+	balance  time.Duration // positive if the network has mostly worked
+	received uint64        // the packet counter at the last step
+	traffic  countdown     // the last packet counts as a sign of a network for this long
 }
 
-// update lets time pass. The verdict stands still once the two copies have noticed each other.
+// update advances by one step, and returns the estimate. That is frozen once the two machines notice each other.
 func (m *reachabilityMeter) update(elapsed time.Duration, s State, gaveUp bool, o Observation, t lease.Timing) Reachability {
 	m.traffic.run(elapsed, m.received > 0 && o.Survey.Received > m.received, t.Patience)
 	m.received = o.Survey.Received
@@ -50,7 +50,7 @@ func (m *reachabilityMeter) update(elapsed time.Duration, s State, gaveUp bool, 
 	return Unreachable
 }
 
-// connected goes by incoming packets only if there is no third host to ask.
+// connected reports whether a tie-breaker or router answers or, if there is none to ask, whether packets come in.
 func (m reachabilityMeter) connected(s Survey) bool {
 	if s.TieBreaker == Unasked && s.Neighbour == Unasked {
 		return !m.traffic.over()
@@ -58,7 +58,7 @@ func (m reachabilityMeter) connected(s Survey) bool {
 	return s.TieBreaker == Answered || s.Neighbour == Answered
 }
 
-// keepsItsCopy says whether this machine, and not its peer, keeps what runs on both.
+// keepsItsCopy reports whether this machine, and not its peer, keeps what runs on both.
 func (n Names) keepsItsCopy(mine, theirs Heartbeat) bool {
 	if theirs.Reachability == Unrated || theirs.Reachability == mine.Reachability {
 		return n.heavier(mine.Weight, theirs.Weight)

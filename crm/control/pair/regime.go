@@ -1,36 +1,26 @@
 package pair
 
-// This file has all that the rest of a node knows of the pair.
+// This file is the pair's interface to crm/node, whose parts see only a Mode, and never the state machine. "Branch" means
+// the private copy of the CIB on which a machine works while it is cut off from its peer.
 
-// Mode is the rules under which a node works at one moment. The zero value is that of a cluster with a majority.
+// Mode is the set of rules under which a node works at one moment. The zero value is that of a majority cluster.
 type Mode struct {
-	// Paired says that the two-node rules are in force: votes are given back by resigning, and not moved by the DC.
-	Paired bool
-	// SparesOne says that the cluster goes on without either node, although it has no majority then.
-	SparesOne bool
-	// KeepsRunning says that the node must promise the policy ignore (rule P4).
-	KeepsRunning bool
-	// PlansNothing says that the leader of the shared log must not act as DC (rules P9 to P11).
-	PlansNothing bool
-	// Prolongs says that the peer cannot be the only voter, so that this node may prolong the leases of auxiliaries (rule A2).
-	Prolongs bool
-	// Disconnected says that the node follows no other DC.
-	Disconnected bool
-	// Scope limits what it may run while it is the DC of a branch; nil otherwise.
-	Scope *Scope
-	// Waits says that it goes on only with another node, or with proof that that node is off.
-	Waits bool
-	// RidingOut says that the other node may be back in a moment, so that nobody is alerted yet.
-	RidingOut bool
-	// RefusesChanges says that no change of the configuration can be made until then.
-	RefusesChanges bool
-	// Needed is the node without which the log does not work; only cutting its power is proof. Resigned is one that has given its vote back.
+	Paired         bool   // the two-node rules are in force: a node gives its vote back itself, and the DC moves none
+	SparesOne      bool   // the cluster would survive the loss of either node
+	KeepsRunning   bool   // the node must promise no-quorum-policy=ignore (rule P4)
+	PlansNothing   bool   // the leader of the shared log must not act as DC (rules P9 to P11)
+	Prolongs       bool   // the peer cannot be the only voter, so this node may prolong auxiliaries' leases (rule A2)
+	Disconnected   bool   // the node's raft is cut off from the peer, and it follows no other DC
+	Scope          *Scope // what it may run while it is the DC of a branch; nil otherwise
+	Waits          bool   // it waits for its peer, or for proof that the peer is off
+	RidingOut      bool   // the peer may be back in a moment, so nobody is alerted yet
+	RefusesChanges bool   // the configuration cannot be changed while it waits
+	// Needed is the peer if the log does not work without it. Resigned is the peer if it has given its vote back.
 	Needed, Resigned string
-	// Report is for people.
-	Report Report
+	Report           Report // for status and alerts
 }
 
-// Mode returns the one that follows from a decision. The marks of rule P9 count at once, and may be newer than the decision.
+// Mode returns the mode that follows from a decision. The dirty marks are passed in because they may be newer.
 func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode {
 	s := d.State
 	r := Mode{
@@ -55,10 +45,10 @@ func (d Decision) Mode(report Report, scope *Scope, dirty, peerDirty bool) Mode 
 	return r
 }
 
-// Needs says whether a node is [Mode.Needed].
+// Needs reports whether a node is [Mode.Needed].
 func (r Mode) Needs(node string) bool { return node != "" && node == r.Needed }
 
-// ResignationIsOver says whether the peer has taken the vote of a machine that leaves, or cannot take it.
+// ResignationIsOver reports whether the peer has taken the vote of a machine that leaves, or cannot take it.
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned

@@ -9,7 +9,8 @@ import (
 	"systole/crm/effective"
 )
 
-// This file makes amendments again in another version of the configuration: that of the log, or of a later branch.
+// This file applies the changes that a machine accepted without its peer (amendment.go) to another version of the
+// configuration: that of the shared log when the peer is back, or the private copy after a daemon restart.
 
 // Replay returns a cib element with the amendments of a node. Those of a resource that has been deleted are dropped.
 func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib.Element {
@@ -20,7 +21,7 @@ func (all Amendments) Replay(root *cib.Element, node string, now time.Time) *cib
 	return withSection(root, configuration)
 }
 
-// replay is one amendment on its way into a configuration.
+// replay applies one amendment to a configuration.
 type replay struct {
 	Amendment
 	node          string
@@ -28,7 +29,7 @@ type replay struct {
 	now           time.Time
 }
 
-// apply finds the resource or node below an element.
+// apply finds the amended resource or node below e, and returns e with the new value.
 func (r replay) apply(e *cib.Element) *cib.Element {
 	switch {
 	case cib.IsResource(e.Name()) && e.ID() == r.Resource:
@@ -45,7 +46,8 @@ func (r replay) apply(e *cib.Element) *cib.Element {
 	return e
 }
 
-// setValue gives an owner the value: in a set that only it uses if that has the effect, otherwise in a new one.
+// setValue sets or deletes the attribute of a resource or node. It uses an existing attribute set if nothing else refers to
+// that and the value takes effect there, and otherwise adds a set.
 func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
 	editable := func(set *cib.Element) bool {
 		return set.Name() == tag && isPlainSet(set) && (r.Value == "" || !r.shared(set))
@@ -75,10 +77,10 @@ func (r replay) setValue(owner *cib.Element, tag string) *cib.Element {
 	return changed
 }
 
-// isPlainSet says that a set of attributes has no rule, and is not a reference to another.
+// isPlainSet reports whether an attribute set has no rule, and is not a reference to another.
 func isPlainSet(set *cib.Element) bool { return set.Child("rule") == nil && set.Get("id-ref") == "" }
 
-// shared says whether something refers to a set or to one of its pairs.
+// shared reports whether something refers to a set or to one of its pairs.
 func (r replay) shared(set *cib.Element) bool {
 	return slices.ContainsFunc(slices.Collect(cib.All(r.configuration)), func(e *cib.Element) bool {
 		id := e.Get("id-ref")

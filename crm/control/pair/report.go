@@ -6,33 +6,25 @@ import (
 	"time"
 )
 
-// This file says in words where a pair stands, and what the next failure would do.
+// This file words the state of a pair for "crm status" and alerts, and decides which changes are worth an alert. In its
+// format strings, %[1]s is this node, %[2]s the peer, %[3]s the last fencing error and %[4]s the tie-breakers.
 
 // Report is one machine's view of the pair.
 type Report struct {
-	Node, Peer string
-	State      State
-	Facts      Facts
-	// TakesIn is that of the [Decision], in [WholeSeconds].
-	TakesIn time.Duration
-	// Failure is why the last attempt to fence the peer failed; "" if none has.
-	Failure string
-	// TieBreakers are the configured ones, as one text. Unanswered says that none of them answered when the two were last together.
-	TieBreakers string
-	Unanswered  bool
-	// Own is a tie-breaker that is an address of this machine; "" if none is.
-	Own string
-	// Proxied names the virtual IPs that the network answers for, as one text.
-	Proxied string
-	// Exposure is what one cable would cut off while the two are together.
-	Exposure Exposure
-	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
-	Means       Means
-	Maintenance bool
-	// PeerAnswers says that the peer's daemon is running, although the pair is apart. A confirmation would be refused.
-	PeerAnswers bool
-	// Uncovered says that two-node-takeover does not cover all resources.
-	Uncovered bool
+	Node, Peer  string
+	State       State
+	Facts       Facts
+	TakesIn     time.Duration // the time until data is taken over, in [WholeSeconds]
+	Failure     string        // why the last attempt to fence the peer failed; "" if none has
+	TieBreakers string        // the configured ones, as one text
+	Unanswered  bool          // none of them answered when the two were last together
+	Own         string        // a tie-breaker that is an address of this machine; "" if none is
+	Proxied     string        // the virtual IPs that a proxy answers for, as one text
+	Exposure    Exposure      // what one cable would cut off
+	Means       Means         // only for the text about the next failure
+	Maintenance bool          // likewise: the cluster is in maintenance
+	PeerAnswers bool          // the peer's daemon runs although the pair is apart, so a confirmation would be refused
+	Uncovered   bool          // two-node-takeover does not cover all resources
 }
 
 // Means is what a pair that has fencing enabled can fence with.
@@ -84,10 +76,10 @@ func Describe(shown, peer string) string {
 	return shown
 }
 
-// Waits says whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
+// Waits reports whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
 func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownProvisional }
 
-// ShouldAlert says whether what has changed since a decision is worth an event and an alert.
+// ShouldAlert reports whether the change since an earlier decision is worth an event and an alert.
 func (r Report) ShouldAlert(before Decision) bool {
 	was := before.State
 	switch {
@@ -112,7 +104,7 @@ func (r Report) ShouldAlert(before Decision) bool {
 	return false
 }
 
-// Trouble says whether a person must know.
+// NeedsAttention reports whether an administrator should be warned of this state.
 func (r Report) Trouble() bool {
 	switch r.Shown() {
 	case ShownTogether, ShownLeaving:
@@ -123,24 +115,25 @@ func (r Report) Trouble() bool {
 	return !r.Facts.peerIs(Resigned) && !r.Facts.RidingOut
 }
 
-// Replaced says that the peer is known to run without this machine, so that nobody must confirm that it is off.
+// Replaced reports whether the peer is known to run without this machine, so that nobody must confirm that it is off.
 func (r Report) Replaced() bool {
 	return r.State == Removed || (r.State == Overruled && r.Facts.Contact != Silent) || (r.State == Listening && r.Facts.peerServesElsewhere())
 }
 
-// PeerKeepsServices says that the peer's heartbeats report active services, and a state in which it gives none of them up.
+// PeerKeepsServices reports whether the peer's heartbeats report active services, and a state in which it gives none of them up.
 func (r Report) PeerKeepsServices() bool {
 	f := r.Facts
 	return f.PeerBusy && f.PeerStops != Stopping && (f.peerIs(Together) || f.peerIs(Waiting) || f.peerIs(Provisional))
 }
 
-// ByItself says whether a machine that waits will go on without a person.
+// ByItself reports whether a machine that waits will go on without a person.
 func (r Report) ByItself() bool {
 	if r.Facts.Stops == StopFailed && !r.Facts.Fencing {
 		return false
 	}
 	takesMore := r.TakesIn > 0 || (r.State == Provisional && r.Facts.Limit.OnlyQuick && r.Facts.MayTake())
-	return r.Facts.RidingOut || r.Facts.Withdrawn || takesMore || r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
+	rejoins := r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent)
+	return r.Facts.RidingOut || r.Facts.Withdrawn || takesMore || rejoins || r.State.mayFence(r.Facts)
 }
 
 // WholeSeconds rounds a wait up.
@@ -260,7 +253,7 @@ func (r Report) Sentence() string {
 		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. %[1]s is waiting. " + next
 	case f.Contact == InTouch:
 		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s refuses configuration changes."
-	case f.Vacancy.Vacant != "": // the obstacle says what it takes
+	case f.Vacancy.Vacant != "": // blockerNote says what it takes
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. " +
 			"%[1]s refuses configuration changes. " + next
 	case f.Takeover > Nothing:

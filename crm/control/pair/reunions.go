@@ -1,8 +1,8 @@
 package pair
 
-// This file counts the times when the peer has stopped acting on its own. No decision of the pair depends on it.
+// This file counts how often a pair has recovered from being apart. No decision of the pair depends on it.
 
-// Reunions are counted for crm/service/claim, which looks too seldom to see every state. The zero value is ready.
+// Reunions has counters for crm/service/claim, which polls too seldom to see every state. The zero value is ready.
 type Reunions struct {
 	// All counts the times when the two have come together, or the peer was proven off after they had parted.
 	All uint64
@@ -13,7 +13,7 @@ type Reunions struct {
 	acted     bool // this daemon has been together with its peer, apart or alone
 	absent    bool // they have not been together since the last reunion
 	parted    bool // this machine has been on a branch since then
-	peerActed bool
+	peerActed bool // the peer has been heard to act on its own since then
 }
 
 // After returns the counts after a decision.

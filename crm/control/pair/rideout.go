@@ -6,20 +6,23 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the waits of the option ride-out, except for that before the turns (rules P17 and P18).
+// This file has a pair's timers for the option ride-out: the grace period in which a silent peer or a hanging disk may
+// recover before costly resources move (rules P17 and P18). Quick resources, such as a lone virtual IP, do not wait.
 
-// missedAfter is the silence that ends the contact.
+// missedAfter returns how long the peer may be silent before contact counts as lost.
 func (o Observation) missedAfter(t lease.Timing) time.Duration {
 	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
 }
 
-// peerMayCount is [Facts.PeerMayCount]. The peer's new daemon cannot know for how long this machine honours the grant.
+// peerMayCount reports whether a peer with a restart grant may already be timing a takeover of data. Its new daemon cannot
+// know for how long this machine honours the grant.
 func (o Observation) peerMayCount() bool {
 	tieBreakerWorks := len(o.Settings.TieBreakers) > 0 && !o.PeerHeartbeat.NoTieBreaker
 	return o.Excused && o.Settings.Takeover == Everything && tieBreakerWorks
 }
 
-// ownRideOutLeft is how much longer a machine that gives up may keep what is not quick. Its own record may not have reached the peer.
+// ownRideOutLeft returns how much longer a machine that gives up may keep the resources that are not quick. It goes by the
+// shorter of the two ride-outs, because its own promise may not have reached the peer.
 func (o Observation) ownRideOutLeft(t lease.Timing) time.Duration {
 	span := min(o.Promise.RideOut.Span, o.PeerHeartbeat.RideOut)
 	if span == 0 {
@@ -28,18 +31,18 @@ func (o Observation) ownRideOutLeft(t lease.Timing) time.Duration {
 	return max(0, t.DetectWithin+span-o.EchoAge)
 }
 
-// peerRideOut is how long a machine that takes leaves the peer what is not quick.
+// peerRideOut returns how long a machine waits before it takes the peer's resources that are not quick.
 func (o Observation) peerRideOut() time.Duration {
 	return lease.Stretch(max(o.PeerPromise.RideOut.Span, o.Promise.RideOut.Span))
 }
 
-// RideOutCap ends the ride-out of the held lease early, because the peer may be counting already.
+// RideOutCap, if Set, ends the ride-out of the daemon's own lease after In, because the peer's timer may be running.
 type RideOutCap struct {
 	Set bool
 	In  time.Duration
 }
 
-// rideOutCap applies to a machine that gives up its data, or has yet to find out whether it must.
+// rideOutCap returns the cap of a machine that gives up its data, or has yet to find out whether it must.
 func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideOutCap {
 	missed := o.EchoAge > o.missedAfter(t) || o.peerMayCount()
 	undecided := missed && !o.Survey.done()
@@ -56,13 +59,13 @@ func (s State) rideOutCap(solo soloRideOut, o Observation, t lease.Timing) RideO
 	return RideOutCap{Set: true, In: in}
 }
 
-// diskStall is a time in which writes hang on either machine.
+// diskStall tracks a period in which writes hang on either machine.
 type diskStall struct {
 	recovery countdown // the log may need this long to work again
 	lasted   time.Duration
 }
 
-// tolerated says whether a stall explains why the two cannot share a log.
+// tolerated advances by one step, and reports whether a stall is the reason for a stuck log, and is still waited for.
 func (s *diskStall) tolerated(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
 	hangs := o.eitherDiskHangs(t)
 	s.recovery.run(elapsed, hangs, t.Patience)

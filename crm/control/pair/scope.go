@@ -15,24 +15,20 @@ import (
 	"systole/resources"
 )
 
-// This file says what the DC of a branch may do (rule P6).
+// This file limits what a machine may run while it is cut off from its peer and works on a branch, its private copy of the
+// CIB: what it already had, plus what two-node-takeover allows, minus what it must give up (rule P6).
 
 // Scope is what a machine on a branch may run (rule P6). [State.Scope] gives it for each decision. When it has changed, apply
 // [Scope.Take] to the branch. Plan from [Scope.Input], and ask [Scope.Allows] before each operation.
 type Scope struct {
-	Self, Peer string
-	// Own has the instances that were active here when the branch began; true for those that were promoted.
-	Own map[string]bool
-	// Takes is what it may start besides, GivesUp what it must stop although it is its own.
-	Takes, GivesUp Reach
-	// Contested says that another host has answered for one of its addresses, so it gives up even those that the peer should not have taken.
-	Contested bool
-	// Vacancy lets it take some resources although Takes is Nothing, and keep them despite GivesUp (rule P25).
-	Vacancy Vacancy
+	Self, Peer     string
+	Own            map[string]bool // the instances that were active here when the branch began; true for promoted ones
+	Takes, GivesUp Reach           // what it may start besides; what it must stop although it is its own
+	Contested      bool            // another host answers for one of its addresses, so it gives up all that GivesUp covers
+	Vacancy        Vacancy         // free addresses that it may run whatever Takes and GivesUp say (rule P25)
 	Limit
 }
 
-// Equal compares two scopes of one machine.
 func (s Scope) Equal(other Scope) bool {
 	sameReach := s.Takes == other.Takes && s.GivesUp == other.GivesUp && s.Contested == other.Contested
 	return sameReach && s.Vacancy == other.Vacancy && s.Limit == other.Limit && maps.Equal(s.Own, other.Own)
@@ -40,12 +36,11 @@ func (s Scope) Equal(other Scope) bool {
 
 // Limit narrows what a machine takes or gives up during the ride-out.
 type Limit struct {
-	OnlyQuick bool
-	// PeersQuick is the digest in the peer's record. Nothing is taken from a peer that goes by other quick resources.
-	PeersQuick uint64
+	OnlyQuick  bool   // only the quick resources, which have no ride-out, change machines
+	PeersQuick uint64 // the digest of the peer's quick resources; if this machine's differ, it takes none
 }
 
-// limited returns those of some primitives that may change machines now.
+// limited deletes from some the primitives that must wait for the end of the ride-out, and returns it.
 func (s Scope) limited(v *effective.View, some ids) ids {
 	if !s.OnlyQuick {
 		return some
@@ -59,13 +54,13 @@ func (s Scope) limited(v *effective.View, some ids) ids {
 // movable returns the primitives that this machine takes.
 func (s Scope) movable(d dependencies) ids { return s.withVacated(d, d.movable(s.Takes, s.Self)) }
 
-// withVacated adds what rule P25 allows to some primitives, and limits them.
+// withVacated adds to some what may move with a free address (rule P25), and applies the Limit.
 func (s Scope) withVacated(d dependencies, some ids) ids {
 	maps.Copy(some, d.vacated(s.Vacancy, s.Self))
 	return s.limited(d.View, some)
 }
 
-// Scope returns the scope that follows an earlier one in a state. ripe says that the peer's give-up bound is over.
+// Scope returns the scope in this state. It keeps Own from base. dataWaitOver is [Decision.DataWaitOver].
 func (s State) Scope(base Scope, f Facts, dataWaitOver bool) Scope {
 	contested := base.Contested || f.LostAddressConflict
 	base = Scope{Self: base.Self, Peer: base.Peer, Own: base.Own, Limit: f.Limit}
@@ -87,13 +82,13 @@ func (s State) Scope(base Scope, f Facts, dataWaitOver bool) Scope {
 	return base
 }
 
-// Covers says whether a resource is within a reach. An unmanaged one never is: its machine would not stop it.
+// Covers reports whether a resource is within a reach. An unmanaged one never is: its machine would not stop it.
 func (r Reach) Covers(v *effective.View, rsc effective.Resource) bool {
 	ofThatKind := r == Everything || r == Addresses && !risk.MayShareData(v, rsc)
 	return ofThatKind && managed(v, rsc)
 }
 
-// LeavesOut says whether a managed primitive is beyond a reach.
+// LeavesOut reports whether a managed primitive is beyond a reach.
 func (r Reach) LeavesOut(v *effective.View) bool {
 	return slices.ContainsFunc(v.Resources(), func(rsc effective.Resource) bool {
 		return rsc.Kind == model.Primitive && managed(v, rsc) && !r.Covers(v, rsc)
@@ -104,7 +99,7 @@ func managed(v *effective.View, r effective.Resource) bool {
 	return effective.Managed(v.Meta(r), v.Options().All())
 }
 
-// Allows says whether an operation may run.
+// Allows reports whether an operation may run.
 func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	r, configured := v.Resource(op.Instance)
 	promoted, own := s.Own[op.Instance]
@@ -119,7 +114,7 @@ func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	return takes || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
 }
 
-// MustStop says whether an instance is given up.
+// MustStop reports whether an instance is given up.
 func (s Scope) MustStop(v *effective.View, instance string) bool {
 	r, configured := v.Resource(instance)
 	return configured && s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]
@@ -134,7 +129,7 @@ func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
 	})
 }
 
-// Take returns the entry that records those as stopped. It has no results if there are none.
+// Take returns the log entry that records the resources of [Scope.Taken] as stopped on the peer.
 func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
 	taken := controller.Silenced{Node: s.Peer, Resources: s.Taken(c, effective.Read(c.Root(), now))}
 	stops := controller.Entries(taken, command.OwnEntry("", s.Self, now))[0]

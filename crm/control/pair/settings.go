@@ -12,15 +12,14 @@ import (
 	"systole/resources"
 )
 
-// This file reads the options of a pair.
+// This file reads the cluster options that govern a pair from the CIB.
 
-// Reach is what a machine takes without proof.
+// Reach is the value of two-node-takeover: which resources a machine takes without proof that its peer is off.
 type Reach uint8
 
-// The values of two-node-takeover.
 const (
-	Nothing Reach = iota
-	Addresses
+	Nothing   Reach = iota
+	Addresses       // virtual IPs, and the resources that hold no shared data
 	Everything
 )
 
@@ -31,23 +30,16 @@ func (r Reach) String() string { return reachNames[r] }
 
 // Settings are the options that a pair goes by.
 type Settings struct {
-	Fencing     bool
-	Takeover    Reach
-	TieBreakers []string
-	// Deadline is takeover-deadline; 0 unless two-node-takeover is everything.
-	Deadline time.Duration
-	// Delay is how long each machine leaves the other to cut its power.
-	Delay time.Duration
-	// DeviceDelay is how long the devices wait before they fence the peer, PeerDeviceDelay before they fence this machine.
-	DeviceDelay, PeerDeviceDelay time.Duration
-	// DeviceTimeout is the longest that a device may take to fence either machine.
-	DeviceTimeout time.Duration
-	// ByDisk says that a fence device writes to a shared disk (sbd).
-	ByDisk bool
-	// Pinned says that the services may be unable to change machines: one is in standby or in maintenance, or its mirror is outdated.
-	Pinned bool
-	// Until is when a rule about the date changes an option; zero for never.
-	Until time.Time
+	Fencing                      bool // stonith-enabled
+	Takeover                     Reach
+	TieBreakers                  []string      // third hosts to ping
+	Deadline                     time.Duration // takeover-deadline; 0 unless two-node-takeover is everything
+	Delay                        time.Duration // how long each machine leaves the other to cut its power
+	DeviceDelay, PeerDeviceDelay time.Duration // how long the devices wait before they fence the peer, and this machine
+	DeviceTimeout                time.Duration // the longest that a device may take to fence either machine
+	ByDisk                       bool          // a fence device writes to a shared disk (sbd)
+	Pinned                       bool          // services may be unable to move: a node is in standby or maintenance, or its mirror is outdated
+	Until                        time.Time     // when a rule about the date changes an option; zero for never
 }
 
 // defaultDelay is longer than a management controller needs to cut the power.
@@ -74,11 +66,12 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	o := options.Read(configuration, now)
 	s := Read(o)
 	nodes := withoutAuxiliaries(readNodes(root, now), o)
-	s.Pinned = slices.ContainsFunc(nodes, inMaintenance) || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
+	inMaintenance := slices.ContainsFunc(nodes, effective.InMaintenance)
+	s.Pinned = inMaintenance || slices.ContainsFunc(nodes, inStandby) || hasHold(configuration)
 	switch {
 	case o.Maintenance():
 		s.Fencing, s.Takeover = false, Nothing
-	case slices.ContainsFunc(nodes, inMaintenance):
+	case inMaintenance:
 		s = s.withNodeInMaintenance()
 	}
 	s.Until = o.Until
@@ -86,7 +79,7 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	return s
 }
 
-// hasSBD reads no parameters, because a pulse must not be late.
+// hasSBD reports whether there is an sbd device below e. It reads no parameters, so that no heartbeat is late.
 func hasSBD(e *cib.Element) bool {
 	switch {
 	case e == nil:
@@ -103,14 +96,12 @@ func (s Settings) withNodeInMaintenance() Settings {
 	return s
 }
 
-// readNodes leaves the resources unread: there may be thousands, and a pulse must not be late.
+// readNodes returns the nodes' attributes. It skips the resources, which may be thousands, so that no heartbeat is late.
 func readNodes(root *cib.Element, now time.Time) []effective.Attributes {
 	configuration := root.Child("configuration")
 	nodes := configuration.WithChildren(slices.Collect(configuration.Each("nodes"))...)
 	v := effective.Read(root.ReplaceChild(slices.Index(root.Children(), configuration), nodes), now)
 	return v.Nodes()
 }
-
-func inMaintenance(node effective.Attributes) bool { return effective.InMaintenance(node) }
 
 func inStandby(node effective.Attributes) bool { return cib.True(node[standby]) }

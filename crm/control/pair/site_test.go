@@ -7,7 +7,7 @@ import (
 )
 
 // This file is the model that timed_test.go explores: two whole Machines, with their networks, fence devices, log, an address and a
-// database. Time passes in ticks, and a pulse takes one.
+// database. Time passes in ticks, and a heartbeat takes one.
 
 const tick = time.Second
 
@@ -158,7 +158,7 @@ func (s *site) inTouch() bool { return s.hears(0) && s.hears(1) }
 
 func (s *site) pings(i int) bool { return s.hosts[i].port == forwarding && !s.gatewayMute }
 
-// connected says whether raft's messages pass.
+// connected reports whether raft's messages pass.
 func (s *site) connected() bool {
 	return s.inTouch() && !s.state(0).Secluded() && !s.state(1).Secluded()
 }

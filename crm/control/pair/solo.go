@@ -6,27 +6,28 @@ import (
 	"systole/crm/lease"
 )
 
-// This file gives a ride-out to a machine that serves without its peer (rule P22). No pulse is echoed then, so it counts from the tie-breaker's answers.
+// This file lets a machine that serves without its peer survive a short network outage (rule P22). With
+// two-node-takeover=everything it would give up its data as soon as no tie-breaker answers. Instead it gets a ride-out,
+// which counts from the last answered ping.
 
-// Ping is the newest one that a tie-breaker has answered. The zero value is none.
+// Ping is the newest ping that a tie-breaker has answered. The zero value is none.
 type Ping struct {
 	Answered bool
-	// Age counts from its sending.
-	Age time.Duration
+	Age      time.Duration // since it was sent
 }
 
 // PingEvery is the interval of those pings. The ride-out is shorter by up to twice as much.
 func PingEvery(t lease.Timing) time.Duration { return min(t.DetectWithin, time.Second) / 2 }
 
-// soloRideOut is the ride-out of a machine whose peer is out. Call follow at each step, and then read holds.
+// soloRideOut is the ride-out of a machine whose peer is out. Call update at each step, and then read active.
 type soloRideOut struct {
 	steady time.Duration // for how long the pings have been answered without a gap
 	left   countdown     // of the ride-out
-	active bool
+	active bool          // the machine may keep its data
 }
 
-// update lets time pass. Answers renew the ride-out only once they have lasted for so long that a living peer has found the addresses in use.
-// A machine whose network has returned in time may wait for that.
+// update advances by one step. Answers renew the ride-out only once they have lasted so long that a living peer has found
+// the addresses in use. If the network returns in time, the ride-out stays active until then.
 func (r *soloRideOut) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) {
 	span := min(o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span)
 	if span == 0 || !was.needsSoloRideOut(f) {
@@ -43,7 +44,7 @@ func (r *soloRideOut) update(elapsed time.Duration, was State, o Observation, f 
 	r.active = !r.left.over() || (r.active && connected)
 }
 
-// needsSoloRideOut says whether the machine would give its data up for want of a tie-breaker.
+// needsSoloRideOut reports whether the machine would give its data up for want of a tie-breaker.
 func (s State) needsSoloRideOut(f Facts) bool {
 	return f.Takeover == Everything && s.Apart() && !s.givesUp()
 }

@@ -10,17 +10,17 @@ import (
 	"systole/resources"
 )
 
-// This file says what a machine keeps when its daemon stalls or dies.
+// This file lists the resources that keep running when a machine's daemon hangs or dies. The others are stopped at the end
+// of its lease, because the peer may take them over.
 
 // Taker is the peer, as far as it may take resources without proof.
 type Taker struct {
-	Name  string
-	Reach Reach
-	// Legacy says that it runs release 1.0.0, which takes resources whatever depends on them.
-	Legacy bool
+	Name   string
+	Reach  Reach
+	Legacy bool // it runs release 1.0.0, which takes resources whatever depends on them
 }
 
-// Spared returns what the end of the held lease spares: all that an isolated machine would keep too.
+// Spared returns what the end of the lease leaves running: all that an isolated machine would keep too.
 func (t Taker) Spared(v *effective.View) lease.Spared {
 	ceded := readDependencies(v).ceded(t.Reach, t.Name)
 	var kept []string
@@ -41,7 +41,8 @@ func (t Taker) Spared(v *effective.View) lease.Spared {
 	return lease.Spared{Resources: strings.Join(kept, " "), Addresses: keepsAddress && !losesAddress, Data: len(kept) > 0 && !losesData}
 }
 
-// InterimSpared returns what is spared after a change, until [Taker.Spared] has answered again. An outdated answer must not let data run twice.
+// InterimSpared returns what is spared after a configuration change, until [Taker.Spared] has been computed again. If the
+// peer may take data, that is nothing, because an outdated list could let data run twice.
 func (t Taker) InterimSpared(outdated lease.Spared) lease.Spared {
 	if t.Reach == Everything {
 		return lease.Spared{}

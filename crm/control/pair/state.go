@@ -3,30 +3,30 @@
 // or reads a clock. DESIGN.md has the rules P1 to P25 and A1 to A7.
 package pair
 
-// This file has the states, and the ways from one to the next. No time passes here.
+// This file has the states and their transitions, as pure functions of Facts. Apart from its peer, a machine is DC of a
+// branch: a private copy of the CIB that is thrown away later.
 
-// State is where a machine stands towards its peer. The numbers travel in pulses.
+// State is a machine's relation to its peer. The numbers are sent in heartbeats, so they must not change.
 type State uint8
 
-// The states; DESIGN.md says what each may do.
 const (
-	Unpaired State = iota
-	Newcomer
-	Together
-	Waiting
-	Isolated
-	Yielded
-	Provisional
-	Meeting
-	Proven
-	Alone
-	Resigning
-	Resigned
-	Overruled
-	Listening
-	Inviting
-	Removed
-	states
+	Unpaired    State = iota // the cluster is no pair
+	Newcomer                 // has not been together with the peer in this boot, so it fences nobody
+	Together                 // normal operation
+	Waiting                  // on a branch: keeps what it runs, and may fence
+	Isolated                 // on a branch: reaches no tie-breaker either, so it stops what the peer may take
+	Yielded                  // on a branch: has given those resources up, and does not take them back yet
+	Provisional              // on a branch: takes over what two-node-takeover allows, without proof
+	Meeting                  // in touch again: stops what runs on both
+	Proven                   // has proof that the peer is off, and is making itself the only voter
+	Alone                    // is the only voter
+	Resigning                // is shutting down, and disarms
+	Resigned                 // has announced that the peer may go on without it
+	Overruled                // its log has lost against the peer's: stops everything, and joins again
+	Listening                // has booted as the only voter: checks whether the peer has taken over since
+	Inviting                 // is the only voter, but plans nothing until the peer has reported what it runs
+	Removed                  // the peer has removed it from the cluster
+	states                   // the number of states
 )
 
 func (s State) String() string {
@@ -34,24 +34,24 @@ func (s State) String() string {
 		"resigning", "resigned", "overruled", "listening", "inviting", "removed"}[s]
 }
 
-// Apart says whether the machine is the DC of a branch.
+// Apart reports whether the machine is the DC of a branch.
 func (s State) Apart() bool { return s == Waiting || s == Isolated || s == Yielded || s == Provisional }
 
-// givesUp says whether it must stop what the peer may take.
+// givesUp reports whether it must stop what the peer may take.
 func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
-// Secluded says whether its raft must be cut off from the peer.
+// Disconnected reports whether its raft must be cut off from the peer.
 func (s State) Secluded() bool {
 	return s.Apart() || s == Meeting || s == Proven || s == Listening || s.evicted()
 }
 
-// Sole says whether it goes on, or is about to go on, as the only voter.
+// Sole reports whether it goes on, or is about to go on, as the only voter.
 func (s State) Sole() bool { return s == Proven || s.leads() }
 
-// leads says whether its log is the one that the peer must follow.
+// leads reports whether its log is the one that the peer must follow.
 func (s State) leads() bool { return s == Alone || s == Inviting }
 
-// evicted says whether it must run nothing.
+// evicted reports whether it must run nothing.
 func (s State) evicted() bool { return s == Overruled || s == Removed }
 
 // initial is the state in which a daemon starts. The only voter is armed if its proof is of this boot (rule P11).
@@ -92,7 +92,7 @@ func (s State) After(f Facts) State {
 	return s.sharing(f)
 }
 
-// sharing is After for a machine on the shared log.
+// sharing returns the next state of a machine on the shared log.
 func (s State) sharing(f Facts) State {
 	inTouch := f.Contact == InTouch
 	peerHasMovedOn := f.Peer.Apart() || f.Peer.leads()
@@ -119,7 +119,7 @@ func (s State) sharing(f Facts) State {
 	return f.sharedLogState()
 }
 
-// apart is After on a branch.
+// apart returns the next state of a machine on a branch.
 func (s State) apart(f Facts) State {
 	switch {
 	case f.Contact == InTouch && f.MeetResult > Unreached:
@@ -134,7 +134,7 @@ func (s State) apart(f Facts) State {
 	return s
 }
 
-// meeting is After while the two find out what runs twice.
+// meeting returns the next state while the two find out what runs twice.
 func meeting(f Facts) State {
 	switch {
 	case f.Contact != InTouch || f.MeetResult == Unreached:
@@ -145,7 +145,7 @@ func meeting(f Facts) State {
 	return f.sharedLogState()
 }
 
-// onlyVoter is After for a machine whose log needs no peer.
+// onlyVoter returns the next state of a machine whose log needs no peer.
 func (s State) onlyVoter(f Facts) State {
 	switch {
 	case f.Confirmed:

@@ -6,19 +6,20 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is for a machine that is in touch again while it still stops its resources, because its held lease has ended (rule P19).
+// This file handles a machine that returns from a pause after its lease has ended, and is still stopping resources. The two
+// do not rejoin until it is done, and its peer fences it if a stop fails or takes too long (rule P19).
 
-// Stops is how far a machine has got with that. The numbers travel in pulses.
+// Stops is the progress of those stops. The numbers are sent in heartbeats, so they must not change.
 type Stops uint8
 
-// The stages.
 const (
 	NoStops Stops = iota
 	Stopping
 	StopFailed
 )
 
-// stops does not count the wait for the results to reach the log, which needs the peer. Release 1.0.0 does not know the rule.
+// stops returns this machine's progress. The wait for the results to reach the log does not count, because that needs the
+// peer. With a peer of release 1.0.0, which lacks the rule, it is always NoStops.
 func (o Observation) stops() Stops {
 	switch {
 	case !o.MustSettle, !o.Held, o.PeerHeartbeat.Legacy:
@@ -31,14 +32,14 @@ func (o Observation) stops() Stops {
 	return NoStops
 }
 
-// peerStops is a time in which the peer reports stops.
+// peerStops tracks for how long the peer has reported stops.
 type peerStops struct {
 	lasted  time.Duration
 	meeting countdown // the two may need this long to meet afterwards
 }
 
-// tolerated says whether stops in good order explain why the two do not share a log. One that hangs usually fails by its own timeout.
-// The give-up bound alone would be too short, because it leaves out harmless resources.
+// tolerated advances by one step, and reports whether fencing should still wait for the peer's stops. The limit is longer
+// than the give-up bound, which leaves out harmless resources. A stop that hangs usually times out before.
 func (s *peerStops) tolerated(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	reported := o.Contact == InTouch && o.PeerHeartbeat.Stops != NoStops
 	s.meeting.run(elapsed, reported, t.Patience)

@@ -2,66 +2,53 @@ package pair
 
 import "slices"
 
-// This file has what a machine finds out by asking its networks.
+// This file defines the results of the network probes (ping, ARP, carrier) by which a machine distinguishes a dead peer from a
+// fault in its own network. crm/node/pairloop sends the probes.
 
-// Answer is the outcome of a question to the network.
+// Answer is the outcome of a probe.
 type Answer uint8
 
-// The answers.
 const (
 	Unasked Answer = iota
 	Answered
 	Unanswered
 )
 
-// Survey is the outcome of one round of questions. It is zero before the first.
+// Survey is the outcome of one round of probes. It is zero before the first.
 type Survey struct {
 	// TieBreaker is about pings. Neighbour is about ARP, for a tie-breaker or router on the network of the cluster's addresses.
 	// Both are Unasked if there is no such host.
 	TieBreaker, Neighbour Answer
-	// NoCarrier says that this machine's link to that network is down.
-	NoCarrier bool
-	// Addresses is about the cluster's addresses that are not on this machine.
-	Addresses Answer
-	// Vacant says that the peer had addresses, and nobody answers for them.
-	Vacant bool
-	// Vacancy has the addresses one by one. It is zero unless Addresses is Answered.
-	Vacancy Vacancy
-	// Claimed says that somebody else answers for an address of this machine.
-	Claimed bool
-	// InUse is an answer that has made Addresses Answered.
-	InUse Claim
-	// Masked says that the peer may not recognise this machine by any of its addresses.
-	Masked bool
-	// Received counts the packets that have come in on the uplinks.
-	Received uint64
-	// Lacks are the addresses whose network this machine has lost, Holds those that it runs.
-	Lacks, Holds AddressSet
-	// Movable are those that the peer would take if this machine gave way; see [Taker.Movable].
-	Movable AddressSet
+	NoCarrier             bool       // this machine's link to that network is down
+	Addresses             Answer     // whether the peer may be answering for a virtual IP that does not run here
+	Vacant                bool       // the peer had addresses, and nobody answers for them
+	Vacancy               Vacancy    // the addresses one by one; zero unless Addresses is Answered
+	Claimed               bool       // another host answers for an address of this machine
+	InUse                 Claim      // an answer that has made Addresses Answered
+	Masked                bool       // the peer may not recognise this machine by any of its addresses
+	Received              uint64     // the uplinks' count of incoming packets
+	Lacks, Holds          AddressSet // the addresses whose network this machine has lost, and those that it runs
+	Movable               AddressSet // those that the peer would take if this machine gave way; see [Taker.Movable]
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }
 
 // Attachment is how a machine is connected to the network of an address, or to its default router.
 type Attachment struct {
-	// Device is "" if none leads there.
-	Device string
+	Device string // "" if none leads there
 	// Down says that the device is switched off or has no carrier.
 	Down, Loopback bool
-	// Neighbours are the tie-breakers and default routers that the device reaches directly.
-	Neighbours []string
-	// Received is the device's count of incoming packets.
-	Received uint64
+	Neighbours     []string // the tie-breakers and default routers that the device reaches directly
+	Received       uint64   // the device's count of incoming packets
 }
 
-// Works says whether an address could be started there.
+// Works reports whether an address could be started there.
 func (a Attachment) Works() bool { return a.Device != "" && !a.Down }
 
 // Uplinks are the attachments by which a machine serves its clients. A cable that leads only to the peer is not among them.
 type Uplinks []Attachment
 
-// ChooseUplinks takes those of the cluster's addresses, or else that of the default route.
+// ChooseUplinks returns the attachments of the virtual IPs, or else that of the default route.
 func ChooseUplinks(addresses []Attachment, defaultRoute Attachment) (u Uplinks) {
 	unplaced := false
 	for _, a := range addresses {
@@ -83,12 +70,12 @@ func ChooseUplinks(addresses []Attachment, defaultRoute Attachment) (u Uplinks) 
 	return nil
 }
 
-// NoCarrier is [Survey.NoCarrier]. One network that works is enough.
+// NoCarrier reports whether there are uplinks, and all of them are down.
 func (u Uplinks) NoCarrier() bool {
 	return len(u) > 0 && !slices.ContainsFunc(u, func(a Attachment) bool { return !a.Down })
 }
 
-// Received is [Survey.Received].
+// Received returns the uplinks' total count of incoming packets.
 func (u Uplinks) Received() (sum uint64) {
 	for _, a := range u {
 		sum += a.Received

@@ -6,35 +6,35 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the waits before a machine takes, or gives up, anything without proof (rules P7, P14, P17 and P20).
+// This file has the timers of a takeover without proof. A machine that is cut off must have stopped a resource before its
+// peer starts it, so the taker waits for the ride-out and the stops (rules P7, P14, P17 and P20).
 
-// takeover is what a machine remembers of the surveys.
+// takeover has those timers. [Machine.Step] calls its methods once in each step.
 type takeover struct {
-	tieBreaker countdown // until its answers count again: the cable may be back, and the peer not heard yet
-	neighbour  countdown // likewise
-	carrier    countdown // likewise
-	// answeredSince says that a tie-breaker has answered since the peer fell silent.
-	answeredSince bool
+	tieBreaker    countdown // runs until its answers count again: the cable may be back, and the peer not heard yet
+	neighbour     countdown // likewise
+	carrier       countdown // likewise
+	answeredSince bool      // a tie-breaker has answered since the peer fell silent
 
-	claim    countdown // until it gives way to another claimant
-	announce countdown // until it tells the network again meanwhile
+	claim    countdown // runs until it releases an address that another host answers for too
+	announce countdown // runs until it announces its addresses again meanwhile
 
-	allowed      time.Duration // for how long rule P7 has held
+	allowed      time.Duration // for how long Facts.MayTake has been true
 	ceded        time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
-	dataWaitOver bool
+	dataWaitOver bool          // it may take data
 
 	out      time.Duration // for how long the peer has been out
-	takesAll bool          // and not only what is quick
-	cedesAll bool          // likewise
+	takesAll bool          // the ride-out is over, so it takes more than the quick resources
+	cedesAll bool          // the ride-out is over, so it gives up more than the quick resources
 
-	stopping bool      // cedesAll at the last step, with a deadline
-	force    countdown // until it kills what has not stopped
+	stopping bool      // cedesAll was true at the last step, with a takeover-deadline
+	force    countdown // runs until it kills what has not stopped
 }
 
 // claimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
 func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
 
-// updateNetwork fills in the facts that come from surveys.
+// updateNetwork sets Facts.Survey. A network that was down still counts as down for Timing.Patience.
 func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	s := o.Survey
 	if !s.done() {
@@ -58,7 +58,8 @@ func (k *takeover) updateNetwork(elapsed time.Duration, o Observation, f *Facts,
 	k.answeredSince = o.Contact == Silent && (k.answeredSince || (s.done() && s.TieBreaker == Answered))
 }
 
-// losesConflict is [Facts.Outclaimed]. A machine that has taken the data, and has served it, waits until the other has had its time to give way.
+// losesConflict reports whether this machine must release an address that another host answers for too. The machine with
+// the higher name does so first. One that has taken data, and could serve it, waits longest.
 func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observation, t lease.Timing) bool {
 	var wait time.Duration
 	if o.lower() {
@@ -72,26 +73,27 @@ func (k *takeover) losesConflict(elapsed time.Duration, r Reachability, o Observ
 	return o.Survey.Claimed && k.claim.over()
 }
 
-// spared is rule P14.
+// spared reports whether a machine that reaches no tie-breaker may keep its services, because the silence does not point to
+// its own network (rule P14).
 func (k *takeover) spared(o Observation) bool {
 	blameless := k.answeredSince || o.PeerHeartbeat.NoTieBreaker
 	switch o.Settings.Takeover {
 	case Addresses:
 		return blameless
-	case Everything: // a living peer takes the data, unless this machine's addresses answer it
+	case Everything: // a living peer takes the data unless this machine's addresses answer its probes
 		return blameless && o.Runs.HasAddress && !o.Survey.Masked && o.Survey.Neighbour == Answered
 	}
 	return false
 }
 
-// reclaims says whether it is time to announce addresses that the other claimant should give up.
+// reclaims reports whether it is time to announce addresses that the other claimant should give up.
 func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	due := o.Survey.Claimed && o.lower() && k.announce.over()
 	k.announce.run(elapsed, due, t.DetectWithin/2)
 	return due
 }
 
-// waitForData says whether a machine in a state may take data: rule P7 has held without a break for the ride-out and the give-up bound.
+// waitForData reports whether data may be taken: Facts.MayTake has been true without a break for dataWait.
 func (k *takeover) waitForData(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
 	switch {
 	case f.Covered:
@@ -121,7 +123,7 @@ func (k *takeover) takesIn(s State, f Facts, o Observation, t lease.Timing) time
 	return k.dataWait(o, t) - k.allowed
 }
 
-// forces is rule P20.
+// forces reports whether it is time to kill what has not stopped, so that takeover-deadline is kept (rule P20).
 func (k *takeover) forces(elapsed time.Duration, o Observation, t lease.Timing) bool {
 	if !k.cedesAll || o.ForceAfter == 0 || o.Settings.Takeover != Everything {
 		k.stopping, k.force = false, 0
@@ -133,7 +135,8 @@ func (k *takeover) forces(elapsed time.Duration, o Observation, t lease.Timing) 
 	return k.force.over() || o.EchoAge == noEcho // an earlier run of the daemon may have used up the time
 }
 
-// limit is rule P17. A machine that has booted alone has had a wait of its own, and takes no data.
+// limit restricts what is taken or given up to the quick resources until the ride-out is over (rule P17). A machine that
+// has booted alone is not restricted: it has had a wait of its own, and takes no data.
 func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
 	k.out = min(k.out+elapsed, o.peerRideOut())
 	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {

@@ -7,15 +7,17 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is the timetable of rule P13. Both machines compute the same one, and it never gives a moment to both.
+// This file is the timetable by which two machines take turns to fence each other (rule P13). Both compute the same one,
+// and it never gives a moment to both. With a delay of 6 s, the first may begin an attempt in seconds 0 to 2, and its agent
+// is killed at 4. The second has 6 to 8, and 10. Two turns are a round; a phase is a time within the cycle of rounds.
 
 // turns are the times of the first round, in which each machine has one turn. The turns of later rounds are longer, until a device
 // has its whole timeout. Then the cycle begins again.
 type turns struct {
-	own, peers time.Duration
+	own, peers time.Duration // the length of this machine's turn, and of the peer's
 	// opening is the first part of a turn, in which an attempt may begin. An equal part at its end lets a command take effect.
 	opening time.Duration
-	timeout time.Duration
+	timeout time.Duration // the longest that a fence device may need
 }
 
 func (s Settings) turns(t lease.Timing) turns {
@@ -25,8 +27,8 @@ func (s Settings) turns(t lease.Timing) turns {
 
 func (t turns) round() time.Duration { return t.own + t.peers }
 
-// extensions has what each round adds to both turns. They are multiples of the first round, so that attempts begin only when
-// a peer with release 1.1.0 expects them.
+// extensions yields what each round adds to both turns: 0, 1, 3, 7… times the first round. With such multiples, attempts
+// begin only when a peer with release 1.1.0 expects them.
 func (t turns) extensions() iter.Seq[time.Duration] {
 	usable := min(t.own, t.peers) - t.opening
 	return func(yield func(time.Duration) bool) {
@@ -44,12 +46,12 @@ func (t turns) cycle() (sum time.Duration) {
 	return sum
 }
 
-// shifted returns the moment of the cycle if the turns begin later.
+// shifted returns the phase in a timetable that begins later, by the given time.
 func (t turns) shifted(phase, by time.Duration) time.Duration {
 	return (phase + t.cycle() - by%t.cycle()) % t.cycle()
 }
 
-// open says whether a moment of the cycle is in an opening of this machine, if all rounds were like the first.
+// open reports whether this machine may begin an attempt at a phase, if all rounds were like the first.
 func (t turns) open(phase time.Duration, o Order) bool {
 	phase %= t.round()
 	if !o.Opens {
@@ -74,7 +76,7 @@ func (t turns) left(phase time.Duration, o Order) time.Duration {
 	return 0
 }
 
-// leftEarly is left for an attempt before the first turn (rule P16).
+// leftEarly returns for how long an attempt may run that begins untilFirst before the first turn (rule P16).
 func (t turns) leftEarly(untilFirst time.Duration, o Order) time.Duration {
 	if o.Opens {
 		return untilFirst + t.left(0, o)

@@ -10,17 +10,16 @@ import (
 	"systole/crm/lease"
 )
 
-// This file takes the addresses that the peer has given up while it answers for others (rule P25).
+// This file lets a machine take some virtual IPs although its peer still answers for others (rule P25). Example: an
+// isolated peer keeps the database's address with its data, but stops the web address. That one is then vacant.
 
-// Vacancy divides the address resources. The zero value lets a machine take nothing.
+// Vacancy sorts the address resources into two sets. The zero value lets a machine take nothing.
 type Vacancy struct {
-	// Vacant are those that have been in use, and for which nobody answers now.
-	Vacant lease.Primitives
-	// Occupied are those that the peer may have.
-	Occupied lease.Primitives
+	Vacant   lease.Primitives // they have been in use, and nobody answers for them now
+	Occupied lease.Primitives // the peer may have them
 }
 
-// vacancy is [Survey.Vacancy]. An address that could not be asked for is occupied.
+// vacancy sorts the probed addresses. One that could not be probed counts as occupied.
 func (g Segment) vacancy(probes []Probe, reach Reach) Vacancy {
 	var vacant, occupied []string
 	for _, p := range probes {
@@ -46,7 +45,7 @@ type vacancyTimer struct {
 // vacancyWait outlasts the restart of an address, and two surveys.
 func vacancyWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
 
-// update returns [Facts.Vacancy]. An address stays vacant there, because this machine may have started it.
+// update advances by one step, and returns the accepted vacancy. An address stays in it, because it may run here now.
 func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f Facts, t lease.Timing) Vacancy {
 	wait := vacancyWait(t)
 	switch {
@@ -67,7 +66,8 @@ func (v *vacancyTimer) update(elapsed time.Duration, was State, o Observation, f
 	return v.accepted
 }
 
-// takesVacant is false for a machine that has given up data, because its answer would keep the peer from taking that.
+// takesVacant reports whether vacant addresses may be taken in this state. A machine that has given up data takes none,
+// because its answer would keep the peer from taking that data.
 func (s State) takesVacant(takeover Reach) bool {
 	return s == Newcomer || s == Waiting || (s == Yielded && takeover == Addresses)
 }

@@ -7,12 +7,12 @@ import (
 	"systole/resources"
 )
 
-// This file keeps nodes of different releases from dividing the resources differently. See DESIGN.md.
+// This file keeps nodes of different releases from classifying an agent differently, which could let both run a resource.
+// Each version of the tables is an edition, and the cluster uses the oldest one that any of its nodes has.
 
-// Edition numbers the versions of the kinds.
+// Edition is a version of the tables that give each agent its [Kind].
 type Edition int
 
-// The editions.
 const (
 	first  Edition = 0 // up to release 1.1.0, which records none
 	Newest Edition = 2 // raise it with the first change to the kinds after a release
@@ -40,7 +40,7 @@ func Agreed(v *effective.View, id resources.AgentID) Kind {
 	return kind
 }
 
-// kindOf answers for a released edition as that release did, whatever today's tables say.
+// kindOf returns an agent's kind in this edition. A released edition uses its frozen table, never today's.
 func (e Edition) kindOf(id resources.AgentID) Kind {
 	if int(e) >= len(released) {
 		return Of(id)

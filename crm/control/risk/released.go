@@ -8,13 +8,14 @@ import (
 	"systole/resources/servers"
 )
 
-// This file has the kinds as each released edition knew them. Add to it, but never change it.
+// This file freezes how each release classified the agents, so that a cluster of mixed releases can agree (edition.go). Add
+// a table for each new edition, but never change an existing one.
 
-// editionTable is all that one edition knows.
+// editionTable has the kinds of all agents that one edition knows.
 type editionTable struct {
 	harmless []string // Systole's own agents of the kind [None]
-	exact    names    // by their plain names, in any class
-	servers  names    // units also with what packagers add to a name
+	exact    names    // agents that match by their plain name, in any class
+	servers  names    // servers, whose units also match with a packager's suffix
 }
 
 // names lists the names of each kind.

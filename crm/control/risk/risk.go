@@ -1,6 +1,5 @@
-// Package risk knows what running on two nodes at once does: for each agent, and for a
-// cluster that nothing fences. The proof of a node's
-// loss, the verification of configurations and the displays go by it. It is pure.
+// Package risk classifies what happens if a resource runs on two nodes at once, and finds the data at risk in a cluster
+// without fencing. Failover decisions, "crm verify" and the status use it. It is pure.
 package risk
 
 import (
@@ -17,10 +16,9 @@ import (
 	"systole/resources/servers"
 )
 
-// Kind is what a second instance does.
+// Kind is the harm that a second instance of a resource would do.
 type Kind int
 
-// The kinds.
 const (
 	Unknown Kind = iota // a program that nothing is known of
 	None                // nothing: it holds nothing of its own
@@ -33,7 +31,7 @@ const (
 var kinds = map[string]Kind{
 	"Dummy": None, "Delay": None,
 	"Route": None, "IPsrcaddr": None, // they only steer what their own node sends
-	"ping": None, "pingd": None, "ClusterMon": None, "MailTo": None, // they only look and tell
+	"ping": None, "pingd": None, "ClusterMon": None, "MailTo": None, // they only observe and report
 	"IPaddr2": Address,
 	"IPaddr":  Clients, "IPv6addr": Clients, "SendArp": Clients, "Stateful": Clients,
 	"website": Clients, "wordpress": Clients, "exportfs": Clients,
@@ -43,15 +41,15 @@ var kinds = map[string]Kind{
 
 var serverKinds = map[servers.Risk]Kind{servers.Harmless: None, servers.WrongAnswers: Clients, servers.Corruption: Data}
 
-// harmlessOwn are Systole's own agents of the kind [None]; another provider may use the name for something else.
+// harmlessOwn lists Systole's own agents of the kind [None]. Another provider may use the same names for something else.
 var harmlessOwn = []string{
 	"ipvs",             // reached through an address
-	"entrance",         // only tells directors when to wait
+	"entrance",         // only signals to directors when to wait
 	"realserver",       // keeps quiet about its address
-	"script", "notify", // their programs are told that they must bear it
+	"script", "notify", // their programs are documented to have to tolerate it
 	"relay",          // only passes connections on
 	"gate",           // only turns its own node's clients away
-	"track", "check", // only look
+	"track", "check", // only observe
 	"vrrp", // advertises only while the addresses answer
 }
 
@@ -95,20 +93,17 @@ func plainName(id resources.AgentID) string {
 // day on which that was decided, such as 2026-12-18.
 const Waiver = "accept-unfenced-data"
 
-// Unfenced is what a cluster runs, on one node at a time, without a way to end a node that
-// does not answer. The zero value is a cluster where that is no concern.
+// Unfenced lists the data that two nodes could write at once, because a silent node is not fenced. The zero value says that
+// there is none.
 type Unfenced struct {
-	Data    []string // resources that write shared data
-	Unknown []string // resources that may
-	// Accepted is the day of the waiver, "" without a valid one.
-	Accepted string
-	// Everything says that two-node-takeover lets a pair take data over before any fencing.
-	Everything bool
-	// Waits says that data fails over only after a person's confirmation, however many nodes there are.
-	Waits bool
+	Data       []string // resources that write shared data
+	Unknown    []string // resources that may
+	Accepted   string   // the day of the waiver; "" without a valid one
+	Everything bool     // two-node-takeover lets a pair take data over before any fencing
+	Waits      bool     // data fails over only after an administrator's confirmation
 }
 
-// Look finds what is not fenced in a configuration.
+// FindUnfenced returns the unfenced data of a configuration.
 func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	set := options.Read(conf, now)
 	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
@@ -131,33 +126,33 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	return u
 }
 
-// IsDay tells whether the text is a day as the waiver has it.
+// IsDay reports whether the text is a day as the waiver has it.
 func IsDay(text string) bool {
 	_, err := time.Parse(time.DateOnly, text)
 	return err == nil
 }
 
-// MayShareData tells whether a second instance of a primitive may write the data of the first.
+// MayShareData reports whether a second instance of a primitive may write the data of the first.
 func MayShareData(v *effective.View, r effective.Resource) bool {
 	kind := Agreed(v, r.Agent())
 	mayWrite := kind == Data || (kind == Unknown && !DeclaredUnshared(v, r))
 	return r.Agent().Class != resources.ClassStonith && mayWrite && shared(v, r, v.Nodes())
 }
 
-// DeclaredUnshared tells whether a primitive has shared-data=false. That counts only for an agent of the kind [Unknown], because
+// DeclaredUnshared reports whether a primitive has shared-data=false. That counts only for an agent of the kind [Unknown], because
 // a file system may inherit it from its group.
 func DeclaredUnshared(v *effective.View, r effective.Resource) bool {
 	shares, valid := cib.ParseBool(v.Meta(r)["shared-data"])
 	return valid && !shares
 }
 
-// shared tells whether two nodes can write the same data through a resource.
+// shared reports whether two nodes can write the same data through a resource.
 func shared(v *effective.View, r effective.Resource, nodes []effective.Attributes) bool {
 	places := []effective.Attributes{nil}
 	if len(nodes) > 0 && v.Varies(r) {
 		places = nodes
 	}
-	served := true // a server guards the data
+	served := true // a file server arbitrates the writes
 	for _, on := range places {
 		fstype := v.Params(r, on)["fstype"]
 		if fstype == "gfs2" || fstype == "ocfs2" {

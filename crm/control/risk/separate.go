@@ -12,12 +12,12 @@ import (
 	"systole/resources/servers"
 )
 
-// This file finds an address that moves between databases which the cluster does not keep alike.
+// This file finds a configuration mistake: a virtual IP that fails over between databases that do not share their data.
 
 // AcceptSeparate is the meta attribute by which somebody accepts what [SeparateDatabases] finds.
 const AcceptSeparate = "accept-separate-data"
 
-// IsDatabase says whether a unit, an init script or a program has the name of a well-known database server.
+// IsDatabase reports whether a unit, an init script or a program has the name of a well-known database server.
 func IsDatabase(name string) bool {
 	s, _ := servers.Lookup(name)
 	return s.Kind == servers.Database
@@ -39,12 +39,12 @@ func SeparateDatabases(v *effective.View) (found []effective.Resource) {
 	return found
 }
 
-// isStorage says whether a resource may bring a database's files to a node.
+// isStorage reports whether a resource may bring a database's files to a node.
 func isStorage(r effective.Resource) bool {
 	return strings.HasSuffix(r.Type, ".mount") || Of(r.Agent()) == Data && !IsDatabase(r.Type)
 }
 
-// behindAddress says whether a virtual IP is in a resource's group, or is colocated with it.
+// behindAddress reports whether a virtual IP is in a resource's group, or is colocated with it.
 func behindAddress(v *effective.View, r effective.Resource) bool {
 	companions := []*model.Resource{r.Outermost()}
 	for _, constraint := range v.Config.Constraints {

@@ -1,11 +1,8 @@
-// Package attrs keeps transient node attributes on their way into the CIB:
-// dampening, private values, and counting updates such as "value++".
+// Package attrs holds transient node attributes that are not in the CIB: dampened ones, whose write is delayed, and private
+// ones. It also evaluates counting updates such as "value++".
 //
-// [Table] is a pure value moved by explicit instants. Each node owns one for its own attributes, asks it
-// what is due and proposes that. A value that was set is seen by the next query
-// at once, whether it is in the CIB already or still dampened. What is not yet
-// in the CIB is lost with the daemon, as it is with Pacemaker's attrd: agents
-// set their attributes again with every monitor.
+// Each node owns one [Table] for its own attributes, and commits what is due. The table never reads a clock. What is not
+// yet in the CIB is lost with the daemon: agents set their attributes again with every monitor.
 package attrs
 
 import (
@@ -20,16 +17,14 @@ import (
 // Key names an attribute of a node.
 type Key struct{ Node, Name string }
 
-// Update is one request.
+// Update is a request to change one attribute.
 type Update struct {
 	Key
-	// Set is the attribute set's id; "" is the node's usual one.
-	Set string
-	// Value nil deletes; with DampenOnly it is ignored.
-	Value      *string
-	Dampen     *time.Duration
-	DampenOnly bool
-	Private    bool
+	Set        string         // the attribute set's id; "" is the node's usual one
+	Value      *string        // nil deletes
+	Dampen     *time.Duration // the new delay for writes; nil keeps the old one
+	DampenOnly bool           // change only the delay, and ignore Value
+	Private    bool           // never write the attribute into the CIB
 	// User asks for it; "" is the daemon. It is not in the JSON, because older releases refuse unknown fields.
 	User string `json:"-"`
 }
@@ -52,18 +47,16 @@ type Table struct {
 type entry struct {
 	dampen  time.Duration
 	private bool
-	value   *string // private value, or the newest wish while waiting
+	value   *string // the private value, or the newest one that waits to be written
 	set     string
 	user    string
 	waiting bool
 	due     time.Time
 }
 
-// Apply takes an update. current is the attribute's value in the CIB. The change
-// it returns is to be committed at once; otherwise [Table.Due] gives it later, or
-// there is nothing to commit. Another value or another dampening for an attribute that
-// waits starts its time again, so that a flapping value is written once it rests. Agents repeat
-// their update with every monitor, so a repetition changes nothing.
+// Apply takes an update. current is the attribute's value in the CIB, if has is true. If commit is true, the caller must
+// commit c at once; a dampened change comes from [Table.Due] later. A new value or dampening restarts the delay, so a
+// flapping value is written once it is steady. Repeating an update changes nothing.
 func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Change, commit bool, err error) {
 	if t.known == nil {
 		t.known = map[Key]*entry{}
@@ -100,7 +93,8 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 		e.value = value
 		return Change{}, false, nil
 	}
-	if same := has == (value != nil) && (value == nil || *value == current); same && (!e.waiting || e.dampen > 0) {
+	unchanged := has == (value != nil) && (value == nil || *value == current)
+	if unchanged && (!e.waiting || e.dampen > 0) {
 		return Change{}, false, nil
 	}
 	if e.dampen == 0 {
@@ -111,8 +105,7 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 	return Change{}, false, nil
 }
 
-// Get is the value that a query is to see when it is not the CIB's: of a private
-// attribute, or of one that waits. ok is false when the CIB says it.
+// Get returns the value of a private attribute, or of one that waits. ok is false if the CIB's value applies.
 func (t *Table) Get(k Key) (value *string, ok bool) {
 	e := t.known[k]
 	if e == nil || !e.private && !e.waiting {
@@ -121,7 +114,7 @@ func (t *Table) Get(k Key) (value *string, ok bool) {
 	return e.value, true
 }
 
-// All yields what Get would say of every attribute, in order.
+// All returns the private and the waiting values, sorted by node and name.
 func (t *Table) All() []Change {
 	var out []Change
 	for k, e := range t.known {
@@ -133,7 +126,7 @@ func (t *Table) All() []Change {
 	return out
 }
 
-// Due returns what has waited long enough, and forgets that it waited.
+// Due returns the changes whose delay is over, each of them once.
 func (t *Table) Due(now time.Time) []Change {
 	var out []Change
 	for k, e := range t.known {
@@ -146,7 +139,7 @@ func (t *Table) Due(now time.Time) []Change {
 	return out
 }
 
-// Next is when Due will have something; zero is never.
+// Next returns when the next change is due, or zero if none waits.
 func (t *Table) Next() time.Time {
 	var next time.Time
 	for _, e := range t.known {
@@ -161,11 +154,10 @@ func compare(a, b Change) int {
 	return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Name, b.Name))
 }
 
-// Bounds of a counting value: a score's (Pacemaker's INFINITY).
+// infinity is the limit of a counting value, as it is of a score.
 const infinity = 1_000_000
 
-// expand does the arithmetic of "value++" and "value+=N"; anything else is itself.
-// A present value that is not a number counts as 0.
+// expand evaluates "value++" and "value+=N", and returns any other value as it is. A current that is no number counts as 0.
 func expand(value, current string) (string, error) {
 	var step int
 	switch {

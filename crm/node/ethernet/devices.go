@@ -23,7 +23,7 @@ func Cable(device string) string {
 // stack returns a device and all those that may be below it.
 func stack(link netlink.Link) []netlink.Link {
 	all := []netlink.Link{link}
-	lower, _ := netquery.Ports(link.Attrs().Index) // then it counts as a cable
+	lower, _ := netquery.Ports(link.Attrs().Index) // after an error the device itself counts as the cable
 	if isStacked(link) {
 		if parent, err := netlink.LinkByIndex(link.Attrs().ParentIndex); err == nil {
 			lower = append(lower, parent)
@@ -35,7 +35,7 @@ func stack(link netlink.Link) []netlink.Link {
 	return append(all, lower...)
 }
 
-// isStacked says that a device sends through a parent in the same network namespace.
+// isStacked reports whether a device sends through a parent in the same network namespace.
 func isStacked(link netlink.Link) bool {
 	return slices.Contains([]string{"vlan", "macvlan", "ipvlan"}, link.Type()) && link.Attrs().NetNsID < 0
 }
@@ -54,7 +54,7 @@ func cableAmong(all []netlink.Link, device string) string {
 	return ""
 }
 
-// below returns the devices that carry a device's traffic. A bridge's ports for guests do not.
+// below returns the devices among all that carry link's traffic. A bridge's ports for guests are left out.
 func below(all []netlink.Link, link netlink.Link) (lower []netlink.Link) {
 	a := link.Attrs()
 	stacked := isStacked(link)
@@ -72,7 +72,7 @@ func below(all []netlink.Link, link netlink.Link) (lower []netlink.Link) {
 	return lower
 }
 
-// Private says that a device leads to no Ethernet that other machines share.
+// Private reports whether a device leads to no Ethernet that other machines share.
 func Private(device string) bool {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
@@ -81,13 +81,13 @@ func Private(device string) bool {
 	return len(link.Attrs().HardwareAddr) != macLength || link.Type() == "dummy" || link.Type() == "tuntap"
 }
 
-// Addresses returns those of a device that another machine could use as a link.
+// Addresses returns the addresses of a device that another machine could use for a cluster link.
 func Addresses(device string) (own []netip.Prefix) {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
 		return nil
 	}
-	all, _ := netquery.Addresses(link.Attrs().Index, netquery.Both) // then there are none
+	all, _ := netquery.Addresses(link.Attrs().Index, netquery.Both) // an error means no addresses
 	for _, a := range all {
 		temporary := a.IP.Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0
 		if a.IP.IsGlobalUnicast() && !temporary {

@@ -22,7 +22,6 @@ type timerAlarm struct {
 	closed chan struct{}
 }
 
-// NewTimerAlarm makes an Alarm of the Go runtime.
 func NewTimerAlarm() Alarm {
 	a := &timerAlarm{Timer: time.NewTimer(time.Hour), closed: make(chan struct{})}
 	a.Stop()

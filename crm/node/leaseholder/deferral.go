@@ -6,8 +6,9 @@ import (
 	"systole/crm/lease"
 )
 
-// This file lets an auxiliary of a pair defer its stops until it hears a DC, because only a DC could start its resources again
-// (rule A6 in crm/control/pair/DESIGN.md). It must never let a DC's grant open the guard before those stops.
+// This file lets an auxiliary (a node without a vote beside a pair) keep harmless resources running after its lease has
+// ended, until it hears a DC: only a DC could start them again (rule A6 in crm/control/pair/DESIGN.md). It must never let a
+// DC's grant open the kernel guard before those stops.
 
 // deferral is what may keep running after the end of the lease.
 type deferral struct {
@@ -26,7 +27,7 @@ func (r *Permit) Defer(resources lease.Primitives, index uint64) {
 	})
 }
 
-// deferrable returns the resources whose stop is deferred under a policy. It needs the lock.
+// deferrable returns the resources whose stop is deferred under a policy. The caller holds r.mu.
 func (r *Permit) deferrable(policy lease.Policy) lease.Primitives {
 	if r.deferral.ended || policy != lease.PolicyStop || r.held > 0 {
 		return ""
@@ -34,14 +35,13 @@ func (r *Permit) deferrable(policy lease.Policy) lease.Primitives {
 	return r.deferral.resources
 }
 
-// Deferring says that the lease has ended and the stops are deferred. Guarded addresses are then configured, but silent.
+// Deferring reports whether the lease has ended and the stops are deferred. Guarded addresses are then configured, but silent.
 func (r *Permit) Deferring() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.deferring()
 }
 
-// deferring needs the lock.
 func (r *Permit) deferring() bool { return r.expired() && r.state().deferrable != "" }
 
 // endDeferral makes the deferred stops due.
@@ -53,8 +53,8 @@ func (r *Permit) endDeferral() {
 	})
 }
 
-// deferStops says whether there is nothing to stop yet. It ends the deferral if a resource is due that cannot wait, because its stop
-// may need the others to stop first.
+// deferStops reports whether all stops can still be deferred. If a resource is due that cannot wait, it ends the deferral,
+// because that stop may need the others to stop first.
 func (k *Enforcer) deferStops(ctx context.Context) bool {
 	if !k.permit.Deferring() {
 		return false

@@ -9,22 +9,22 @@ import (
 	"systole/resources/executor"
 )
 
-// This file is for the case that the daemon is dead when the node's lease ends, and no other has been started. DESIGN.md
-// says how its deputy, another process, takes its place.
+// This file is the deputy: a second process that stops the node's resources at the end of the lease if the daemon has died,
+// and no other has been started.
 
-// Note keeps for the deputy, and for the next run of the daemon, what they cannot read in the executor's record: by how much the
-// stops have less time than it says, or [LeaveAlone], or a fixed time (see allowance). So a start needs no word to the deputy.
-// It must be 0 after a reboot, and never wait.
+// Note stores one value for the deputy and the next run of the daemon: how long stops may take before they are killed,
+// encoded as an allowance, or [LeaveAlone]. It is relative to the executor's record, so a start need not update it. It must
+// be 0 after a reboot, and never wait.
 type Note interface {
 	Load() (less time.Duration)
 	Save(less time.Duration)
 }
 
-// LeaveAlone tells the deputy to stop nothing.
+// LeaveAlone is the Note that makes the deputy stop nothing.
 const LeaveAlone time.Duration = -1
 
-// RunDeputy is what a deputy does when its daemon is dead: it waits for the end of the lease, and then does what the node has
-// promised for that moment. It returns when that is done. The results stay in the executor's record, for the next daemon.
+// RunDeputy waits for the end of the dead daemon's lease, applies its no-quorum-policy, and returns when that is done. The
+// results stay in the executor's record, for the next daemon.
 func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	kept, ok := cfg.Store.Load()
 	if cfg.Broken.NoDeputy || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
@@ -76,7 +76,8 @@ func RunDeputy(ctx context.Context, cfg Config, e executor.Config) error {
 	return <-ended
 }
 
-// waitInCharge waits for a moment. It returns false if ctx ends before, or if a daemon of an earlier release, which has no deputies, takes over.
+// waitInCharge sleeps until moment. It returns false if ctx ends, or if a daemon has renewed the lease: one of an earlier
+// release does not kill the deputy.
 func waitInCharge(ctx context.Context, cfg Config, kept Kept, moment time.Duration) bool {
 	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
 		if !wake.Sleep(ctx, min(left, pollInterval)) {

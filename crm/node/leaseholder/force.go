@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// This file has the time for force, and keeps a give-up bound that the owner of a pair has fixed (rule P20 in crm/control/pair/DESIGN.md).
+// This file computes when resources that have not stopped are killed, and kills them on request, so that the option
+// takeover-deadline of a pair is kept (rule P20 in crm/control/pair/DESIGN.md).
 
-// allowance is the time that stops have before force is used, as the [Note] stores it. From 0 upwards, it is deducted from the
-// time that follows from their timeouts. Below [LeaveAlone], it is a fixed time, negated; release 1.0.0 reads that as 0.
+// allowance encodes how long stops may take before they are killed. A value of 5 s means 5 s less than their timeouts give
+// them. A value below [LeaveAlone] is a fixed limit: -5 s means 5 s at most. Release 1.0.0 reads that as 0.
 type allowance time.Duration
 
 func fixedAllowance(span time.Duration) allowance { return allowance(-max(span, time.Millisecond)) }
 
-// fixed is 0 for a deduction.
+// fixed returns the fixed limit, or 0 if a is a deduction.
 func (a allowance) fixed() time.Duration {
 	if time.Duration(a) < LeaveAlone {
 		return -time.Duration(a)
@@ -51,7 +52,7 @@ func (k *Enforcer) allowance() allowance { return allowance(k.bound.allowance.Lo
 // ForceAfter is the time that a fixed bound leaves for stops in good order; 0 if the bound is not fixed.
 func (k *Enforcer) ForceAfter() time.Duration { return k.allowance().fixed() }
 
-// Force kills and stops what the end of the held right would, although the right lasts.
+// Force kills and stops everything that is not spared, although the lease has not ended.
 func (k *Enforcer) Force(ctx context.Context) error {
 	k.permit.forcing.Add(1)
 	defer k.permit.forcing.Add(-1)

@@ -11,28 +11,22 @@ import (
 	"systole/resources/executor"
 )
 
-// The give-up bound, G of crm/lease/DESIGN.md: how long after the end of this node's lease
-// something exclusive may still be running here. Without fencing the DC takes the
-// node's silence for proof only after it, so it must know the bound before anything
-// that raises it is begun: the node promises it in its beats, the DC commits it, and
-// until then the order that needs it is refused.
+// This file maintains the give-up bound: the longest time that this node needs to stop its resources after its lease has
+// ended, usually the sum of their stop timeouts. Without fencing, the DC starts them elsewhere after that time. So the node
+// promises a bound in its beats, and refuses a start that needs a longer one until the DC has committed that.
 
 // Facts is what this node's copy of the CIB says about its bound.
 type Facts struct {
 	// Recorded is the bound on record. Current says that the record is of this run of the daemon; an older one may be long out of date.
-	Recorded time.Duration
-	Current  bool
-	// StopTimeout is the configured time-out of a resource's stop, 0 if it is not known.
-	StopTimeout func(resources.Op) time.Duration
-	// Alone says that nobody waits for this node's stops: it has left in good order, or no other node can be DC.
-	Alone bool
-	// Fixed is the bound that takeover-deadline asks for, whatever runs; 0 for none.
-	Fixed time.Duration
-	// Apart says that the copy is a branch, which the peer does not see.
-	Apart bool
+	Recorded    time.Duration
+	Current     bool
+	StopTimeout func(resources.Op) time.Duration // the configured timeout of a resource's stop; 0 if unknown
+	Alone       bool                             // nobody waits for this node's stops: it has left in good order, or no other node can be DC
+	Fixed       time.Duration                    // the bound that takeover-deadline asks for, whatever runs; 0 for none
+	Apart       bool                             // the copy is a branch, which the peer of a pair does not see
 }
 
-// bound is what this node promises, and for what beside the active resources.
+// bound is the promised give-up bound, with the ordered starts that it must cover too.
 type bound struct {
 	mu        sync.Mutex
 	promised  time.Duration
@@ -47,7 +41,8 @@ type ordered struct {
 	until time.Time
 }
 
-// GiveUp is the bound to promise. When it returns, force will come in time for it, whoever has to use it. facts is called under a lock.
+// GiveUp returns the bound to promise. It first saves the matching time for the kill, so that the deputy would keep the
+// bound too. facts is called under a lock.
 func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
 	b := &k.bound
 	b.mu.Lock()
@@ -75,7 +70,7 @@ func (k *Enforcer) GiveUp(facts func() Facts) time.Duration {
 	return b.promised
 }
 
-// promiseFixed leaves half of the bound for clearing away what force leaves. The caller holds the bound's lock.
+// promiseFixed promises f.Fixed, of which half is left for cleaning up after a kill. The caller holds the bound's lock.
 func (k *Enforcer) promiseFixed(f Facts) allowance {
 	least := k.cfg.Timing.GiveUp
 	k.bound.promise(f.Recorded, least, max(least, f.Fixed))
@@ -95,8 +90,8 @@ func (k *Enforcer) promiseTimeouts(running []*executor.Active, f Facts) allowanc
 	return allowance(max(less, k.grace(running, nil)-inTime))
 }
 
-// promise changes the promise to the wanted one, but not while the last change is on its way: the node could not tell
-// any more what the CIB will say next. Only what is active already, found by a probe for example, cannot wait.
+// promise switches to the wanted bound, and returns the bound that is promised now. While an earlier change is not
+// committed it waits, because the node could not know what the CIB will say next, unless active resources need more.
 func (b *bound) promise(recorded, active, wanted time.Duration) time.Duration {
 	if recorded == b.promised || active > b.promised {
 		b.promised = wanted
@@ -104,11 +99,11 @@ func (b *bound) promise(recorded, active, wanted time.Duration) time.Duration {
 	return b.promised
 }
 
-// covers says whether the CIB has at least this bound, and will still have it when the promise is committed.
+// covers reports whether the CIB has at least this bound, and will still have it when the promise is committed.
 func (b *bound) covers(recorded, need time.Duration) bool { return min(recorded, b.promised) >= need }
 
-// Covers says whether the bound in the CIB covers the stop of what an order may activate. If not, the next
-// GiveUp asks for it, unless the order has not come again until the given time.
+// Covers reports whether the bound in the CIB allows for stopping what op may start. If not, GiveUp asks for a longer bound
+// until the given time, by which the order must have been repeated.
 func (k *Enforcer) Covers(op resources.Op, until time.Time, facts func() Facts) bool {
 	if !op.Action.MayActivate() || k.cfg.harmless(op.Agent) {
 		return true
@@ -128,8 +123,8 @@ func (k *Enforcer) Covers(op resources.Op, until time.Time, facts func() Facts) 
 	return b.covers(f.Recorded, k.cfg.Timing.GiveUp+all)
 }
 
-// stops is the time for stopping what could hurt, one after the other as the executor does: for what is running
-// here, and for that and what is ordered. The caller holds the bound's lock.
+// stops returns the sum of the stop timeouts of the harmful resources: of those that are active, and of those and the
+// ordered ones. The caller holds the bound's lock.
 func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.Duration) {
 	now := time.Now()
 	maps.DeleteFunc(k.bound.ordered, func(_ string, o ordered) bool { return now.After(o.until) })
@@ -147,7 +142,7 @@ func (k *Enforcer) stops(running []*executor.Active, f Facts) (active, all time.
 }
 
 // grace is how long the stops of these resources may take after the end of the lease before force is used; 0 if none of them can hurt.
-// It goes by the executor's record, or by the configured time-out where that is given and shorter. It does not depend on
+// It goes by the executor's record, or by the configured timeout where that is given and shorter. It does not depend on
 // whether the cluster fences: somebody may turn fencing off while this node is cut off.
 func (k *Enforcer) grace(running []*executor.Active, configured func(resources.Op) time.Duration) time.Duration {
 	var sum time.Duration
@@ -163,13 +158,12 @@ func (k *Enforcer) grace(running []*executor.Active, configured func(resources.O
 	return forStops(sum)
 }
 
-// forStops is the part of a bound that the stops have. The rest is for clearing away what force leaves.
+// forStops returns the part of a bound that orderly stops may use. The rest is for cleaning up after a kill.
 func forStops(bound time.Duration) time.Duration { return bound * 7 / 8 }
 
 func (c Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
 
-// roundUp rounds up to a quarter of the order of magnitude: each other value costs
-// a commit and is waited for, and many resources start one after the other.
+// roundUp rounds a bound up to one of a few values, because each new value costs a commit that starts wait for.
 func roundUp(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0

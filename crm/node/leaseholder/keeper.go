@@ -11,9 +11,9 @@ import (
 	"systole/resources/executor"
 )
 
-// Enforcer keeps true what this node has promised for the time without a lease: in most cases that nothing runs (rule N2 in
-// crm/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its own timer and asks
-// nobody. The kernel guard has silenced the addresses already.
+// Enforcer applies no-quorum-policy when this node's lease has ended: usually it stops all resources, and kills those that
+// take too long (rule N2 in crm/lease/DESIGN.md). It must work even if every other part of the daemon hangs, so it has its
+// own timer and depends on none of them. The kernel guard has silenced the addresses already.
 type Enforcer struct {
 	cfg    Config
 	permit *Permit
@@ -21,14 +21,13 @@ type Enforcer struct {
 	bound  bound
 
 	// Run's goroutine owns these.
-	done  lease.Policy  // what has been carried out since the lease ended
-	since time.Duration // the end of that ride-out
-	limit time.Duration // the instant at which force is used; 0 for none
-	// deferredUntil is when the stops were last deferred. Their time counts from then.
-	deferredUntil time.Duration
+	done          lease.Policy  // what has been carried out since the lease ended
+	since         time.Duration // the end of the ride-out that done refers to
+	limit         time.Duration // the instant at which force is used; 0 for none
+	deferredUntil time.Duration // when the stops were last deferred; their time counts from then
 }
 
-// NewEnforcer makes the keeper of a right. It does nothing before Run.
+// NewEnforcer returns the enforcer of a permit. It does nothing before Run.
 func NewEnforcer(r *Permit, exec *executor.Executor) *Enforcer {
 	k := &Enforcer{cfg: r.cfg, permit: r, exec: exec}
 	if note := r.cfg.Note; note != nil {
@@ -56,11 +55,11 @@ func (k *Enforcer) Run(ctx context.Context) {
 	}
 }
 
-// pollInterval is how often the keeper looks while there is no lease, and a deputy while there still is one: its timers stand
-// still while the machine is suspended, the lease does not.
+// pollInterval is how often the enforcer checks the clock without a lease, and a deputy with one: timers stand still while
+// the machine is suspended, but the lease does not.
 const pollInterval = 250 * time.Millisecond
 
-// reconcile compares what is promised with what is so, makes up for the difference, and returns when to look again.
+// reconcile applies the policy if that is due and not done yet, and returns when to call it again.
 func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 	s := k.permit.snapshot()
 	if left := s.end - k.cfg.Clock(); left > 0 {
@@ -105,7 +104,7 @@ func (k *Enforcer) reconcile(ctx context.Context) time.Duration {
 // node asks for no new lease: a service that may still run here must not become active again.
 const policyRetry = 5 * time.Second
 
-// pause is how long to wait before that. It ends when it is time for force.
+// pause returns the time until the next attempt: policyRetry, or less if the kill is due sooner.
 func (k *Enforcer) pause() time.Duration {
 	if left := k.limit - k.cfg.Clock(); left > 0 {
 		return min(policyRetry, left)
@@ -138,11 +137,11 @@ func (k *Enforcer) applyPolicy(ctx context.Context, s permitState) bool {
 	return err == nil
 }
 
-// LeaseEnded is the cause in the executor's reports of what the keeper has stopped.
+// LeaseEnded is the cause in the executor's reports of what the enforcer has stopped.
 const LeaseEnded = "the node lease ended"
 
-// stop stops, or demotes, what runs here. What is still there when its time is over is killed, and
-// stopped once more, since killing leaves parts: without fencing another node starts it soon.
+// stop stops or demotes what runs here. What is left when the time is over is killed, and then stopped once more to clean
+// up, because without fencing another node starts it soon.
 func (k *Enforcer) stop(ctx context.Context, due time.Duration, demote bool) error {
 	all := k.exec.StopUnspared
 	if demote {

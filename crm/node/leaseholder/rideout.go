@@ -7,10 +7,10 @@ import (
 	"systole/crm/lease"
 )
 
-// This file is for the time between the end of the lease and the moment at which the policy is due. Only the quick resources stop
-// then, and the node must not get its right back before they have (rule R3 in crm/lease/DESIGN.md).
+// This file handles the ride-out: the grace period between the end of the lease and the moment at which the policy is due.
+// Only the quick resources stop then, and the permit must not return before they have (rule R3 in crm/lease/DESIGN.md).
 
-// lapse is an end of the lease whose quick resources have not stopped yet. Grants put off the policy meanwhile, but they wake nothing.
+// lapse is an end of the lease whose quick resources have not stopped yet. Grants meanwhile only delay the policy.
 type lapse struct {
 	end   time.Duration // 0 for none
 	quick lease.Primitives
@@ -18,7 +18,7 @@ type lapse struct {
 	failed bool
 }
 
-// pendingLapse is the lapse that the keeper has to answer now. It needs the lock.
+// pendingLapse returns the lapse whose stops are due, and begins one if the lease has just ended. The caller holds r.mu.
 func (r *Permit) pendingLapse() lapse {
 	s := r.state()
 	stopsQuick := s.rideOut.Span > 0 && s.rideOut.Quick != "" && s.policy.Proves() && s.deferrable == ""
@@ -28,7 +28,7 @@ func (r *Permit) pendingLapse() lapse {
 	return r.lapse
 }
 
-// MustStopQuick says that the lease has ended, and that the quick resources have not stopped yet.
+// MustStopQuick reports whether the lease has ended, and the quick resources have not stopped yet.
 func (r *Permit) MustStopQuick() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,13 +43,13 @@ func (r *Permit) noteQuickStops(err error) {
 	r.change(r.endLapse)
 }
 
-// endLapse needs the lock.
+// endLapse records that the quick resources have stopped. The caller holds r.mu.
 func (r *Permit) endLapse() {
 	r.quickDone = r.state().end
 	r.lapse = lapse{}
 }
 
-// Spares says whether an instance may go on now if there is no lease.
+// Spares reports whether an instance may keep running at this moment without a lease.
 func (r *Permit) Spares(instance string) bool {
 	r.mu.Lock()
 	quick := r.pendingLapse().quick
@@ -59,8 +59,8 @@ func (r *Permit) Spares(instance string) bool {
 	return (ridesOut && r.forcing.Load() == 0) || s.spared.Has(instance) || s.deferrable.Has(instance)
 }
 
-// Request takes the ride-out to ask for from the CIB at the index. It changes nothing while the node rides out, or has not caught up with
-// what an earlier run of the daemon had read.
+// Request sets the ride-out that the beats ask for, as read from the CIB at the index. It changes nothing without a lease,
+// or if that CIB is older than one that this daemon or an earlier run has read.
 func (r *Permit) Request(rideOut lease.Reprieve, index uint64) {
 	r.change(func() {
 		if index >= r.index && !r.expired() && r.lease.Request(rideOut) {
@@ -72,7 +72,7 @@ func (r *Permit) Request(rideOut lease.Reprieve, index uint64) {
 // RideOut is the span that is in force.
 func (r *Permit) RideOut() time.Duration { return r.snapshot().rideOut.Span }
 
-// RidesOut says that the lease has ended, and that the policy is not due yet.
+// RidesOut reports whether the lease has ended, and the policy is not due yet.
 func (r *Permit) RidesOut() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,20 +82,20 @@ func (r *Permit) RidesOut() bool {
 // UntilDue is how long it is until the policy is due: the rest of the lease, and the ride-out.
 func (r *Permit) UntilDue() time.Duration { return max(0, r.snapshot().rideOutEnd-r.cfg.Clock()) }
 
-// Lapses counts how often the right has come back after its end.
+// Lapses counts how often the permit has come back after its end.
 func (r *Permit) Lapses() uint64 { return r.lapses.Load() }
 
-// Stopping says that the node is carrying out its policy, and that nothing has failed so far.
+// Stopping reports whether the node is carrying out its policy, and nothing has failed so far.
 func (r *Permit) Stopping() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ended() && r.unsettled() && !r.stopFailed.Load()
 }
 
-// StopFailed says that the keeper's last attempt to carry out the policy has failed.
+// StopFailed reports whether the enforcer's last attempt to carry out the policy has failed.
 func (r *Permit) StopFailed() bool { return r.stopFailed.Load() }
 
-// stopQuick stops the quick resources, until the policy is due at the latest. It returns when to look again.
+// stopQuick stops the quick resources, until the policy is due at the latest. It returns when to call it again.
 func (k *Enforcer) stopQuick(ctx context.Context) time.Duration {
 	if !k.permit.MustStopQuick() {
 		return min(pollInterval, k.permit.UntilDue())

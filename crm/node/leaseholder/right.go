@@ -1,9 +1,8 @@
-// Package leaseholder holds a node's right to run resources, and does what the node has promised to do when that right expires.
+// Package leaseholder holds a node's permission to run resources, and stops them when that permission expires.
 //
 // [Permit] is the node lease with all that must follow it: the kernel guard, an alarm, and a copy for the next run of the
-// daemon. [Enforcer] says how long the stops here may take, and carries out the policy when the lease has ended.
+// daemon. [Enforcer] says how long the stops here may take, and applies no-quorum-policy when the lease has ended.
 // [RunDeputy] does the same in another process when the daemon is dead. None of them needs the network or a disk.
-// DESIGN.md has the rules.
 package leaseholder
 
 import (
@@ -17,7 +16,7 @@ import (
 	"systole/resources"
 )
 
-// Config is what a Right and its Keeper get from their node. Fields without a remark are required.
+// Config is what a Permit and its Enforcer get from their node. Fields without a remark are required.
 type Config struct {
 	Node   string
 	Timing lease.Timing
@@ -27,7 +26,7 @@ type Config struct {
 	Store  Store // may be nil
 	Note   Note  // may be nil
 	Ending Alarm // rings at the end of the lease; nil means a timer of the Go runtime
-	// Harmless says whether an agent's resources cannot hurt after the end of the lease; nil means that all can.
+	// Harmless reports whether an agent's resources cannot hurt after the end of the lease; nil means that all can.
 	Harmless func(resources.AgentID) bool
 	// Suicide resets this machine at once. With nil, all resources are stopped instead.
 	Suicide func(reason string)
@@ -37,7 +36,7 @@ type Config struct {
 // Rules are safety rules that a simulation may switch off, to check that it notices. Nothing but tests may set one.
 type Rules struct {
 	NoDeputy bool // nobody acts for a dead daemon
-	Once     bool // the keeper acts once for each end of the lease, also if the policy becomes stricter afterwards
+	Once     bool // the enforcer acts once for each end of the lease, also if the policy becomes stricter afterwards
 }
 
 // Guard makes the kernel silence this node's addresses when the lease ends. Renew sets for how long from now they may go on
@@ -59,25 +58,18 @@ type Store interface {
 	Save(Kept) error
 }
 
-// Kept is what one run of the daemon saves for the next one.
+// Saved is the lease as one run of the daemon saves it for the next one, and for the deputy.
 type Kept struct {
 	Incarnation uint64
 	// End is on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
-	End time.Duration
-	// Usual is the usual length of this node's leases, without restart grants; 0 from an older release.
-	Usual time.Duration
-	// Policy is what the node must do when the lease ends.
-	Policy lease.Policy
-	// Index is the log index of the CIB that had this policy. An older CIB must not change the policy.
-	Index uint64
-	// Held says that End and Policy are those of [Right.Hold]. It is not saved: the caller of [New] knows it.
-	Held bool
-	// Spared is what the policy leaves alone. It is zero unless the right is held.
-	Spared lease.Spared
-	// Reprieve is the ride-out that follows End.
-	Reprieve lease.Reprieve
-	// Deferrable are the resources of an auxiliary whose stop waits for a DC.
-	Deferrable lease.Primitives
+	End        time.Duration
+	Usual      time.Duration    // the usual length of this node's leases, without restart grants; 0 from an older release
+	Policy     lease.Policy     // what the node must do when the lease ends
+	Index      uint64           // the log index of the CIB that had this policy; an older CIB must not change the policy
+	Held       bool             // End and Policy are those of [Permit.Hold]; not saved: the caller of [New] knows it
+	Spared     lease.Spared     // what the policy leaves alone; zero unless the permit is held
+	Reprieve   lease.Reprieve   // the ride-out that follows End
+	Deferrable lease.Primitives // the resources of an auxiliary whose stop waits for a DC
 }
 
 // Permit is this node's right to run resources: its lease, and the ride-out that follows it. Make one with [New] for each run of the
@@ -89,10 +81,10 @@ type Kept struct {
 type Permit struct {
 	cfg         Config
 	incarnation uint64
-	changed     chan struct{} // tells the keeper to look again
+	changed     chan struct{} // wakes the enforcer
 	lapses      atomic.Uint64
-	forcing     atomic.Int32 // calls of Keeper.Force, which no ride-out holds up
-	stopFailed  atomic.Bool  // the keeper's last attempt to carry out the policy
+	forcing     atomic.Int32 // calls of Enforcer.Force, which no ride-out holds up
+	stopFailed  atomic.Bool  // the enforcer's last attempt to apply the policy has failed
 
 	mu            sync.Mutex
 	lease         *lease.NodeLease
@@ -103,16 +95,16 @@ type Permit struct {
 	heldBack      time.Duration // since when a new policy waits for a lease; 0 if none does
 	stricter      time.Duration // when the policy last changed without a lease
 	ticked        time.Duration // the end at the last tick
-	held          time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
+	held          time.Duration // until when the daemon itself holds the permit; 0 if it does not (see Hold)
 	spared        lease.Spared  // see Spare
-	rideOutCap    time.Duration // see Curfew
+	rideOutCap    time.Duration // see RideOutCap
 	guardReleased bool          // see Rest
 	lapse         lapse
 	deferral      deferral
 	quickDone     time.Duration // the last end whose quick resources have stopped
 }
 
-// New makes the right of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
+// New makes the permit of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
 // has saved, or zero: the rest of its lease is taken over.
 func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Permit {
 	if cfg.Ending == nil {
@@ -134,10 +126,8 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Permit
 	return r
 }
 
-// MustSettle says that the lease has ended and what was promised for that time is
-// not done yet. Until it is, this node neither asks for a lease nor takes one: a
-// grant that comes just after the end would wake addresses, and keep services,
-// that may have begun elsewhere, and a beat would promise what is not true.
+// MustSettle reports whether the lease has ended, and the policy has not been applied yet. Until it has, this node neither
+// asks for a lease nor takes one: a late grant would revive services that may have started elsewhere.
 func (r *Permit) MustSettle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,24 +138,24 @@ func (r *Permit) unsettled() bool {
 	return r.lapse.failed || (r.ended() && !r.deferring() && !r.fulfils(r.done, r.state().policy))
 }
 
-// fulfils says whether nothing is left to do for a policy when another one has been carried out.
+// fulfils reports whether having applied the policy done also satisfies policy. A stop satisfies every policy.
 func (r *Permit) fulfils(done, policy lease.Policy) bool {
 	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
 }
 
-// expired says that there has been a lease, and that it is over. It needs the lock.
+// expired reports whether there has been a lease, and it is over. The caller holds the lock.
 func (r *Permit) expired() bool {
 	end := r.state().end
 	return end > 0 && r.cfg.Clock() >= end
 }
 
-// ended says that the ride-out is over too. It needs the lock.
+// ended reports whether the ride-out is over too. The caller holds the lock.
 func (r *Permit) ended() bool {
 	s := r.state()
 	return s.end > 0 && r.cfg.Clock() >= s.rideOutEnd
 }
 
-// settle notes what has been carried out since the lease ended, and says whether it is still over.
+// settle records which policy has been applied. It returns false, and does nothing, if there is a lease again.
 func (r *Permit) settle(done lease.Policy) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,7 +177,7 @@ func (r *Permit) Remaining() time.Duration {
 	return max(0, r.state().end-now)
 }
 
-// Granting says whether this node has a lease from a DC, and which policy the DC has on record for it at most.
+// Granting reports whether this node has a lease from a DC, and which policy the DC has on record for it at most.
 func (r *Permit) Granting() (bool, lease.Policy) {
 	now := r.cfg.Clock()
 	r.mu.Lock()
@@ -195,8 +185,8 @@ func (r *Permit) Granting() (bool, lease.Policy) {
 	return r.lease.Remaining(now) > 0, r.lease.Policy()
 }
 
-// Hold is for a machine of a pair, which has promised ignore although its peer may take over without proof. The right then lasts for the span
-// from now, and all that is not spared stops if Hold is not called again in time. 0 ends that.
+// Hold lets the daemon extend the permit by itself, until span from now; 0 ends that. It is for a machine of a pair whose
+// peer may take over without proof: if the daemon hangs or dies, everything that is not spared stops.
 func (r *Permit) Hold(span time.Duration) {
 	r.change(func() {
 		if r.held = 0; span > 0 {
@@ -205,10 +195,10 @@ func (r *Permit) Hold(span time.Duration) {
 	})
 }
 
-// CapRideOut ends the ride-out of a held right at a moment on the clock, or with the right if that lasts longer. 0 lifts it.
+// CapRideOut ends the ride-out of a held permit at a moment on the clock, or with the permit if that lasts longer. 0 lifts it.
 func (r *Permit) CapRideOut(at time.Duration) { r.change(func() { r.rideOutCap = at }) }
 
-// Spare sets what the end of a held right leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
+// Spare sets what the end of a held permit leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
 func (r *Permit) Spare(s lease.Spared) {
 	r.change(func() {
 		if !r.expired() {
@@ -217,32 +207,31 @@ func (r *Permit) Spare(s lease.Spared) {
 	})
 }
 
-// Spared is what the end of the right would leave alone now.
+// Spared is what the end of the permit would leave alone now.
 func (r *Permit) Spared() lease.Spared { return r.snapshot().spared }
 
-// Held says whether [Permit.Hold] is in effect, perhaps from an earlier run of the daemon.
+// Held reports whether [Permit.Hold] is in effect, perhaps from an earlier run of the daemon.
 func (r *Permit) Held() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.held > 0
 }
 
-// End is the instant the right ends or has ended.
+// End returns when the permit ends or has ended.
 func (r *Permit) End() time.Duration { return r.snapshot().end }
 
-// Policy is what to do when it ends.
+// Policy returns what the node must do when the permit ends.
 func (r *Permit) Policy() lease.Policy { return r.snapshot().policy }
 
-// Pace is how often to beat.
+// Pace returns the time between two beats.
 func (r *Permit) Pace() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lease.Pace()
 }
 
-// Beat makes the next beat. It may cut the lease (after a restart grant): the
-// guard must know before the beat leaves, since the DC may count on the shorter
-// lease as soon as it has it.
+// Beat makes the next beat. After a restart grant that may shorten the lease, so it updates the guard first: the DC may
+// rely on the shorter lease as soon as it has the beat.
 func (r *Permit) Beat(applied uint64) lease.Beat {
 	r.mu.Lock()
 	before := r.state()
@@ -256,7 +245,7 @@ func (r *Permit) Beat(applied uint64) lease.Beat {
 	return b
 }
 
-// Order says whether an order of the term may be acted on, and acknowledges the term.
+// Order reports whether an order of the term may be acted on, and acknowledges the term.
 func (r *Permit) Order(dc string, term, beat uint64) error {
 	now := r.cfg.Clock()
 	r.mu.Lock()
@@ -273,8 +262,8 @@ func (r *Permit) Hello(h lease.Hello) bool {
 	return r.lease.Hello(r.cfg.Clock(), h)
 }
 
-// Promise takes what is to be promised from the CIB at the index. While this node has not
-// caught up with what an earlier run of the daemon had read, its policy stays.
+// Promise sets what the next beats promise, as read from the CIB at the index. The policy stays as it is if that CIB is
+// older than one that this daemon or an earlier run has read.
 func (r *Permit) Promise(p lease.Record, index uint64) {
 	r.mu.Lock()
 	before := r.state()
@@ -304,7 +293,7 @@ func (r *Permit) Promise(p lease.Record, index uint64) {
 	}
 }
 
-// holdsBack says whether a new policy must wait. Without a lease, a stricter one stops what runs here. But a node that
+// holdsBack reports whether a new policy must wait. Without a lease, a stricter one stops what runs here. But a node that
 // learns of it has just got its network back, and will most likely have a lease in a moment. Until then it keeps its old promise.
 func (r *Permit) holdsBack(policy lease.Policy) bool {
 	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.Proves() || r.lease.Policy().Proves() {
@@ -320,7 +309,7 @@ func (r *Permit) holdsBack(policy lease.Policy) bool {
 // leastHoldBack is enough for an election, or for reading the rest of the log, on a busy machine.
 const leastHoldBack = 3 * time.Second
 
-// DC is whom this node last acknowledged.
+// DC returns the DC and term that this node last acknowledged.
 func (r *Permit) DC() (name string, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -353,9 +342,8 @@ func (r *Permit) Follow() {
 	r.wake()
 }
 
-// change runs f under the lock, unless this node [Permit.MustSettle], then hands the new end on to the kernel guard
-// and the keeper. The guard gets the remaining lease at this very moment, never
-// a constant: a late grant must not lengthen it.
+// change runs f under the lock, and passes the new end on to the kernel guard and the enforcer. It does nothing while
+// [Permit.MustSettle] is true.
 func (r *Permit) change(f func()) {
 	r.mu.Lock()
 	if r.unsettled() {
@@ -383,11 +371,11 @@ func (r *Permit) change(f func()) {
 	}
 }
 
-// permitState is what guard and keeper must know: when the right ends, and what happens then.
+// permitState is a snapshot of what guard and enforcer must know: when the permit ends, and what happens then.
 type permitState struct {
 	end           time.Duration
-	rideOutEnd    time.Duration // the end of the ride-out
-	due           time.Duration // since when the policy has to be carried out: over, or later
+	rideOutEnd    time.Duration
+	due           time.Duration // since when the policy is due: rideOutEnd, or later
 	usual         time.Duration // length of the leases granted
 	policy        lease.Policy
 	index         uint64 // of the CIB of the newest policy promised
@@ -397,8 +385,8 @@ type permitState struct {
 	deferrable    lease.Primitives
 }
 
-// Tick is called every beat where no grant comes, now and then elsewhere: an end that has
-// not moved since is told to the guard once more, which may have left it to the next.
+// Tick renews the guard if the end of the lease has not moved since the last call, because the guard may have skipped a
+// small change. The caller calls it about once for each beat.
 func (r *Permit) Tick() {
 	r.mu.Lock()
 	s := r.state()
@@ -410,8 +398,8 @@ func (r *Permit) Tick() {
 	}
 }
 
-// ReleaseGuard leaves addresses in peace that nobody manages, when the daemon ends in good order: the DC knows that they are
-// still here. The next daemon puts them under its lease again.
+// ReleaseGuard keeps the kernel guard from silencing this node's addresses, when the daemon ends in good order and leaves
+// unmanaged ones running. The next daemon puts them under its lease again.
 func (r *Permit) ReleaseGuard() {
 	r.mu.Lock()
 	r.guardReleased = true
@@ -426,7 +414,7 @@ func (r *Permit) snapshot() permitState {
 	return r.state()
 }
 
-// state needs the lock.
+// state computes the permitState. The caller holds r.mu.
 func (r *Permit) state() permitState {
 	end, policy := r.lease.End(), r.lease.Policy()
 	var spared lease.Spared
@@ -448,7 +436,7 @@ func (r *Permit) state() permitState {
 
 func (r *Permit) wake() { wake.Nudge(r.changed) }
 
-// publish hands on what has changed. The alarm is set again by every grant, so nobody wakes up at an end that has moved on.
+// publish passes a new state to the guard, the alarm and the store.
 func (r *Permit) publish(s permitState) {
 	r.renew(s)
 	r.cfg.Ending.Set(max(0, s.end-r.cfg.Clock()))
@@ -464,7 +452,7 @@ func (r *Permit) publish(s permitState) {
 	_ = r.cfg.Store.Save(kept) // losing the record costs adoption of the lease after a crash, nothing else
 }
 
-// renew gives the guard what remains.
+// renew sets the guard to what remains of the lease at this moment, so that a late grant cannot lengthen it.
 func (r *Permit) renew(s permitState) {
 	switch {
 	case r.cfg.Guard == nil:

@@ -16,18 +16,18 @@ import (
 	"systole/resources/executor"
 )
 
-// This file keeps the amendments of a branch on the disk until the log has them. Like the mark Dirty, they hold for one boot:
-// a machine that was fenced must not come back and stop a service that its peer has taken over.
+// This file applies the few configuration changes that a machine accepts without its peer, such as "crm resource stop", and
+// keeps them on disk until the shared log has them. They are valid for one boot only: a machine that was fenced must not
+// come back and stop a service that its peer has taken over.
 
 const noteAmended = "amended"
 
-// amended is the note. The zero value says that the log lacks nothing.
+// amended is the form of those changes on disk. The zero value says that there are none.
 type amended struct {
 	Boot       uint64          `json:"boot"`
 	Amendments pair.Amendments `json:"amendments"`
 	Holds      pair.Holds      `json:"holds,omitempty"`
-	// Own is that of the branch's scope.
-	Own map[string]bool `json:"own"`
+	Own        map[string]bool `json:"own"` // pair.Scope.Own of the branch
 }
 
 func readAmended(s *store.Store, boot uint64) (amended, error) {
@@ -100,7 +100,7 @@ func (p *Loop) Amend(ctx context.Context, e command.Entry) (command.Reply, error
 	return reply, err
 }
 
-// with returns the note after a change of the branch.
+// with returns a copy that includes the change from before to after, or why the change is refused.
 func (a amended) with(before, after *cib.CIB, mode pair.Mode) (_ amended, err error) {
 	scope, takeover := mode.Scope, mode.Report.Facts.Takeover
 	a.Own = scope.Own
@@ -112,7 +112,7 @@ func (a amended) with(before, after *cib.CIB, mode pair.Mode) (_ amended, err er
 	return a, err
 }
 
-// commitAmendments writes them into the log.
+// commitAmendments writes the saved changes into the shared log, and then deletes them.
 func (p *Loop) commitAmendments(ctx context.Context) error {
 	p.amending <- struct{}{}
 	defer func() { <-p.amending }()
@@ -134,7 +134,7 @@ func (p *Loop) commitAmendments(ctx context.Context) error {
 	return p.saveAmended(amended{})
 }
 
-// replayEntry returns the entry that makes amendments in one version of a CIB.
+// replayEntry returns the log entry that applies the saved changes to c.
 func (p *Loop) replayEntry(c *cib.CIB, a amended) command.Entry {
 	e := p.entry(command.KindCIB)
 	runs := map[string]bool{}

@@ -11,9 +11,10 @@ import (
 	"systole/crm/effective"
 )
 
-// This file sends and hears the beacons (rule P24).
+// This file sends and receives beacons: Ethernet broadcasts by which two machines without a cluster link compare their
+// networks, so that the better connected one gets the virtual IPs (rule P24).
 
-// beaconConfig is what the beacons need to know of the addresses, as of the last survey or precheck.
+// beaconConfig is what sending and receiving beacons needs. Each survey or precheck renews it.
 type beaconConfig struct {
 	own, peers pair.SenderID
 	devices    []string // those to send on
@@ -38,7 +39,7 @@ func (p *Loop) peerBeacon() pair.PeerBeacon {
 	return p.lastBeacon.asOf(p.cfg.Clock())
 }
 
-// beaconConfig has no devices if all addresses share one, because there is nothing to compare then.
+// beaconConfig returns the config for these addresses. If all are on one device, no beacons are sent.
 func (at attachments) beaconConfig(self, peer string) beaconConfig {
 	s := beaconConfig{own: pair.SenderIDOf(self, at.virtual()), peers: pair.SenderIDOf(peer, at.virtual())}
 	all := map[string]bool{}
@@ -57,7 +58,7 @@ func (at attachments) beaconConfig(self, peer string) beaconConfig {
 	return s
 }
 
-// lacksAndHolds returns these fields of a [pair.Survey].
+// lacksAndHolds returns the addresses whose network is down, and those that run here.
 func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 	for i, a := range at.addresses {
 		if !at.each[i].Works() {
@@ -70,7 +71,7 @@ func (at attachments) lacksAndHolds() (lacks, holds pair.AddressSet) {
 	return lacks, holds
 }
 
-// movable is [pair.Survey.Movable]. It reads the log, because a branch may have dropped the peer's attributes.
+// movable returns the addresses that the peer could take. It reads the log: a branch may lack the peer's attributes.
 func (p *Loop) movable(addresses []address, taker pair.Taker) (set pair.AddressSet) {
 	c, _, err := p.cfg.Store.Tail()
 	if err != nil {
@@ -113,7 +114,7 @@ func (p *Loop) broadcast(s beaconConfig, beacon pair.Beacon) {
 	}
 }
 
-// sendTestBeacon leaves out the devices on the links' cable, which would be gone when it matters.
+// sendTestBeacon sends an empty beacon on the devices that do not share a cable with a cluster link.
 func (p *Loop) sendTestBeacon(s beaconConfig, links []string) {
 	s.devices = slices.DeleteFunc(slices.Clone(s.devices), func(device string) bool {
 		cable := p.cfg.Wire.Cabling(device).Cable

@@ -13,7 +13,9 @@ import (
 	"systole/crm/model"
 )
 
-// This file begins and ends the branch, keeps its scope (rule P6), and cleans up after it (rule P9).
+// This file manages the branch: the in-memory copy of the CIB of which a machine is DC while its peer is gone. It begins
+// the branch, limits what may run on it (rule P6), and throws it away. A machine whose branch has taken results is dirty
+// until the shared log has forgotten its history, so that the next DC probes it (rule P9).
 
 // readTail reads the whole log once, because a daemon that starts without its peer has applied none of it.
 func (p *Loop) readTail(ctx context.Context) {
@@ -77,7 +79,7 @@ func (p *Loop) beginBranch(f pair.Facts, n findings, peer string) *pair.Scope {
 	return scope
 }
 
-// beforeEntry makes this machine dirty before its branch takes something that the log will lack.
+// beforeEntry marks this machine as dirty before its branch takes a result or attribute that the log will lack.
 func (p *Loop) beforeEntry(e command.Entry) error {
 	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold {
 		return nil
@@ -85,7 +87,7 @@ func (p *Loop) beforeEntry(e command.Entry) error {
 	return p.markDirty()
 }
 
-// markDirty notes that the log no longer says what runs here.
+// markDirty records on disk that the log no longer says what runs here.
 func (p *Loop) markDirty() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
@@ -155,7 +157,7 @@ func (p *Loop) endBranch() {
 	p.change(func() { p.scope = nil })
 }
 
-// changes returns what turns the attributes of one record into those of another. Failures are forgotten with the history that has them.
+// changes returns the attribute changes from one record to another. It sets no fail counts: they go with the history.
 func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	before, after := maps.Collect(from.Attributes()), maps.Collect(to.Attributes())
 	for name := range before {
@@ -171,9 +173,9 @@ func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	return all
 }
 
-// forgetEntries returns the entries that delete this machine's history. That of a lost node cannot be deleted, and no DC would
-// record that this one is back while it is dirty. So it says that itself. So does one that has left and runs something again:
-// the DC would not wait for its probes.
+// forgetEntries returns the entries that delete this machine's history. If the log has the machine as lost, or as gone
+// although it runs something, they first mark it online: no DC does that while it is dirty, the history of a lost node
+// cannot be deleted, and the DC would not wait for the probes of one that has left.
 func (p *Loop) forgetEntries(c *cib.CIB) (entries []command.Entry) {
 	id := command.NodeID(c, p.cfg.Name)
 	r := command.RecordOf(c, p.cfg.Name)
@@ -184,8 +186,8 @@ func (p *Loop) forgetEntries(c *cib.CIB) (entries []command.Entry) {
 	return append(entries, command.ForgetAll(id, p.entry("")))
 }
 
-// reprobeTargets returns the entries that have the peer probed for what a live migration may have brought there. Only this machine's history
-// tells of the migration, so they must come before that is deleted.
+// reprobeTargets returns the entries that make the DC probe the targets of this machine's live migrations. Only this
+// machine's history records those, so the entries must come before it is deleted.
 func (p *Loop) reprobeTargets(c *cib.CIB) (entries []command.Entry) {
 	for _, uncertain := range command.Doubtful(c, p.cfg.Name, "") {
 		if target := command.RecordOf(c, uncertain.Node); target.Online {
@@ -195,7 +197,7 @@ func (p *Loop) reprobeTargets(c *cib.CIB) (entries []command.Entry) {
 	return entries
 }
 
-// forget has the log forget this machine's history, so that the next DC probes everything here.
+// forget commits what the branch has changed, deletes this machine's history from the log, and clears the dirty mark.
 func (p *Loop) forget(ctx context.Context, carried []command.AttrChange) {
 	p.retry(ctx, "recording this node's changes in the replicated log", func() error {
 		if err := p.cfg.Executor.Delivered(ctx); err != nil { // an old result would bring part of the history back

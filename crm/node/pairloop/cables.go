@@ -9,20 +9,21 @@ import (
 	"systole/crm/effective"
 )
 
-// This file looks, while the two are together, at the cables of the links and of the addresses, and tests the beacons.
+// This file checks, while the two are together, whether one cable carries both the cluster link and a virtual IP. If so, it
+// tests whether the peer's beacons arrive over another network. The result is only used for warnings.
 
 // cables is what checkCables has found.
 type cables struct {
 	exposure pair.Exposure
-	spares   map[string]string // pair.Card.Spares
-	heard    pair.SenderID     // of the last beacon; other addresses need another test
+	spares   map[string]string // see pair.NetInfo.Spares
+	heard    pair.SenderID     // the sender of the last beacon; a change of the addresses needs another test
 	unheard  int               // how many checks in a row have wanted a beacon
 }
 
-// maxMissedBeacons is how many of those are no trouble: the peer reads the wish, and grants it, at its own pace.
+// maxMissedBeacons is how many checks may pass without the test beacon, because the peer answers at its own pace.
 const maxMissedBeacons = 4
 
-// checkCables is part of each precheck.
+// checkCables updates p.cables, and sends a test beacon if the peer has asked for one. Each precheck calls it.
 func (p *Loop) checkCables(ctx context.Context, peer string, at attachments) {
 	s := at.beaconConfig(p.cfg.Name, peer)
 	var links []string
@@ -56,7 +57,7 @@ func (p *Loop) linkCables(peer string, defaultRoute pair.Attachment) (all []stri
 	return all
 }
 
-// placements has the first address of each device, leaving out those that stay without a carrier.
+// placements returns the first virtual IP of each working device, except for those with link_check=false.
 func (p *Loop) placements(at attachments) (all []pair.Placement) {
 	seen := map[string]bool{}
 	for i, a := range at.each {
@@ -69,7 +70,7 @@ func (p *Loop) placements(at attachments) (all []pair.Placement) {
 	return all
 }
 
-// exposure is [pair.Report.Exposure]. It needs the lock.
+// exposure returns [pair.Report.Exposure]. The caller holds p.mu.
 func (p *Loop) exposure() pair.Exposure {
 	e := p.cables.exposure
 	e.Own, e.Peers = p.cables.spares[e.Kept], p.learned.peerInfo.Spares[e.Kept]

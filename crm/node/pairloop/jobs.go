@@ -8,14 +8,15 @@ import (
 	"systole/crm/consensus/wake"
 )
 
-// jobs are the goroutines that do what takes time. Only the loop starts and ends them.
+// jobs runs the slow work of the loop in named goroutines. Only the loop's goroutine starts and ends them.
 type jobs struct {
 	life    context.Context
 	running map[string]context.CancelFunc
 	wait    sync.WaitGroup
 }
 
-// ensure starts a job when it is first wanted, and cancels it when it no longer is.
+// ensure starts the job when wanted becomes true, and cancels it when wanted becomes false. It never repeats a job that has
+// returned while it is still wanted.
 func (j *jobs) ensure(name string, wanted bool, run func(context.Context)) {
 	switch _, started := j.running[name]; {
 	case !wanted:

@@ -10,9 +10,10 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file keeps the marks that the next run of the daemon must know. Some of them hold for one boot only, so the disk has the number of that boot.
+// This file saves the pair's state for the next run of the daemon, as named values ("notes") in the store. A flag that must
+// not outlast a reboot is saved as the number of the present boot.
 
-// The store keeps each mark as a note. Other releases read these names too.
+// These are the names of the notes. Other releases read them too.
 const (
 	noteArmed      = "armed"    // the boot for which Marks.Armed holds
 	noteDirty      = "dirty"    // the boot for which Marks.Dirty holds
@@ -26,14 +27,14 @@ const (
 
 // Marks are what earlier runs of the daemon have saved. Read them with [ReadMarks], and pass them to [New].
 type Marks struct {
-	// Armed (rule P2) is true from the decision to arm until the disk has the opposite.
+	// Armed says that this machine may fence its peer (rule P2). It is true from the decision until the disk says otherwise.
 	Armed      bool
-	Dirty      bool   // rule P9
+	Dirty      bool   // it has run things that the shared log lacks (rule P9)
 	AloneSince uint64 // when this machine last went alone, in Unix nanoseconds
 	pair.History
 
-	amended amended
-	owned   map[string]bool
+	amended amended         // the configuration changes that were made without the peer
+	owned   map[string]bool // the instances that the last branch owned
 }
 
 // ReadMarks reads the marks for a run of the daemon.
@@ -58,10 +59,10 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 	return m, err
 }
 
-// Outlived returns a run of the daemon that the peer knows, and that was lost when this machine was restored; 0 if there is none.
+// Outlived returns the newest incarnation that was lost when this machine was restored from a snapshot, or 0.
 func Outlived(s *store.Store) (uint64, error) { return s.Note(noteOutlived) }
 
-// markProof notes what decides between two machines that have both gone alone.
+// markProof saves when this machine got its proof. That decides which log wins if both machines have gone alone.
 func (p *Loop) markProof(waited time.Duration, now time.Time) error {
 	since := uint64(now.UnixNano())
 	p.change(func() {
@@ -87,7 +88,7 @@ func (p *Loop) keepShared(ctx context.Context) {
 	}
 }
 
-// markForBoot writes a note that holds for this boot.
+// markForBoot sets or clears a flag that is valid for this boot only.
 func (p *Loop) markForBoot(name string, on bool) error {
 	if on {
 		return p.cfg.Store.SetNote(name, controller.Boot(p.cfg.Incarnation))
@@ -95,7 +96,7 @@ func (p *Loop) markForBoot(name string, on bool) error {
 	return p.cfg.Store.SetNote(name, 0)
 }
 
-// keepArmed keeps the mark on the disk as the loop wants it.
+// keepArmed writes the armed mark to disk, and again whenever Actions.Arm changes.
 func (p *Loop) keepArmed(ctx context.Context) {
 	for wanted := true; p.retry(ctx, "saving the pair's state to disk", func() error { return p.markForBoot(noteArmed, wanted) }); wanted = !wanted {
 		p.change(func() { p.marks.Armed = wanted || p.decision.Actions.Arm })

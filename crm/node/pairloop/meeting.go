@@ -15,28 +15,29 @@ import (
 	"systole/resources/executor"
 )
 
-// This file lets the two find out what runs on both before they share a log again (rule P8).
+// This file runs the meeting of two machines that were apart: they exchange lists of what they run, and one of them stops
+// what runs on both, before they share a log again (rule P8). pair.Names.Settle decides which one.
 
-// PathMeet is the request in which the two exchange their sides.
+// PathMeet is the URL path of that exchange.
 const PathMeet = "/rpc/pair/meet"
 
 // Side is one machine's part of a meeting.
 type Side struct {
 	Head pair.Head  `json:"pulse"`
 	Tail *pair.Tail `json:"tail,omitempty"`
-	// Runs are the instances here that must not run, or not be promoted, on the other machine too.
+	// Runs lists the instances here that must not run, or not be promoted, on the other machine too.
 	Runs []string `json:"runs"`
 }
 
 func (s Side) heartbeat() pair.Heartbeat { return s.Head.Join(s.Tail) }
 
-// side fails if the disk takes no writes: such a machine cannot share a log.
+// side returns this machine's part. It fails if the disk takes no writes, because the machine could not share a log.
 func (p *Loop) side() (Side, error) {
 	err := p.markForBoot(noteWriteTest, true)
 	p.mu.Lock()
 	head, tail := p.sent.Split()
 	s := Side{Head: head, Tail: &tail}
-	if p.detector.Last.Legacy { // it refuses a request with a field that it does not know
+	if p.detector.Last.Legacy { // release 1.0.0 refuses a request with an unknown field
 		s.Tail = nil
 	}
 	p.mu.Unlock()
@@ -48,7 +49,7 @@ func (p *Loop) side() (Side, error) {
 	return s, err
 }
 
-// silenced says whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
+// silenced reports whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
 func (p *Loop) silenced(a *executor.Active) bool {
 	r := p.cfg.Permit
 	ended := r.MustSettle() || r.MustStopQuick()
@@ -60,7 +61,7 @@ func (p *Loop) exclusive() (all []*executor.Active) {
 	for _, a := range p.running() {
 		switch anonymous := a.Op.Meta["clone"] != "" && a.Op.Meta["globally_unique"] != "true"; {
 		case anonymous && a.Role != executor.RolePromoted:
-		case a.Leaving: // the peer's copy is the same one
+		case a.Leaving: // it is migrating, so the peer's copy is the same one
 		default:
 			all = append(all, a)
 		}
@@ -92,7 +93,7 @@ func (p *Loop) Answer(ctx context.Context, from string, theirs Side) (Side, erro
 	return p.side()
 }
 
-// checkRevoked calls an absent peer again and again. One that has removed this machine refuses its certificate.
+// checkRevoked dials an absent peer until that refuses this machine's certificate, which means that it was removed.
 func (p *Loop) checkRevoked(ctx context.Context, peer string) {
 	refused := func() bool {
 		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())
@@ -108,7 +109,7 @@ func (p *Loop) checkRevoked(ctx context.Context, peer string) {
 	}
 }
 
-// meet talks with the peer again and again, and reports each outcome to the loop.
+// meet repeats the exchange with the peer, and reports each outcome to the loop.
 func (p *Loop) meet(ctx context.Context, n pair.Names) {
 	if !p.await(ctx, func() bool { return p.sent.State == p.decision.State }) {
 		return
@@ -122,6 +123,7 @@ func (p *Loop) meet(ctx context.Context, n pair.Names) {
 	}
 }
 
+// meetOnce makes one exchange with the peer, and stops the resources that this machine must give up.
 func (p *Loop) meetOnce(ctx context.Context, n pair.Names) pair.MeetResult {
 	var theirs Side
 	mine, err := p.side()
@@ -172,7 +174,8 @@ func (p *Loop) withUsers(instances []string) []*executor.Active {
 	})
 }
 
-// stop stops resources one after the other. Their results wait for the log, and a DC that planned before would see them on both machines.
+// stop stops resources one after the other. It first marks this machine as dirty, because a DC that planned before the
+// results are in the log would see the resources on both machines.
 func (p *Loop) stop(ctx context.Context, twice []*executor.Active, peer string) {
 	_ = p.markDirty() // they must stop even if the disk takes no writes
 	for _, a := range twice {
@@ -180,7 +183,7 @@ func (p *Loop) stop(ctx context.Context, twice []*executor.Active, peer string) 
 		op := a.Op
 		op.Action, op.Interval, op.Timeout = resources.ActionStop, 0, a.StopTimeout
 		if err := p.cfg.Executor.Execute(ctx, executor.Order{Op: op}); err != nil {
-			return // the next talk finds it again
+			return // the next exchange finds it again
 		}
 		wake.Until(ctx, p.cfg.Timing.Beat/4, func() bool {
 			return !slices.ContainsFunc(p.running(), func(still *executor.Active) bool { return still.ID == a.ID })

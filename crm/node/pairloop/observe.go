@@ -13,15 +13,15 @@ import (
 	"systole/resources/executor"
 )
 
-// This file gathers what crm/control/pair decides by. It must draw no conclusions.
+// This file collects the input for one step of the state machine in crm/control/pair. It must draw no conclusions.
 
-// observe also takes the news, and returns the time since its last call.
+// observe returns the observation, what the jobs have found, and the time since its last call.
 func (p *Loop) observe() (o pair.Observation, n findings, elapsed time.Duration) {
 	now, snap := p.cfg.Clock(), p.cfg.Store.Snapshot()
 	elapsed = now - p.stepped
 	p.stepped = now
 
-	p.mu.Lock() // no pulse is heard meanwhile, so none is newer than the log that it is compared with
+	p.mu.Lock() // no heartbeat is received meanwhile, so none is newer than the log that it is compared with
 	role, peer := voteRoleOf(p.cfg.Store)
 	if peer != "" {
 		p.setPeer(peer)
@@ -68,7 +68,7 @@ func (p *Loop) observe() (o pair.Observation, n findings, elapsed time.Duration)
 	return o, n, elapsed
 }
 
-// voteRoleOf reads this node's place from the newest configuration.
+// voteRoleOf returns this node's role and its peer's name, according to the newest raft configuration.
 func voteRoleOf(s *store.Store) (_ pair.VoteRole, peer string) {
 	servers := store.Principals(s.Servers())
 	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
@@ -85,14 +85,14 @@ func voteRoleOf(s *store.Store) (_ pair.VoteRole, peer string) {
 	}
 }
 
-// settings are kept until the CIB changes.
+// settings caches the pair's options until the CIB changes.
 type settings struct {
 	pair.Settings
 	of      *cib.CIB
-	devices *cib.Element // the configuration that the devices' delays are of
+	devices *cib.Element // the configuration from which the fence devices' delays were read
 }
 
-// settingsOf reads the devices only when the two have parted, because that takes longer.
+// settingsOf returns the options in c. It reads the fence devices, which is slow, only once the two have parted.
 func (p *Loop) settingsOf(c *cib.CIB, n pair.Names) pair.Settings {
 	s, now := &p.settings, time.Now()
 	expired := !s.Until.IsZero() && !now.Before(s.Until)

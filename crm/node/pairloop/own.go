@@ -11,9 +11,10 @@ import (
 	"systole/resources/executor"
 )
 
-// This file finds out what is this machine's own on a branch (rule P6), and keeps that for a daemon that is stopped and started meanwhile.
+// This file lists the resources that were this machine's own when it lost its peer. It may restart those without proof that
+// the peer is off (rule P6). The list is saved, so that it outlasts a restart of the daemon.
 
-// owns returns [pair.Scope.Own] for a branch that begins with this record.
+// owns returns the instances that were started here, with true for promoted ones. record is this node's in the CIB.
 func (p *Loop) owns(record command.NodeRecord) map[string]bool {
 	own := map[string]bool{}
 	for _, a := range p.cfg.Executor.Active() {
@@ -32,7 +33,7 @@ func (p *Loop) owns(record command.NodeRecord) map[string]bool {
 
 const noteOwned = "owned"
 
-// owned is the note. It is written before the mark Dirty, and holds as long as that does, because no DC moves anything meanwhile.
+// owned is the list on disk. It is written before the dirty mark, and is valid while that is set: no DC moves anything then.
 type owned struct {
 	Boot uint64          `json:"boot"`
 	Own  map[string]bool `json:"own"`
@@ -53,7 +54,7 @@ func readOwned(s *store.Store, boot uint64) (map[string]bool, error) {
 	return note.Own, nil
 }
 
-// saveOwned notes nothing as owned if there is no branch.
+// saveOwned saves the list of the present branch, or an empty one if there is no branch.
 func (p *Loop) saveOwned() error {
 	note := owned{Boot: controller.Boot(p.cfg.Incarnation)}
 	if scope := p.Mode().Scope; scope != nil {

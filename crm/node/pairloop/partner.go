@@ -1,7 +1,9 @@
-// Package pairloop is a machine's half of a pair. It observes for crm/control/pair, which makes every decision, and carries out the duties: it sends
-// pulses, keeps a branch, fences the peer, goes alone and meets the peer again. crm/node runs it on every node; it sleeps unless this node is one of a pair.
+// Package pairloop runs the two-node protocol on one machine. It observes for crm/control/pair, which makes every decision,
+// and carries out the actions: it sends heartbeats, fences the peer, goes on alone, and rejoins. Without its peer it works
+// on a branch, a private copy of the CIB. crm/node runs it on every node; it sleeps outside a pair.
 //
-// Its loop must never wait for the disk or the network, because a late pulse may get this machine fenced. Whatever takes time is a job.
+// The loop must never wait for the disk or the network, because a late heartbeat may get this machine fenced. Whatever
+// takes time runs as a job (jobs.go).
 package pairloop
 
 import (
@@ -25,7 +27,7 @@ import (
 	"systole/resources/executor"
 )
 
-// Config is what a partner needs of its node. All fields are required.
+// Config is what a Loop needs of its node. All fields are required.
 type Config struct {
 	Name        string
 	Incarnation uint64
@@ -45,12 +47,12 @@ type Config struct {
 	Commit func(context.Context, command.Entry) error
 	// Query is Call without the test of the connection.
 	Query func(ctx context.Context, node, path string, in, out any) error
-	// Fence runs the fence devices; it calls [Partner.BeginFencing] and [Partner.Turn].
+	// Fence runs the fence devices; it calls [Loop.BeginFencing] and [Loop.Turn].
 	Fence func(ctx context.Context, target, reason string) error
 	// AwaitOff returns true as soon as the devices report that a node is off. SeenOn asks once whether this one is on.
 	AwaitOff func(ctx context.Context, node string) bool
 	SeenOn   func(context.Context) bool
-	// Post hands an event to the controller, Hurry has a beat sent, Tell and TellHiccup report to people. None of them may wait.
+	// Post hands an event to the controller, BeatNow has a beat sent, and the Notify functions raise alerts. None may wait.
 	Post         func(controller.Event)
 	BeatNow      func()
 	Notify       func(pair.Report)
@@ -61,29 +63,29 @@ type Config struct {
 
 // Loop runs this machine's half of a pair. Make it with [New] before the store runs, and call [Loop.Run] once.
 //
-// Pass it the datagrams of other nodes ([Loop.Hear], [Loop.Overhear]) and the peer's requests ([Loop.Answer], [Loop.NetInfo]).
-// Ask [Loop.Mode] what the node may do now. Call [Loop.BeginFencing] before every fencing, or its success is no proof, and
-// [Loop.Resign] before a shutdown. It is safe for concurrent use.
+// Pass it the datagrams of other nodes ([Loop.Receive], [Loop.NoteTraffic]) and the peer's requests ([Loop.Answer],
+// [Loop.NetInfo]). Ask [Loop.Mode] what the node may do now. Call [Loop.BeginFencing] before every fencing, or its success
+// is no proof, and [Loop.Resign] before a shutdown. It is safe for concurrent use.
 type Loop struct {
 	cfg      Config
 	wakeup   chan struct{}      // wakes the loop
 	writing  chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
 	amending chan struct{}      // likewise for the amendments; taken before writing
 	stepDone wake.Bell          // rings after each step
-	arming   wake.Bell          // rings when the duty to be armed begins or ends
-	end      context.CancelFunc // of the jobs' life
+	arming   wake.Bell          // rings when Actions.Arm changes
+	end      context.CancelFunc // cancels all jobs
 
-	mu          sync.Mutex
+	mu          sync.Mutex // guards the rest, except for loopState
 	detector    pair.Detector
 	marks       Marks
 	decision    pair.Decision
 	reunions    pair.Reunions
 	peer        string
-	sent        pair.Heartbeat
-	scope       *pair.Scope   // nil without a branch
-	pause       time.Duration // of a restart without a grant
-	rideOutCap  time.Duration // on the clock; 0 for none
-	turnEnds    time.Duration // on the clock
+	sent        pair.Heartbeat // the last one
+	scope       *pair.Scope    // nil without a branch
+	pause       time.Duration  // how long a restart of the daemon on a branch may take; see Pause
+	rideOutCap  time.Duration  // on the clock; 0 for none
+	turnEnds    time.Duration  // on the clock
 	tieBreakers []string
 	prechecked  prechecked
 	learned     learned
@@ -97,24 +99,24 @@ type Loop struct {
 // findings is what jobs and callers have found out for the next step.
 type findings struct {
 	spared     lease.Spared
-	leaving    bool
-	revoked    bool
+	leaving    bool // between Resign and Stay
+	revoked    bool // the peer has refused this machine's certificate
 	meetResult pair.MeetResult
 	survey     pair.Survey
 	pinged     time.Duration // see keepPinging; 0 for never
 	lastBeacon receivedBeacon
 	power      pair.Power
 	tail       *cib.CIB // the CIB after the whole log, as it was at the start
-	tailAt     uint64
+	tailAt     uint64   // the log index of tail
 
 	proof        pair.Proof
 	fenced       command.Fencing // the record of that proof
-	fencings     int             // of the peer, that are running
+	fencings     int             // how many fencings of the peer are running
 	attemptEnded bool
 	failure      string // why the last attempt failed
 }
 
-// newestCIB is the newest CIB that is known. After a start the log is applied only when there is a leader.
+// newestCIB returns the applied CIB, or tail if that is newer: after a start, raft applies nothing without a leader.
 func (n *findings) newestCIB(snap store.Snapshot) *cib.CIB {
 	if snap.Index < n.tailAt {
 		return n.tail
@@ -133,7 +135,7 @@ type loopState struct {
 	sparing  sparing
 }
 
-// New makes the partner. The store must not run yet, because its log may be one that the peer must not get.
+// New makes a Loop. The store must not run yet, because its log may be one that the peer must not get.
 func New(cfg Config) *Loop {
 	p := &Loop{cfg: cfg, wakeup: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
 	p.stepped = cfg.Clock()
@@ -184,7 +186,7 @@ func (p *Loop) sleep(ctx context.Context, timer <-chan time.Time) bool {
 	}
 }
 
-// Tick is called for each beat of the node. A pair at rest makes its step then, so that its pulse leaves with the beat.
+// Tick is called for each beat of the node. A pair at rest makes its step then, so that its heartbeat leaves with the beat.
 // A timer of its own would wake both machines once more. It never waits.
 func (p *Loop) Tick() {
 	p.mu.Lock()
@@ -194,7 +196,7 @@ func (p *Loop) Tick() {
 	}
 }
 
-// AwaitFirstHeartbeat returns when this run of the daemon has sent a pulse, or at once if the node is in no pair.
+// AwaitFirstHeartbeat returns when this run of the daemon has sent a heartbeat, or at once if the node is in no pair.
 func (p *Loop) AwaitFirstHeartbeat(ctx context.Context) {
 	p.await(ctx, func() bool {
 		role, _ := voteRoleOf(p.cfg.Store)
@@ -202,7 +204,7 @@ func (p *Loop) AwaitFirstHeartbeat(ctx context.Context) {
 	})
 }
 
-// change sets fields under the lock, and has the loop look at them.
+// change calls set under the lock, and wakes the loop.
 func (p *Loop) change(set func()) {
 	p.mu.Lock()
 	set()
@@ -210,7 +212,7 @@ func (p *Loop) change(set func()) {
 	wake.Nudge(p.wakeup)
 }
 
-// changeIfActive is change for a job, whose news no longer counts when it has been ended.
+// changeIfActive is change for a job. It drops the result of a job that has been cancelled.
 func (p *Loop) changeIfActive(job context.Context, set func()) {
 	p.change(func() {
 		if job.Err() == nil {
@@ -219,7 +221,7 @@ func (p *Loop) changeIfActive(job context.Context, set func()) {
 	})
 }
 
-// Hear takes a datagram if it is a pulse. It never waits.
+// Receive handles a datagram if it is a pair heartbeat, and reports whether it was. It never waits.
 func (p *Loop) Receive(from string, payload []byte) (taken bool) {
 	if !pair.IsHeartbeat(payload) {
 		return false
@@ -233,9 +235,10 @@ func (p *Loop) Receive(from string, payload []byte) (taken bool) {
 	return true
 }
 
-// answerEvery is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
+// answerEvery is after how many heartbeats of the peer this machine sends one early: the peer's timeout may be shorter.
 const answerEvery = 3
 
+// receive passes a heartbeat of the peer to the detector, and wakes the loop if it needs a quick reaction.
 func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.Detector, time.Duration, pair.Heartbeat)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,7 +258,7 @@ func (p *Loop) receive(from string, heartbeat pair.Heartbeat, take func(*pair.De
 	}
 }
 
-// setPeer makes a node the peer. It needs the lock.
+// setPeer makes a node the peer, and forgets what was heard of another one. The caller holds p.mu.
 func (p *Loop) setPeer(peer string) {
 	if peer != p.peer {
 		p.peer = peer
@@ -263,7 +266,7 @@ func (p *Loop) setPeer(peer string) {
 	}
 }
 
-// Overhear notes another datagram of a node. incarnation is that of a beat, else 0. It never waits.
+// NoteTraffic notes another datagram of a node. incarnation is that of a beat, else 0. It never waits.
 func (p *Loop) NoteTraffic(from string, incarnation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -272,7 +275,7 @@ func (p *Loop) NoteTraffic(from string, incarnation uint64) {
 	}
 }
 
-// Known returns a snapshot of this node with the newest CIB that it knows of, for people: a machine that has booted alone has applied nothing.
+// Known returns snap with the newest CIB on this machine, for display: after a boot alone, raft has applied nothing.
 func (p *Loop) Known(snap store.Snapshot) store.Snapshot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -295,7 +298,7 @@ func (p *Loop) Resign(ctx context.Context) {
 	p.await(ctx, func() bool { return p.decision.ResignationIsOver() })
 }
 
-// Stay ends Resign, and Pause.
+// Stay cancels Resign and Pause.
 func (p *Loop) Stay() { p.change(func() { p.leaving, p.pause = false, 0 }) }
 
 // Pause prepares a restart of the daemon on a branch, where nobody can grant one. It returns false in other states.
@@ -309,7 +312,7 @@ func (p *Loop) Pause(span time.Duration) (apart bool) {
 	return p.decision.State.Apart()
 }
 
-// hold needs the lock.
+// hold renews or ends the lease that the daemon grants itself, as the decision says. The caller holds p.mu.
 func (p *Loop) hold() {
 	if p.decision.Actions.Hold > pair.Nothing {
 		p.cfg.Permit.Hold(max(p.cfg.Timing.NodeLease, p.pause))
@@ -319,7 +322,7 @@ func (p *Loop) hold() {
 	p.cfg.Permit.CapRideOut(p.rideOutCap)
 }
 
-// await returns when a condition holds, which is called under the lock, or when ctx ends.
+// await waits until holds, which is called under the lock after each step, is true. It returns false if ctx ends.
 func (p *Loop) await(ctx context.Context, holds func() bool) bool {
 	return p.awaitAt(ctx, &p.stepDone, holds)
 }
@@ -342,7 +345,7 @@ func (p *Loop) awaitAt(ctx context.Context, bell *wake.Bell, holds func() bool) 
 	return false
 }
 
-// report needs the lock.
+// report returns the state of the pair for display. The caller holds p.mu.
 func (p *Loop) report() pair.Report {
 	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.learned.text,
 		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.lastPrecheck().TieBreaker == pair.Unanswered}

@@ -12,9 +12,9 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file gets proof that the peer is off (rule P3).
+// This file fences the peer, and passes the proof that it is off to the state machine (rule P3).
 
-// BeginFencing must be called before any node is fenced. end takes the record of a success, or nil.
+// BeginFencing must be called before any node is fenced. Call end afterwards, with the record of a success or with nil.
 func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fencing)) {
 	if !p.Mode().Needs(node) {
 		return func(*command.Fencing) {}
@@ -33,15 +33,15 @@ func (p *Loop) BeginFencing(node string, from pair.Source) (end func(*command.Fe
 	}
 }
 
-// Outlast returns the context for fencing a node on somebody's request. The death of the peer ends the DC's term and its connections,
-// before the device has answered. So the end of ctx takes effect only when the peer is heard afterwards, or is no longer needed.
+// Outlast returns a context for fencing a node that outlives ctx, because the peer's death ends the DC's term and its
+// connections before the device has answered. It ends only if the peer is heard after that, or is no longer needed.
 func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
 	if !p.Mode().Needs(node) {
 		return ctx, func() {}
 	}
 	lasting, cancel := context.WithCancelCause(p.jobs.life)
 	stop := context.AfterFunc(ctx, func() {
-		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last pulse may be on its way
+		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last heartbeat may be on its way
 		p.await(lasting, func() bool {
 			now := p.cfg.Clock()
 			return now-p.detector.Silence(now) > drained || p.decision.State.Sole()
@@ -54,7 +54,7 @@ func (p *Loop) Outlast(ctx context.Context, node string) (_ context.Context, rel
 	}
 }
 
-// peerBoot is the peer's newest boot that a pulse or the log has told of. It needs the lock.
+// peerBoot returns the peer's newest boot according to its heartbeats or the log. The caller holds p.mu.
 func (p *Loop) peerBoot() uint64 {
 	return controller.Boot(max(p.detector.Last.Incarnation, command.RecordOf(p.newestCIB(p.cfg.Store.Snapshot()), p.peer).Incarnation))
 }
@@ -69,7 +69,7 @@ func (p *Loop) Heard(node string) (boot uint64, lately bool) {
 	return p.peerBoot(), p.peerIsHeard() || p.decision.State == pair.Removed
 }
 
-// peerIsHeard needs the lock.
+// peerIsHeard reports whether a datagram has come within detect-within. The caller holds p.mu.
 func (p *Loop) peerIsHeard() bool {
 	return p.detector.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
 }
@@ -86,7 +86,7 @@ func (p *Loop) AwaitAlone(ctx context.Context) error {
 		"see the daemon's log for the reason", r.Peer, r.State)
 }
 
-// fence makes one attempt. A machine whose disk takes no writes could not go on alone, so it does not fence.
+// fence makes one attempt to fence the peer, unless a test write fails: this machine could then not go on alone.
 func (p *Loop) fence(ctx context.Context, peer string, within time.Duration) {
 	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
@@ -144,7 +144,7 @@ func (p *Loop) askPower(ctx context.Context, peer string) {
 		return
 	}
 	p.changeIfActive(ctx, func() { p.power.PeerOff = true })
-	if !wake.Sleep(ctx, p.cfg.Timing.Beat) { // that may be enough, and the fencing then needs the device
+	if !wake.Sleep(ctx, p.cfg.Timing.Beat) { // the first answer may be enough to fence, which needs the device
 		return
 	}
 	on := p.cfg.SeenOn(ctx)

@@ -13,9 +13,10 @@ import (
 	"systole/resources/executor"
 )
 
-// This file finds out, while the two are together, who else answers for their addresses, and keeps that on the disk.
+// This file learns the peer's MAC addresses, and those of routers that answer ARP for the virtual IPs, while the two are
+// together. After a failure, only an answer that may be the peer's blocks a takeover. The result is saved on disk.
 
-// PathNetInfo is the request for the peer's [pair.NetInfo]. Release 1.0.0 does not know it.
+// PathNetInfo is the URL path of the request for the peer's [pair.NetInfo]. Release 1.0.0 does not know it.
 const PathNetInfo = "/rpc/pair/card"
 
 const noteSegment = "segment"
@@ -23,12 +24,12 @@ const noteSegment = "segment"
 // learned is what learnSegment has found.
 type learned struct {
 	segment  pair.Segment
-	proxied  []string // pair.Card.Proxied
-	text     string   // pair.Report.Proxied
+	proxied  []string // the virtual IPs that a proxy answers for
+	text     string   // the same for display, with those that the peer has found
 	peerInfo pair.NetInfo
 }
 
-// NetInfo answers the peer's request.
+// NetInfo returns this machine's MAC addresses and virtual IPs, for the peer.
 func (p *Loop) NetInfo() pair.NetInfo {
 	c := pair.NetInfo{MACs: p.cfg.Wire.MACs()}
 	for _, a := range p.cfg.Executor.Active() {
@@ -65,8 +66,8 @@ func (p *Loop) loadSegment() {
 }
 
 func (p *Loop) saveSegment(g pair.Segment) {
-	text, _ := json.Marshal(g)                    // it has only strings
-	saved, _ := p.cfg.Store.TextNote(noteSegment) // then it is written again
+	text, _ := json.Marshal(g)                    // cannot fail: it has only strings
+	saved, _ := p.cfg.Store.TextNote(noteSegment) // after an error it is written again
 	if bytes.Equal(text, saved) {
 		return
 	}
@@ -86,7 +87,7 @@ func (p *Loop) segment() pair.Segment {
 // probePause is the time between two probes, because switches limit the rate of ARP.
 const probePause = 250 * time.Millisecond
 
-// learnSegment asks for the addresses one by one, again and again.
+// learnSegment probes the virtual IPs one by one for proxies, until ctx ends.
 func (p *Loop) learnSegment(ctx context.Context, peer string) {
 	for ctx.Err() == nil {
 		addresses := p.addresses(peer)
@@ -111,7 +112,7 @@ func (p *Loop) learnSegment(ctx context.Context, peer string) {
 	}
 }
 
-// refreshNetInfo returns an empty card if the peer sends none. What it has told before still counts then: it may just have died.
+// refreshNetInfo fetches and records the peer's NetInfo. On failure it returns an empty one, and keeps the old record.
 func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
 	theirs, err := p.fetchNetInfo(ctx, peer)
 	if err != nil {
@@ -124,8 +125,8 @@ func (p *Loop) refreshNetInfo(ctx context.Context, peer string) pair.NetInfo {
 	return theirs
 }
 
-// followNetInfo asks for the peer's card after each change of the CIB. An address may have started on a device that the
-// last card lacks, and its answers would pass for a proxy's.
+// followNetInfo fetches the peer's NetInfo after each change of the CIB. An address may have started on a new device, whose
+// answers would otherwise pass for a proxy's.
 func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	for {
 		changed := p.cfg.Store.Snapshot().Next
@@ -141,7 +142,8 @@ func (p *Loop) followNetInfo(ctx context.Context, peer string) {
 	}
 }
 
-// learnAddress asks only for an address that is up, because a probe would fail the duplicate detection of a start.
+// learnAddress probes one address, and reports whether a proxy has answered. It skips an address that is not up, because
+// the probe would fail the duplicate detection of its start.
 func (p *Loop) learnAddress(ctx context.Context, peer string, a address) (proxied bool) {
 	held := func() bool {
 		if a.here {

@@ -11,16 +11,17 @@ import (
 	"systole/crm/effective"
 )
 
-// This file tells crm/node/leaseholder what the end of the held lease spares. Finding that out takes too long for the loop.
+// This file keeps crm/node/leaseholder informed of the resources that may go on running if the daemon hangs or dies,
+// because the peer would not take them. A job computes the list, since that takes too long for the loop.
 
-// sparing is all that the answer depends on, except for the date.
+// sparing is everything that the list depends on, except for the date.
 type sparing struct {
 	pair.Taker
 	configuration *cib.Element
 	edition       risk.Edition
 }
 
-// keepSpared hands the newest answer on, and asks again when the question has changed.
+// keepSpared passes the newest list on, and has it computed again if the taker or the configuration has changed.
 func (p *Loop) keepSpared(taker pair.Taker, c *cib.CIB) {
 	question := sparing{taker, c.Configuration(), risk.Common(c.Root())}
 	p.mu.Lock()

@@ -8,9 +8,9 @@ import (
 	"systole/crm/control/pair"
 )
 
-// This file is one round of the loop: an observation, the decision of crm/control/pair, its duties, a pulse.
+// This file is one round of the loop: observe, let crm/control/pair decide, start and stop jobs, send a heartbeat.
 
-// step returns the pause until the next one; 0 if only a change of the log can matter.
+// step makes one round, and returns the pause until the next; 0 if only a change of the log can matter.
 func (p *Loop) step() time.Duration {
 	o, n, elapsed := p.observe()
 	paired := o.VoteRole != pair.NoPair
@@ -56,10 +56,10 @@ func (p *Loop) step() time.Duration {
 	return p.cfg.Timing.Beat
 }
 
-// atRest says whether [Loop.Tick] sets the pace of the steps.
+// atRest reports whether [Loop.Tick] sets the pace of the steps.
 func atRest(d pair.Decision) bool { return d.State == pair.Together && d.Facts.Contact == pair.InTouch }
 
-// sendStartupHeartbeat keeps the peer from missing a daemon that has just started, and holds the lease if its last run did.
+// sendStartupHeartbeat shows the peer that this daemon lives before it can decide, and keeps a self-granted lease alive.
 func (p *Loop) sendStartupHeartbeat(o pair.Observation) {
 	p.mu.Lock()
 	p.decision.Facts.VoteRole = o.VoteRole
@@ -71,7 +71,7 @@ func (p *Loop) sendStartupHeartbeat(o pair.Observation) {
 	p.sendHeartbeat(o.Peer, p.machine.StartupHeartbeat(o))
 }
 
-// applyTransition does what must be done between two decisions, in this order: the branch lives only while raft is cut off.
+// applyTransition updates the store for a new decision. The order matters: a branch may exist only while raft is cut off.
 func (p *Loop) applyTransition(was, is pair.Decision) {
 	if was.State.Apart() && !is.State.Apart() {
 		p.endBranch()
@@ -88,7 +88,7 @@ func (p *Loop) applyTransition(was, is pair.Decision) {
 	}
 }
 
-// publish shows a decision to the jobs and to the rest of the node, and drops the news that it outdates.
+// publish makes a decision visible to the jobs and the rest of the node, and drops the findings that it outdates.
 func (p *Loop) publish(d pair.Decision, o pair.Observation) pair.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +125,7 @@ func (p *Loop) publish(d pair.Decision, o pair.Observation) pair.Report {
 	return p.report()
 }
 
-// carryOut starts the jobs that the duties ask for, and ends the others.
+// carryOut starts the jobs that the actions ask for, and ends the others.
 func (p *Loop) carryOut(d pair.Decision, o pair.Observation, n findings) {
 	if d.State.Apart() {
 		p.keepBranch(d, n, o.Peer)
@@ -163,5 +163,5 @@ func (p *Loop) sendHeartbeat(peer string, heartbeat pair.Heartbeat) {
 	heartbeat = p.detector.Next(p.cfg.Clock(), heartbeat)
 	p.sent = heartbeat
 	p.mu.Unlock()
-	_ = p.cfg.Fabric.Send(peer, transport.ChannelBeat, heartbeat.Encode()) // like a pulse that is lost on its way
+	_ = p.cfg.Fabric.Send(peer, transport.ChannelBeat, heartbeat.Encode()) // an error is like a datagram that is lost on its way
 }

@@ -16,26 +16,27 @@ import (
 	"systole/resources/executor"
 )
 
-// This file asks the network while the peer is silent (rule P7): does a tie-breaker answer, and who has the cluster's addresses?
-// While the two are together it tries the third hosts.
+// This file probes the network. While the peer is silent, a survey finds out whether a tie-breaker answers, and who has the
+// virtual IPs (rule P7). While the two are together, a precheck tests the tie-breakers and routers.
 
 // Wire is this machine's view of its networks. params are those of an IPaddr2 resource.
 type Wire interface {
-	// Stations returns all who answer for the address; verify also tests whether each answer is relayed. An error means that nobody could be asked.
+	// Responders returns all MAC addresses that answer for the address. With verify it also tests whether each answer is
+	// relayed. An error means that no request could be sent.
 	Stations(ctx context.Context, params map[string]string, verify bool) ([]pair.Station, error)
 	// MACs are those of this machine's devices.
 	MACs() []string
-	// SetProxies tells the agent whose answers to ignore when it starts an address. It never waits.
+	// SetProxies sets whose answers the agent ignores when it starts an address. It never waits.
 	SetProxies(macs map[string][]string)
 	// Attachment describes the address's device, or the default route's if params is nil. hosts are possible neighbours.
 	Attachment(params map[string]string, hosts []string) pair.Attachment
-	// Resolve says whether a neighbour answers ARP or a neighbour solicitation before ctx ends.
+	// Resolve reports whether a neighbour answers ARP or a neighbour solicitation before ctx ends.
 	Resolve(ctx context.Context, n pair.Neighbour) bool
-	// Announce tells the network that the address is here, if it is.
+	// Announce sends gratuitous ARP for the address, if it is on this machine.
 	Announce(params map[string]string)
-	// Ping says whether a host answers before ctx ends.
+	// Ping reports whether a host answers before ctx ends.
 	Ping(ctx context.Context, host string) bool
-	// Has says whether a host's address is on this machine.
+	// Has reports whether a host's address is on this machine.
 	Has(host string) bool
 	// Cabling describes a device.
 	Cabling(device string) pair.Cabling
@@ -49,11 +50,11 @@ type Wire interface {
 type address struct {
 	id          string
 	params      map[string]string
-	here, peers bool
+	here, peers bool // it is active on this machine; the CIB has it on the peer
 	recorded    bool // the CIB has it on either machine
 }
 
-// addresses lists those that should run on one machine, in the order of the configuration.
+// addresses lists the enabled, uncloned virtual IPs of the two machines, in the order of the configuration.
 func (p *Loop) addresses(peer string) (all []address) {
 	c := p.Known(p.cfg.Store.Snapshot()).CIB
 	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
@@ -72,7 +73,7 @@ func (p *Loop) addresses(peer string) (all []address) {
 	return all
 }
 
-// onAuxiliaries lists what may run on them. An answer for an address among these says nothing about the peer.
+// onAuxiliaries lists the resources that may run on auxiliaries. An answer for one of them says nothing about the peer.
 func (p *Loop) onAuxiliaries(c *cib.CIB) (ids []string) {
 	for _, s := range p.cfg.Store.Servers() {
 		if s.Auxiliary {
@@ -82,7 +83,7 @@ func (p *Loop) onAuxiliaries(c *cib.CIB) (ids []string) {
 	return ids
 }
 
-// keepSurveying asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
+// keepSurveying repeats the survey, quickly at first: the addresses of a dead daemon fall silent soon after its heartbeats.
 func (p *Loop) keepSurveying(ctx context.Context, peer string, settings pair.Settings) {
 	t := p.cfg.Timing
 	tieBreakers := settings.TieBreakers
@@ -131,7 +132,7 @@ type attachments struct {
 	defaultRoute pair.Attachment
 }
 
-// attach looks at this machine's devices, and sends nothing.
+// attach finds the device of each address. It sends nothing.
 func (p *Loop) attach(addresses []address, tieBreakers []string) attachments {
 	at := attachments{addresses: addresses, defaultRoute: p.cfg.Wire.Attachment(nil, tieBreakers)}
 	for _, a := range addresses {
@@ -189,7 +190,7 @@ type prechecked struct {
 	neighbour pair.Answer
 }
 
-// lastPrecheck needs the lock.
+// lastPrecheck returns the result of the last precheck as a Survey. The caller holds p.mu.
 func (p *Loop) lastPrecheck() (s pair.Survey) {
 	s.Neighbour = p.prechecked.neighbour
 	if len(p.tieBreakers) > 0 && slices.Equal(p.prechecked.silent, p.tieBreakers) {
@@ -280,7 +281,7 @@ func (p *Loop) keepPinging(ctx context.Context, hosts []string) {
 // askAtOnce is how many addresses are asked for at the same time.
 const askAtOnce = 64
 
-// ask asks for all addresses.
+// ask probes all addresses, and pings those whose answer would not count otherwise.
 func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, reach pair.Reach) (probes []pair.Probe) {
 	for some := range slices.Chunk(addresses, askAtOnce) {
 		found := make([]pair.Probe, len(some))
@@ -302,7 +303,7 @@ func (p *Loop) ask(ctx context.Context, addresses []address, g pair.Segment, rea
 	return probes
 }
 
-// addressPingWait delays a takeover on a network that answers for a dead peer.
+// addressPingWait is the timeout of that ping. It delays a takeover on a network that answers for a dead peer.
 const addressPingWait = 300 * time.Millisecond
 
 func (p *Loop) probe(ctx context.Context, a address, verify bool) pair.Probe {
@@ -317,7 +318,7 @@ func (p *Loop) probe(ctx context.Context, a address, verify bool) pair.Probe {
 	}
 }
 
-// announceAll wins the clients back after somebody else has had this machine's addresses.
+// announceAll sends gratuitous ARP for this machine's addresses, after another host has answered for them.
 func (p *Loop) announceAll() {
 	for _, a := range p.cfg.Executor.Active() {
 		if risk.Of(a.Op.Agent) == risk.Address {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file lets a machine stand still, or be without its daemon, for the ride-out.
+// This file lengthens the watchdog's timeout by the ride-out, so that a pause which the cluster tolerates causes no reset.
 
 // adjustable is a device whose timeout can be changed while it is armed.
 type adjustable interface {
@@ -22,8 +22,7 @@ type adjustable interface {
 // node's policy is due, at the latest. It adds nothing before [Extender.Allow], and is safe for concurrent use.
 type Extender struct {
 	Device
-	// Rest is how much of the ride-out is left.
-	Rest func() time.Duration
+	Rest func() time.Duration // returns how much of the ride-out is left
 	Log  *slog.Logger
 
 	mu      sync.Mutex
@@ -85,7 +84,7 @@ func (e *Extender) add(span time.Duration) error {
 	}
 }
 
-// setTimeout fails if the driver keeps its own timeout, or rounds this one.
+// setTimeout sets the timeout, and fails if the driver keeps its own or rounds this one.
 func (d *file) setTimeout(timeout time.Duration) error {
 	var seconds int32
 	if err := errors.Join(d.set(timeout), d.ioctl(unix.WDIOC_GETTIMEOUT, &seconds)); err != nil {

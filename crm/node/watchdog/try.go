@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Try says why [Open] would fail, and leaves the device disarmed. It does not open a watchdog that might refuse to be disarmed
-// (nowayout): it is enough then that the kernel knows it and nobody has it open.
+// Try tests whether [Open] would succeed, and leaves the device disarmed. It does not open a watchdog that might refuse to
+// be disarmed (nowayout): it is enough then that the kernel knows it and nobody has it open.
 func Try(path string, timeout time.Duration) error {
 	if sysfsDir(path) != "" {
 		if pid := holder(path); pid != "" {
@@ -28,17 +28,17 @@ func Try(path string, timeout time.Duration) error {
 	return d.Disarm()
 }
 
-// MayStayArmed says that the driver might ignore [Device.Disarm] (nowayout), and reset the machine.
+// MayStayArmed reports whether the driver might ignore [Device.Disarm] (nowayout), and reset the machine.
 func MayStayArmed(path string) bool {
 	dir := sysfsDir(path)
 	if dir == "" {
 		return false
 	}
-	nowayout, _ := os.ReadFile(filepath.Join(dir, "nowayout")) // not every kernel says
+	nowayout, _ := os.ReadFile(filepath.Join(dir, "nowayout")) // some kernels lack the file
 	return string(nowayout) != "0\n"
 }
 
-// Same says whether two paths name one watchdog, as /dev/watchdog and /dev/watchdog0 do.
+// Same reports whether two paths name one watchdog, as /dev/watchdog and /dev/watchdog0 do.
 func Same(a, b string) bool { return a == b || sysfsDir(a) != "" && sysfsDir(a) == sysfsDir(b) }
 
 // sysfsDir returns the directory of a watchdog in sysfs, "" if the kernel knows no watchdog with that device number.

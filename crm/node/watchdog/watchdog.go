@@ -33,24 +33,22 @@ type Device interface {
 	Extend(d time.Duration) error
 }
 
-// feedsPerTimeout: three feeds may be late or lost.
+// feedsPerTimeout is how often the device is fed within its timeout, so three feeds may be late or lost.
 const feedsPerTimeout = 4
 
-// Watchdog ties a Device to the right to run.
+// Watchdog feeds a Device for as long as this node may run its resources.
 type Watchdog struct {
 	Device Device
-	// May says whether the machine may live: the node's lease is valid, or
-	// nothing runs here that could hurt.
+	// May reports whether to feed: the node's lease is valid, or nothing runs here that could do harm.
 	May func() bool
-	// Counts says whether somebody may rely on the watchdog at this moment. Then it stays
-	// armed when the daemon ends, for the lease that Remaining tells and one timeout more:
-	// the next run of the daemon has that time to take it over.
+	// Counts reports whether the cluster may rely on the watchdog now. It then stays armed when the daemon ends, for the
+	// Remaining lease and one timeout more, in which the next run of the daemon must take it over.
 	Counts    func() bool
 	Remaining func() time.Duration
 	Log       *slog.Logger
 }
 
-// Run feeds while May says so. When ctx is done it disarms, unless somebody counts on it.
+// Run feeds the device while May is true. When ctx is done it disarms the device, unless Counts is true.
 func (w Watchdog) Run(ctx context.Context) error {
 	if err := w.feed(ctx); err != nil {
 		return err
@@ -58,7 +56,7 @@ func (w Watchdog) Run(ctx context.Context) error {
 	return w.end()
 }
 
-// During feeds while May says so, for as long as some work takes, and leaves the device armed.
+// During feeds the device while May is true, for as long as work runs, and leaves it armed.
 func (w Watchdog) During(work func() error) error {
 	ctx, done := context.WithCancel(context.Background())
 	fed := make(chan error)
@@ -93,6 +91,7 @@ func (w Watchdog) feed(ctx context.Context) error {
 	}
 }
 
+// end disarms the device, or leaves it armed if the cluster may rely on it.
 func (w Watchdog) end() error {
 	switch {
 	case !w.Counts():
@@ -112,7 +111,7 @@ type file struct {
 }
 
 // Open opens a device and asks for a timeout; the driver may give another one,
-// which Timeout then tells. Opening arms the watchdog.
+// which Timeout then returns. Opening arms the watchdog.
 func Open(path string, timeout time.Duration) (Device, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -155,7 +154,7 @@ func (d *file) Feed() error {
 
 // Extend implements Device.
 func (d *file) Extend(timeout time.Duration) error {
-	_ = d.set(timeout) // a driver that knows no time so long keeps its own, which is shorter
+	_ = d.set(timeout) // a driver that refuses the timeout keeps its own, which is shorter
 	return errors.Join(d.Feed(), d.f.Close())
 }
 
