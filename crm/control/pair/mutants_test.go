@@ -68,10 +68,10 @@ var mutants = []mutant{
 	{"a glimpse leaves it sure", "race.go", "o.Order.Unsure = true", "", "crm/control/pair.TestGlimpseOfThePeer"},
 	{"two fencings run at once", "race.go", " && !o.DeviceBusy", "", "crm/control/pair.TestOneFencingAtATime"},
 
-	{"a machine that has booted fences", "duties.go", "f.Armed || f.DisabledRule == ArmedFences", "true", "crm/control/pair.TestWhoMustNotFence"},
-	{"an isolated machine fences", "duties.go", " && !f.cutOff()", "", "crm/control/pair.TestWhoMustNotFence"},
+	{"a machine that has booted fences", "actions.go", "f.Armed || f.DisabledRule == ArmedFences", "true", "crm/control/pair.TestWhoMustNotFence"},
+	{"an isolated machine fences", "actions.go", " && !f.cutOff()", "", "crm/control/pair.TestWhoMustNotFence"},
 	{"silence is proof", "facts.go", "(f.Fenced || ", "(f.Contact == Silent || ", inOrder},
-	{"it arms while its peer goes alone", "duties.go", "(f.Current && !f.Peer.Sole())", "true", inOrder},
+	{"it arms while its peer goes alone", "actions.go", "(f.Current && !f.Peer.Sole())", "true", inOrder},
 	{"a dirty machine resigns", "facts.go", "f.Leaving && !f.Dirty", "f.Leaving", "crm/control/pair.TestDirtyMachineKeepsItsVote"},
 	{"it resigns before its stops", "../../node/leave.go", "quiet := d.remind(", "d.resign(ctx)\nquiet := d.remind(", "crm/node.TestPairShutdownWithAFailedStop"},
 
@@ -148,7 +148,7 @@ var mutants = []mutant{
 	{"sbd: one disk is enough", sbdDevice, "max(needed, majority(mark.disks))", "1", "agents/fence/sbd.TestFence"},
 	{"sbd: a fenced machine fences back", sbdDevice, "case own.message.fatal():", "case false:", "agents/fence/sbd.TestFirstMessageWinsTheRace"},
 	{"a database may be declared harmless", "../risk/risk.go", "kind == Data || (kind == Unknown &&", "((kind == Data || kind == Unknown) &&", "crm/control/risk.TestSharedData"},
-	{"A6 a DC's grant opens the guard", "../../node/leaseholder/right.go", "r.deferring() && !g.Prolongs()", "false", "crm/node/leaseholder.TestDeferredStops"},
+	{"A6 a DC's grant opens the guard", "../../node/leaseholder/permit.go", "r.deferring() && !g.Prolongs()", "false", "crm/node/leaseholder.TestDeferredStops"},
 }
 
 // source returns the mutant's version of its file.
