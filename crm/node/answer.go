@@ -23,7 +23,7 @@ type reply struct {
 // grant. A DC that has fallen behind would otherwise spend its time on leases that have already ended, and never catch up.
 func (h *heartbeater) receive(all []transport.Datagram) {
 	for _, d := range all {
-		if h.pairLoop.Receive(d.From, d.Payload) {
+		if h.pairBeats.Receive(d.From, d.Payload) {
 			continue
 		}
 		messages, err := lease.Decode(d.Payload)
@@ -32,7 +32,7 @@ func (h *heartbeater) receive(all []transport.Datagram) {
 		}
 		for _, m := range messages {
 			b, _ := m.(lease.Beat)
-			h.pairLoop.NoteTraffic(cmp.Or(d.From, senderOf(m)), b.Incarnation)
+			h.pairBeats.NoteTraffic(cmp.Or(d.From, senderOf(m)), b.Incarnation)
 			if b.Node != "" {
 				h.prolong(b)
 			}

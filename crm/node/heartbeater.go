@@ -37,7 +37,7 @@ type heartbeater struct {
 	mode   func() pair.Mode
 
 	permit      *leaseholder.Permit
-	pairLoop    pairHeartbeats
+	pairBeats   pairHeartbeats
 	checker     *checker
 	departure   *departure
 	rules       rules
@@ -116,7 +116,7 @@ func (h *heartbeater) run(ctx context.Context) {
 		h.next.Run(func() {
 			h.store.Renew() // outside the lock, so that it never waits for it
 			h.do(h.tick)
-			h.pairLoop.Tick()
+			h.pairBeats.Tick()
 		})
 	})
 	last := time.Now()

@@ -140,7 +140,7 @@ func (d *departure) othersStay() bool {
 func (h *heartbeater) returnRestartGrant(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.permit.Remaining()-h.timing.NodeLease)
 	defer cancel()
-	h.pairLoop.AwaitFirstHeartbeat(ctx)
+	h.pairBeats.AwaitFirstHeartbeat(ctx)
 	h.flushGuard(ctx)             // its first renewal is slow, and must not use up the shorter lease
 	h.do(func() { h.nextBeat() }) // shortens the lease, and is not sent
 	h.flushGuard(ctx)

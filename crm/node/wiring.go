@@ -153,7 +153,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	bound := &bound{name: n.name, incarnation: n.incarnation, timing: n.timing, store: n.store, cib: n.cib, mode: n.mode,
 		permit: n.permit, enforcer: n.enforcer, config: config, departure: n.departure, beatNow: beatNow, harmless: cfg.harmless}
 	n.heartbeater = &heartbeater{name: n.name, timing: n.timing, clock: n.clock, log: n.log, store: n.store, mode: n.mode,
-		pairLoop: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
+		pairBeats: n.pairLoop, permit: n.permit, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
 		requestRideOut: bound.requestRideOut, flushGuard: cfg.FlushGuard, recordEvent: deferredEvents.Post,
 		post: post, changed: changed.Ring, heard: heard, next: cfg.Alarm, beatNow: beatNow, withheld: map[string]int{}}

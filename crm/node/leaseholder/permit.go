@@ -385,8 +385,8 @@ type permitState struct {
 	deferrable    lease.Primitives
 }
 
-// Tick renews the guard if the end of the lease has not moved since the last call, because the guard may have skipped a
-// small change. The caller calls it about once for each beat.
+// Tick renews the guard if the end of the lease has not moved since the last call, because the guard may have skipped
+// a small change. Call it whenever the timer for the beats fires, which it does in each interval without a grant.
 func (r *Permit) Tick() {
 	r.mu.Lock()
 	s := r.state()
