@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Class of a resource agent.
+// Class is the standard that a resource agent follows.
 type Class string
 
 // The classes known to the executor (Pacemaker Explained, "Resource classes").
@@ -27,8 +27,7 @@ const (
 // FenceSBD is the type of the fence resource that works through a shared disk.
 const FenceSBD = "fence_sbd"
 
-// AgentID names an agent, as in ocf:systole:IPaddr2. Provider is empty for
-// every class but ocf.
+// AgentID names an agent, as in ocf:systole:IPaddr2. Provider is empty for every class but ocf.
 type AgentID struct {
 	Class    Class
 	Provider string
@@ -56,8 +55,7 @@ func ParseAgentID(s string) (_ AgentID, ok bool) {
 // Action is what an agent is asked to do (OCF RA API 1.1, "Actions").
 type Action string
 
-// The actions of the contract. ActionCancel never reaches an agent: it ends a
-// recurring monitor in the executor.
+// The actions. ActionCancel never reaches an agent: it ends a recurring monitor in the executor.
 const (
 	ActionStart       Action = "start"
 	ActionStop        Action = "stop"
@@ -74,10 +72,10 @@ const (
 	ActionCancel      Action = "cancel"
 )
 
-// ActionRemind has ocf:systole:notify repeat what it has told a master's programs. No DC orders it.
+// ActionRemind makes ocf:systole:notify repeat its last notification to a master's programs. The DC never schedules it.
 const ActionRemind Action = "remind"
 
-// MayActivate says whether the action can make a resource active or promoted; migrate_to does that on its target. Such
+// MayActivate reports whether the action can make a resource active or promoted; migrate_to does that on its target. Such
 // an action needs the node's lease, and if its result is lost, the resource may be running.
 func (a Action) MayActivate() bool {
 	return a == ActionStart || a == ActionPromote || a == ActionMigrateTo || a == ActionMigrateFrom
@@ -106,8 +104,8 @@ type Op struct {
 	Node string
 }
 
-// DrainAttribute begins the name of the node attribute by which a real server that stops asks for no new connections.
-// The resource's ID follows.
+// DrainAttribute, followed by a resource's ID, names the node attribute with which a stopping real server asks the load
+// balancer for no new connections.
 const DrainAttribute = "lvs-drain-"
 
 // InPlaceOf is the parameter by which a resource names another that runs the same server, but never on the same node.
@@ -116,7 +114,7 @@ const InPlaceOf = "in_place_of"
 // DefaultTimeout is Pacemaker's default-action-timeout (20 s).
 const DefaultTimeout = 20 * time.Second
 
-// IsProbe says whether the operation is a probe: a monitor that runs only once (ocf_is_probe).
+// IsProbe reports whether the operation is a probe: a monitor that runs only once (ocf_is_probe).
 func (o Op) IsProbe() bool { return o.Action == ActionMonitor && o.Interval == 0 }
 
 // Code is an OCF exit code (OCF RA API 1.1, "Return codes"; 190 and 191 from
@@ -188,9 +186,9 @@ type Result struct {
 	// Wrong has the names of parameters with values that are not valid. Only native agents fill it in, with
 	// [ErrConfigured].
 	Wrong []string
-	// NeedsPerson says that a degraded state will not clear by itself. Only native agents set it.
+	// NeedsPerson means that a degraded state will not clear by itself. Only native agents set it.
 	NeedsPerson bool `json:",omitempty"`
-	// Busy says that a server is degraded because it does not answer in time. Only native agents set it.
+	// Busy means that a server is degraded because it does not answer in time. Only native agents set it.
 	Busy Busy `json:",omitempty"`
 	// Impact says how much a degraded state weighs. Only native agents set it.
 	Impact Impact `json:",omitempty"`
@@ -201,13 +199,13 @@ type Result struct {
 // Advice is a remedy that programs can recognise; the reason words it for people. It is "" if there is none.
 type Advice string
 
-// AdviceRebuild says that an instance cannot run until its data is replaced with a copy of the primary's.
+// AdviceRebuild means that an instance cannot run until its data is replaced with a copy of the primary's.
 const AdviceRebuild Advice = "rebuild"
 
-// AdviceWait says that the agent will end an outage by itself.
+// AdviceWait means that the agent will end an outage by itself.
 const AdviceWait Advice = "wait"
 
-// AdviceFreeSpace says that a file system has no free blocks or no free inodes.
+// AdviceFreeSpace means that a file system has no free blocks or no free inodes.
 const AdviceFreeSpace Advice = "free-space"
 
 // Impact is what a degraded state means for clients. With "", they are served, but a failover may not work.
@@ -229,7 +227,7 @@ const (
 	BusyStalled Busy = "stalled"
 )
 
-// Failed says whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.
+// Failed reports whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.
 func (r Result) Failed(op Op) bool {
 	if r.Status != StatusDone {
 		return r.Status != StatusCancelled && r.Status != StatusPending
@@ -238,8 +236,8 @@ func (r Result) Failed(op Op) bool {
 	return code != OK && !(code == RunningPromoted && op.Action == ActionMonitor) && !(code == NotRunning && op.IsProbe())
 }
 
-// Late words the reason of a result that came when its time was over: how long the operation had, the setting that gives it
-// more ("op start timeout="), and what the agent was doing. An answer that is not about the timeout stays as it is.
+// Late returns r with a reason that explains a timeout: the time that the operation had, the setting that raises it
+// ("op start timeout="), and what the agent was doing. A result that is not about the timeout is unchanged.
 func (r Result) Late(had time.Duration, setting string) Result {
 	expired := context.DeadlineExceeded.Error()
 	if r.Status != StatusTimeout && !strings.Contains(r.Reason, expired) {
@@ -260,14 +258,14 @@ type Agent interface {
 	Execute(ctx context.Context, op Op) Result
 }
 
-// Watcher is implemented by agents that notice a failure before the next monitor, for example because the kernel tells them
-// that a process has ended. Watch returns true when the service seems to be gone, and false when ctx is done. After true
-// the executor runs the resource's recurring monitor at once. Only the monitor decides whether the resource has failed.
+// Watcher is implemented by agents that can detect a failure before the next monitor, for example the exit of a
+// process. Watch returns true when the service seems to be gone, and false when ctx is done. After true, the executor
+// runs the recurring monitor at once. Only the monitor decides whether the resource has failed.
 type Watcher interface {
 	Watch(ctx context.Context, op Op) (noticed bool)
 }
 
-// Lease tells agents for how long this node may still run cluster resources; 0 once its lease has ended.
+// Lease reports for how long this node may still run cluster resources; 0 once its lease has ended.
 type Lease interface {
 	Remaining() time.Duration
 }

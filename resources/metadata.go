@@ -72,7 +72,7 @@ var UnitActions = []ActionSpec{
 	{Name: "monitor", Timeout: "100s", Interval: "60s"}, {Name: "meta-data", Timeout: "5s"},
 }
 
-// Offers says whether the agent has the action.
+// Offers reports whether the agent has the action.
 func (m *Metadata) Offers(action string) bool {
 	return slices.ContainsFunc(m.Actions, func(a ActionSpec) bool { return a.Name == action })
 }
@@ -268,7 +268,7 @@ func (p xmlParam) parameter() Parameter {
 	return q
 }
 
-// english returns the English text; without one the first text, and without any text or.
+// english returns the English text, or else the first one. Without any text it returns fallback.
 func english(texts []xmlText, or string) string {
 	for _, t := range texts {
 		if strings.HasPrefix(t.Lang, "en") {

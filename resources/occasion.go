@@ -14,7 +14,7 @@ const (
 
 type occasionKey struct{}
 
-// WithOccasion returns the context for a stop. now must be safe for concurrent use.
+// WithOccasion returns the context for a stop. now returns the current occasion, and must be safe for concurrent use.
 func WithOccasion(ctx context.Context, now func() Occasion) context.Context {
 	return context.WithValue(ctx, occasionKey{}, now)
 }

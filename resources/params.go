@@ -38,7 +38,7 @@ func (m *Metadata) Resolve(params map[string]string) (Values, error) {
 	return v, errors.Join(errs...)
 }
 
-// ParamError says that the value of a parameter is not valid on any node.
+// ParamError means that the value of a parameter is not valid on any node.
 type ParamError struct {
 	Name string
 	error
@@ -47,7 +47,7 @@ type ParamError struct {
 // Unwrap returns the cause.
 func (e ParamError) Unwrap() error { return e.error }
 
-// Wrong makes a [ParamError] for one of the agent's parameters.
+// Wrong returns a [ParamError] for an invalid value of the named parameter.
 func (m *Metadata) Wrong(name, format string, args ...any) error {
 	return ParamError{name, fmt.Errorf(`parameter "`+name+`" of `+m.Name+": "+format, args...)}
 }

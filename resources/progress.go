@@ -9,8 +9,8 @@ func WithProgress(ctx context.Context, note func(sign string)) context.Context {
 	return context.WithValue(ctx, progressKey{}, note)
 }
 
-// Progress tells the executor that a start has just got further, which may postpone the deadline of ctx. An agent calls it every few
-// seconds for as long as that is so. The sign is a phrase for the status, such as "800 MiB read or written".
+// Progress reports to the executor that a start has advanced, which may extend the deadline of ctx. An agent calls it
+// every few seconds while that is so. sign is a phrase for the status, such as "800 MiB read or written".
 func Progress(ctx context.Context, sign string) {
 	if note, ok := ctx.Value(progressKey{}).(func(string)); ok {
 		note(sign)

@@ -2,23 +2,24 @@ package resources
 
 import "strings"
 
-// This file lists how the built-in agents differ from the scripts in whose place they run.
+// This file lists how the built-in agents differ from the OCF scripts that they replace when a script is not installed.
 
-// Difference is one such difference.
+// Difference is one way in which a built-in agent behaves differently from the script of the same name.
 type Difference struct {
 	Agent string // the script, as in ocf:heartbeat:mysql
-	// It matters to a resource that sets the parameter With and not Without. If With is empty, parameters do not tell.
+	// The difference matters to a resource that sets the parameter With but not Without. With is empty if it may matter
+	// to any.
 	With, Without string
-	// Ignored says that only the script has the parameter With.
+	// Ignored means that only the script has the parameter With.
 	Ignored bool
-	Text    string
+	Text    string // a description for the user
 }
 
 func ignored(agent, parameter, why string) Difference {
 	return Difference{Agent: agent, With: parameter, Ignored: true, Text: parameter + " is ignored" + why}
 }
 
-// Differences are all that are known.
+// Differences lists all known differences.
 var Differences = []Difference{
 	{Agent: "ocf:heartbeat:IPaddr2", Text: "the address fails without a link (link_check), and does not start while another host has it (duplicate_check)"},
 	{Agent: "ocf:heartbeat:IPaddr2", Text: "nodad is true by default"},
@@ -42,12 +43,12 @@ var Differences = []Difference{
 	ignored("ocf:pacemaker:Stateful", "notify_delay", "; use op_sleep"),
 }
 
-// StandInNote begins the description of a built-in agent that runs in the place of a missing script.
+// StandInNote returns the sentence that begins the description of a built-in agent which replaces a missing script.
 func StandInNote(script AgentID) string {
 	return script.String() + " is not installed on this node; ocf:systole:" + script.Type + " is used instead."
 }
 
-// DifferencesFrom returns nothing unless this is the metadata of a built-in agent in the place of the script.
+// DifferencesFrom returns how this agent differs from script; nil unless m is of a built-in agent that replaces it.
 func (m *Metadata) DifferencesFrom(script AgentID) (found []Difference) {
 	if !strings.Contains(m.Long, StandInNote(script)) {
 		return nil

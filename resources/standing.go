@@ -9,10 +9,11 @@ const (
 	CheckPrimaryParam   = "primary"
 )
 
-// Standing is what [CheckAgent] stores in its node attribute. Location rules have these words, so they never change.
+// Standing is the check result that [CheckAgent] stores in its node attribute. Location rules use the values, so they
+// never change.
 type Standing string
 
-// The standings.
+// The results of a check.
 const (
 	Passing Standing = "pass"
 	Failing Standing = "fail"
@@ -20,7 +21,7 @@ const (
 	Silent Standing = "silent"
 )
 
-// The parameters that give a check and its server, to that agent and to the monitor of a unit.
+// The parameters that name a health check and its server, for [CheckAgent] and for the monitor of a systemd unit.
 const (
 	CheckParam        = "check"
 	CheckAddressParam = "check_address"

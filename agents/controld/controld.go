@@ -17,7 +17,7 @@ import (
 	"systole/resources"
 )
 
-// Service is the daemon's part.
+// Service is the daemon's manager of lockspaces, which the agent starts and checks.
 type Service interface {
 	// Obstacle says why this cluster cannot have lockspaces; nil if it can.
 	Obstacle() error
@@ -58,7 +58,7 @@ const foreignDaemon = "dlm_controld"
 
 var acceptedArgs = regexp.MustCompile(`^\s*(-[sq]\s*[01]\s*)*$`)
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // Execute runs one operation.
@@ -114,7 +114,7 @@ func (a Agent) start(ctx context.Context) error {
 	return a.Service.Start(ctx)
 }
 
-// alone returns an error if Corosync's daemon has the lock manager.
+// checkNoForeignDaemon fails if dlm_controld is running, and so controls the lock manager.
 func alone() error {
 	if found := proc.Named(foreignDaemon); len(found) > 0 {
 		const remedy = "unmount all GFS2 file systems, then stop and disable dlm.service"
@@ -123,7 +123,7 @@ func alone() error {
 	return nil
 }
 
-// Running says whether the kernel is set up, and not by dlm_controld.
+// Running returns this node's id in the kernel's lock manager; 0 if that is not set up, or was set up by dlm_controld.
 func Running() (self int, err error) {
 	self, _, err = kernel.Comms()
 	if self != 0 && alone() != nil {

@@ -1,9 +1,8 @@
-// Package drbd is the agent ocf:systole:drbd: a disk that DRBD mirrors on two machines, one side of
-// which is promoted.
+// Package drbd is the agent ocf:systole:drbd. It manages a disk that DRBD mirrors on two nodes, one of which is promoted.
 //
-// The kernel has the state; the agent keeps none. It asks with drbdsetup, changes with drbdsetup and
-// drbdadm, and never forces a promotion: DRBD refuses to promote a side whose data is not the newest,
-// and asks its fence-peer handler first when it does not see the other side (crm/cli/tools, drbd.go).
+// The agent keeps no state: it reads the kernel's with drbdsetup, and changes it with drbdsetup and drbdadm. It never
+// forces a promotion. DRBD refuses to promote outdated data, and first calls its fence-peer handler (Systole's
+// drbd-fence-peer) if the peer is disconnected.
 package drbd
 
 import (
@@ -25,16 +24,17 @@ import (
 // Config is what the agent needs of the node.
 type Config struct {
 	Tools
-	// Score sets the promotion score of an instance on this node, after a delay unless it is set again
-	// before; a negative one removes it.
+	// Score sets an instance's promotion score on this node after a delay, unless it is set again first. A negative one
+	// removes it.
 	Score func(ctx context.Context, op resources.Op, score int, delay time.Duration) error
-	// Whole is told while both sides have everything: nobody need be kept from a promotion then. It may be nil.
+	// Whole is called while both sides are up to date, to lift the constraint that the fence-peer handler has set. It
+	// may be nil.
 	Whole func(ctx context.Context, op resources.Op, resource string) error
 	// Active returns the nodes on which the resource is not proven to be stopped. It may be nil.
 	Active func(ctx context.Context, op resources.Op) ([]string, error)
-	// NodeDown tells whether any node is proven to be down, and when to ask again. It costs far less than Active. It may be nil.
+	// NodeDown reports whether any node is proven down, and signals changes. It is far cheaper than Active. It may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
-	// Fencing tells whether the cluster fences nodes. It may be nil.
+	// Fencing reports whether the cluster fences nodes. It may be nil.
 	Fencing func(ctx context.Context, op resources.Op) (bool, error)
 	Log     *slog.Logger // nil discards
 }
@@ -42,7 +42,7 @@ type Config struct {
 // Agent has no state and is safe for concurrent use.
 type Agent struct{ cfg Config }
 
-// New makes the agent.
+// New returns the agent.
 func New(cfg Config) *Agent {
 	cfg.Tools = cfg.Tools.system()
 	if cfg.Log == nil {
@@ -51,24 +51,24 @@ func New(cfg Config) *Agent {
 	return &Agent{cfg}
 }
 
-// system fills in what is not set.
+// withDefaults returns t with the system's paths in place of empty ones.
 func (t Tools) system() Tools {
 	t.Setup, t.Adm, t.Kernel = cmp.Or(t.Setup, "/usr/sbin/drbdsetup"), cmp.Or(t.Adm, "/usr/sbin/drbdadm"), cmp.Or(t.Kernel, "/proc/drbd")
 	return t
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (*Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
-// pause is between two looks at what takes its time.
+// pollInterval is the pause between two checks of DRBD's state.
 const pause = 100 * time.Millisecond
 
-// mirror is a resource as configured.
+// mirror is one DRBD resource as configured, during one operation.
 type mirror struct {
 	Tools
 	name   string
 	values resources.Values
-	scores [4]int
+	scores [4]int // the parameter adjust_master_score
 	op     resources.Op
 	cfg    Config
 }
@@ -130,7 +130,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 
 func (m mirror) state(ctx context.Context) (State, error) { return m.State(ctx, m.name) }
 
-// up is the state of what must be up.
+// requireUp returns the resource's state, or a NotRunning error if it is not up.
 func (m mirror) up(ctx context.Context) (State, error) {
 	s, err := m.state(ctx)
 	if err == nil && !s.Up {
@@ -139,8 +139,7 @@ func (m mirror) up(ctx context.Context) (State, error) {
 	return s, err
 }
 
-// validate has DRBD's own program read the configuration. A node that has none for this
-// resource says nothing about the others.
+// validate has drbdadm parse the configuration. A failure is ErrInstalled, because other nodes may have a valid one.
 func (m mirror) validate(ctx context.Context) error {
 	if err := m.adm(ctx, "dump", m.name); err != nil {
 		return ocferr.With(resources.ErrInstalled, err)
@@ -148,7 +147,7 @@ func (m mirror) validate(ctx context.Context) error {
 	return m.fits()
 }
 
-// fits checks the version of the kernel's part, if it is loaded.
+// checkVersion checks the version of the kernel module, if it is loaded, against the parameters.
 func (m mirror) fits() error {
 	v, err := m.version()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -179,7 +178,7 @@ func older(a, b string) bool {
 	return len(x) < len(y)
 }
 
-// start brings the resource up, and gives the other side a moment to be seen: only then is it known whose data is the newest.
+// start brings the resource up, and waits up to wfc_timeout for the peer: only then is it known whose data is the newest.
 func (m mirror) start(ctx context.Context) error {
 	if _, err := m.version(); errors.Is(err, fs.ErrNotExist) {
 		if _, err := run(ctx, "/sbin/modprobe", "drbd"); err != nil {
@@ -209,7 +208,7 @@ func (m mirror) start(ctx context.Context) error {
 	}
 }
 
-// stop takes the resource down. What is promoted is demoted first, so that nobody who still writes is cut off unseen.
+// stop takes the resource down. It demotes a primary first, which fails while a device is still in use.
 func (m mirror) stop(ctx context.Context) error {
 	s, err := m.state(ctx)
 	if err != nil || !s.Up {
@@ -236,8 +235,7 @@ func (m mirror) stop(ctx context.Context) error {
 	return nil
 }
 
-// promote asks the kernel until it agrees or the time is over. It refuses while it sees the other
-// side promoted: that one may have died a moment ago.
+// promote makes this side primary. It retries while DRBD still reports the peer as primary, which may just have died.
 func (m mirror) promote(ctx context.Context) error {
 	for first := true; ; first = false {
 		s, err := m.up(ctx)
@@ -277,7 +275,7 @@ func (m mirror) demote(ctx context.Context) error {
 	return m.resign(ctx, s)
 }
 
-// resign leaves this side secondary, and without a fence-peer handler.
+// stepDown makes this side secondary, and makes sure that no fence-peer handler is still running.
 func (m mirror) resign(ctx context.Context, s State) error {
 	if s.Promoted() {
 		m.awaitHandlers(ctx) // one may be about to record that the peer lacks the last writes
@@ -298,7 +296,7 @@ func (m mirror) resign(ctx context.Context, s State) error {
 	return m.makeSecondary(ctx, s) // the handler's answer has completed a promotion that had timed out
 }
 
-// makeSecondary asks until nobody uses a device any more: what was unmounted a moment ago may still be looked at.
+// makeSecondary retries the demotion until ctx ends, because a device may stay open briefly after an unmount.
 func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 	for {
 		refused := m.role(ctx, secondary, m.name, s)
@@ -347,11 +345,11 @@ func (m mirror) monitor(ctx context.Context) error {
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }
 
-// settled is the delay of scores that can wait. Each change of one makes the cluster plan again, and the
-// loss of the other side, or a stop, comes when it has better things to do: the promotion sets the score again.
+// scoreDelay postpones changes of the score that are not urgent. Each change makes the cluster plan again, which would
+// delay the failover after a stop or the loss of the peer.
 const settled = 10 * time.Second
 
-// rate tells the cluster how good a promotion here would be.
+// updateScore sets the promotion score that fits the state s.
 func (m mirror) rate(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
 	if m.op.Action != resources.ActionStart && score > 0 && s.Current() && !s.Promoted() && s.unseen() {
@@ -363,11 +361,11 @@ func (m mirror) rate(ctx context.Context, s State) {
 	m.tell(ctx, score, delay)
 }
 
-// tellWithin bounds the time for a score.
+// clusterTimeout bounds a request to the cluster.
 const tellWithin = time.Second
 
-// tell sets the score, or removes a negative one. Nothing fails, or waits long, because the cluster does not listen: a
-// node that has lost it must stop what it runs.
+// setScore sets the score, or removes it if it is negative. An error is only logged, because a node that has lost the
+// cluster must still be able to stop its resources.
 func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, tellWithin)
 	defer cancel()
@@ -376,7 +374,8 @@ func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
 	}
 }
 
-// whole says so if it is so. DRBD itself does only after it has brought a side up to date, and may be cut short.
+// reportIfInSync calls Config.Whole if both sides are up to date. DRBD calls its own handler only after a resync, and
+// that call may be interrupted.
 func (m mirror) whole(ctx context.Context, s State) {
 	if !s.Whole() || m.cfg.Whole == nil {
 		return
@@ -388,7 +387,7 @@ func (m mirror) whole(ctx context.Context, s State) {
 	}
 }
 
-// score is that of the worst volume.
+// score returns the promotion score, which the worst volume determines.
 func (m mirror) score(s State) int {
 	switch hide, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary")); {
 	case hide && s.peerPromoted(), s.unfit() != nil:
@@ -403,5 +402,5 @@ func (m mirror) score(s State) int {
 	return m.scores[0]
 }
 
-// rest waits a little; false when the time of the operation is over.
+// sleepBriefly waits for pollInterval. It returns false if ctx ends first.
 func rest(ctx context.Context) bool { return retry.Sleep(ctx, pause) }

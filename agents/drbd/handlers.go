@@ -10,10 +10,10 @@ import (
 	"systole/agents/process"
 )
 
-// This file sees to it that no fence-peer handler outlives a demotion. DRBD 8.4 lets a resource be taken down while a kernel
-// thread waits for the handler, and the kernel panics when the handler then answers.
+// This file makes sure that no fence-peer handler outlives a demotion. DRBD 8.4 lets a resource be taken down while a
+// kernel thread waits for the handler, and the kernel panics when the handler then answers.
 
-// handlerGrace is how long a handler gets to end by itself. drbd-fence-peer looks at DRBD at least once a second.
+// handlerGrace is how long a handler gets to exit by itself. drbd-fence-peer polls DRBD at least once a second.
 const handlerGrace = 2 * time.Second
 
 // helpers are the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
@@ -26,7 +26,7 @@ func (m mirror) helpers() []proc.Process {
 	})
 }
 
-// awaitHandlers waits for the end of all handlers, and tells whether it came in time.
+// awaitHandlers waits up to handlerGrace for all handlers to exit, and reports whether they have.
 func (m mirror) awaitHandlers(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, handlerGrace)
 	defer cancel()

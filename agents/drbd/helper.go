@@ -49,7 +49,7 @@ func (t Tools) checkHelper() error {
 		helper, t.Adm, helperParameter)
 }
 
-// checkSELinux warns until a handler has run. It is only a suspicion, so it bars no drill.
+// checkSELinux warns until a handler has run. The warning is only advisory, so it does not prevent a failover drill.
 func (m mirror) checkSELinux() error {
 	if !m.handlersUnproven() {
 		return nil

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// State is what the kernel says of a resource; the words are DRBD's. What is said of the resource must be true of each volume,
-// and a word that is not known here never counts as good.
+// State is the kernel's state of a DRBD resource, in DRBD's terms. A property holds for the resource only if it holds
+// for each volume, and an unknown value never counts as healthy.
 type State struct {
 	Up        bool     // configured in the kernel
 	Role      string   // Primary or Secondary; in DRBD 8, Primary if any volume is
 	Suspended []string // the reasons why I/O is frozen
-	Failing   bool     // DRBD 9 has been told to fail all I/O
+	Failing   bool     // DRBD 9 is set to fail all I/O (force-io-failures)
 	Volumes   []Volume
 	Peers     []string // roles of the other sides; Unknown without a connection
-	Alone     bool     // a connection is down and is not tried again
+	Alone     bool     // a connection is StandAlone: down, and not retried
 }
 
 // Volume is one device of a resource.
@@ -33,7 +33,7 @@ type Volume struct {
 // Copy is a volume on another side.
 type Copy struct{ Disk, Replication string }
 
-// The words that decide something.
+// The values of roles, disk states and replication states that the agent acts on.
 const (
 	primary    = "Primary"
 	secondary  = "Secondary"
@@ -46,20 +46,20 @@ const (
 // stale are the other states of a disk. In them a volume uses another side's data.
 var stale = []string{consistent, "Outdated", "Inconsistent", "Diskless", "Attaching", "Negotiating", "Detaching", "Failed"}
 
-// Promoted tells whether any volume of this side is primary.
+// Promoted reports whether any volume of this side is primary.
 func (s State) Promoted() bool { return s.Role == primary }
 
-// Current tells whether all data of this side is the newest there is.
+// Current reports whether all data of this side is the newest there is.
 func (s State) Current() bool { return s.each(func(v Volume) bool { return v.Disk == upToDate }) }
 
-// Whole tells whether all sides with disks are connected and have everything.
+// Whole reports whether all sides with disks are connected and up to date.
 func (s State) Whole() bool {
 	return s.Current() && s.each(func(v Volume) bool {
 		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c != Copy{upToDate, "Established"} })
 	})
 }
 
-// Connected tells whether this side is in contact with all others, whatever the state of their data.
+// Connected reports whether this side is in contact with all others, whatever the state of their data.
 func (s State) Connected() bool {
 	return !slices.Contains(s.Peers, "Unknown") && s.each(func(v Volume) bool {
 		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Replication == off })
@@ -75,6 +75,7 @@ func (s State) Disks() string {
 	return cmp.Or(strings.Join(words, ", "), "on no volume")
 }
 
+// each reports whether there are volumes, and is holds for all of them.
 func (s State) each(is func(Volume) bool) bool {
 	return len(s.Volumes) > 0 && !slices.ContainsFunc(s.Volumes, func(v Volume) bool { return !is(v) })
 }
@@ -83,20 +84,20 @@ func (v Volume) hasCopy(disk string) bool {
 	return slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Disk == disk })
 }
 
-// served tells whether the newest data is here or within reach.
+// hasCurrentData reports whether the volume is up to date, or can use a connected copy that is.
 func (v Volume) served() bool {
 	return v.Disk == upToDate || slices.Contains(stale, v.Disk) && v.hasCopy(upToDate)
 }
 
-// unseen tells whether nothing is known of some copy.
+// peerUnknown reports whether the state of some copy is unknown, as it is without a connection.
 func (s State) unseen() bool {
 	return slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.hasCopy(unknown) })
 }
 
 func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 
-// unfit says why this side could not write as the primary; nil if DRBD may allow it. Two reasons to freeze I/O are no
-// fault: the wait for the handler fence-peer, which follows each loss of the other side, and an administrator's suspend-io.
+// promotionBlocker returns why this side could not write as the primary; nil if DRBD may allow it. I/O that is suspended for
+// the fence-peer handler, as after each loss of the peer, or by an administrator's suspend-io, does not count.
 func (s State) unfit() error {
 	switch {
 	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
@@ -111,7 +112,7 @@ func (s State) unfit() error {
 	return nil
 }
 
-// broken says why a promoted side does not work; nil if it does.
+// primaryFault returns why a promoted side does not work; nil if it does.
 func (s State) broken() error {
 	for _, v := range s.Volumes {
 		if role := cmp.Or(v.Role, s.Role); role != primary {

@@ -12,9 +12,9 @@ import (
 
 // This file saves the seconds that DRBD needs to notice that its peer has died. They would hold up a promotion, or a primary's writes.
 //
-// Dropping the connection only does early what DRBD's pings would do. It forces no promotion: DRBD still calls its fence-peer
-// handler. But a live connection is the last defence against a wrong proof, such as a mistaken "stonith_admin --confirm". So the
-// connection is kept if the peer's kernel answers.
+// Dropping the connection only does early what DRBD's pings would do. It forces no promotion: DRBD still calls its
+// fence-peer handler. But a live connection is the last defence if the cluster is wrong about the peer, as after a
+// mistaken "stonith_admin --confirm". So the connection is kept if the peer answers a TCP probe.
 
 const (
 	// knocks is more than one, because a packet may be lost.
@@ -33,7 +33,7 @@ func (m mirror) dropDeadPrimary(ctx context.Context, s State) {
 	}
 }
 
-// waitsForDeadPeer tells whether a primary is still connected to a secondary that is off.
+// waitsForDeadPeer reports whether a primary is still connected to a secondary that is off.
 func (m mirror) waitsForDeadPeer(ctx context.Context, s State) bool {
 	if m.cfg.NodeDown == nil || !s.writesToPeer() {
 		return false
@@ -60,7 +60,7 @@ func (m mirror) awaitDeadPeer(ctx context.Context) bool {
 	}
 }
 
-// writesToPeer tells whether this side's writes wait for one secondary, and could do without it.
+// writesToPeer reports whether this side's writes wait for one secondary, and could do without it.
 func (s State) writesToPeer() bool {
 	return s.Promoted() && s.Current() && slices.Equal(s.Peers, []string{secondary})
 }
@@ -77,7 +77,7 @@ func (m mirror) resetConnection(ctx context.Context) {
 	}
 }
 
-// onlyInstance tells whether the cluster has proof that the resource runs on no other node.
+// onlyInstance reports whether the cluster has proof that the resource runs on no other node.
 func (m mirror) onlyInstance(ctx context.Context) bool {
 	if m.cfg.Active == nil {
 		return false
@@ -88,7 +88,7 @@ func (m mirror) onlyInstance(ctx context.Context) bool {
 	return err == nil && slices.Equal(active, []string{m.op.Node})
 }
 
-// peerSilent tells whether the peer answers at none of its DRBD addresses.
+// peerSilent reports whether the peer answers at none of its DRBD addresses.
 func (m mirror) peerSilent(ctx context.Context) bool {
 	live, err := m.settings(ctx, m.name)
 	peers := live.peers()
@@ -103,7 +103,7 @@ func (m mirror) peerSilent(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// unanswered tries to connect. A refusal is an answer.
+// unanswered reports whether a TCP connection to peer times out or has no route. A refusal counts as an answer.
 func unanswered(ctx context.Context, peer netip.AddrPort) bool {
 	dialer := net.Dialer{Timeout: knockWithin}
 	conn, err := dialer.DialContext(ctx, "tcp", peer.String())

@@ -17,18 +17,18 @@ import (
 	"systole/resources"
 )
 
-// Tools are DRBD's programs; the zero value is those of the system.
+// Tools runs DRBD's programs. The zero value uses the system's paths.
 type Tools struct {
-	Setup, Adm string
-	// Kernel is the file with the version of the kernel's part.
+	Setup, Adm string // the paths of drbdsetup and drbdadm
+	// Kernel is the file with the version of the kernel module, /proc/drbd.
 	Kernel string
-	conf   string
-	root   string // comes before the paths in helper.go
+	conf   string // the configuration file, if it is not the default
+	root   string // a prefix for the paths in helper.go, for tests
 }
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// State asks the kernel. Without DRBD in the kernel nothing is up.
+// State returns the kernel's state of a resource. Without the DRBD module, the resource is not up.
 func (t Tools) State(ctx context.Context, resource string) (State, error) {
 	t = t.system()
 	if _, err := t.version(); errors.Is(err, fs.ErrNotExist) {
@@ -52,13 +52,13 @@ func (t Tools) State(ctx context.Context, resource string) (State, error) {
 	return s, nil
 }
 
-// rolePerVolume tells whether this is DRBD 8, where a role belongs to a device and not to the resource.
+// rolePerVolume reports whether this is DRBD 8, where a role belongs to a device and not to the resource.
 func (t Tools) rolePerVolume() bool {
 	v, _ := t.version()
 	return strings.HasPrefix(v, "8.")
 }
 
-// version is that of the kernel's part, such as 8.4.11.
+// version returns the version of the kernel module, such as 8.4.11.
 func (t Tools) version() (string, error) {
 	text, err := os.ReadFile(t.Kernel)
 	if err != nil {
@@ -71,13 +71,13 @@ func (t Tools) version() (string, error) {
 	return f[1], nil
 }
 
-// adm has drbdadm do something by the configuration.
+// adm runs drbdadm, and discards its output.
 func (t Tools) adm(ctx context.Context, args ...string) error {
 	_, err := t.ask(ctx, args...)
 	return err
 }
 
-// ask returns what drbdadm prints.
+// admOutput runs drbdadm, and returns its output.
 func (t Tools) ask(ctx context.Context, args ...string) (string, error) {
 	if t.conf != "" {
 		args = append([]string{"--config-file=" + t.conf}, args...)
@@ -85,13 +85,13 @@ func (t Tools) ask(ctx context.Context, args ...string) (string, error) {
 	return run(ctx, t.Adm, args...)
 }
 
-// settings are those that the kernel uses now.
+// settings returns the settings that the kernel uses now.
 func (t Tools) settings(ctx context.Context, resource string) (settings, error) {
 	out, err := run(ctx, t.system().Setup, "show", "--show-defaults", resource)
 	return parseSettings(out), err
 }
 
-// role asks the kernel for another role of all volumes, and never forces it: a side without the newest data is not promoted.
+// setRole changes the role of all volumes. It never forces that, so a side with outdated data is not promoted.
 func (t Tools) role(ctx context.Context, to, resource string, s State) (refused error) {
 	if !t.rolePerVolume() {
 		_, err := run(ctx, t.Setup, strings.ToLower(to), resource)
@@ -109,7 +109,7 @@ func (t Tools) role(ctx context.Context, to, resource string, s State) (refused 
 	return refused
 }
 
-// Notice is how long the kernel may take to see that the other side is gone.
+// Notice returns how long DRBD may take to detect that the peer is gone, according to its ping settings.
 func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, err error) {
 	live, err := t.settings(ctx, resource)
 	if err != nil {

@@ -15,16 +15,16 @@ import (
 	"systole/resources"
 )
 
-// This file says why a mirror that runs would not survive a failover. Each change of a warning is a write to the cluster, so no
-// warning has a figure or one of the states that a connection passes through.
+// This file warns of a running mirror that would not survive a failover. Each change of a warning is written to the
+// CIB, so no warning contains a number that varies, or a transient connection state.
 
 // manual is the page with the repairs.
 const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
 
-// reviewWithin bounds the look at the settings, which must never make a monitor time out.
+// reviewTimeout bounds the check of the settings, which must never make a monitor time out.
 const reviewWithin = 10 * time.Second
 
-// warning returns the gravest one, or nil. A probe only finds out the role: its result would stay on record.
+// warning returns the most serious warning, or nil. A probe reports only suspended I/O, since its result stays on record.
 func (m mirror) warning(ctx context.Context, s State) error {
 	if s.Promoted() && slices.Contains(s.Suspended, "user") {
 		return ocferr.Lastingf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
@@ -174,7 +174,7 @@ func (m mirror) startable(ctx context.Context) (settings, error) {
 	return file, nil
 }
 
-// clusterFences tells whether the cluster is known to have fencing.
+// clusterFences reports whether the cluster is known to have fencing.
 func (m mirror) clusterFences(ctx context.Context) bool {
 	if m.cfg.Fencing == nil {
 		return false

@@ -11,10 +11,9 @@ import (
 	"systole/resources"
 )
 
-// Watch implements resources.Watcher: the executor calls it between two monitors. It returns true as soon as DRBD
-// reports a change, such as a lost connection, or the cluster proves that a primary's peer is off. The executor then runs
-// a monitor at once. Watch itself must never change DRBD. From the state that DRBD reports first, it only updates the promotion
-// score and tells that the mirror is whole: what changed since the last monitor is in no later report.
+// Watch implements resources.Watcher. It returns true as soon as DRBD reports a change, such as a lost connection, or
+// the cluster proves that a primary's peer is off. It must never change DRBD. It also updates the promotion score and
+// calls Config.Whole for the initial state, because no event would report a change since the last monitor.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	defer func() {
 		if !noticed { // without events, wait: the regular monitors still run
@@ -66,7 +65,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	return <-peerDead || changed
 }
 
-// awaitChange returns false if DRBD's events end without one.
+// awaitChange returns true at DRBD's next event other than the call of a handler, and false if the events end first.
 func awaitChange(lines *bufio.Scanner) bool {
 	for lines.Scan() {
 		if f := strings.Fields(lines.Text()); len(f) > 1 && f[1] != "helper" {

@@ -1,9 +1,7 @@
-// Package dummy is the agents ocf:systole:Dummy, Stateful and Delay: resources
-// that do nothing but remember that they run. They are for tests, examples and
-// simulations.
+// Package dummy has the agents ocf:systole:Dummy, Stateful and Delay, which only record that they run. They are for
+// tests, examples and simulations.
 //
-// What runs is in a state file for each instance (or in memory, for virtual
-// nodes), so it outlives the daemon and not a boot.
+// Each instance has a state file, which survives a restart of the daemon but not a boot. Virtual nodes keep it in memory.
 package dummy
 
 import (
@@ -32,14 +30,14 @@ type Config struct {
 	Score func(ctx context.Context, op resources.Op, score int) error
 }
 
-// Agent is one of the three. It is safe for concurrent use.
+// Agent is Dummy, Stateful or Delay. It is safe for concurrent use.
 type Agent struct {
 	cfg    Config
 	meta   *resources.Metadata
 	states states
 }
 
-// New makes the agent of a type: "Dummy", "Stateful" or "Delay".
+// New returns the agent of a type: "Dummy", "Stateful" or "Delay".
 func New(typ string, cfg Config) *Agent {
 	for _, m := range all {
 		if m.Name == typ {
@@ -61,7 +59,7 @@ type states interface {
 	set(name, state string) error
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return a.meta.XML(), nil }
 
 const (

@@ -1,9 +1,7 @@
-// Package fence runs fence agents (/usr/sbin/fence_*): one use of one device by
-// the standard-input protocol of the fence agent API, and devices as resources
-// of class stonith.
+// Package fence runs fence agents (/usr/sbin/fence_*) through the standard-input protocol of the fence agent API, both
+// for a single call ([Agent.Use]) and as resources of class stonith ([Agent.Execute]).
 //
-// Which device fences whom, in what order, with what delays and retries is
-// decided in crm/control/fencing.
+// Package crm/control/fencing decides which device fences whom, in what order, and with what delays and retries.
 package fence
 
 import (
@@ -45,8 +43,8 @@ type Call struct {
 	Params map[string]string
 	// Action: on, off, reboot, status, monitor, list, list-status, validate-all or metadata.
 	Action string
-	// Target is the node and Port what the device calls it; empty where the
-	// action has none. NodeID may be empty.
+	// Target is the node, and Port its name on the device. Both are empty for an action without a target. NodeID may be
+	// empty.
 	Target, Port, NodeID string
 	// Boot is the newest known boot of the target. Only sbd needs it.
 	Boot uint64
@@ -60,7 +58,7 @@ type Agent struct {
 	typ  string
 	path string
 
-	mu   sync.Mutex // guards meta: a leaf cache, since asking costs a Python start
+	mu   sync.Mutex // guards meta and doc, which are cached because each query starts Python
 	meta *resources.Metadata
 	doc  []byte
 
@@ -96,7 +94,7 @@ func (c Config) Types() (types []string) {
 	return types
 }
 
-// MetaData is the agent's document.
+// MetaData returns the agent's metadata in XML.
 func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 	_, doc, err := a.metadata(ctx)
 	return doc, err
@@ -125,7 +123,7 @@ func (a *Agent) metadata(ctx context.Context) (*resources.Metadata, []byte, erro
 	return meta, exit.Stdout, nil
 }
 
-// environment of fence agents; everything they need is on standard input.
+// environment is that of fence agents. They get their parameters on standard input.
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
 func (a *Agent) exec(ctx context.Context, input string, urgent bool) (process.Exit, error) {
@@ -139,9 +137,8 @@ func (a *Agent) exec(ctx context.Context, input string, urgent bool) (process.Ex
 	return exit, err
 }
 
-// Use uses the device once. Only Code OK with StatusDone is success; for status
-// Code 2 says that the target is off. Reboot with a device that has no such
-// action is off and then on; once off has succeeded the target counts as fenced.
+// Use calls the device once. Only Code OK with StatusDone is success; for status, Code 2 means that the target is off.
+// If the device has no reboot action, it gets off and then on, and the target counts as fenced once off has succeeded.
 func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 	if a.typ == resources.FenceSBD && c.Target != "" {
 		return bySBD(ctx, sbd.Machine{Run: sbd.Installed}, c)
@@ -168,7 +165,7 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 	return res
 }
 
-// word is what the device calls an action (pcmk_off_action and its kin).
+// actionName returns the device's name for an action, which pcmk_off_action and the like can change.
 func word(params map[string]string, action string) string {
 	return cmp.Or(params["pcmk_"+action+"_action"], action)
 }
@@ -245,8 +242,7 @@ func failure(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// Input is what the agent reads: one "name=value" a line. Names the cluster
-// keeps for itself are left out.
+// Input returns the agent's standard input: one "name=value" per line, without the parameters that only the cluster uses.
 func Input(meta *resources.Metadata, c Call) (string, error) {
 	var b strings.Builder
 	var errs []error
@@ -292,15 +288,14 @@ func hostArgument(meta *resources.Metadata, params map[string]string) string {
 	return ""
 }
 
-// kept tells the parameters that are the cluster's, not the device's.
+// isClusterParam reports whether a parameter is for the cluster, and not for the device.
 func kept(name string) bool {
 	return strings.HasPrefix(name, "pcmk_") || strings.HasPrefix(name, "CRM_meta_") ||
 		name == "provides" || name == "stonith-timeout" || name == "crm_feature_set"
 }
 
-// Execute runs the device as a resource: a start asks the device whether it
-// works, as every monitor does; a stop only forgets it. A probe asks nothing of
-// the device: it tells whether the device was started here since the boot.
+// Execute runs the device as a resource. A start and each recurring monitor check that the device works. A stop only
+// removes the marker of the start, and a probe only reads that marker.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	marker := filepath.Join(a.cfg.run(), "stonith-"+strings.ReplaceAll(cmp.Or(op.Instance, op.Resource), "/", "_"))
 	switch op.Action {

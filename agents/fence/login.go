@@ -14,8 +14,8 @@ import (
 	"systole/resources"
 )
 
-// This file keeps checks and fencing attempts from locking a device's account. vCenter, for one, locks it after five failed logins in three minutes, and
-// agents print the same error for a wrong password as for a device that is down.
+// This file rate-limits failed logins, so that checks and fencing attempts do not lock a device's account. vCenter, for
+// one, locks it after five failures in three minutes, and agents print the same error for a device that is down.
 
 // Check says why a device is used. The zero value is a user's order, and is never held back.
 type Check uint8
@@ -36,7 +36,8 @@ const (
 	// A node's checks fail at most twice within lockWindow, so a pair stays below five.
 	lockWindow     = 200 * time.Second
 	longestBackOff = 4 * lockWindow
-	// A fencing also uses up the share of its target, and spreads its tries, because the device may only be restarting.
+	// A fencing may also use the two failures that its target would have. It spreads its tries, as the device may only
+	// be restarting.
 	fencingTries      = 4
 	firstFencingPause = 15 * time.Second
 	laterFencingPause = lockWindow / fencingTries
@@ -47,14 +48,14 @@ type login struct {
 	turn chan struct{} // holds a token while a check is running
 
 	mu          sync.Mutex
-	worked      time.Time
-	failures    int                     // since then
-	failed      [fencingTries]time.Time // the newest first
-	failure     resources.Result
-	failedCheck Check
+	worked      time.Time               // the time of the last success
+	failures    int                     // the number of failures since then
+	failed      [fencingTries]time.Time // the times of the last failures, newest first
+	failure     resources.Result        // the result of the last failure
+	failedCheck Check                   // and the kind of call that had it
 }
 
-// loginKey changes with everything that may repair a login.
+// loginKey is a hash of all settings that affect a login, so that a corrected setting is tried at once.
 type loginKey [sha256.Size]byte
 
 // connectionParams say, beside loginParams, where and how an agent logs in.
@@ -64,7 +65,7 @@ var connectionParams = lazily(`^(ip|ipaddr|ipport|target|cipher|lanplus|auth|pri
 // loginFiles are the parameters that name a file with credentials.
 var loginFiles = []string{"identity_file", "password_script", "passwd_script"}
 
-// keyOf returns false for a device without credentials.
+// keyOf returns the loginKey of a device. logsIn is false if the device has no credentials.
 func keyOf(params map[string]string) (_ loginKey, logsIn bool) {
 	parts := map[string]string{}
 	for name, value := range params {
@@ -84,7 +85,7 @@ func keyOf(params map[string]string) (_ loginKey, logsIn bool) {
 	return sha256.Sum256(fmt.Appendf(nil, "%q", parts)), logsIn
 }
 
-// loginOf returns nil for a device without credentials.
+// loginOf returns the state of a device's login; nil for a device without credentials.
 func (a *Agent) loginOf(params map[string]string) *login {
 	key, logsIn := keyOf(params)
 	if !logsIn {
@@ -94,7 +95,7 @@ func (a *Agent) loginOf(params map[string]string) *login {
 	return l.(*login)
 }
 
-// sparingly runs the agent, unless the call is a check whose answer another check of the same login has given.
+// rateLimited calls run, unless a concurrent check of the same login has just succeeded, or the login is backing off.
 func (a *Agent) sparingly(ctx context.Context, meta *resources.Metadata, c Call, run func() resources.Result) resources.Result {
 	l := a.loginOf(c.Params)
 	if l == nil || c.Action == "validate-all" {
@@ -132,14 +133,14 @@ var (
 	aboutALogin = lazily(`(?i)log ?in|authenticat|unauthori|password|denied`)
 )
 
-// mayBeRefusal says whether the device may have counted a failure as a wrong password.
+// mayBeRefusal reports whether the device may have counted a failure as a wrong password.
 func mayBeRefusal(meta *resources.Metadata, res resources.Result) bool {
 	loggedIn := meta.Offers("list") && unknownPlug().MatchString(res.Output) // a BMC's agent prints the same for a wrong password
 	ran := res.Code == resources.ErrGeneric && res.Status != resources.StatusError
 	return ran && !loggedIn && !unreachable().MatchString(res.Output)
 }
 
-// answer returns the result of a check that need not or must not log in.
+// cachedResult returns the result for a check that need not or must not log in. known is false if it has to.
 func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Result, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +153,8 @@ func (l *login) answer(c Call, asked time.Time, crowded bool) (_ resources.Resul
 	return resources.Result{Code: resources.ErrGeneric, Reason: reason}, time.Now().Before(next)
 }
 
-// nextTry needs the lock. crowded says that more than two nodes share the account's patience.
+// nextTry returns the earliest time for the next login. crowded means that more than two nodes share the account. l.mu
+// must be held.
 func (l *login) nextTry(c Check, crowded bool) time.Time {
 	// Polling happens during network faults, so its failure must not fail the next monitor.
 	looksRefused := l.failedCheck != Polling && aboutALogin().MatchString(l.failure.Output)
@@ -167,7 +169,7 @@ func (l *login) nextTry(c Check, crowded bool) time.Time {
 	return l.failed[1].Add(lockWindow)
 }
 
-// nextFencing needs the lock. Checks alone never use up the tries, so a fencing's first login is not delayed.
+// nextFencing is nextTry for a fencing. Checks alone never use up the tries, so a fencing's first login is not delayed.
 func (l *login) nextFencing() time.Time {
 	var pause time.Duration
 	switch {

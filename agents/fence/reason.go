@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// This file tells the administrator why an agent has failed, and what to check.
+// This file extracts from an agent's output why it has failed, and advises the administrator what to check.
 
 var (
 	// errorLine is an error as the agents log it: "2026-01-01 00:00:00,000 ERROR: text" or "ERROR:root:text".
@@ -67,7 +67,7 @@ func loginSettings(meta *resources.Metadata, params map[string]string) (names []
 	return names
 }
 
-// advice is what to check when a device gives no answer. Agents do not tell a refused login from a device that is out of reach.
+// advice returns what to check when a device gives no answer. Agents report a refused login like an unreachable device.
 func advice(login []string) string {
 	text := "; check that the device has power and can be reached"
 	if login != nil {

@@ -9,7 +9,8 @@ import (
 	"systole/resources"
 )
 
-// This file replaces those actions of fence_sbd whose success would prove nothing (sbd/DESIGN.md).
+// This file replaces the actions of fence_sbd that have a target, because their success would not prove a fencing
+// (sbd/DESIGN.md).
 
 // bySBD carries out a call that has a target. A successful status prints how long a fencing takes.
 func bySBD(ctx context.Context, m sbd.Machine, c Call) (res resources.Result) {

@@ -15,27 +15,27 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// This file finds servers that work on the local files beneath a mount point. Once something is mounted there, each file that
-// such a server opens by its path is on the other file system, and it damages that.
+// This file finds servers that use the local files hidden beneath a mount point. Once something is mounted there, each
+// file that such a server opens by its path is on the mounted file system, which the server would damage.
 
-// Servers says which processes count. All others, such as an administrator's shell, are left alone.
+// Servers selects the processes to search. All others, such as an administrator's shell, are left alone.
 type Servers struct {
 	Units []string
-	// Program is asked about every process of the machine. Without it, only those of the units are read.
+	// Program reports whether a process name is a server's. If it is nil, only the processes of the systemd Units are read.
 	Program func(name string) bool
 }
 
 // Beneath is what [LookBeneath] has found.
 type Beneath struct {
-	Mounted bool
+	Mounted bool // something is mounted on the directory
 	found   []proc.Process
 }
 
 // resolveWithin bounds the lookup of a path, which may hang in a file system whose server is gone.
 const resolveWithin = 2 * time.Second
 
-// LookBeneath looks for servers beneath a directory, whether or not something is mounted on it. After an error, there
-// may be some.
+// LookBeneath finds the servers that use local files below dir, whether or not something is mounted on it. After an
+// error, the caller must assume that there may be some.
 func LookBeneath(ctx context.Context, dir string, servers Servers) (b Beneath, err error) {
 	table, err := mounts.Read()
 	if err != nil {
@@ -65,7 +65,7 @@ func resolve(ctx context.Context, dir string) (string, error) {
 	})
 }
 
-// unlessDone leaves a look behind if it hangs in the kernel.
+// unlessDone returns the result of query, or ctx's error if that comes first. A query that hangs in the kernel is abandoned.
 func unlessDone[T any](ctx context.Context, look func() T) (found T, err error) {
 	answer := make(chan T, 1)
 	go func() { answer <- look() }()
@@ -77,7 +77,7 @@ func unlessDone[T any](ctx context.Context, look func() T) (found T, err error) 
 	}
 }
 
-// beneath reads no further process once ctx has ended.
+// beneath returns the servers that use the files beneath dir, with all other processes of their units; nil if ctx ends.
 func (s Servers) beneath(ctx context.Context, table mounts.Table, dir string) []proc.Process {
 	units, _ := proc.Systemd()
 	var whole []string // the rest of a unit would shut down in good order, and write

@@ -23,7 +23,7 @@ import (
 
 // This file runs all system calls that touch a file system or a device. They can hang while a server or a cable is
 // missing, and then not even the signal KILL ends the process. So the agent's actions never make such calls themselves:
-// they call try, which starts this program again as a child. If the child hangs, try leaves it behind and
+// they call inChild, which starts this program again as a child. If the child hangs, inChild leaves it behind and
 // returns errHangs.
 
 // ChildName is the value of the environment variable SYSTOLE_CHILD for the child.
@@ -32,7 +32,7 @@ const ChildName = "filesystem"
 // unknownError is the child's exit status for an error that is not an errno.
 const unknownError = 255
 
-// try lets a child do one thing; see work for the possible ones. If a system call failed, the error is its errno.
+// inChild runs one of the verbs of work in a child process, and returns its output. A failed system call gives its errno.
 func (a *Agent) try(ctx context.Context, args ...string) (string, error) {
 	exit, err := process.Run(ctx, process.Command{Path: a.cfg.Self, Args: args, Env: []string{"SYSTOLE_CHILD=" + ChildName}})
 	switch {

@@ -13,24 +13,24 @@ import (
 // config is one mount as configured.
 type config struct {
 	device  string // as configured
-	dir     string // clean
+	dir     string // the mount point, cleaned
 	real    bool   // dir is known to have no symbolic link in it
 	fstype  string
 	options []string
-	prefix  string
-	fsck    string
-	fast    bool
-	force   bool
-	clones  bool
+	prefix  string // statusfile_prefix
+	fsck    string // run_fsck: "auto", "force" or "no"
+	fast    bool   // fast_stop
+	force   bool   // force_unmount
+	clones  bool   // force_clones
 }
 
-// kind is what a file system lives on; it decides what may be done with it.
+// kind is the type of storage behind a file system. It decides where it may be mounted, and how it may be unmounted.
 type kind int
 
 const (
-	onBlock   kind = iota // one node at a time, or it is destroyed
+	onBlock   kind = iota // a block device that is destroyed if two nodes mount it
 	onCluster             // a block device many nodes may have mounted
-	onNetwork             // a server guards it; it may hang
+	onNetwork             // a file server, which protects the data but may hang
 	onMemory              // no device
 	onTree                // a bind mount
 )
@@ -52,8 +52,7 @@ func (c config) kind() kind {
 
 func (c config) has(option string) bool { return slices.Contains(c.options, option) }
 
-// unjournaled are checked before a mount unless run_fsck says otherwise: the
-// others repair themselves while they are mounted.
+// unjournaled are the types that get an fsck before each mount by default. The others replay their journal when mounted.
 var unjournaled = []string{"ext2", "vfat", "msdos", "exfat", "minix", "hfs"}
 
 func (c config) checked() bool {
@@ -69,10 +68,10 @@ func (c config) checked() bool {
 // readOnlyTypes cannot be written.
 var readOnlyTypes = []string{"iso9660", "squashfs", "erofs", "cramfs", "romfs"}
 
-// writable tells whether the mount is meant to be written.
+// writable reports whether the mount is meant to be written.
 func (c config) writable() bool { return !c.has("ro") && !slices.Contains(readOnlyTypes, c.fstype) }
 
-// read checks the parameters. It does not look at the machine.
+// read parses and validates the parameters. It does no I/O.
 func read(params map[string]string) (config, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
@@ -126,7 +125,7 @@ func read(params map[string]string) (config, error) {
 	return c, errors.Join(errs...)
 }
 
-// tag is a device named by what is written on it, in the form NAME=value.
+// tag returns the device as NAME=value, and whether it is given by such a tag: UUID, LABEL, PARTUUID or PARTLABEL.
 func (c config) tag() (string, bool) {
 	for short, name := range map[string]string{"-U": "UUID", "-L": "LABEL"} {
 		if value, ok := strings.CutPrefix(c.device, short); ok && strings.TrimSpace(value) != "" {
@@ -146,12 +145,12 @@ func (c config) statusFile(op resources.Op) string {
 	return filepath.Join(c.dir, c.prefix+strings.ReplaceAll(name, "/", "_"))
 }
 
-// sharedByClone says whether several nodes would write to the device.
+// sharedByClone reports whether several nodes would write to the device.
 func (c config) sharedByClone(op resources.Op) bool {
 	return op.Meta["clone"] != "" && op.Meta["clone_max"] != "1" && c.writable() && !c.clones
 }
 
-// allowed refuses a clone of what must be mounted once only.
+// checkClone fails for a clone that would mount a local file system read-write on several nodes.
 func (c config) allowed(op resources.Op) error {
 	if c.kind() != onBlock || !c.sharedByClone(op) {
 		return nil

@@ -15,13 +15,13 @@ import (
 	"systole/agents/process"
 )
 
-// device is a device as the machine has it.
+// device is the configured device, as found on this node.
 type device struct {
 	path string
 	dev  string // "major:minor"; "" for a file no loop device has
 }
 
-// errNoDevice: there is no such device on this node.
+// errNoDevice means that the configured device does not exist on this node.
 var errNoDevice = errors.New("no such device on this node")
 
 // find looks for the configured device.
@@ -51,8 +51,7 @@ func (c config) find(ctx context.Context) (device, error) {
 	return device{real, number(real)}, nil
 }
 
-// tagged is the device with a tag: udev's link if there is one, else what
-// findfs finds by reading the devices.
+// findByTag returns the path of the device with a tag: udev's link if there is one, or else the result of findfs.
 func tagged(ctx context.Context, tag string) (string, error) {
 	name, value, _ := strings.Cut(tag, "=")
 	link := filepath.Join("/dev/disk/by-"+strings.ToLower(name), udevEscape(strings.Trim(value, `"`)))
@@ -70,7 +69,7 @@ func tagged(ctx context.Context, tag string) (string, error) {
 	return path, nil
 }
 
-// hasTag says whether a device has the configured UUID or label. A snapshot has it too, and may have taken over udev's link.
+// hasTag reports whether a device has the configured UUID or label. A snapshot has it too, and may have taken over udev's link.
 func (c config) hasTag(ctx context.Context, path string) (bool, error) {
 	tag, ok := c.tag()
 	if !ok || number(path) == "" {
@@ -96,7 +95,7 @@ func udevEscape(s string) string {
 	return b.String()
 }
 
-// number is a device's "major:minor", "" if path is not a device.
+// deviceNumber returns a block device's "major:minor"; "" if path is not one.
 func number(path string) string {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {

@@ -63,7 +63,7 @@ func (a *Agent) repair(ctx context.Context, device string) {
 		"device", device, "rc", exit.Code, "reason", exit.Text(), "err", err)
 }
 
-// recordedErrors reads the kernel's counter, which e2fsck resets. A bind mount leaves that to its file system.
+// recordedErrors warns if the kernel has counted errors in an ext file system since the last e2fsck. It skips bind mounts.
 func (c config) recordedErrors(m mounts.Mount, resource string) error {
 	if c.kind() != onBlock || !strings.HasPrefix(m.Type, "ext") {
 		return nil

@@ -1,12 +1,9 @@
-// Package filesystem is the agent ocf:systole:Filesystem: a file system mounted
-// while it runs.
+// Package filesystem is the agent ocf:systole:Filesystem, which keeps a file system mounted.
 //
-// The table of mounts is the only state, so everything is idempotent, adopts what
-// is mounted and survives a restart of the daemon. What touches a file system or
-// a device is done in a child process, which can be left behind when it hangs;
-// nothing else ever blocks. It unmounts only the configured mount and what is mounted on it, never says stopped while
-// the file system is mounted anywhere in this kernel it can see, and lets go of
-// one lazily only when a server, not this kernel, guards the data.
+// The mount table is the only state, so every action is idempotent and adopts an existing mount. Calls that may hang in
+// a file system or device run in a child process, which can be abandoned (child.go). The agent unmounts only the
+// configured mount and those on top of it. It never reports a local file system as stopped while it finds it mounted
+// anywhere in this kernel, and unmounts only network file systems lazily.
 package filesystem
 
 import (
@@ -42,7 +39,7 @@ type Agent struct {
 	gauges gauges
 }
 
-// New makes the agent.
+// New returns the agent.
 func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -51,7 +48,7 @@ func New(cfg Config) *Agent {
 	return &Agent{cfg: cfg}
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (*Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // Execute runs one operation.
@@ -138,10 +135,10 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	return a.mount(ctx, c, source, hint)
 }
 
-// deviceWithin is how long udev may take to name a device that the resource before this one has just made.
+// deviceTimeout is how long udev may take to name a device that the preceding resource has just created.
 const deviceWithin = 2 * time.Second
 
-// awaitDevice is validate, with patience for a device that is missing.
+// awaitDevice runs validate, and retries for up to deviceTimeout while the device is missing.
 func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) error {
 	soon, cancel := context.WithTimeout(ctx, deviceWithin)
 	defer cancel()
@@ -154,7 +151,7 @@ func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) erro
 	})
 }
 
-// alone refuses a device that something in this kernel uses.
+// requireUnused fails if anything in this kernel uses the device. Otherwise it returns the flags of its ext superblock.
 func (a *Agent) alone(ctx context.Context, c config, d device) (extFlags, error) {
 	t, err := mounts.Read()
 	if err != nil {
@@ -204,8 +201,8 @@ func check(ctx context.Context, fstype, device string) error {
 	return nil
 }
 
-// mount has mount(8) do it: it knows the helpers and options of all types. It is a
-// process so that it can be ended; one that cannot be is found by unfinished.
+// mount runs mount(8), which knows the helpers and options of all types, and can be killed. It then verifies the
+// result, and undoes a wrong mount. hint is appended to the error if the command fails.
 func (a *Agent) mount(ctx context.Context, c config, source, hint string) error {
 	var args []string
 	if c.kind() != onTree {
@@ -239,13 +236,13 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	return nil
 }
 
-// complaint makes one line of what mount said.
+// mountError turns the output of mount(8) into one line.
 func complaint(text string) string {
 	return cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(text, "dmesg(1) may have more information after failed mount system call.", "")), " "), "the command failed or was killed, and printed nothing")
 }
 
-// sound refuses a mount that came out, or has become, read-only: mount falls back
-// to it on a device that is write-protected, the kernel after errors.
+// checkUsable fails for a withdrawn GFS2, and for a mount that is read-only against its configuration. mount falls back
+// to that on a write-protected device, and the kernel does after errors.
 func (c config) sound(m mounts.Mount) error {
 	if c.kind() != onTree && c.writable() && m.ReadOnly() {
 		return fmt.Errorf("%s on %s is read-only but is configured as read-write: either the device is write-protected, or the kernel found errors in the file system", c.device, c.dir)
@@ -256,8 +253,7 @@ func (c config) sound(m mounts.Mount) error {
 	return nil
 }
 
-// unfinished finds a mount of the directory that an earlier start could not end: it
-// may still succeed, so nothing may be said of it.
+// checkPendingMount fails while a mount command of an earlier start still runs. It may yet succeed, so the state is unknown.
 func (c config) unfinished(ctx context.Context) error {
 	var mounting []int
 	for pid := range process.ScopeOf(ctx).Commands() {
@@ -334,7 +330,7 @@ func (a *Agent) validate(ctx context.Context, c config, op resources.Op) error {
 	return nil
 }
 
-// Watch notices that the file system is not mounted any more, or is covered.
+// Watch implements [resources.Watcher]. It returns true when the file system is unmounted or hidden by another mount.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
 	var p place

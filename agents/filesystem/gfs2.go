@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// This file has what is special about GFS2. One that does not lock across nodes must never be mounted by a clone.
+// This file has the checks for GFS2. One that does not lock across nodes must never be mounted by a clone.
 
 // The superblock (linux/gfs2_ondisk.h, struct gfs2_sb). Its lock protocol is followed by its lock table, "CLUSTER:NAME".
 const (
@@ -43,7 +43,7 @@ func printLocking(device string) error {
 	return nil
 }
 
-// lockable says why a GFS2 must not or cannot be mounted. The kernel would give only an error number.
+// checkLocking returns why a GFS2 must not or cannot be mounted. The kernel would give only an error number.
 func (a *Agent) lockable(ctx context.Context, c config, op resources.Op, device string) error {
 	found, err := a.try(ctx, "locking", device)
 	if err != nil {
@@ -53,7 +53,8 @@ func (a *Agent) lockable(ctx context.Context, c config, op resources.Op, device 
 	return c.locksWith(op, protocol, table, sysText("/sys/kernel/config/dlm/cluster/cluster_name"))
 }
 
-// locksWith judges what the superblock says. cluster is the name that the lock manager has.
+// locksWith checks the superblock's lock protocol and table, or the mount options that override them, against cluster,
+// the lock manager's cluster name.
 func (c config) locksWith(op resources.Op, protocol, table, cluster string) error {
 	for _, option := range c.options {
 		switch name, value, _ := strings.Cut(option, "="); name {
@@ -75,7 +76,7 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 	return nil
 }
 
-// withdrawn says whether a GFS2 has given up after an error. It stays in the table of mounts.
+// withdrawn reports whether a GFS2 has given up after an error. It stays in the table of mounts.
 func withdrawn(m mounts.Mount) bool {
 	dirs, _ := filepath.Glob("/sys/fs/gfs2/*") // the pattern is valid
 	for _, dir := range dirs {

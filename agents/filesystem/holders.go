@@ -12,17 +12,17 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// This file foresees what a stop would run into. It does not touch the mounted file system.
+// This file predicts what would block a stop, or be killed by it. It does not touch the mounted file system.
 
 // Holder is something that uses a mounted file system.
 type Holder struct {
 	// Text is a clause for people: "it is also mounted on /mnt".
 	Text string
-	// Blocks says that a stop would fail. Otherwise it would end the process.
+	// Blocks means that a stop would fail. Otherwise it would end the process.
 	Blocks bool
 	// PIDs are the processes with which the holder would go away; none for the kernel.
 	PIDs []int
-	// Container says that they have a process namespace of their own.
+	// Container means that they have a process namespace of their own.
 	Container bool
 }
 
@@ -65,7 +65,7 @@ func Holders(ctx context.Context, params map[string]string, first []string) ([]H
 	return all, err
 }
 
-// otherMounts are those that [Agent.released] would find.
+// otherMounts lists the other mounts of the device, which would make [Agent.checkReleased] fail.
 func otherMounts(t mounts.Table, dev string, unmounted []mounts.Mount) (all []Holder) {
 	here, elsewhere := t.Remains(dev, unmounted)
 	for _, m := range here {
@@ -80,7 +80,7 @@ func otherMounts(t mounts.Table, dev string, unmounted []mounts.Mount) (all []Ho
 	return all
 }
 
-// overlays keep a file system alive after its unmount, if they have a layer on it.
+// overlays lists the overlay mounts with a layer below dir, which keep the file system in use after its unmount.
 func overlays(t mounts.Table, dir string, unmounted []mounts.Mount) (all []Holder) {
 	namesLayer := func(option string) bool {
 		_, layers, _ := strings.Cut(option, "=")

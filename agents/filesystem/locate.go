@@ -12,22 +12,22 @@ import (
 	"systole/agents/internal/mounts"
 )
 
-// state says what has become of the configured mount. The greatest among the mounts of the directory counts.
+// state is the state of the configured mount. If the directory has several mounts, the greatest value counts.
 type state int
 
 const (
-	absent   state = iota
-	stranger       // it is not mounted, and something else is
-	buried         // it is mounted, under a mount on a directory above: nothing here can reach it
-	astray         // it is mounted and can be unmounted, but the directory shows other files than it should
-	seen           // it is what the directory shows
+	absent   state = iota // nothing is mounted on the directory
+	stranger              // it is not mounted, but something else is
+	buried                // it is mounted, but unreachable under a later mount on a directory above
+	astray                // it is mounted and can be unmounted, but the directory shows other files
+	seen                  // it is mounted, and is what the directory shows
 )
 
-// place is the configured mount, if there is one.
+// location is the result of the search for the configured mount.
 type place struct {
 	mounts.Mount
 	state state
-	why   string // it is not seen
+	why   string // a description, unless the state is visible
 }
 
 // locate finds the configured mount, and makes c.dir a real path.
@@ -78,7 +78,7 @@ func (c config) isExport(m mounts.Mount) bool {
 // resolveCached is RESOLVE_CACHED of openat2(2), since Linux 5.12: the call fails rather than ask a file system, so it cannot hang.
 const resolveCached = 0x20
 
-// knownReal tells whether the kernel has it in memory that a path exists and has no symbolic link. That saves a failover one process.
+// knownReal reports whether the kernel has it in memory that a path exists and has no symbolic link. That saves a failover one process.
 func knownReal(path string) bool {
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS | resolveCached})
 	if err == nil {
@@ -87,7 +87,7 @@ func knownReal(path string) bool {
 	return err == nil
 }
 
-// judge says what one mount with the directory's path is to the resource.
+// classify returns the state of m, one of the mounts on the configured directory.
 func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (place, error) {
 	top, _ := t.At(c.dir)
 	is, err := a.identify(ctx, c, t, m, m.ID == top.ID)
@@ -107,8 +107,9 @@ func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mo
 	return place{Mount: m, state: seen}, nil
 }
 
-// identify tells the configured mount (seen) from a stranger, and from a bind mount whose source has been covered (astray). Where
-// that cannot be known, the mount on top counts as the configured one: a mount must not be forgotten.
+// identify returns visible if m is the configured mount, foreign if it is not, and shadowed for a bind mount whose
+// source has since been covered. If that cannot be decided, the mount on top counts as the configured one, so that none
+// is forgotten.
 func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts.Mount, onTop bool) (state, error) {
 	var mine bool
 	switch c.kind() {

@@ -14,18 +14,18 @@ import (
 // This file warns of a file system that fills up. It never fails a monitor.
 
 const (
-	// gaugeEvery spares most monitors a child process, while there is room.
+	// measureInterval saves most monitors a child process, as long as there is enough free space.
 	gaugeEvery  = time.Minute
 	gaugeWithin = 2 * time.Second
 )
 
-// gauged are the types that know their free space without asking another machine.
+// localTypes are the file system types that know their free space without asking another machine.
 var gauged = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs"}
 
-// counted are those that answer statfs from counters in memory, even if their disk hangs.
+// inMemoryStatfs are the types that answer statfs from counters in memory, even if their disk hangs.
 var counted = []string{"ext2", "ext3", "ext4", "tmpfs"}
 
-// gauges has the last reading of each mount point.
+// spaceCache has the last reading of each mount point.
 type gauges struct {
 	mu   sync.Mutex
 	last *map[string]reading // a pointer, because Agent was released as a comparable type
@@ -69,7 +69,7 @@ func (a *Agent) checkSpace(ctx context.Context, t mounts.Table, m mounts.Mount) 
 	return r.shortage.Warning(origin(t, m))
 }
 
-// isBelowLocal says whether the path to a mount point leads only through local file systems, so that its lookup cannot hang.
+// isBelowLocal reports whether the path to a mount point leads only through local file systems, so that its lookup cannot hang.
 func isBelowLocal(t mounts.Table, m mounts.Mount) bool {
 	return !slices.ContainsFunc(t, func(above mounts.Mount) bool {
 		isLocal := slices.Contains(gauged, above.Type) || above.Type == "overlay" || above.Type == "rootfs"
@@ -77,7 +77,7 @@ func isBelowLocal(t mounts.Table, m mounts.Mount) bool {
 	})
 }
 
-// origin is where the whole file system is mounted. Its bind mounts thus give one warning in the same words.
+// origin returns the mount point of the whole file system, so that all its bind mounts give the same warning.
 func origin(t mounts.Table, m mounts.Mount) string {
 	for _, whole := range t {
 		if whole.Dev == m.Dev && whole.Root == "/" {
@@ -87,6 +87,7 @@ func origin(t mounts.Table, m mounts.Mount) string {
 	return m.Point
 }
 
+// measure reads the free space in a child process. A shortage is not cached, and an error keeps the last result.
 func (a *Agent) gauge(ctx context.Context, dir string, last reading) reading {
 	within := gaugeWithin
 	if end, bounded := ctx.Deadline(); bounded {

@@ -16,7 +16,7 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// stop unmounts what is configured and makes sure that it has gone.
+// stop unmounts the configured file system, and verifies that the kernel has released it.
 func (a *Agent) stop(ctx context.Context, c config) error {
 	if _, err := a.locate(ctx, &c); err != nil { // a start gives mount the real path
 		return err
@@ -32,7 +32,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 			return err
 		case p.state == buried:
 			return fmt.Errorf("%s; unmount that first", p.why)
-		case p.state == absent, p.state == stranger: // a stranger's mount is not ours to end
+		case p.state == absent, p.state == stranger: // somebody else's mount is left alone
 			if c.kind() == onBlock {
 				return a.released(ctx, c, unmounted)
 			}
@@ -45,9 +45,8 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	}
 }
 
-// released makes sure that nothing in this kernel has the file system: it lives on in
-// a bind mount, under an overlay, in another namespace or, which is looked for only when it was unmounted
-// just now, in an open file after a lazy unmount.
+// checkReleased fails if the file system is still in use in this kernel: through a bind mount, an overlay or another
+// namespace. If this stop has unmounted it, it also waits for open files that a lazy unmount has left.
 func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	d, err := c.find(ctx)
 	if errors.Is(err, errNoDevice) {
@@ -81,9 +80,9 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	for ; ; wasBusy = true {
 		_, err = a.try(ctx, "claim", d.path)
 		_, refused := errors.AsType[unix.Errno](err)
-		unanswered := err != nil && !refused // as when the stop's time ends during the question
+		unanswered := err != nil && !refused // as when the stop times out during the call
 		if busy := errors.Is(err, unix.EBUSY) || wasBusy && unanswered; !busy {
-			return nil // free; or not to be opened at all, which a mounted one can be
+			return nil // it is free, or cannot be opened at all, which a mounted one can
 		}
 		select {
 		case <-ctx.Done():
@@ -93,30 +92,30 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 	}
 }
 
-// releasePoll is between two looks; the last reference mostly goes within milliseconds.
+// releasePoll is the pause between two checks. The last reference to a device is usually dropped within milliseconds.
 const releasePoll = 50 * time.Millisecond
 
-// ladder is how far an unmount goes, and when.
+// escalation is the schedule of an unmount: which measures it may take against a busy mount, and from when on.
 type ladder struct {
 	agent  *Agent
 	dir    string
-	end    bool // processes in the way may be ended
-	lazy   bool // a server guards the data: the kernel may forget the mount
-	kill   time.Time
-	force  time.Time // a server that does not answer by then is given up
-	giveUp time.Time
-	last   time.Time // no search puts off giveUp beyond this
+	end    bool      // processes in the way may be ended
+	lazy   bool      // a network file system, which may be unmounted lazily
+	kill   time.Time // when SIGKILL replaces SIGTERM
+	force  time.Time // when the unmount of a network file system is forced
+	giveUp time.Time // when the stop fails
+	last   time.Time // the latest time to which a slow search may postpone kill and giveUp
 }
 
-// Times of the ladder. Without fast_stop they are shares of the stop's timeout.
+// The times of an escalation. Without fast_stop, fractions of the stop's timeout apply instead of the first two.
 const (
 	fastGrace  = time.Second     // between TERM and KILL
 	fastGiveUp = 5 * time.Second // from the beginning
 	longest    = 30 * time.Second
 	forceGrace = time.Second // for MNT_FORCE, which may hang too
-	// busyPoll is between two tries when nobody is seen that could be waited for.
+	// busyPoll is the pause between two attempts when there is no process to wait for.
 	busyPoll = 200 * time.Millisecond
-	// lastWords is kept of the timeout for the rungs after the last patience.
+	// finalReserve is the part of the timeout that is kept for the last steps, after giveUp.
 	lastWords = 3 * time.Second
 )
 
@@ -140,10 +139,9 @@ func (a *Agent) ladder(ctx context.Context, c config) ladder {
 	return l
 }
 
-// climb unmounts: plainly; then ending the processes in the way, with TERM and
-// then KILL; then, for a network file system only, giving up what its server was
-// asked, and at last lazily. It leaves no rung out because it was slow: before that
-// the whole operation must end. Its error names who is in the way.
+// run unmounts m. While it is busy, it signals the processes that use it, first with SIGTERM and then with SIGKILL. A
+// network file system is finally forced and detached. A slow step never causes SIGKILL to be skipped, unless ctx ends.
+// The error names the processes that remain.
 func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 	told, killed := map[int]unix.Signal{}, false
 	for {
@@ -166,19 +164,18 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 		if !now.Before(l.kill) {
 			signal, until, killed = unix.SIGKILL, latest(l.giveUp, now.Add(fastGrace)), true
 		}
-		if l.signal(users, signal, told) == 0 { // nobody new: the kernel, or someone we may not touch
+		if l.signal(users, signal, told) == 0 { // no new process: the user is the kernel, or one that is spared
 			until = now.Add(busyPoll)
 		}
 		await(ctx, users, until)
 	}
 }
 
-// users finds the processes in the way. The search may be long on a large machine, so its time is not taken from
-// theirs.
+// users finds the processes that use the mount. The search can be slow, so its time is added to the deadlines.
 func (l *ladder) users(ctx context.Context) []mounts.User {
 	began := time.Now()
 	overdue := !began.Before(l.kill)
-	users, _ := mounts.LikelyUsers(ctx, l.dir) // the ladder ends with ctx too
+	users, _ := mounts.LikelyUsers(ctx, l.dir) // the caller checks ctx too
 	if len(users) == 0 && overdue && !l.lazy && ctx.Err() == nil {
 		users = mounts.Users(l.dir)
 	}
@@ -235,8 +232,8 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// abandon makes the kernel forget a network file system: what was asked of its
-// server fails (MNT_FORCE), and the mount goes now, its last user later (MNT_DETACH).
+// abandon forces the unmount of a network file system: pending requests to its server fail (MNT_FORCE), and if it is
+// still busy, it is detached (MNT_DETACH).
 func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
 	l.agent.cfg.Log.Warn("the file server is not responding, or processes that use the mount will not exit: forcing the unmount", "dev", m.Source, "dir", l.dir)
 	first, cancel := context.WithTimeout(ctx, forceGrace)
@@ -247,8 +244,8 @@ func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
 	return l.unmount(ctx, m, unix.MNT_DETACH)
 }
 
-// signal tells processes to end, each once for each signal, and never this one, those it
-// came from or the first. It returns how many were told.
+// signal sends s to each user that sent does not list with it yet, and returns how many got it. It spares this process,
+// its ancestors and init.
 func (l ladder) signal(users []mounts.User, s unix.Signal, told map[int]unix.Signal) (n int) {
 	spared := ancestors()
 	for _, u := range users {
@@ -282,7 +279,7 @@ func atPrompt(p proc.Process) bool {
 	return !runsScript && slices.Contains([]string{"sh", "ash", "bash", "dash", "csh", "tcsh", "ksh", "mksh", "zsh", "fish"}, p.Name)
 }
 
-// ancestors are this process and those it came from.
+// ancestors returns the pids of this process, its ancestors and init.
 func ancestors() (pids []int) {
 	pids = []int{1}
 	for pid := os.Getpid(); pid > 1 && len(pids) < 64; {
@@ -320,7 +317,7 @@ func await(ctx context.Context, users []mounts.User, until time.Time) {
 // maxNamed bounds the processes an error names.
 const maxNamed = 5
 
-// held is the error that says who is in the way.
+// busyError returns the error for a busy mount, with the processes that use it.
 func (l ladder) held(m mounts.Mount, users []mounts.User) error {
 	if len(users) == 0 {
 		return fmt.Errorf("%s on %s is busy, but no visible process is using it: look for an NFS export, a loop device, a swap file, or a process in another namespace", m.Source, l.dir)

@@ -64,7 +64,7 @@ func (c Config) Types() (names []string) {
 	return names
 }
 
-// MetaData is made from the script's header.
+// MetaData returns OCF metadata that is generated from the script's header.
 func (a *Agent) MetaData(context.Context) ([]byte, error) {
 	text, err := os.ReadFile(a.path)
 	if err != nil {
@@ -107,7 +107,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return a.run(ctx, op)
 }
 
-// restartWithin is when a monitor looks again for a service that is gone. The usual restart of a script sleeps for a second.
+// restartGap is how long a monitor waits before it checks a stopped service again. A script's restart usually sleeps
+// for a second.
 const restartWithin = 1500 * time.Millisecond
 
 func (a *Agent) run(ctx context.Context, op resources.Op) resources.Result {
@@ -140,7 +141,7 @@ func (a *Agent) run(ctx context.Context, op resources.Op) resources.Result {
 	return res
 }
 
-// actionCode: the codes 0 to 7 of start and stop are those of OCF.
+// actionCode converts the exit status of a start or stop. LSB's codes 0 to 7 are those of OCF.
 func actionCode(exit int) resources.Code {
 	if exit < 0 || exit > 7 {
 		return resources.ErrGeneric
@@ -148,8 +149,8 @@ func actionCode(exit int) resources.Code {
 	return resources.Code(exit)
 }
 
-// statusCode: LSB's codes of status. 1 to 3 are ways of not running; 150 and
-// 151 are what Pacemaker's tools use for "not installed" and "no permission".
+// statusCode converts the exit status of "status". 1 to 3 mean not running; 150 and 151 are what Pacemaker's tools use
+// for "not installed" and "no permission".
 func statusCode(exit int) resources.Code {
 	switch exit {
 	case 0:
@@ -165,8 +166,7 @@ func statusCode(exit int) resources.Code {
 	}
 }
 
-// Header is what a script says of itself (LSB Core, "Comment Conventions for
-// Init Scripts").
+// Header is the INIT INFO block of a script (LSB Core, "Comment Conventions for Init Scripts").
 type Header struct {
 	Provides []string
 	Short    string

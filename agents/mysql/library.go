@@ -9,10 +9,10 @@ import (
 	"systole/agents/mysql/internal/seed"
 )
 
-// This file exports what the internal packages contribute to the library. The fields and methods of these types are
-// public too.
+// This file re-exports the parts of the internal packages that belong to the library, with their fields and methods. To
+// "confirm" a transaction means that a replica acknowledges it in semi-synchronous replication.
 
-// Cluster is what the agent says to the other nodes, through the CIB.
+// Cluster gives the agent access to the node attributes in the CIB, through which the instances share their state.
 type Cluster = attrs.Cluster
 
 // Roster is an optional part of a [Cluster]. Without it, a first promotion does not wait for nodes that are offline.
@@ -21,7 +21,7 @@ type Roster = attrs.Roster
 // TableName is a table in a [Request].
 type TableName = rpc.TableName
 
-// Task says what a [Request] is for.
+// Task is the kind of a [Request].
 type Task = rpc.Task
 
 // The tasks for commands. Their answers are JSON.
@@ -68,63 +68,57 @@ type Position = gtid.Position
 // ParsePosition reads MariaDB's list, "0-1-42,1-1-7", or MySQL's set; "" is the beginning.
 func ParsePosition(s string) (p Position, err error) { return gtid.ParsePosition(s) }
 
-// Instance is one server of the clone that was asked and answered.
+// Instance is the replication state that one server of the clone has reported.
 type Instance = lineage.Instance
 
-// Promotion is a row of the table of terms.
+// Promotion is a row of the replicated table systole.term. Each promotion adds one, and begins a new term.
 type Promotion = lineage.Promotion
 
-// Facts are what a promotion is judged by.
+// Facts are the input of [Judge].
 type Facts = lineage.Facts
 
-// Verdict says that an instance may be promoted once it holds Target, which
-// Source (maybe itself) has.
+// Verdict is the result of [Judge]: the instance may be promoted once it has reached Target, fetched from Source.
 type Verdict = lineage.Verdict
 
-// Latest is the newest primary on record.
+// Latest returns the node and note of the newest primary, demoted or not. ok is false if there has been none.
 func Latest(notes map[string]Note) (node string, note Note, ok bool) { return lineage.Latest(notes) }
 
-// Judge decides whether the instance Self may be promoted. Its error says why
-// not, in a sentence for people.
+// Judge decides whether the instance f.Self may be promoted without losing an acknowledged write. The error explains a
+// refusal to the user.
 //
-// The rules, of which DESIGN.md gives the reasons: every instance that counts
-// holds the row of the newest promotion; the source reaches at least as far as
-// all of them; and whatever the newest primary confirmed is on one of them.
-// An instance that has had a filter counts only where loss is accepted, and the others have no proof.
+// Only instances that have the row of the newest promotion count. The source must be at least as far as all of them,
+// and one of them must have every write that the last primary acknowledged. An instance that has had a replication
+// filter counts only if f.Accept is set and the others give no proof. DESIGN.md has the reasons.
 func Judge(f Facts) (Verdict, error) { return lineage.Judge(f) }
 
-// MayCut tells whether an instance that starts may leave out what its log has and
-// its tables have not: it has missed a promotion, and all that was confirmed up to
-// then is proven to be in the history of the last primary.
+// MayCut reports whether a starting instance may discard the transactions in its binary log that are not yet in its
+// tables. It may if it has missed a promotion, and the last primary is proven to have all earlier acknowledged writes.
 func MayCut(node string, notes map[string]Note) bool { return lineage.MayCut(node, notes) }
 
-// DivergedError: an instance has transactions that the primary's history has not.
+// DivergedError reports that an instance has transactions that are not in the primary's history.
 type DivergedError = lineage.DivergedError
 
-// Joins tells whether an instance may follow a primary: its history must be a
-// part of the primary's. Where it left the primary's line, the primary's row of
-// the next term says where that line went on.
+// Joins returns nil if self may replicate from primary, because its history is a prefix of the primary's. Otherwise it
+// returns a [DivergedError].
 func Joins(self, primary Instance) error { return lineage.Joins(self, primary) }
 
-// Sight is what the primary sees when it looks after its members.
+// Sight is the primary's snapshot of its replicas, and the input of [PlanMembers].
 type Sight = lineage.Sight
 
-// Plan is what the primary does next, in this order: if Probe, write something
-// and see it confirmed (give up the plan if it is not); put Note on record;
-// set semi-sync to Wait.
+// Plan is what the primary does next, in this order: if Probe is set, make a test write, and drop the plan unless that
+// is confirmed; store Note; switch semi-synchronous replication to Wait.
 type Plan = lineage.Plan
 
-// PlanMembers decides who may confirm. It keeps two promises: whoever may have
-// confirmed a transaction is on record before it does, and is only taken off
-// when another member is known to hold all, or when the record says that the
-// primary is alone before a commit stops waiting.
+// PlanMembers decides which replicas are members, that is, may confirm transactions. A replica is listed in the note
+// before it confirms anything. It is removed only when another member is known to have every write, or when the note
+// says that the primary is alone before commits stop waiting.
 func PlanMembers(note Note, s Sight) Plan { return lineage.PlanMembers(note, s) }
 
-// Duty is what a replica does about its membership.
+// Duty is the next action that a replica must take about its membership.
 type Duty = lineage.Duty
 
-// The duties: nothing; begin to confirm (the note first); see whether it holds
-// all, and say so; stop confirming and say so.
+// DutyConfirm is to record StateAcking and then begin to confirm. DutyCatchUp is to record StateIn once nothing is
+// missing. DutyResign is to stop confirming and record StateOut.
 const (
 	DutyNone    = lineage.DutyNone
 	DutyConfirm = lineage.DutyConfirm
@@ -132,38 +126,36 @@ const (
 	DutyResign  = lineage.DutyResign
 )
 
-// ReplicaDuty compares what the primary has on record with the replica's own note.
+// ReplicaDuty returns a replica's next action, from the primary's note and its own.
 func ReplicaDuty(node string, primary, own Note) Duty { return lineage.ReplicaDuty(node, primary, own) }
 
-// Note is what one node's agent leaves in the CIB for the others, as a
-// permanent attribute of that node: it outlives the node's death. Only that
-// node's agent writes it.
+// Note is the replication record of one node. It is a permanent node attribute in the CIB, so other nodes can still
+// read it when the node is dead. Only that node's agent writes it.
 type Note = lineage.Note
 
-// Role of the instance that left the note.
+// Role is the role of the instance that wrote a [Note].
 type Role = lineage.Role
 
-// The roles. A demoted primary said good-bye: nothing was written after At.
+// The roles. RoleDemoted is a former primary that ended cleanly: it wrote nothing after Note.At.
 const (
 	RolePrimary = lineage.RolePrimary
 	RoleDemoted = lineage.RoleDemoted
 	RoleReplica = lineage.RoleReplica
 )
 
-// State of a replica as a member.
+// State is how far a replica can be relied on as a member.
 type State = lineage.State
 
-// A replica that is acking may confirm transactions and may lack older ones. Once
-// in, it lacks nothing that was confirmed before, and has lost nothing it confirmed.
-// After out, what it confirmed may be lost, and it confirms no more.
+// With StateAcking, a replica may confirm transactions but may lack older ones. With StateIn, it lacks nothing that was
+// confirmed before, and has lost nothing. With StateOut, it confirms no more, and may have lost what it confirmed.
 const (
 	StateAcking = lineage.StateAcking
 	StateIn     = lineage.StateIn
 	StateOut    = lineage.StateOut
 )
 
-// Member is a replica whose word counts. A leaving one is asked to stop confirming.
+// Member is a replica that the primary allows to confirm transactions. Leaving asks it to stop doing so.
 type Member = lineage.Member
 
-// ParseNote reads what String wrote.
+// ParseNote parses the output of Note.String.
 func ParseNote(s string) (Note, error) { return lineage.ParseNote(s) }

@@ -4,8 +4,8 @@ import (
 	"systole/resources"
 )
 
-// Metadata describes the agent. The names are those of ocf:heartbeat:mysql;
-// binary may also be its mysqld_safe, then the server beside it is run.
+// Metadata describes the agent. The parameter names are those of ocf:heartbeat:mysql. If binary names mysqld_safe, the
+// server in the same directory is run instead.
 var Metadata = resources.Metadata{
 	Name: "mysql", Version: "1.0", API: "1.1",
 	Short: "Manages a MariaDB or MySQL server",

@@ -32,15 +32,15 @@ import (
 type Agent struct {
 	// Cluster is needed by promotable clones only.
 	Cluster Cluster
-	// Log; nil discards.
+	// Log receives the agent's messages; nil discards them.
 	Log *slog.Logger
-	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	// Dir is where monitors cache the results of costly checks until the next boot. With "", nothing is cached.
 	Dir string
-	// Daemon is nil outside of one. Nothing is seeded then.
+	// Daemon is nil if the agent does not run in a daemon. No instance is seeded then.
 	Daemon *Daemon
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // Execute runs one operation.
@@ -52,8 +52,8 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	care := inspect.Checks(s, op, a.Dir)
 	care.Unreadable = err
 	if op.Action == resources.ActionStart {
-		care.Forget()                                                   // the check of a restart costs nothing until a file has changed
-		if err := s.CheckDataDir(ctx, op); err != nil && a.Log != nil { // no refusal: the default directory may have the data by now
+		care.Forget()                                                   // a restart needs no new check until a file has changed
+		if err := s.CheckDataDir(ctx, op); err != nil && a.Log != nil { // only a warning: the default directory may have the data by now
 			a.Log.Warn("mysql overrides the configured data directory", "reason", err)
 		}
 	}
@@ -101,8 +101,8 @@ func (a Agent) diagnosis(s server.Server, op resources.Op) silence.Server {
 	}
 }
 
-// CheckSwitch says why a planned promotion of this node's running replica would fail, or keep clients waiting. It waits for an
-// obstacle to pass until ctx is done, and changes nothing.
+// CheckSwitch returns why a planned promotion of this node's running replica would fail, or keep clients waiting. It
+// retries until there is no such reason or ctx is done, and changes nothing.
 func (a Agent) CheckSwitch(ctx context.Context, op resources.Op) error {
 	s, err := readServer(op)
 	if err != nil {
@@ -111,7 +111,8 @@ func (a Agent) CheckSwitch(ctx context.Context, op resources.Op) error {
 	return retry.Until(ctx, timing.AskAgain, a.operation(s, op).ObstacleToSwitch)
 }
 
-// Watch notices the end of the server, and in a promotable clone what a monitor should see at once, whatever its interval.
+// Watch implements [resources.Watcher]. It returns true when the server exits or, in a promotable clone, replication
+// changes.
 func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	s, err := readServer(op)
 	if err != nil {

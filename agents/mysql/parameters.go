@@ -16,7 +16,7 @@ import (
 
 // This file turns a resource's parameters into a server and an operation.
 
-// readServer works out what is configured.
+// readServer parses and validates the parameters that describe the server.
 func readServer(op resources.Op) (server.Server, error) {
 	v, err := Metadata.Resolve(op.Params)
 	if err != nil {
@@ -47,7 +47,7 @@ func readServer(op resources.Op) (server.Server, error) {
 	return s, err
 }
 
-// operation puts together what a promotable clone's operations need.
+// operation returns the [role.Operation] that runs op on an instance of a promotable clone.
 func (a Agent) operation(s server.Server, op resources.Op) *role.Operation {
 	return role.New(s, a.config(op))
 }

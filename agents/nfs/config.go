@@ -12,20 +12,20 @@ import (
 	"systole/agents/internal/mounts"
 )
 
-// server is one as configured.
+// server is the parsed parameters of an nfsserver resource.
 type server struct {
-	infodir string // "" keeps what is known here
-	ips     []string
+	infodir string       // the recovery directory on shared storage; "" keeps the state on this node
+	ips     []string     // nfs_ip
 	listen  []netip.Addr // nil: all addresses
-	scope   string
+	scope   string       // nfs_server_scope
 	grace   time.Duration
 	lease   time.Duration
 	threads int
-	v3      bool
-	notify  bool
-	wait    bool   // for the notification
-	retry   string // minutes
-	pipes   string
+	v3      bool   // NFS 3 is served too
+	notify  bool   // sm-notify runs after a start
+	wait    bool   // the start waits for sm-notify
+	retry   string // how long sm-notify retries, in minutes
+	pipes   string // the mount point of rpc_pipefs
 }
 
 // Bounds of lease and grace time (Linux, fs/nfsd/nfsctl.c).
@@ -100,7 +100,7 @@ const (
 	maxThreads = 8192 // NFSD_MAXSERVS
 )
 
-// programs are what has to be installed.
+// programs lists the programs that must be installed.
 func (s server) programs() []string {
 	names := []string{"rpc.nfsd", "rpc.mountd", "exportfs"}
 	if s.v3 {
@@ -109,7 +109,7 @@ func (s server) programs() []string {
 	return names
 }
 
-// daemons are what runs beside the kernel's threads, in the order of their start.
+// daemons lists the daemons that run beside the kernel's threads.
 func (s server) daemons() []string {
 	names := []string{"rpc.mountd"}
 	if tool("nfsdcld") != "" {
@@ -124,8 +124,8 @@ func (s server) daemons() []string {
 	return names
 }
 
-// mapsNames tells whether the kernel's server wants users by name; by default it
-// takes their numbers from clients without Kerberos.
+// mapsNames reports whether the kernel's server needs rpc.idmapd. By default it takes numeric ids from clients without
+// Kerberos.
 func mapsNames() bool {
 	text, err := os.ReadFile("/sys/module/nfsd/parameters/nfs4_disable_idmapping")
 	return err == nil && strings.TrimSpace(string(text)) == "N"

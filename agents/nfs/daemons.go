@@ -18,8 +18,8 @@ import (
 	"systole/agents/process"
 )
 
-// The kernel has one server in a network namespace. So a daemon is known by its name, its network and its root directory,
-// whoever started it. It is this server's if it also keeps its state where this server has it.
+// This file starts, finds and stops the daemons of nfs-utils. The kernel has one NFS server per network namespace, so a
+// daemon is identified by its name, namespace and root directory, whoever started it.
 
 // daemons are the living processes of a name, outside of containers.
 func daemons(name string) []proc.Process {
@@ -30,7 +30,7 @@ func isNamed(pid int, name string) bool {
 	return daemon.IsNamed(proc.Process{Name: proc.Name(pid)}, name)
 }
 
-// serves is an error unless a daemon of the name runs for this server.
+// checkDaemon fails unless the named daemon runs, and keeps its state where this server does.
 func (a *Server) serves(name string) error {
 	found := daemons(name)
 	if len(found) == 0 {
@@ -45,7 +45,7 @@ func (a *Server) serves(name string) error {
 	return nil
 }
 
-// astray is the place of a daemon's state if that is not the server's: another, or one that the recovery directory has covered.
+// foreignStatePath returns where a daemon keeps its state, if that is not this server's directory or is hidden beneath it.
 func (a *Server) astray(p proc.Process) string {
 	var links []string
 	switch p.Name {
@@ -74,8 +74,8 @@ func (a *Server) astray(p proc.Process) string {
 // clientDatabase is where nfsdcld records who may reclaim.
 const clientDatabase = "main.sqlite"
 
-// spawn starts a daemon that stays in the foreground, unless one is there, and waits
-// until it holds what ready wants open: an early question would get no answer.
+// spawn starts a daemon in the foreground, unless one is running. It waits until ready accepts the daemon's open files,
+// because an earlier request would get no answer.
 func spawn(ctx context.Context, name string, ready func(files []string) bool, args ...string) error {
 	if len(daemons(name)) > 0 {
 		return nil
@@ -102,24 +102,24 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 	})
 }
 
-// pollInterval is between two looks at something that comes within milliseconds.
+// pollInterval is the pause between two checks for something that takes milliseconds.
 const pollInterval = 10 * time.Millisecond
 
-// holds is ready as soon as a file with such a part in its name is open.
+// hasOpen returns a test for spawn that passes once a file with part in its name is open.
 func holds(part string) func([]string) bool {
 	return func(files []string) bool {
 		return slices.ContainsFunc(files, func(f string) bool { return strings.Contains(f, part) })
 	}
 }
 
-// Times of the ladder that ends a daemon. They keep nothing but files.
+// How long a daemon gets to exit after each signal. All its state is in files, so these are short.
 const (
 	termGrace = 3 * time.Second
 	killGrace = 2 * time.Second
 )
 
-// end ends the daemons of the names, in order, and then what is left in the scope. While no server runs, those of other
-// services of the system are in nobody's way, and spareRivals leaves them alone: the NFS client has an rpc.statd too.
+// stopDaemons stops the named daemons in order, and then what is left in the resource's scope. spareOthers, for when no
+// server runs, leaves those of other system services alone: the NFS client has an rpc.statd too.
 func end(ctx context.Context, spareRivals bool, names ...string) error {
 	scope := process.ScopeOf(ctx)
 	for _, name := range names {
@@ -145,7 +145,7 @@ func endProcess(ctx context.Context, pid int) (ended bool) {
 	return h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 }
 
-// ending are the daemons that end with the server, in order.
+// stopOrder lists the daemons that stop with the server, in order.
 func (s server) ending() []string {
 	names := []string{"rpc.mountd", "nfsdcld", "rpc.idmapd"}
 	if s.v3 {

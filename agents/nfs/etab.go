@@ -47,8 +47,8 @@ func parseEtab(text string) (exports []export, err error) {
 	return exports, nil
 }
 
-// readEtab is what is exported. A table from before this boot means nothing as long
-// as no server has read it: the power went while exports were in it.
+// readEtab returns the current exports. It ignores a table from before this boot, as a power cut leaves it, while no
+// server runs.
 func (p paths) readEtab() ([]export, error) {
 	text, err := nofollow.ReadFile(p.state("etab"))
 	switch {
@@ -76,7 +76,7 @@ func (p paths) openEtab() error {
 	return f.Close()
 }
 
-// stale tells whether etab is older than this boot.
+// stale reports whether etab is older than this boot.
 func (p paths) stale() bool {
 	info, err := os.Stat(p.state("etab"))
 	var up unix.Timespec

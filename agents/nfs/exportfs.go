@@ -20,19 +20,19 @@ import (
 // Exporter is the agent exportfs. It has no state and is safe for concurrent use.
 type Exporter struct{ paths paths }
 
-// NewExporter makes the agent exportfs.
+// NewExporter returns the agent exportfs.
 func NewExporter() *Exporter { return &Exporter{system} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (*Exporter) MetaData(context.Context) ([]byte, error) { return ExportMetadata.XML(), nil }
 
-// exports is what is configured: every directory for every client.
+// exports is the parsed parameters of an exportfs resource.
 type exports struct {
-	want    []export
-	options string // without fsid
-	unlock  bool
-	wait    bool
-	backup  string // "" for none
+	want    []export // every directory for every client
+	options string   // without fsid
+	unlock  bool     // unlock_on_stop
+	wait    bool     // wait_for_leasetime_on_stop
+	backup  string   // rmtab_backup; "" for none
 }
 
 // Execute runs one operation.
@@ -111,7 +111,7 @@ func readExports(params map[string]string) (exports, error) {
 	return x, errors.Join(errs...)
 }
 
-// bare takes the brackets from an IPv6 address or network, as etab has it.
+// unbracket removes the brackets from an IPv6 address or network, as etab does.
 func bare(client string) string {
 	if strings.HasPrefix(client, "[") {
 		return strings.NewReplacer("[", "", "]", "").Replace(client)
@@ -132,8 +132,7 @@ func (e export) spec() string {
 	return client + ":" + e.dir
 }
 
-// find is the line of etab for a wanted export. exportfs writes a single host by the
-// name it resolves to, so that is looked for if the host as configured is not there.
+// find returns the line of etab for a wanted export. exportfs records a host under its resolved name, so that is tried too.
 func find(ctx context.Context, have []export, want export) (export, bool) {
 	at := func(client string) int {
 		return slices.IndexFunc(have, func(e export) bool { return e.dir == want.dir && canonical(e.client) == canonical(client) })
@@ -161,10 +160,10 @@ func canonical(client string) string {
 	return host + "/" + mask
 }
 
-// resolveWithin bounds a question for a host's names.
+// resolveTimeout bounds the DNS lookups for a host's names.
 const resolveWithin = 2 * time.Second
 
-// alsoCalled are the other names of a host.
+// hostAliases returns the addresses of a host, and the names to which they resolve.
 func alsoCalled(ctx context.Context, host string) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
 	defer cancel()
@@ -204,7 +203,7 @@ func (a *Exporter) start(ctx context.Context, x exports) error {
 			return err
 		}
 	}
-	// The program succeeds with a name it cannot resolve: the table says what is true.
+	// exportfs succeeds even with a name that it cannot resolve, so check the table.
 	return a.monitor(ctx, x, resources.Op{Action: resources.ActionMonitor})
 }
 

@@ -19,10 +19,10 @@ import (
 	"systole/resources"
 )
 
-// paths are where the server and its daemons keep what they know.
+// paths are the directories with the state of the server and its daemons.
 type paths struct {
-	lib  string // what nfs-utils keeps
-	nfsd string // the kernel's own, mount point of nfsd
+	lib  string // the state directory of nfs-utils
+	nfsd string // the mount point of the kernel's nfsd file system
 	// anchor is a second mount point of nfsd. The server ends with the last mount, and Debian's package upgrade restarts the usual one.
 	anchor string
 }
@@ -31,7 +31,7 @@ var system = paths{lib: "/var/lib/nfs", nfsd: "/proc/fs/nfsd", anchor: "/run/sys
 
 func (p paths) state(name string) string { return filepath.Join(p.lib, name) }
 
-// threads is how many the server has; 0 when it does not run.
+// threads returns the number of the server's kernel threads; 0 if it does not run.
 func (p paths) threads() (int, error) {
 	text, err := os.ReadFile(filepath.Join(p.nfsd, "threads"))
 	if errors.Is(err, fs.ErrNotExist) { // no nfsd in this kernel, or its files are not mounted
@@ -75,7 +75,7 @@ func (p paths) endGrace() error {
 	return nil
 }
 
-// leaseSlack is for the kernel, which looks for ended leases now and then.
+// leaseSlack allows for the kernel, which expires leases only periodically.
 const leaseSlack = 2 * time.Second
 
 // awaitLease waits for the lease time, after which no client holds a file.
@@ -101,7 +101,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 	}
 }
 
-// mounted makes sure that a kernel file system is mounted.
+// ensureMounted mounts a kernel file system on dir, unless it is there already.
 func mounted(fstype, dir string) error {
 	t, err := mounts.Read()
 	if err != nil {
@@ -133,7 +133,7 @@ func tool(name string) string {
 	return ""
 }
 
-// installed wants programs.
+// installed returns an ErrInstalled error for the first of the programs that is missing.
 func installed(names ...string) error {
 	for _, name := range names {
 		if tool(name) == "" {

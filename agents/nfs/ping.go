@@ -11,8 +11,7 @@ import (
 	"os"
 )
 
-// ping asks the server for nothing: procedure 0 of NFS, to which every server has an
-// answer (RFC 5531; RFC 7530, 16.1).
+// ping calls the NULL procedure of NFS, which every server answers (RFC 5531; RFC 7530, 16.1).
 func ping(ctx context.Context, addr string, version uint32) error {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
@@ -50,7 +49,7 @@ const (
 	nfsProgram   = 100003
 )
 
-// question is the call with its record mark: no credentials, no arguments.
+// nullCall returns the RPC call with its record mark. It has no credentials and no arguments.
 func question(xid, version uint32) []byte {
 	var b bytes.Buffer
 	words := []uint32{xid, call, rpcVersion, nfsProgram, version, 0, 0, 0, 0, 0}
@@ -59,7 +58,7 @@ func question(xid, version uint32) []byte {
 	return b.Bytes()
 }
 
-// readAnswer wants: xid, REPLY, MSG_ACCEPTED, verifier, SUCCESS.
+// readAnswer checks that b is a successful reply: xid, REPLY, MSG_ACCEPTED, verifier, SUCCESS.
 func readAnswer(b []byte, xid uint32) error {
 	word := func() (v uint32) {
 		if len(b) >= 4 {

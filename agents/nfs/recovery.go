@@ -14,8 +14,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// bound tells whether the recovery directory is where the server looks for it; other
-// is what is mounted there in its place.
+// bound reports whether the recovery directory, which has the clients' state on shared storage, is bind-mounted on
+// /var/lib/nfs. other describes what is mounted there instead.
 func (a *Server) bound(s server) (ours bool, other string, err error) {
 	t, err := mounts.Read()
 	if err != nil {
@@ -37,7 +37,7 @@ func (a *Server) bound(s server) (ours bool, other string, err error) {
 	return false, other, nil
 }
 
-// recovery is the mount of the recovery directory, seen or not.
+// recovery returns the bind mount of the recovery directory, even if a later mount hides it.
 func (a *Server) recovery(t mounts.Table, s server) (mounts.Mount, bool) {
 	for _, m := range t {
 		if s.infodir != "" && m.Point == a.paths.lib && t.Bound(m, realPath(s.infodir)) {
@@ -47,7 +47,7 @@ func (a *Server) recovery(t mounts.Table, s server) (mounts.Mount, bool) {
 	return mounts.Mount{}, false
 }
 
-// realPath is a path as the table of mounts has it.
+// realPath resolves symbolic links, as the mount table does.
 func realPath(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real
@@ -55,7 +55,7 @@ func realPath(path string) string {
 	return path
 }
 
-// recall puts the recovery directory where the server looks for it.
+// mountRecovery bind-mounts the recovery directory, if there is one, on /var/lib/nfs, and clears outdated exports.
 func (a *Server) recall(s server) error {
 	if s.infodir == "" {
 		if a.paths.stale() {
@@ -72,8 +72,7 @@ func (a *Server) recall(s server) error {
 	return a.forgetExports()
 }
 
-// forgetExports empties etab: what is in it was exported by another node or before
-// this boot, and whoever exports it now says so again.
+// forgetExports empties etab, whose entries are from another node or an earlier boot. The exportfs resources add them again.
 func (a *Server) forgetExports() error {
 	if err := nofollow.WriteFile(a.paths.state("etab"), nil, 0o644); err != nil {
 		return fmt.Errorf("cannot clear the export table: %w", err)
@@ -81,8 +80,7 @@ func (a *Server) forgetExports() error {
 	return nil
 }
 
-// furnish makes what the daemons expect in a new recovery directory, with the owners
-// this machine gives it.
+// populate creates the files that the daemons expect in a recovery directory. Directories get the owners of the local ones.
 func (a *Server) furnish(infodir string) error {
 	for _, dir := range []string{"", "nfsdcld", "v4recovery", "sm", "sm.bak"} {
 		path := filepath.Join(infodir, dir)
@@ -107,7 +105,7 @@ func (a *Server) furnish(infodir string) error {
 	return nil
 }
 
-// letGo unmounts the recovery directory with what is mounted on it, and nothing that it has covered.
+// unmountRecovery unmounts the recovery directory and what is mounted on it, but no mount that it hides.
 func (a *Server) letGo(ctx context.Context, s server) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

@@ -11,8 +11,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// rmtab is rpc.mountd's list of NFS 3 mounts, lines CLIENT:PATH:COUNT. The lines of
-// a directory move with it in a file of its own.
+// This file backs up rmtab, rpc.mountd's list of NFS 3 mounts, which has lines CLIENT:PATH:COUNT. The lines for an
+// exported directory are copied to a file in that directory, so that they move with it in a failover.
 
 // keepMounts writes the lines of a directory into its backup, if they changed.
 func (p paths) keepMounts(dir, backup string) error {
@@ -56,7 +56,7 @@ func mountsOf(lines []string, dir string) (of []string) {
 	return slices.Compact(of)
 }
 
-// union is a and what b has more.
+// union returns a, followed by the lines that only b has.
 func union(a, b []string) []string {
 	all := slices.Clone(a)
 	for _, l := range b {
@@ -67,7 +67,7 @@ func union(a, b []string) []string {
 	return all
 }
 
-// readLines is the lines of a file that are not empty; none without the file.
+// readLines returns the non-empty lines of a file; none if it is missing, or is an unsafe link or no regular file.
 func readLines(file string) (lines []string, err error) {
 	text, err := nofollow.ReadFile(file)
 	isPlanted := errors.Is(err, nofollow.ErrLink) || errors.Is(err, nofollow.ErrUnfit)

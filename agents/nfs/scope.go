@@ -12,15 +12,13 @@ import (
 	"systole/agents/process"
 )
 
-// ChildName is what the environment variable of agents.RunChild says in the child
-// that becomes rpc.nfsd.
+// ChildName is the value of SYSTOLE_CHILD with which agents.RunChild runs [Child].
 const ChildName = "nfsd"
 
 const envScope = "SYSTOLE_NFSD_SCOPE"
 
-// nfsd runs rpc.nfsd. The kernel takes the server's scope from the host name whoever
-// starts it has; so with a scope it is started under that name, in a child with a
-// name of its own (UTS namespace).
+// nfsd runs rpc.nfsd. The kernel takes the NFS 4 server scope from the caller's host name, so with a scope it runs in a
+// child process that sets that name in a UTS namespace of its own.
 func (a *Server) nfsd(ctx context.Context, scope string, args ...string) error {
 	c := process.Command{Path: tool("rpc.nfsd"), Args: args, Env: environment}
 	if scope != "" {
@@ -31,8 +29,7 @@ func (a *Server) nfsd(ctx context.Context, scope string, args ...string) error {
 	return verdict("rpc.nfsd", args, exit, err)
 }
 
-// Child takes the scope as its host name and becomes rpc.nfsd; it returns only if it
-// cannot.
+// Child sets the scope as its host name, and executes rpc.nfsd. It returns only if that fails.
 func Child() int {
 	runtime.LockOSThread() // the name is the thread's
 	err := unix.Unshare(unix.CLONE_NEWUTS)

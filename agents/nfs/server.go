@@ -1,11 +1,8 @@
-// Package nfs is the agents ocf:systole:nfsserver and ocf:systole:exportfs: the
-// kernel's NFS server, version 4 first, and what it exports.
+// Package nfs has the agents ocf:systole:nfsserver, for the kernel's NFS server, and ocf:systole:exportfs, for its exports.
 //
-// Neither keeps a state: the server is the kernel's threads, the daemons beside
-// them and the mount of the recovery directory; an export is a line of etab. So
-// both adopt what runs and survive a restart of the daemon. The programs of
-// nfs-utils are started directly, with or without systemd. DESIGN.md says in which
-// order an NFS service starts and stops, and why.
+// Neither keeps state, so both adopt what is running. The server consists of the kernel's threads, some daemons and the
+// mount of the recovery directory; an export is a line of etab. The programs of nfs-utils are started directly, with or
+// without systemd. DESIGN.md explains the order in which an NFS service starts and stops.
 package nfs
 
 import (
@@ -40,7 +37,7 @@ type Server struct {
 	self  string
 }
 
-// NewServer makes the agent nfsserver.
+// NewServer returns the agent nfsserver.
 func NewServer(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -48,7 +45,7 @@ func NewServer(cfg Config) *Server {
 	return &Server{system, cfg.Log, cmp.Or(cfg.Self, "/proc/self/exe")}
 }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (*Server) MetaData(context.Context) ([]byte, error) { return ServerMetadata.XML(), nil }
 
 // Execute runs one operation.
@@ -89,10 +86,10 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 	return nil
 }
 
-// errAnother: the kernel's one server is somebody else's; it is left alone.
+// errForeignServer means that the kernel's only server belongs to somebody else, and so is left alone.
 var errAnother = errors.New("the NFS server is running with a recovery directory other than the configured one")
 
-// running looks at the parts: all of them run, none does, or the error says which.
+// running reports whether all parts of the server run. If only some do, the error says which are missing.
 func (a *Server) running(s server) (bool, error) {
 	threads, err := a.paths.threads()
 	if err != nil {
@@ -130,7 +127,7 @@ func (a *Server) start(ctx context.Context, s server) error {
 	if errors.Is(err, errAnother) {
 		return err
 	}
-	if err != nil { // in parts: what there is may look into the wrong directory
+	if err != nil { // the parts that run may use the wrong directory
 		a.log.Warn("the NFS server is only partly running: restarting it", "err", err)
 	}
 	if err := a.down(ctx, s); err != nil {
@@ -226,8 +223,8 @@ func (a *Server) stop(ctx context.Context, s server) error {
 	return nil
 }
 
-// down ends the threads, which gives up all locks and open files here, then the
-// daemons, and lets go of the recovery directory.
+// down stops the threads, which releases all locks and open files, then stops the daemons and unmounts the recovery
+// directory.
 func (a *Server) down(ctx context.Context, s server) error {
 	threads, err := a.paths.threads()
 	if err != nil {

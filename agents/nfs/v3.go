@@ -24,7 +24,7 @@ func (a *Server) beginV3(ctx context.Context, s server) error {
 	return spawn(ctx, "rpc.statd", holds("socket:"), args...)
 }
 
-// notifyV3 tells the clients that had locks of the restart, in the name of each address.
+// notifyV3 runs sm-notify for each address, so that NFS 3 clients reclaim their locks.
 func (a *Server) notifyV3(ctx context.Context, s server) error {
 	ips := s.ips
 	if len(ips) == 0 {

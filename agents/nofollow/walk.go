@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file resolves a path one part at a time. It judges descriptors, never names, so nothing can be swapped after it was judged.
+// This file resolves a path one component at a time. It checks descriptors, never names, so nothing can be swapped
+// after the check.
 
 const (
 	maxLinks = 40 // as in the kernel
@@ -65,7 +66,7 @@ func (w *walk) step(dir int, name string, flags int) (int, error) {
 	return w.openHarmless(dir, name, link, target, flags)
 }
 
-// openHarmless looks at the target of a link before it opens it.
+// openHarmless opens the target of a link that another user may have planted, but only if harmless accepts it.
 func (w *walk) openHarmless(dir int, name string, link unix.Stat_t, target string, flags int) (int, error) {
 	refusal := fmt.Errorf("%s is %w", name, ErrLink)
 	end, err := w.open(dir, target, unix.O_PATH)
@@ -82,13 +83,15 @@ func (w *walk) openHarmless(dir int, name string, link unix.Stat_t, target strin
 	return w.openat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", end), flags)
 }
 
-// protects says whether only root can have put a link into a directory.
+// protects reports whether only root can have put a link into a directory.
 func protects(dir, link unix.Stat_t) bool {
 	shared := dir.Mode&(unix.S_IWGRP|unix.S_IWOTH) != 0
 	sticks := dir.Mode&unix.S_ISVTX != 0 && trusted(link.Uid)
 	return trusted(dir.Uid) && (!shared || sticks)
 }
 
+// harmless reports whether a link gains its owner nothing: it is root's link to a directory, or leads to the owner's
+// own file.
 func harmless(link, target unix.Stat_t) bool {
 	if trusted(link.Uid) {
 		return target.Mode&unix.S_IFMT == unix.S_IFDIR

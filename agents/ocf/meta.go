@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// metaFacts are the CRM_meta_* values of an operation, names without prefix.
+// metaVariables returns the CRM_meta_* variables of an operation, by their names without that prefix.
 func metaFacts(op resources.Op) map[string]string {
 	facts := maps.Clone(op.Meta)
 	if facts == nil {
@@ -19,7 +19,7 @@ func metaFacts(op resources.Op) map[string]string {
 		timeout = resources.DefaultTimeout
 	}
 	facts["timeout"] = strconv.FormatInt(timeout.Milliseconds(), 10)
-	// Agents tell a probe from a recurring monitor by the interval's absence.
+	// Agents recognise a probe by the absence of an interval.
 	delete(facts, "interval")
 	delete(facts, "name")
 	if op.Interval > 0 {
@@ -36,16 +36,14 @@ func metaFacts(op resources.Op) map[string]string {
 	return facts
 }
 
-// notifyLists are the sets of resource instances an agent of a clone with
-// notify=true is told of. Those of older agents have a second name.
+// notifyLists are the lists of instances that the agent of a clone with notify=true gets. Two also have a legacy name.
 var notifyLists = []struct{ name, twin string }{
 	{"start", ""}, {"stop", ""}, {"promote", ""}, {"demote", ""}, {"active", ""}, {"inactive", ""},
 	{"promoted", "master"}, {"unpromoted", "slave"},
 }
 
-// notifyFacts completes what a clone with notify=true is told: both names of a
-// list, and one space for an empty list. Agents test for the variable, and an
-// empty string would be as good as none.
+// addNotifyVariables completes the notify_* variables: it sets both names of a list, and an empty list to one space,
+// because agents treat an empty variable as unset.
 func notifyFacts(op resources.Op, facts map[string]string) {
 	notify := op.Action == resources.ActionNotify
 	for name := range facts {
@@ -78,7 +76,7 @@ func notifyFacts(op resources.Op, facts map[string]string) {
 	}
 }
 
-// twin gives both names the same value when one of them has it.
+// setBoth copies the value of a to b, or that of b to a if a is empty.
 func twin(facts map[string]string, a, b string) {
 	switch {
 	case facts[a] == "" && facts[b] != "":

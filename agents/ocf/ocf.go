@@ -1,10 +1,7 @@
-// Package ocf runs unmodified OCF resource agent scripts with the environment
-// the field's agents expect (OCF RA API 1.1 and what Pacemaker adds to it).
+// Package ocf runs unmodified OCF resource agent scripts, with the environment of OCF RA API 1.1 and Pacemaker's additions.
 //
-// It holds no state. Each operation is one process (agents/process); its exit
-// status is the OCF code, and the last line on standard error that begins with
-// "ocf-exit-reason:" is the reason shown to people. If a script fails without
-// one, its last line is.
+// It holds no state. Each operation is one process, whose exit status is the OCF code. The reason shown to users is the
+// last line on standard error that begins with "ocf-exit-reason:", or else a failed script's last line.
 package ocf
 
 import (
@@ -26,7 +23,7 @@ import (
 	"systole/resources"
 )
 
-// Config is where scripts and what they call are.
+// Config has the directories of the scripts and of their tools.
 type Config struct {
 	Root    string   // OCF_ROOT; default /usr/lib/ocf
 	SbinDir string   // HA_SBIN_DIR, and first in PATH: our crm_attribute and the like; default /usr/sbin
@@ -34,8 +31,7 @@ type Config struct {
 	Env     []string // further "NAME=value", after all others
 }
 
-// FeatureSet is the crm_feature_set told to agents: that of Pacemaker 2.1.5.
-// From 3.10.0 on they set promotion scores with "crm_attribute -p".
+// FeatureSet is the crm_feature_set that agents get: that of Pacemaker 2.1.5. From 3.10.0 on, they use "crm_attribute -p".
 const FeatureSet = "3.16.1"
 
 const searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -121,7 +117,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return res
 }
 
-// Interpret makes a result of a process that follows the OCF exit codes.
+// Interpret converts the outcome of [process.Run] into a result, for a program that uses the OCF exit codes.
 func Interpret(exit process.Exit, err error) resources.Result {
 	res := resources.Result{Code: resources.Code(exit.Code), Reason: ExitReason(exit.Stderr), Output: exit.Text(), Stdout: exit.Stdout}
 	switch {
@@ -204,7 +200,7 @@ func (c Config) Environ(op resources.Op) []string {
 	list := make([]string, 0, len(env)+len(c.Env))
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		if strings.ContainsAny(name, "=\x00") || strings.Contains(env[name], "\x00") {
-			continue // cannot be said in an environment
+			continue // an environment cannot hold this
 		}
 		list = append(list, name+"="+env[name])
 	}

@@ -2,7 +2,7 @@ package process
 
 import "strings"
 
-// Complaint is the line of the standard error that says why a program failed.
+// Complaint returns the line of standard error that best explains why the program failed.
 func (e Exit) Complaint() string {
 	if line, found := Gravest(string(e.Stderr)); found {
 		return line
@@ -32,7 +32,7 @@ func isApacheWarning(line string) bool {
 	return code == "AH00112" || code == "AH00548" || code == "AH00557" || code == "AH00558"
 }
 
-// Gravest is the first line of the gravest level in a log of nginx, Apache or php-fpm: what follows are consequences.
+// Gravest returns the first line of the most severe level in a log of nginx, Apache or php-fpm. Later ones are consequences.
 func Gravest(log string) (line string, found bool) {
 	for _, level := range []string{"emerg]", "alert]", "crit]", "ALERT:", "ERROR:", "error]"} {
 		for line := range strings.Lines(log) {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// encloseWithin outlasts a re-execution of systemd on a busy machine.
+	// encloseTimeout outlasts a re-execution of systemd on a busy machine.
 	encloseWithin = 20 * time.Second
 	// askWithin bounds one request.
 	askWithin = 2 * time.Second
@@ -24,13 +24,13 @@ const (
 
 type logKey struct{}
 
-// WithLog returns a context whose log is told when a service has to run without its scope.
+// WithLog returns a context with a logger, which gets a warning when a service has to run without its [Scope].
 func WithLog(ctx context.Context, log *slog.Logger) context.Context {
 	return context.WithValue(ctx, logKey{}, log)
 }
 
-// enclose puts a process that is held into the scope. If systemd refuses, or does not answer in half of the time that is left,
-// the service runs without one: that is better than no service.
+// enclose moves a stopped process into the scope. If systemd refuses, or does not answer in half of the remaining time,
+// the service runs without a scope, which is better than no service.
 func (s Scope) enclose(ctx context.Context, pid int) {
 	if s.name == "" {
 		return
@@ -113,7 +113,7 @@ func (s Scope) properties(pid int) []property {
 	}
 }
 
-// refusal tells an answer of systemd from a broken connection.
+// refusal reports whether err is a reply from systemd, and not a broken connection.
 func refusal(err error) bool { return errorName(err) != "" }
 
 func errorName(err error) string {

@@ -13,12 +13,12 @@ import (
 	"systole/resources"
 )
 
-// killRounds bounds how often a kill looks again for what was begun meanwhile.
+// killRounds bounds how often a kill searches again for processes that were forked meanwhile.
 const killRounds = 10
 
-// Kill ends every process that operations with the mark of ctx have left behind, at once and by force: the
-// service of a start, and a stop that hangs. Outside of the resource's [Scope], what has wiped its environment is not found.
-// Its error is [ErrStuck].
+// Kill sends SIGKILL to every process that operations with the mark of ctx have left behind: the service of a start,
+// and a stop that hangs. It misses one outside the resource's [Scope] that has wiped its environment. If some survive,
+// the error is [ErrStuck].
 func Kill(ctx context.Context) error {
 	name := resources.Mark(ctx)
 	if name == "" {
@@ -37,14 +37,14 @@ func Kill(ctx context.Context) error {
 	return killAll(ctx, name, targets{both, func(pid int) bool { return scope.Has(pid) || marked(pid) }})
 }
 
-// targets are processes to be ended. list finds the candidates, and has tells whether a pid belongs to a target.
+// targets are processes to be ended. list finds the candidates, and has reports whether a pid belongs to a target.
 type targets struct {
 	list func() []int
 	has  func(pid int) bool
 }
 
-// EndAll ends the processes that are chosen, with TERM and then KILL. The name is for its error, which is [ErrStuck].
-// chosen is asked about every process of the machine; [Scope.End] is not.
+// EndAll ends the chosen processes, with SIGTERM and then SIGKILL. name is for the error, which is [ErrStuck]. chosen
+// is called for every process of the machine, which [Scope.End] avoids.
 func EndAll(ctx context.Context, name string, chosen func(pid int) bool) error {
 	return endAll(ctx, name, targets{proc.PIDs, chosen})
 }
@@ -65,7 +65,8 @@ func killAll(ctx context.Context, name string, chosen targets) error {
 	return fmt.Errorf("cannot kill the processes of %s: %w", name, ErrStuck)
 }
 
-// signalAll sends a signal to the chosen processes and waits for their end, at most for grace. False: there were none.
+// signalAll sends a signal to the chosen processes, and waits up to grace for them to exit. It reports whether there
+// were any.
 func signalAll(ctx context.Context, chosen targets, sig unix.Signal, grace time.Duration) bool {
 	found := proc.Living(slices.DeleteFunc(chosen.list(), func(pid int) bool { return !chosen.has(pid) }))
 	var signalled []*proc.Handle

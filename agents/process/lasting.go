@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// This file keeps the output pipes of a lasting program open. A file would need no reader, but it either grows without
-// bound or makes writes fail when it is full.
+// This file keeps the output pipes of a [Command.Lasting] program open after this program has stopped reading them. A
+// file would need no reader, but it either grows without bound or makes writes fail when it is full.
 
 // lastingName is the variable that tells a later daemon not to kill the process; see [Command.Lasting].
 const lastingName = "SYSTOLE_LASTING"
@@ -31,7 +31,7 @@ func (c Command) drainLater(ctx context.Context, pipe *os.File) (handOver func()
 		return handOver
 	}
 	defer wait.Close()
-	// As a service it shares the program's scope, and so its fate.
+	// As a service, the reader shares the program's scope, and so is stopped with it.
 	_, _ = Spawn(ctx, Command{Path: "/bin/cat", Args: []string{"/proc/self/fd/3", "/proc/self/fd/4"}, Files: []*os.File{wait, theirs}, Service: c.Service})
 	return func() { release.Close() }
 }

@@ -6,8 +6,6 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// This file finds the resource that a process was started for.
-
 // Origin returns the systemd unit of a process, and the resource whose operation has started it. Either is "" if it is not known.
 func Origin(pid int) (unit, resource string) {
 	units, _ := proc.Systemd()

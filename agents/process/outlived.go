@@ -15,15 +15,12 @@ import (
 	"systole/resources"
 )
 
-// markName is the variable by which a later daemon finds what an operation of an earlier one has left
-// running. It is in the environment and not in a file, as there is then no moment at which the
-// process lives and the file does not.
+// markName is the environment variable by which a later daemon finds the processes of an earlier daemon's operations.
+// Unlike a file, it exists from the moment that the process does.
 const markName = "SYSTOLE_OPERATION"
 
-// mark is the variable for a process that begins under ctx, nil outside of an operation: this
-// program's session, when the operation's time is over, and the operation's mark. Children inherit
-// it, and so does the service that a start leaves behind. The session tells the process itself from those:
-// it leads a group of its own, but in this program's session.
+// mark returns the variable for a process that starts under ctx, as "SESSION:DEADLINE:MARK"; nil outside an operation.
+// Children and services inherit it. The operation's own process differs from them: it leads a process group in SESSION.
 func mark(ctx context.Context) []string {
 	name := resources.Mark(ctx)
 	if name == "" {
@@ -59,17 +56,16 @@ func parseMark(value string) (session int, end time.Duration, name string, ok bo
 	return session, time.Duration(millis) * time.Millisecond, f[2], err == nil && err2 == nil && f[2] != ""
 }
 
-// boottime is a clock that nobody sets, and that a later daemon reads alike.
+// boottime returns CLOCK_BOOTTIME, which nobody can set, and which is the same for a later daemon.
 func boottime() time.Duration {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) // fails for an unknown clock only
 	return time.Duration(ts.Nano())
 }
 
-// Outlived finds the processes of operations whose daemon has ended, by the mark of the operation
-// without the prefix. Each function returns when they have ended; it ends them when the
-// operation's time is over, or ctx is done. Its error is [ErrStuck].
-// A [Command.Lasting] process is waited for just as long, and then left running.
+// Outlived finds the processes of operations whose daemon has exited. The keys are the operations' marks, without
+// prefix. Each function waits until the processes have exited, and kills them when the operation's time is over or ctx
+// is done; its error is [ErrStuck]. A [Command.Lasting] process is waited for just as long, and then left running.
 func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	found := map[string][]outlived{}
 	for _, p := range proc.Select(leadsOnlyGroup) {
@@ -104,8 +100,8 @@ func leadsOnlyGroup(pid int) bool {
 	return group == pid && proc.SessionOf(pid) != pid
 }
 
-// mayBeOperation tells by its looks whether a process may have been begun by [Run] of another daemon. One of another
-// user cannot: a service that runs as that user knows the mark, and could hold its resource up for ever.
+// mayBeOperation reports whether another daemon's [Run] may have started p. A process of another user never counts: a
+// service that runs as that user knows the mark, and could block its resource for ever.
 func mayBeOperation(p proc.Process, owner int) bool {
 	return p.Group == p.PID && p.Session != p.PID && p.Parent != os.Getpid() && owner == os.Geteuid()
 }

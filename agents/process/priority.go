@@ -12,17 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// urgentNice goes before everything ordinary, and after what keeps the node alive.
+// urgentNice is the nice value of an Urgent command: above ordinary processes, and below the daemon.
 const urgentNice = -10
 
-// begin starts a command with the scheduling every other service has, or a higher one: the
-// daemon may run real-time, niced up, without limits and spared by the OOM killer, and services must not
-// inherit that.
+// begin starts a command with ordinary priority, limits and OOM score, or with urgentNice. The daemon may be real-time,
+// unlimited and spared by the OOM killer, and services must not inherit that.
 //
-// No thread of a real-time daemon is ever ordinary. Go's runtime waits for a thread that scans a stack or forks by yielding
-// the processor, and a real-time thread yields only to others like it: machines with one processor stood still for a second.
-// So the child is real-time too until its program begins. There it is held until it has been lowered: otherwise it could go before
-// the thread that does that, and what it began meanwhile would stay real-time.
+// The forking thread cannot drop its priority first. Go's runtime waits for such a thread by yielding, and a real-time
+// thread yields only to its equals, which froze single-CPU machines for a second. So the child starts as real-time, and
+// is held by ptrace until its priority is lowered, before it can fork real-time children of its own.
 func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	if c.Alike {
 		return cmd.Start()
@@ -41,7 +39,7 @@ func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	pid := cmd.Process.Pid
 	if cmd.SysProcAttr.Ptrace {
 		defer unix.PtraceDetach(pid) // an error says that it was killed
-	} else if c.Service { // the next best thing
+	} else if c.Service { // without ptrace, stop it as early as possible
 		_ = unix.Kill(pid, unix.SIGSTOP)
 		defer unix.Kill(pid, unix.SIGCONT)
 	}
@@ -55,13 +53,14 @@ func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	return nil
 }
 
-// privileged tells whether this thread may have something that a child must lose before it begins children of its own.
+// privileged reports whether this thread may have something that a child must lose before it begins children of its own.
 func privileged() bool {
 	mine, err := unix.SchedGetAttr(0, 0)
 	return os.Geteuid() == 0 || err == nil && mine.Policy != unix.SCHED_NORMAL
 }
 
-// hold starts a command that waits before its program's first instruction. After an error it can be started in another way.
+// hold starts a command under ptrace, stopped before its first instruction. After an error, cmd can still be started
+// normally.
 func hold(cmd *exec.Cmd) error {
 	if cmd.SysProcAttr.Credential != nil && grantsPrivileges(cmd.Path) {
 		return errors.New("a set-uid program would not gain its privileges")
@@ -79,7 +78,7 @@ func hold(cmd *exec.Cmd) error {
 	return nil
 }
 
-// grantsPrivileges tells whether a program is set-uid or set-gid, or has capabilities.
+// grantsPrivileges reports whether a program is set-uid or set-gid, or has capabilities.
 func grantsPrivileges(program string) bool {
 	if _, err := unix.Getxattr(program, "security.capability", nil); err == nil {
 		return true
@@ -88,8 +87,8 @@ func grantsPrivileges(program string) bool {
 	return err != nil || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0
 }
 
-// startReset starts a command that the kernel makes ordinary at its birth. On a busy machine with one processor the daemon
-// may have to wait some 100 ms for that.
+// startReset starts a command with SCHED_FLAG_RESET_ON_FORK. On a busy single-CPU machine, the daemon may wait 100 ms
+// for it.
 func startReset(cmd *exec.Cmd) error {
 	started := make(chan error)
 	go func() {
@@ -103,8 +102,7 @@ func startReset(cmd *exec.Cmd) error {
 	return <-started
 }
 
-// prioritize sets what a child has inherited. It follows the fork by microseconds, before the program has
-// begun a child of its own. What is not permitted stays as it is.
+// prioritize resets the scheduling policy, nice value and OOM score that a child has inherited, as far as that is permitted.
 func prioritize(pid int, urgent bool) {
 	wanted := 0
 	if urgent {

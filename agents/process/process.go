@@ -1,12 +1,9 @@
-// Package process runs the programs agents are made of: argv without a shell,
-// an explicit environment, a process group of its own, no standard input
-// unless given, bounded output, an ordinary priority and ordinary limits unless it is urgent, and at the end of the
-// context TERM, then KILL for the whole group, then reaping.
+// Package process runs the programs that agents need. Each runs without a shell, with an explicit environment, in its
+// own process group, with bounded output, and with ordinary priority and limits. When the context ends, the group gets
+// SIGTERM and then SIGKILL.
 //
-// It owns the child until it has exited. A daemon the child left behind is not
-// its business: it is neither waited for nor killed after the child's exit.
-// If this program is killed before that, the next one finds the child: [Outlived].
-// A service has a [Scope] of its own, by which an agent ends what is left of it.
+// A daemon that the program leaves behind is neither waited for nor killed. If systoled is killed while a program runs, the
+// next one finds it with [Outlived]. A service runs in its own systemd [Scope], through which an agent can kill all of it.
 package process
 
 import (
@@ -29,14 +26,13 @@ import (
 
 // Bounds of one run.
 const (
-	// MaxStdout bytes are kept from the beginning (a metadata document), MaxStderr
-	// from the end (the exit reason is the last line); the rest is read and dropped.
+	// MaxStdout bytes are kept from the beginning of stdout (metadata), and MaxStderr from the end of stderr (the exit
+	// reason).
 	MaxStdout = 1 << 20
 	MaxStderr = 64 << 10
 	// TermGrace is the time between TERM and KILL.
 	TermGrace = 500 * time.Millisecond
-	// killGrace is how long to wait for the kernel to end a killed process; one
-	// stuck in it (state D) is left behind.
+	// killGrace is how long to wait for a killed process to exit. One that is stuck in the kernel (state D) is abandoned.
 	killGrace = time.Second
 )
 
@@ -50,13 +46,13 @@ type Command struct {
 	Files []*os.File // inherited as descriptors 3, 4, …
 	// Input and Output replace Stdin and [Exit.Stdout] for a program of [Run] that handles a stream. They may be nil.
 	Input, Output *os.File
-	// Said keeps the beginning of what a program of [Spawn] writes; nil drops it.
+	// Said captures the first output of a program of [Spawn]; nil discards it.
 	Said *Transcript
-	// Urgent is for what others wait for to be safe: it goes before whatever keeps the machine busy.
+	// Urgent raises the priority, for a program that a recovery waits for, such as a fence agent.
 	Urgent bool
 	// Abrupt is for a program of [Run] that must not act after the end of the context: it gets KILL at once.
 	Abrupt bool
-	// Alike is for a part of this program's own work: it keeps the priority of this program, from its first thread on.
+	// Alike keeps this program's own priority and limits, for a helper process that does part of its work.
 	Alike bool
 	// Service is for a program that is the service of a resource, or leaves it behind. Where systemd runs it is in the
 	// resource's [Scope] before its first instruction, so its memory, its limits and its death are its own.
@@ -64,28 +60,27 @@ type Command struct {
 	// Lasting is for a program of [Run] that must be allowed to finish. The end of the context does not kill it, nor does [Outlived],
 	// and it can go on writing after Run has returned or this program has exited; that output is discarded.
 	Lasting bool
-	// User is whom it runs as; nil is who runs this program.
+	// User is the account to run as; nil means that of this program.
 	User *syscall.Credential
 }
 
-// Exit is how it ended.
+// Exit is the outcome of a command.
 type Exit struct {
 	// Code is the exit status; -1 if a signal ended it.
 	Code   int
 	Signal syscall.Signal // 0 for an ordinary exit
-	// Ended by this package because the context was done.
+	// Killed means that this package ended the process, because the context was done.
 	Killed bool
 	Stdout []byte
 	Stderr []byte
 	Took   time.Duration
 }
 
-// ErrStuck: the process did not go away after KILL.
+// ErrStuck means that a process did not exit after SIGKILL.
 var ErrStuck = errors.New("the process did not exit after SIGKILL: it is stuck in the kernel")
 
-// Run runs a command to its end. Its error says that it could not be started
-// (errors.Is fs.ErrNotExist, fs.ErrPermission) or is ErrStuck; a non-zero exit
-// is not an error.
+// Run runs a command and waits for it. A non-zero exit status is not an error. The error is [ErrStuck], or says that
+// the command could not be started, and may then wrap fs.ErrNotExist or fs.ErrPermission.
 func Run(ctx context.Context, c Command) (Exit, error) {
 	began := time.Now()
 	cmd := c.cmd(&syscall.SysProcAttr{Setpgid: true})
@@ -129,20 +124,19 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	return exit, err
 }
 
-// Spawn starts a daemon in a session of its own, with no input, and
-// returns its pid. It outlives this program; while this program lives it is reaped. It carries the
-// mark of ctx for [Kill]; the end of ctx means nothing to it.
+// Spawn starts a daemon in a session of its own, with no input, and returns its pid. The daemon outlives ctx and this
+// program, and is reaped while this program lives. It carries the mark of ctx, for [Kill].
 func Spawn(ctx context.Context, c Command) (pid int, err error) {
 	cmd, err := c.spawn(ctx)
 	if err != nil {
 		return 0, err
 	}
-	go cmd.Wait() // ends with the daemon or with us; its status says nothing a monitor does not
+	go cmd.Wait() // only reaps it; a monitor notices the exit
 	return cmd.Process.Pid, nil
 }
 
-// Launch is [Spawn] for a program that ends by itself, however long it takes. If this program still lives
-// then, the channel gets its exit, without output. Nobody has to read it.
+// Launch is like [Spawn], for a program that exits by itself. The channel gets its Exit, without output, and need not
+// be read.
 func Launch(ctx context.Context, c Command) (<-chan Exit, error) {
 	began := time.Now()
 	cmd, err := c.spawn(ctx)
@@ -183,10 +177,7 @@ func (c Command) spawn(ctx context.Context) (*exec.Cmd, error) {
 }
 
 func (c Command) cmd(attr *syscall.SysProcAttr) *exec.Cmd {
-	dir := c.Dir
-	if dir == "" {
-		dir = "/"
-	}
+	dir := cmp.Or(c.Dir, "/")
 	env := c.Env
 	if env == nil {
 		env = []string{}
@@ -216,7 +207,7 @@ func (c Command) await(ctx context.Context, cmd *exec.Cmd) (killed bool, err err
 	return true, nil
 }
 
-// endGroup ends a process and its group: TERM, then KILL. False: it is still there.
+// endGroup sends SIGTERM and then SIGKILL to a process group. It reports whether the leader has exited.
 func endGroup(leader int, exited <-chan struct{}) bool {
 	for _, step := range []struct {
 		sig   syscall.Signal
@@ -236,8 +227,7 @@ func endGroup(leader int, exited <-chan struct{}) bool {
 	return false
 }
 
-// input is a file to read from: /dev/null, or an anonymous one with the data,
-// so that no goroutine has to feed a child that may never read.
+// input returns the file for stdin: /dev/null, or a memfd with the data, so that no goroutine has to feed a pipe.
 func input(data []byte) (*os.File, error) {
 	if len(data) == 0 {
 		return os.Open(os.DevNull)
@@ -274,8 +264,7 @@ func (c *collector) open(child *io.Writer) (err error) {
 	return nil
 }
 
-// start reads; our copy of the writing end is closed first, so that the child's
-// exit is the end of the file.
+// start begins to read. It first closes this process's copy of the writing end, so that the child's exit causes EOF.
 func (c *collector) start() {
 	c.w.Close()
 	c.done.Go(func() {
@@ -301,8 +290,7 @@ func (c *collector) keep(b []byte) {
 	}
 }
 
-// finish takes what the child has written until now. It does not wait for the
-// end of the file: a daemon left behind may hold the other end for ever.
+// finish returns what the child has written so far. It does not wait for EOF: a daemon may hold the pipe open for ever.
 func (c *collector) finish() []byte {
 	c.r.SetReadDeadline(time.Now())
 	c.done.Wait()

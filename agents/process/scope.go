@@ -64,10 +64,10 @@ func scopeName(mark string, packaged bool) string {
 	return fmt.Sprintf("systole-%.*s-%016x.scope", maxScopeStem, stem.String(), hash.Sum64())
 }
 
-// Has tells whether a process is in the scope.
+// Has reports whether a process is in the scope.
 func (s Scope) Has(pid int) bool { return s.name != "" && s.units.Of(pid) == s.name }
 
-// Rival is the unit that a process belongs to, if that is a service of the system or of another resource; else "".
+// Rival returns the unit of a process if that is another system service or another resource's scope, and otherwise "".
 func (s Scope) Rival(pid int) string {
 	unit := s.units.Of(pid)
 	if unit != s.name && unit != s.owner && (strings.HasSuffix(unit, ".service") || strings.HasPrefix(unit, "systole-")) {
@@ -81,8 +81,8 @@ func (s Scope) Processes() []proc.Process { return proc.Living(s.members()) }
 
 func (s Scope) members() []int { return s.units.Members(s.name) }
 
-// Commands lists the processes among which are all that operations of the resource have left running, also under an
-// earlier daemon. Only the packaged daemon always has the same unit, so any other gets all processes of the machine.
+// Commands returns a set of pids that includes all that the resource's operations have left running, also under an earlier
+// daemon. For the packaged daemon, that is its unit and the scope. For any other, it is all processes of the machine.
 func (s Scope) Commands() iter.Seq[int] {
 	if s.owner != daemonUnit {
 		return proc.All()

@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Transcript is the first output of a daemon, which says why it ended at once. It is a file in memory that cannot grow: unlike a pipe it
-// needs no reader, so the daemon outlives this program.
+// Transcript captures the first output of a daemon, which explains an early exit. It is a memfd of fixed size: unlike a
+// pipe it needs no reader, so the daemon can outlive this program.
 type Transcript struct{ file *os.File }
 
-// NewTranscript makes an empty one.
+// NewTranscript returns an empty transcript, which the caller must close.
 func NewTranscript() (*Transcript, error) {
 	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Words cuts options at blanks; quotes keep them. There is no shell: nothing else is special.
-// Its error does not quote them: options may hold a password.
+// Words splits s at white space, except within quotes. Nothing else is special. The error omits s, which may hold a
+// password.
 func Words(s string) (out []string, err error) {
 	var word strings.Builder
 	var quote rune

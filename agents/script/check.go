@@ -13,8 +13,8 @@ import (
 	"systole/resources"
 )
 
-// This file is the agent ocf:systole:check. It only asks: it never starts, stops or signals the server, and no answer
-// makes an operation fail.
+// This file is the agent ocf:systole:check, which stores the result of a health check in a node attribute. It never
+// starts, stops or signals the server, and a failed check does not fail the operation.
 
 // CheckMetadata describes the agent.
 var CheckMetadata = resources.Metadata{
@@ -54,7 +54,7 @@ var CheckMetadata = resources.Metadata{
 	},
 }
 
-// Checker is safe for concurrent use.
+// Checker is the agent ocf:systole:check. It is safe for concurrent use.
 type Checker struct {
 	cfg Config
 
@@ -62,13 +62,13 @@ type Checker struct {
 	tallies map[string]tally
 }
 
-// NewChecker makes the agent.
+// NewChecker returns the agent.
 func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg, tallies: map[string]tally{}} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (*Checker) MetaData(context.Context) ([]byte, error) { return CheckMetadata.XML(), nil }
 
-// inquiry is what the parameters ask for.
+// checkParams are the parsed parameters of a check resource.
 type inquiry struct {
 	spec      check.Spec
 	at        netip.AddrPort
@@ -129,7 +129,7 @@ func (c *Checker) Execute(ctx context.Context, op resources.Op) resources.Result
 	return resources.Result{Code: resources.ErrUnimplemented, Reason: unsupported.Error()}
 }
 
-// look asks once. It always writes the attribute, because the cluster may have forgotten it.
+// runCheck runs the check once. It always writes the attribute, because the cluster may have forgotten it.
 func (c *Checker) look(ctx context.Context, op resources.Op, q inquiry) resources.Result {
 	answer := q.ask(ctx)
 	if ctx.Err() != nil { // that says nothing about the server
@@ -158,7 +158,7 @@ func (q inquiry) ask(ctx context.Context) error {
 	return nil
 }
 
-// standingOf is what one answer stands for.
+// statusOf classifies the error of one check as pass, fail or silent.
 func (q inquiry) standingOf(answer error) resources.Standing {
 	unanswered := errors.Is(answer, context.DeadlineExceeded) || errors.Is(answer, probe.ErrUnusable)
 	switch {
@@ -182,16 +182,17 @@ func (c *Checker) remember(op resources.Op, t tally) {
 	c.tallies[instance(op)] = t
 }
 
-// tally is what the answers so far come to. The zero value has had none.
+// tally is the state of a check after the results so far. The zero value has had none.
 type tally struct {
 	standing resources.Standing
-	// why is the answer that led to it. Later ones do not replace it, because each new text would be written to the CIB.
+	// why is the error that led to the status. Later ones do not replace it, because each new text would be written to
+	// the CIB.
 	why error
-	// For and against a pass, the answers in a row that have not changed the standing yet.
+	// good and bad count the consecutive results that differ from the status, towards the options rise and fall.
 	good, bad int
 }
 
-// after counts an answer. The first one decides at once. Silence never redeems a server that has failed.
+// after returns the tally after one more result. The first one decides at once. Silent never replaces Failing.
 func (t tally) after(seen resources.Standing, answer error, timing check.Timing) tally {
 	next := tally{standing: t.standing, why: t.why}
 	switch {

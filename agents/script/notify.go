@@ -11,7 +11,7 @@ import (
 	"systole/resources"
 )
 
-// This file is the agent ocf:systole:notify. No operation of it ever waits for a program.
+// This file is the agent ocf:systole:notify, which runs programs at state changes. Its operations never wait for them.
 
 // NotifyMetadata describes the agent.
 var NotifyMetadata = resources.Metadata{
@@ -45,24 +45,24 @@ var NotifyMetadata = resources.Metadata{
 	},
 }
 
-// state is what programs are told; in lower case it names the parameter with its command.
+// state is the VRRP state that is passed to the programs. In lower case, it names the parameter with its command.
 type state string
 
 const (
-	unknown state = "unknown" // is never told
+	unknown state = "unknown" // never passed to a program
 	master  state = "MASTER"
 	backup  state = "BACKUP"
 	fault   state = "FAULT"
 	stopped state = "STOP"
 )
 
-// standing is the state file of an instance.
+// notifyRecord is the state file of an instance.
 type standing struct {
 	Promoted bool  `json:"promoted"`
-	Told     state `json:"told"`
+	Told     state `json:"told"` // the last state whose programs were started
 }
 
-// after returns the standing after an action, and the states to tell. leaving says that a stop will follow.
+// after returns the record after an action, and the states to announce, in order. leaving means that a stop will follow.
 func (s standing) after(action resources.Action, unpromoted state, leaving bool) (standing, []state) {
 	s.Promoted = action == resources.ActionPromote || s.Promoted && action != resources.ActionDemote
 	var tell []state
@@ -86,7 +86,7 @@ func (s standing) after(action resources.Action, unpromoted state, leaving bool)
 	return s, tell
 }
 
-// Notifier is safe for concurrent use.
+// Notifier is the agent ocf:systole:notify. It is safe for concurrent use.
 type Notifier struct {
 	cfg Config
 
@@ -95,7 +95,7 @@ type Notifier struct {
 	begun sync.WaitGroup             // the changes whose programs have not begun
 }
 
-// NewNotifier makes the agent.
+// NewNotifier returns the agent.
 func NewNotifier(cfg Config) *Notifier {
 	return &Notifier{cfg: cfg, turns: map[string]<-chan struct{}{}}
 }
@@ -103,7 +103,7 @@ func NewNotifier(cfg Config) *Notifier {
 // Close waits until all programs that are due have begun.
 func (n *Notifier) Close() { n.begun.Wait() }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (n *Notifier) MetaData(context.Context) ([]byte, error) { return NotifyMetadata.XML(), nil }
 
 // Execute runs one operation.
@@ -158,7 +158,8 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 // about as much between BACKUP and MASTER: the three advertisements that a backup must miss.
 const headStart = 3 * time.Second
 
-// tell has the programs of a state run when it is their turn.
+// announce starts the programs of a state in the background, once those of the previous state have ended or had their
+// headStart.
 func (n *Notifier) tell(ctx context.Context, op resources.Op, v resources.Values, now state) {
 	var programs [][]string
 	if words, _ := command(v.String(strings.ToLower(string(now)))); len(words) > 0 {

@@ -14,7 +14,7 @@ import (
 
 // This file runs the administrator's programs. Only a check is ever killed: any other may be in the middle of its work.
 
-// command cuts a command line; "" means no command.
+// command splits a command line into words, of which the first must be an absolute path. "" means no command.
 func command(s string) ([]string, error) {
 	words, err := process.Words(s)
 	if err == nil && len(words) > 0 && !filepath.IsAbs(words[0]) {
@@ -43,7 +43,7 @@ func program(op resources.Op, words []string) process.Command {
 // margin is left of an operation's time when the wait for a program ends, so that there is a result and not a timeout.
 const margin = 500 * time.Millisecond
 
-// early ends a margin before the operation does.
+// early returns a context that ends margin before ctx does.
 func early(ctx context.Context) (context.Context, context.CancelFunc) {
 	if end, ok := ctx.Deadline(); ok {
 		return context.WithDeadline(ctx, end.Add(-margin))
@@ -106,7 +106,7 @@ func (c Config) logged(op resources.Op, err error) error {
 	return err
 }
 
-// verdict is nil for a program that has exited with status 0.
+// exitError returns an error unless the program has exited with status 0.
 func verdict(program string, exit process.Exit) error {
 	if exit.Code == 0 {
 		return nil
@@ -126,7 +126,7 @@ func (f failed) with(words string) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s: exit status %d: %s", f.program, f.exit.Code, words), ": ")
 }
 
-// told is a success with what there is to say about it.
+// successWith returns a successful result that has note, if it is not nil, as its reason.
 func told(note error) resources.Result {
 	if note == nil {
 		return resources.Result{}

@@ -3,7 +3,7 @@
 //   - ocf:systole:check keeps the result of a health check in a node attribute;
 //   - ocf:systole:script runs the administrator's programs when a resource starts and stops, and a check at regular intervals;
 //   - ocf:systole:track keeps the state of a link, or the number in a file, in a node attribute;
-//   - ocf:systole:notify tells programs whether a node is master, backup or faulty.
+//   - ocf:systole:notify runs programs when a node becomes master, backup or faulty.
 //
 // None of them may ever keep an address from moving: a program that fails, or an attribute that
 // cannot be written, is reported but does not fail the operation.
@@ -47,7 +47,7 @@ var Metadata = resources.Metadata{
 	},
 }
 
-// Agent is safe for concurrent use.
+// Agent is the agent ocf:systole:script. It is safe for concurrent use.
 type Agent struct {
 	cfg Config
 
@@ -55,16 +55,16 @@ type Agent struct {
 	checks map[string]*results
 }
 
-// results are what the check of an instance said last.
+// results is the state of an instance's check, with the hysteresis of rise and fall.
 type results struct {
-	well bool // what counts
-	row  int  // how many in a row said otherwise
+	well bool // the state in effect
+	row  int  // how many consecutive results have contradicted it
 }
 
-// New makes the agent.
+// New returns the agent.
 func New(cfg Config) *Agent { return &Agent{cfg: cfg, checks: map[string]*results{}} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
 
 // Execute runs one operation.
@@ -153,7 +153,7 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 	return told(errors.Join(failure, a.cfg.publish(ctx, op, name, value)))
 }
 
-// counted returns what counts, if there is a result.
+// counted returns the state in effect. known is false before the first result.
 func (a *Agent) counted(instance string) (well, known bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -161,7 +161,7 @@ func (a *Agent) counted(instance string) (well, known bool) {
 	return r != nil && r.well, r != nil
 }
 
-// count adds a result and returns what counts. The first one does at once.
+// count adds a result, and returns the state in effect. The first result takes effect at once.
 func (a *Agent) count(instance string, well bool, rise, fall int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

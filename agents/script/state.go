@@ -50,7 +50,7 @@ func (c Config) state(agent string, op resources.Op) stateFile {
 	return stateFile(filepath.Join(c.Dir, agent+"-"+strings.ReplaceAll(instance(op), "/", "_")+".state"))
 }
 
-// read says whether the instance runs, and fills in its state unless that is nil.
+// read reports whether the instance runs, and fills in its state unless that is nil.
 func (f stateFile) read(state any) (runs bool, err error) {
 	doc, err := os.ReadFile(string(f))
 	if errors.Is(err, fs.ErrNotExist) {

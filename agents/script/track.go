@@ -51,19 +51,20 @@ var TrackMetadata = resources.Metadata{
 	},
 }
 
-// mostTracked keeps a score finite.
+// maxTracked bounds the number, so that a score made from it is not INFINITY.
 const mostTracked = 500_000
 
 // reading is the state file of an instance.
 type reading struct {
-	Counts int           `json:"counts"` // what the attribute says
+	Counts int           `json:"counts"` // the value of the attribute
 	Seen   int           `json:"seen"`   // the latest number
 	Since  time.Duration `json:"since"`  // after the boot: when Seen went to its present side of Counts
-	// Value is the parameter. It is kept here because a monitor may still have that from before a reload.
+	// Value is the parameter value. It is stored here because a monitor may still have the old one after a reload.
 	Value int `json:"value"`
 }
 
-// after returns the reading when a number has been seen.
+// after returns the reading after a sample of the number. Counts follows once the number has stayed above it for rise,
+// or below it for fall.
 func (r reading) after(seen int, now, rise, fall time.Duration) reading {
 	if (seen > r.Counts) != (r.Seen > r.Counts) || (seen < r.Counts) != (r.Seen < r.Counts) {
 		r.Since = now
@@ -75,13 +76,13 @@ func (r reading) after(seen int, now, rise, fall time.Duration) reading {
 	return r
 }
 
-// Tracker has no state in memory and is safe for concurrent use.
+// Tracker is the agent ocf:systole:track. It has no state in memory, and is safe for concurrent use.
 type Tracker struct{ cfg Config }
 
-// NewTracker makes the agent.
+// NewTracker returns the agent.
 func NewTracker(cfg Config) Tracker { return Tracker{cfg} }
 
-// MetaData is the OCF document.
+// MetaData returns the agent's OCF metadata in XML.
 func (Tracker) MetaData(context.Context) ([]byte, error) { return TrackMetadata.XML(), nil }
 
 func readTrack(params map[string]string) (resources.Values, error) {
@@ -162,7 +163,7 @@ func initialise(v resources.Values) error {
 	return errors.Join(err, f.Close())
 }
 
-// look returns the reading as of now, and the reason if the number is 0 for want of a link or a readable file.
+// sample returns the reading as of now. why is set if the number is 0 because the link is down or the file unreadable.
 func (r reading) look(v resources.Values) (_ reading, why error) {
 	n := r.Value
 	switch {
@@ -174,7 +175,8 @@ func (r reading) look(v resources.Values) (_ reading, why error) {
 	limit := func(n int64) int64 { return max(-mostTracked, min(n, mostTracked)) }
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel has this clock
-	return r.after(int(limit(limit(int64(n))*limit(int64(v.Int("factor"))))), time.Duration(now.Nano()), v.Duration("rise"), v.Duration("fall")), why
+	tracked := int(limit(limit(int64(n)) * limit(int64(v.Int("factor")))))
+	return r.after(tracked, time.Duration(now.Nano()), v.Duration("rise"), v.Duration("fall")), why
 }
 
 func linked(device string) (int, error) {
@@ -214,7 +216,7 @@ func number(path string) (int, error) {
 	return int(n), nil
 }
 
-// glance is the time between two looks at a file, or at a delay that runs.
+// pollInterval is the time between two samples of a file, or of a number with a rise or fall delay.
 const glance = 100 * time.Millisecond
 
 // Watch notices that the number has changed, or that a delay is over.

@@ -15,8 +15,8 @@ import (
 	"systole/resources"
 )
 
-// This file keeps a dead NFS server from holding up its successor. The standby must stop its substitutes before it can take the storage
-// over, and every operation that touches the mount would wait for exactly that.
+// This file keeps a dead NFS server from blocking a failover. The standby must stop its substitutes before it can take
+// the storage over, but every operation that touches their NFS mount would hang. So the server is probed by TCP first.
 
 const (
 	answerWithin = 500 * time.Millisecond
@@ -24,9 +24,9 @@ const (
 	abortEvery   = 20 * time.Millisecond
 	// attributeCache is for how long a mount with actimeo=1 may still show a replaced file.
 	attributeCache = time.Second
-	// changePatience lets a start or a reload outlast a short absence of the server, or a busy moment.
+	// changeTolerance is how long a start or a reload waits for a server that does not answer.
 	changePatience = 5 * time.Second
-	// monitorPatience is more than a move of the storage takes.
+	// monitorTolerance is how long monitors ignore such a server. It is more than a move of the storage takes.
 	monitorPatience = 30 * time.Second
 )
 
@@ -72,7 +72,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// unlessSilent runs any operation but a stop. The agent is left behind if the server falls silent; its context has ended then, so it starts nothing.
+// unlessSilent runs any operation but a stop. If the NFS server stops answering, it abandons the wrapped agent, whose
+// context then ends, so that it starts nothing.
 func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Result {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,12 +103,12 @@ func (a Agent) unlessSilent(ctx context.Context, op resources.Op) resources.Resu
 	return resources.Result{}
 }
 
-// isExcused says that a monitor would only find the effects of a fault that another resource reports.
+// isExcused reports whether op is a monitor that would only find the effects of a fault which another resource reports.
 func (a Agent) isExcused(op resources.Op) bool {
 	return op.Action == resources.ActionMonitor && !op.IsProbe() && a.Gates != nil && a.Gates.AnyClosed()
 }
 
-// silenceMark is as old as the server's silence.
+// silenceMark returns the path of a directory whose modification time is when the server stopped answering.
 func (a Agent) silenceMark() string { return filepath.Join(a.Dir, "silent") }
 
 func (a Agent) silentFor() time.Duration {
@@ -119,6 +120,7 @@ func (a Agent) silentFor() time.Duration {
 	return time.Since(mark.ModTime())
 }
 
+// blockedResult returns the result of an operation that cannot run, because the server has not answered for a time.
 func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result {
 	why := "it is waiting for the NFS server " + s.server + ", which does not answer"
 	switch {
@@ -130,7 +132,7 @@ func (s share) holdsUp(op resources.Op, silence time.Duration) resources.Result 
 	return resources.Result{Code: resources.ErrGeneric, Reason: why}
 }
 
-// stop clears the way for the agent, which alone says whether the resource has stopped.
+// stop runs the wrapped agent's stop, which decides the result. It first aborts what would hang on a dead NFS server.
 func (a Agent) stop(ctx context.Context, op resources.Op) resources.Result {
 	dir := claimOf(op).Directory
 	if dir == "" {
@@ -187,8 +189,8 @@ func (s share) keepAborting(ctx context.Context) (end func()) {
 	}
 }
 
-// unmount never waits, because it keeps the mount busy: the kernel takes leave of the server only when the last user lets go.
-// So MNT_FORCE alone merely makes the pending calls fail.
+// unmount never blocks, because it holds the mount open, and the kernel contacts the server only when the last user is
+// gone. MNT_FORCE alone therefore just makes the pending calls fail.
 func (s share) unmount(flags int) {
 	user, err := unix.Open(s.dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -28,7 +28,7 @@ var parameter = resources.Parameter{
 		"then mistakes the other for itself. While the NFS server of such a mount is silent, a substitute is not restarted, and a stop kills it at once.",
 }
 
-// Watcher is an agent that also notices failures by itself.
+// Watcher is an agent that also implements [resources.Watcher].
 type Watcher interface {
 	resources.Agent
 	resources.Watcher
@@ -52,7 +52,7 @@ func ClaimFile(dir, original string) string {
 	return filepath.Join(dir, url.PathEscape(original)+".json")
 }
 
-// claim is the content of a file that is named after the original.
+// claim records that a substitute is using the server or mount point. It is stored in the original's [ClaimFile].
 type claim struct {
 	Resource  string `json:"resource"`
 	Type      string `json:"type"`
@@ -64,13 +64,13 @@ func claimOf(op resources.Op) claim {
 	return claim{cmp.Or(op.Instance, op.Resource), op.Agent.Type, op.Params["device"], op.Params["directory"]}
 }
 
-// resembles says that an agent would take one for the other.
+// resembles reports whether two claims differ only in the resource, so that an agent would take one for the other.
 func (c claim) resembles(other claim) bool {
 	c.Resource = other.Resource
 	return c == other
 }
 
-// readClaim returns the zero value if there is none.
+// readClaim reads a claim. It returns the zero value if the file is missing.
 func readClaim(file string) (c claim, err error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +82,7 @@ func readClaim(file string) (c claim, err error) {
 	return c, err
 }
 
-// MetaData is the agent's, with the parameter.
+// MetaData returns the wrapped agent's metadata, with the parameter in_place_of added.
 func (a Agent) MetaData(ctx context.Context) ([]byte, error) {
 	doc, err := a.Watcher.MetaData(ctx)
 	if err != nil {
@@ -118,7 +118,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return absent(op, "it has not been started on this node")
 }
 
-// absent answers for a resource whose turn it is not.
+// absent returns the result for a resource that does not hold the claim, and so counts as stopped.
 func absent(op resources.Op, why string) resources.Result {
 	switch op.Action {
 	case resources.ActionStop:

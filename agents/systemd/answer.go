@@ -17,12 +17,12 @@ import (
 	"systole/resources"
 )
 
-// This file checks that the server of an active unit answers, if the monitor has the parameter check, which is in the
-// language of package check. It asks this machine, unless the check names another.
+// This file runs a health check against the server of an active unit, if the monitor has the parameter check (see
+// package check for its syntax). The check goes to this machine, unless it names another.
 
 const (
 	askEvery = 250 * time.Millisecond
-	// listensWithin is for servers whose unit is active before they have opened their port.
+	// listenGrace is how long after its unit became active a server may take to open its port.
 	listensWithin = time.Minute
 )
 
@@ -49,10 +49,10 @@ func parseCheck(params map[string]string) (c serverCheck, err error) {
 	return c, err
 }
 
-// errChanged says that the unit was stopped or restarted during the check, so that the outcome means nothing.
+// errChanged means that the unit was stopped or restarted during the check, so that the outcome means nothing.
 var errChanged = errors.New("the unit has changed")
 
-// answers returns nil, a warning, errChanged, or why the server has failed.
+// checkServer runs the health check. It returns nil, a warning, errChanged, or why the server has failed.
 func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State) error {
 	if !expectsRunning(op) || cmp.Or(op.Params["check"], "none") == "none" {
 		return nil
@@ -105,8 +105,8 @@ func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, server silence.Server,
 	}
 }
 
-// toleratesRefusal tells whether a closed port is only worth a warning. A server that was moved to another port on all machines
-// must not be stopped by a check that nobody chose.
+// toleratesRefusal reports whether a closed port is only a warning. The default check, which the user did not choose,
+// must not stop a server that was moved to another port on all nodes.
 func (c serverCheck) toleratesRefusal(st State) bool {
 	return c.spec.Kind == check.Alive || time.Since(st.Since) < listensWithin || !probe.IsLocal(c.address.Addr())
 }
@@ -127,7 +127,7 @@ func whileAwake(ctx context.Context, timeout time.Duration) (context.Context, co
 	return ctx, cancel
 }
 
-// ask is the question of a round.
+// ask runs the check once.
 func (c serverCheck) ask(ctx context.Context) error {
 	spec := c.spec
 	spec.Timeout = c.patience(ctx)
@@ -141,8 +141,8 @@ func (c serverCheck) ask(ctx context.Context) error {
 	return err
 }
 
-// patience is how long one attempt may take. A connection waits for as long as the round does, but a datagram
-// may be lost, and is sent again.
+// attemptTimeout returns how long one attempt may take. A connection gets all the remaining time, but a datagram may be
+// lost, and must be sent again.
 func (c serverCheck) patience(ctx context.Context) time.Duration {
 	end, bounded := ctx.Deadline()
 	switch {

@@ -17,10 +17,10 @@ import (
 	"systole/agents/internal/pid1"
 )
 
-// This file is the real [Bus]. It relies on no signal and on no connection: systemd drops both when it
-// executes itself again, as each of its upgrades makes it do.
+// This file implements [Bus] over D-Bus. It polls and reconnects, because systemd drops connections and signal
+// subscriptions when it re-executes, as at each of its upgrades.
 
-// ErrNoSystemd: this machine was not booted with systemd (sd_booted(3)).
+// ErrNoSystemd means that this machine was not booted with systemd (sd_booted(3)).
 var ErrNoSystemd = errors.New("systemd is not running on this node")
 
 const manager = pid1.Service + ".Manager."
@@ -72,10 +72,10 @@ func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method strin
 	return fmt.Errorf("systemd is not responding: %w", cmp.Or(silence, context.Cause(ctx)))
 }
 
-// absences are the errors with which the bus answers for a systemd that is not there at the moment.
+// unavailableErrors are the D-Bus errors that mean that systemd cannot be reached at the moment.
 var absences = []string{"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "Timeout", "TimedOut", "LimitsExceeded", "Spawn"}
 
-// refusal says whether an error is systemd's own answer.
+// refusal reports whether an error is systemd's own answer.
 func refusal(err error) bool {
 	e, ok := errors.AsType[dbus.Error](err)
 	kind, _, _ := strings.Cut(strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error."), ".")
@@ -170,7 +170,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	return st, nil
 }
 
-// property is the zero value where a unit of this type has no such property.
+// property returns a unit's property, or the zero value if a unit of this type has none of that name.
 func property[T any](all map[string]dbus.Variant, name string) T {
 	value, _ := all[name].Value().(T)
 	return value

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// This file says which files a unit names.
+// This file lists the files and directories that a unit refers to.
 
-// Definition is what a unit says about itself. A path in it may be anything, or nothing.
+// Definition is the paths and settings that a unit declares. The paths are not checked, and need not exist.
 type Definition struct {
 	// Unit is its own name, and File its unit file.
 	Unit, File string
@@ -24,6 +24,7 @@ type Definition struct {
 	// Places are the other paths: its working directory, and those of its conditions, variables and sandbox.
 	Places []string
 	// Made are the paths that its start may create.
+	// Made are the paths that its start may create.
 	Made []string
 	// State are its state directories, and User the account that it runs as, if that is not root.
 	State []string
@@ -32,10 +33,10 @@ type Definition struct {
 	Started time.Time
 	// Changed is when it was last started or reloaded, if it runs.
 	Changed  time.Time
-	Disabled bool
+	Disabled bool // it would not start at boot: disabled, masked, or enabled only at runtime
 }
 
-// Define reads a unit. It opens no file that is shared ([WithShared]).
+// Define returns the [Definition] of a unit. It opens no file on shared storage (see [WithShared]).
 func (c Config) Define(ctx context.Context, name string) (Definition, error) {
 	bus, err := c.dial(ctx)
 	if err != nil {
@@ -101,7 +102,7 @@ func (c commandLine) paths(variables map[string]string, directory string) []stri
 	return paths
 }
 
-// creates says whether a command may make the files that it names.
+// creates reports whether a command may make the files that it names.
 func (c commandLine) creates() bool {
 	program := filepath.Base(c.path)
 	isInline := strings.HasSuffix(program, "sh") && slices.Contains(c.args, "-c")
@@ -119,8 +120,8 @@ func absolute(words []string) (paths []string) {
 
 type sharedKey struct{}
 
-// WithShared returns the context for a check of a unit. shared says whether a path is on a file system that the cluster mounts.
-// What a standby has in such a place says nothing about a start.
+// WithShared returns the context for a check of a unit. shared reports whether a path is on a file system that the
+// cluster mounts. Such files are not checked, because a standby node does not have them.
 func WithShared(ctx context.Context, shared func(path string) bool) context.Context {
 	return context.WithValue(ctx, sharedKey{}, shared)
 }

@@ -11,14 +11,14 @@ import (
 	"slices"
 )
 
-// This file keeps the drop-in of a unit that the cluster runs. It must never have systemd read all its files again
-// without need: that takes longer than most starts, and clients wait meanwhile.
+// This file writes and removes the drop-in of a unit that the cluster runs. It must never cause a needless
+// daemon-reload, which takes longer than most starts.
 
 func (a *Agent) dropIn() string {
 	return filepath.Join(cmp.Or(a.cfg.RunDir, "/run/systemd/system"), a.unit+".d", "50-systole.conf")
 }
 
-// claim makes the unit the cluster's: systemd does not restart it, and at shutdown leaves it to the daemon.
+// claim installs the drop-in, with which systemd neither restarts the unit nor stops it at shutdown before the cluster does.
 func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 	if slices.Contains(st.DropIns, a.dropIn()) {
 		if _, err := os.Stat(a.dropIn()); err == nil {
@@ -42,9 +42,9 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 	return a.inform(ctx, bus, true)
 }
 
-// hold returns the setting that keeps systemd from stopping the unit at shutdown before the daemon does. Units stop in the
-// reverse order. But for a unit that comes after the daemon, as one after multi-user.target does, the opposite order would
-// be a cycle, which systemd breaks anywhere. Such a unit is taken out of the shutdown instead.
+// shutdownSetting returns the setting that keeps systemd from stopping the unit at shutdown before the daemon does.
+// That is usually Before=, since units stop in reverse order. For a unit that is already ordered after the daemon, as
+// through multi-user.target, that would be a cycle, so DefaultDependencies=no takes it out of the shutdown instead.
 func (a *Agent) hold(ctx context.Context, bus Bus, st State) (string, error) {
 	later := []string{a.cfg.daemon()}
 	for i := 0; i < len(later); i++ {
@@ -64,7 +64,7 @@ func (a *Agent) hold(ctx context.Context, bus Bus, st State) (string, error) {
 	return "Before=" + a.cfg.daemon(), nil
 }
 
-// release gives a stopped unit back.
+// release removes the drop-in of a stopped unit.
 func (a *Agent) release(ctx context.Context, bus Bus) error {
 	if err := os.Remove(a.dropIn()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -73,8 +73,8 @@ func (a *Agent) release(ctx context.Context, bus Bus) error {
 	return a.inform(ctx, bus, false)
 }
 
-// inform makes systemd agree on whether the drop-in is there. Mostly it does already: it forgets a stopped unit to which no
-// other refers, and reads that unit's files when it is next asked about it.
+// reloadIfStale runs a daemon-reload if systemd's view of the drop-in does not match there. That is rarely needed,
+// because systemd unloads a stopped unit that nothing refers to, and reads its files again on demand.
 func (a *Agent) inform(ctx context.Context, bus Bus, there bool) error {
 	st, err := bus.State(ctx, a.unit)
 	if err != nil || slices.Contains(st.DropIns, a.dropIn()) == there {

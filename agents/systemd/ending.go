@@ -12,7 +12,7 @@ import (
 
 // This file asks the journal why a unit is down, and when it ran. systemd itself forgets a unit as soon as it is inactive.
 
-// evidenceWithin bounds a question whose answer a recovery waits for.
+// evidenceTimeout bounds a query of the journal or of dpkg, for which a recovery may be waiting.
 const evidenceWithin = 5 * time.Second
 
 // ending is how a unit's last run ended.
@@ -24,9 +24,9 @@ type ending struct {
 type cause int
 
 const (
-	unrecorded cause = iota
-	ownExit
-	stopJob
+	unrecorded cause = iota // the journal has no entry
+	ownExit                 // the unit ended by itself
+	stopJob                 // somebody had systemd stop it
 )
 
 func lastEnding(ctx context.Context, unit string) ending {
@@ -65,7 +65,7 @@ func RunsSince(ctx context.Context, unit string) time.Time {
 	return time.UnixMicro(oldest.Micros)
 }
 
-// journal is [journalctl] with the very last lines.
+// journal is like [journalctl], but first syncs the journal, so that the latest lines are included.
 func journal(ctx context.Context, args ...string) []byte {
 	journalctl(ctx, "--sync")
 	return journalctl(ctx, args...)

@@ -7,9 +7,7 @@ import (
 	"slices"
 )
 
-// This file finds the units that do the work of a resource's unit.
-
-// Member is one of them.
+// Member is a unit that does some of a resource's work: the resource's own unit, or one of its parts.
 type Member struct {
 	Unit string // its own name, not an alias
 	// Stopped is false also while it is starting or stopping.

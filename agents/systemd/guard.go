@@ -24,10 +24,10 @@ const (
 	guardName = "zz-systole-mounts.conf"
 )
 
-// Guards are the guards that one daemon has written. They belong to one goroutine at a time.
+// Guards maintains the mount conditions (guards) that one daemon has written. It is not safe for concurrent use.
 type Guards struct {
 	Config
-	// Owner tells the daemons of a machine apart: a demonstration must not remove the guards of the real cluster.
+	// Owner distinguishes the daemons of one machine: a demo must not remove the guards of the real cluster.
 	Owner string
 
 	unread bool // systemd has yet to read a change
@@ -93,7 +93,7 @@ func (g *Guards) remove(file string) error {
 	return nil
 }
 
-// ReadUnits is "systemctl daemon-reload".
+// ReadUnits runs "systemctl daemon-reload".
 func (c Config) ReadUnits(ctx context.Context) error {
 	bus, err := c.dial(ctx)
 	if err != nil {

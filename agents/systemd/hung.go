@@ -11,15 +11,15 @@ import (
 	"systole/resources"
 )
 
-// This file applies the rule of package silence to a unit.
+// This file handles a unit whose server does not answer. Package silence decides whether it is busy or hung.
 
-// Copies is what an instance of a cloned unit knows of the others.
+// Copies lets an instance of a cloned unit share its health with the instances on other nodes.
 type Copies interface {
-	// Silent tells them whether this instance's server is silent.
+	// Silent publishes whether this instance's server has stopped answering.
 	Silent(ctx context.Context, op resources.Op, silent bool) error
-	// Spare tells whether another node has an instance that runs and answers.
+	// Spare reports whether another node has an instance that runs and answers.
 	Spare(ctx context.Context, op resources.Op) (bool, error)
-	// Managed tells whether the cluster may restart this instance.
+	// Managed reports whether the cluster may restart this instance.
 	Managed(op resources.Op) bool
 }
 
@@ -41,7 +41,7 @@ func (a *Agent) server(op resources.Op, st State, c serverCheck) silence.Server 
 	return server
 }
 
-// isLastCopy tells whether a failure of this instance would leave its address nowhere to go.
+// isLastCopy reports whether this is the only instance of a clone that could serve, and the agent may restart it.
 func (a *Agent) isLastCopy(ctx context.Context, op resources.Op) bool {
 	wantsRestart := cmp.Or(op.Meta["on_fail"], "restart") == "restart"
 	if !a.hasCopies(op) || !wantsRestart {
@@ -53,7 +53,7 @@ func (a *Agent) isLastCopy(ctx context.Context, op resources.Op) bool {
 	return err == nil && !spare && a.cfg.Copies.Managed(op)
 }
 
-// revive restarts a hung unit without a failure, so that what depends on it stays.
+// restartInPlace restarts a hung unit without reporting a failure, so that the resources that depend on it keep running.
 func (a *Agent) revive(ctx context.Context, bus Bus, op resources.Op, hung error) error {
 	a.endIfHung(ctx, bus, op)
 	err := a.stop(ctx, bus)
@@ -69,7 +69,8 @@ func (a *Agent) revive(ctx context.Context, bus Bus, op resources.Op, hung error
 	return ocferr.Busyf(resources.BusyStalled, "%v; it was restarted in place, because no other copy answers", hung)
 }
 
-// endIfHung precedes a stop, which reports what goes wrong. It gives a unit that a monitor has found hung only a short time to end.
+// endIfHung stops a unit that a monitor has found hung, and kills it after a short time. The stop that follows reports
+// errors.
 func (a *Agent) endIfHung(ctx context.Context, bus Bus, op resources.Op) {
 	server := silence.Server{Dir: a.cfg.StateDir, Op: op}
 	if !server.Hung() {

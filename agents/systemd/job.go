@@ -9,9 +9,9 @@ import (
 
 // This file waits for systemd's jobs. It must never wait for one that waits for the cluster daemon.
 //
-// When the daemon's unit is stopped, the daemon stops its resources first, while systemd holds back the stop of every unit
-// that is ordered before the daemon: through the drop-in, or through other units, such as a mount before remote-fs.target.
-// The cluster has an order of its own, so such a job is told to ignore systemd's.
+// When the daemon's unit is stopped, the daemon first stops its resources. Meanwhile systemd holds back the stop of
+// every unit that is ordered before the daemon, by the drop-in or through other units, which would be a deadlock. The
+// cluster has its own order, so such a job is queued again with ignore-dependencies.
 
 // Verb is the type of a job.
 type Verb string
@@ -23,7 +23,7 @@ const (
 	Reload Verb = "reload"
 )
 
-// Order says whether a job waits for others. The values are job modes of systemctl(1).
+// Order reports whether a job waits for others. The values are job modes of systemctl(1).
 type Order string
 
 // A job that is queued again with OutOfTurn stays the same job; the jobs that it has pulled in stay too.
@@ -38,7 +38,7 @@ type Job struct {
 	Unit string
 }
 
-// carryOut queues a job, and returns the state in which it leaves the unit.
+// runJob queues a job, waits for it, and returns the unit's state afterwards.
 func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err error) {
 	a.giveWay(ctx, bus)
 	if err := bus.Queue(ctx, verb, a.unit, InTurn); err != nil {
@@ -83,7 +83,7 @@ func (a *Agent) unblock(ctx context.Context, bus Bus, verb Verb, job uint32) ([]
 	return ahead, bus.Queue(ctx, verb, a.unit, OutOfTurn)
 }
 
-// heldByDaemon says whether a job is the daemon's, or waits for it through any number of others.
+// heldByDaemon reports whether a job is the daemon's, or waits for it through any number of others.
 func (a *Agent) heldByDaemon(ctx context.Context, bus Bus, job Job, seen map[Job]bool) (bool, error) {
 	if job.Unit == a.cfg.daemon() {
 		return true, nil
@@ -101,7 +101,7 @@ func (a *Agent) heldByDaemon(ctx context.Context, bus Bus, job Job, seen map[Job
 	return false, err
 }
 
-// Most jobs take milliseconds and some take minutes, so the pause between two questions grows.
+// Most jobs take milliseconds and some take minutes, so the pause between two polls grows.
 const (
 	firstPause   = 2 * time.Millisecond
 	longestPause = 100 * time.Millisecond

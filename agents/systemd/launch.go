@@ -13,7 +13,7 @@ import (
 
 // This file reads how systemd would start a service (systemd.service(5), systemd.exec(5)).
 
-// launch is zero for other units.
+// launch is the settings with which systemd starts a service. It is zero for other types of unit.
 type launch struct {
 	before, main []commandLine // ExecStartPre, ExecStart
 	later        []commandLine // ExecStartPost, ExecStop
@@ -25,9 +25,9 @@ type launch struct {
 	directory        string
 	oneshot, forking bool // Type
 	remains          bool // RemainAfterExit
-	// ownFiles says that the service sees other files than the daemon does, ownUser that it does not run as root.
+	// ownFiles means that the service sees other files than the daemon does, and ownUser that it does not run as root.
 	ownFiles, ownUser bool
-	ownRoot           bool
+	ownRoot           bool // it has a RootDirectory or RootImage
 	// made are the directories that systemd makes for it.
 	made []string
 	// state, user and started are as in [Definition].
@@ -85,7 +85,7 @@ func readLaunch(p map[string]dbus.Variant) launch {
 // account is a user or a group, with the database of getent(1) that has it.
 type account struct{ kind, database, name string }
 
-// readAccounts leaves out numbers, which need no entry.
+// readAccounts returns the unit's user and groups, except for numeric ids, which need no entry.
 func readAccounts(p map[string]dbus.Variant) []account {
 	all := []account{{"user", "passwd", property[string](p, "User")}}
 	for _, name := range append(property[[]string](p, "SupplementaryGroups"), property[string](p, "Group")) {
@@ -94,7 +94,7 @@ func readAccounts(p map[string]dbus.Variant) []account {
 	return slices.DeleteFunc(all, func(a account) bool { return strings.Trim(a.name, "0123456789") == "" })
 }
 
-// readPlaces leaves the "-" before an optional path, which is therefore not absolute.
+// readPlaces returns the paths for launch.places. An optional path keeps its leading "-", and so does not count as absolute.
 func readPlaces(p map[string]dbus.Variant) []string {
 	places := slices.Concat(property[[]string](p, "ReadWritePaths"), property[[]string](p, "ReadOnlyPaths"), []string{property[string](p, "PIDFile")})
 	for _, c := range slices.Concat(property[[][]any](p, "Conditions"), property[[][]any](p, "Asserts")) {
@@ -118,7 +118,7 @@ func commandLines(p map[string]dbus.Variant, name string) (all []commandLine) {
 	return all
 }
 
-// field is the zero value where a D-Bus structure has no such field.
+// field returns field i of a D-Bus structure, or the zero value if there is none of that type.
 func field[T any](structure []any, i int) (value T) {
 	if i < len(structure) {
 		value, _ = structure[i].(T)

@@ -8,9 +8,8 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// This file carries what one operation has seen of a unit to the next, also across a restart of the cluster daemon.
-
-// note is a file in [Config.StateDir]. Without that directory, it remembers nothing.
+// stateFile is a JSON file in [Config.StateDir], which carries what one operation has found out about a unit to the
+// next, also across a restart of the daemon. Without that directory, nothing is stored.
 type note[T any] struct{ dir, name string }
 
 func (n note[T]) path() string { return filepath.Join(n.dir, n.name) }

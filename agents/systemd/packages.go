@@ -13,9 +13,9 @@ import (
 	"systole/agents/process"
 )
 
-// This file sees what the package manager is doing. It never takes a lock.
+// This file detects whether a package manager is running. It tests its locks, and never takes one.
 
-// packageLocks are those of apt, dpkg and rpm, which also works for dnf and zypper. Each is beside its database.
+// packageLocks returns the lock files of apt, dpkg and rpm (also used by dnf and zypper). Each is beside its database.
 func (c Config) packageLocks() []string {
 	if c.PackageLock != "" {
 		return []string{c.PackageLock}
@@ -25,7 +25,7 @@ func (c Config) packageLocks() []string {
 	}
 }
 
-// installing tells whether a package manager is at work.
+// installing reports whether a package manager is at work.
 func (c Config) installing() bool { return slices.ContainsFunc(c.packageLocks(), isLocked) }
 
 func isLocked(file string) bool {
@@ -51,7 +51,7 @@ func (c Config) lastInstalled() (last time.Time) {
 	return last
 }
 
-// isHalfInstalled says that dpkg is working on the package of a file. Its scripts may end a daemon without systemd.
+// isHalfInstalled means that dpkg is working on the package of a file. Its scripts may end a daemon without systemd.
 func isHalfInstalled(ctx context.Context, file string) bool {
 	if file == "" {
 		return false

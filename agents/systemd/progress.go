@@ -8,7 +8,7 @@ import (
 	"systole/resources"
 )
 
-// This file finds the signs by which a starting unit earns more time.
+// This file detects that a starting unit is making progress, for which the executor extends its timeout.
 
 // activation is what systemd knows about a start.
 type activation struct {
@@ -16,7 +16,7 @@ type activation struct {
 	timeout uint64    // TimeoutStartSec, in microseconds
 }
 
-// isExtended says that the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
+// isExtended means that the unit has outlasted its own timeout. It can only do so by asking for more time again and again (sd_notify(3)).
 func (st State) isExtended(now time.Time) bool {
 	lasted := now.Sub(st.activation.since).Microseconds()
 	return st.Active == "activating" && st.activation.timeout > 0 && lasted > 0 && uint64(lasted) > st.activation.timeout

@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file says how a unit has ended, and quotes its log.
-
 // mainExit is how the main process has ended, as waitid(2) reports it. It is zero if that process has not.
 type mainExit struct{ code, status int32 }
 
@@ -24,7 +22,7 @@ const (
 	cldDumped = 3
 )
 
-// howItEnded continues "is failed". It is "" unless the main process or the OOM killer has a part in that.
+// howItEnded returns a clause to follow "is failed", such as " after its main process exited with status 1", or "".
 func (st State) howItEnded() string {
 	switch e := st.mainExit; {
 	case st.Result == "oom-kill":
@@ -37,10 +35,10 @@ func (st State) howItEnded() string {
 	return ""
 }
 
-// journalPatience bounds lastWords, which only improves a message.
+// journalTimeout bounds logExcerpt, which only improves a message.
 const journalPatience = time.Second
 
-// lastWords returns the end of what the programs of a unit's last run have logged, or "".
+// logExcerpt returns the most useful of the last lines that the unit's latest run has logged, or "".
 func (st State) lastWords(ctx context.Context) string {
 	if st.Invocation == "" {
 		return ""
@@ -50,7 +48,7 @@ func (st State) lastWords(ctx context.Context) string {
 	return quote(string(journal(ctx, "--lines=20", "--output=cat", "_SYSTEMD_INVOCATION_ID="+st.Invocation)))
 }
 
-// withLastWords adds them to a message, if there are any.
+// withLogExcerpt appends the logExcerpt to a message, if there is one.
 func (st State) withLastWords(ctx context.Context, message string) string {
 	return strings.TrimSuffix(message+": "+st.lastWords(ctx), ": ")
 }

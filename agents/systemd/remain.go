@@ -12,38 +12,39 @@ import (
 	"systole/agents/internal/retry"
 )
 
-// This file notices the death of a daemon whose unit stays active (RemainAfterExit=yes, as for an init script).
-// A unit that has never been seen with a daemon is left alone.
+// This file detects the death of a daemon whose unit stays active (RemainAfterExit=yes, as for an init script). Such a
+// unit may also just run a job and exit, so the agent classifies its processes by their age and ports, and reports only
+// the death of what looks like a daemon.
 
 const (
-	// newcomerAge leaves out what only ends a moment after the start, such as a logger.
+	// candidateAge excludes processes that exit a moment after the start, such as a logger.
 	newcomerAge = 500 * time.Millisecond
 	// A process without a port counts as a daemon at these ages. Type=forking announces one, so it takes less.
 	forkedDaemonAge = 5 * time.Second
 	daemonAge       = 30 * time.Second
-	// successorWithin is how long a daemon that replaces itself may leave the unit empty.
+	// respawnGrace is how long a daemon that replaces itself may leave the unit empty.
 	successorWithin = time.Second
 	// recoveryWithin is how soon after a server's death a new run of the unit counts as its recovery.
 	recoveryWithin = time.Minute
 )
 
-// occupant is what a run of a unit is known to have left running.
+// processKind classifies what a run of a unit has left running. The values are stored in a state file.
 type occupant string
 
 const (
 	undecided     occupant = ""         // at most a process that may soon end
 	nobody        occupant = "nobody"   // long after the start, there was no process
 	newcomer      occupant = "newcomer" // a process that may be a daemon, or a job in the background
-	job           occupant = "job"      // the same, in a unit whose last newcomer has ended young
-	lastingDaemon occupant = "daemon"
-	portServer    occupant = "server" // a daemon with a port
+	job           occupant = "job"      // the same, in a unit whose last candidate exited early
+	lastingDaemon occupant = "daemon"   // an old process without a port
+	portServer    occupant = "server"   // a daemon with a port
 )
 
 func (o occupant) isDaemon() bool { return o == lastingDaemon || o == portServer }
 
 func (o occupant) mustLive() bool { return o.isDaemon() || o == newcomer }
 
-// after returns what is known once the processes have been seen again. Only a daemon outweighs earlier runs.
+// after returns the kind once a new sample has shown seen. Only a daemon overrides what earlier runs have established.
 func (o occupant) after(seen occupant) occupant {
 	if o == undecided || seen.isDaemon() {
 		return seen
@@ -51,18 +52,18 @@ func (o occupant) after(seen occupant) occupant {
 	return o
 }
 
-// occupancy is what is remembered of one run of a unit.
+// runRecord is what is stored about one run of a unit.
 type occupancy struct {
 	Invocation string
 	Occupant   occupant
-	// Oldest is followed even if it leaves the control group.
+	// Oldest is the unit's oldest process, which is tracked even if it leaves the control group.
 	Oldest proc.Birth
 	// Died is when the daemon was found dead; zero while it lives.
 	Died time.Time
 }
 
-// of returns what holds for the present run. A recovery must bring the server back, whatever the init script says.
-// A unit that starts a job in the background is restarted for it only once.
+// forRun returns the record for the unit's present run, which inherits from the previous one. After a server has died,
+// its recovery must bring a server back. A unit that only starts a background job is restarted for that only once.
 func (o occupancy) of(st State) occupancy {
 	switch {
 	case o.Invocation == st.Invocation:
@@ -77,7 +78,7 @@ func (o occupancy) of(st State) occupancy {
 	return occupancy{Invocation: st.Invocation}
 }
 
-// occupant judges the processes of a unit by the age of the oldest, and by whether any has a port.
+// classify returns the kind of a unit's processes, from the age of the oldest and from whether any listens on a port.
 func (st State) occupant(age time.Duration, listens bool) occupant {
 	switch {
 	case listens:
@@ -92,14 +93,14 @@ func (st State) occupant(age time.Duration, listens bool) occupant {
 	return undecided
 }
 
-// hidesDeath says that systemd would keep the unit active without a process.
+// hidesDeath means that systemd would keep the unit active without a process.
 func (st State) hidesDeath() bool { return st.Active == "active" && st.launch.remains }
 
 func (a *Agent) occupancy() note[occupancy] {
 	return note[occupancy]{a.cfg.StateDir, "occupancy-" + a.unit}
 }
 
-// deserted notes what an active unit has running, and says whether it has lost its daemon.
+// lostDaemon samples the processes of an active unit, updates its record, and reports whether its daemon has died.
 func (a *Agent) deserted(st State) bool {
 	if !st.hidesDeath() {
 		return false
@@ -155,7 +156,8 @@ func oldestOf(pids []int) (oldest proc.Birth, found bool) {
 	return oldest, found
 }
 
-// lives returns nil, errChanged, or that the daemon of an active unit has died.
+// checkAlive fails if the daemon of an active unit has died, and is not replaced within respawnGrace. It may return
+// errChanged.
 func (a *Agent) lives(ctx context.Context, bus Bus, st State) error {
 	if !a.deserted(st) {
 		return nil

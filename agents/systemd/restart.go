@@ -8,16 +8,16 @@ import (
 	"systole/resources"
 )
 
-// This file leaves room for what others do to a unit: the administrator, a hook, the package manager.
+// This file waits while somebody else restarts a unit: the administrator, a hook, or the package manager.
 
 const (
-	// startFollowsWithin covers "systemctl stop; systemctl start". It delays the recovery from a clean exit, but not from a crash.
+	// restartGap covers "systemctl stop; systemctl start". It delays the recovery from a clean exit, but not from a crash.
 	startFollowsWithin = time.Second
 	// othersJobWithin bounds the wait for a job that ours would cancel. That job may hang, and ours must still succeed in time.
 	othersJobWithin = 15 * time.Second
 )
 
-// share bounds a wait by a limit, and by a third of the operation's remaining time.
+// waitDeadline returns when a wait ends: after limit, or after a third of the operation's remaining time if that is less.
 func share(ctx context.Context, limit time.Duration) time.Time {
 	if end, bounded := ctx.Deadline(); bounded {
 		limit = min(limit, time.Until(end)/3)
@@ -25,7 +25,7 @@ func share(ctx context.Context, limit time.Duration) time.Time {
 	return time.Now().Add(limit)
 }
 
-// expectsRunning tells a monitor for which a stopped unit is a failure.
+// expectsRunning reports whether op is a monitor for which a stopped unit is a failure.
 func expectsRunning(op resources.Op) bool { return op.Interval > 0 && op.Meta["role"] != "Stopped" }
 
 // settled waits while the unit is between two states, or has been stopped by somebody who is likely to start it again.
@@ -61,7 +61,7 @@ func (a *Agent) waitsForDaemon(ctx context.Context, bus Bus, st State) bool {
 	return held
 }
 
-// giveWay lets the job that the unit has come to its end. Errors are left to the caller's next request.
+// awaitOtherJob waits a while for a job that the unit already has. Errors are left to the caller's next request.
 func (a *Agent) giveWay(ctx context.Context, bus Bus) {
 	end := share(ctx, othersJobWithin)
 	for range polls(ctx) {

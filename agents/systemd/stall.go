@@ -8,13 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file tells a hung server from one that waits for a stalled disk, for example to write its access log.
+// This file distinguishes a hung server from one that waits for a stalled disk, for example to write its access log.
 
 // stalledAfter is far more than a working disk needs for one write.
 const stalledAfter = 250 * time.Millisecond
 
-// outlastStall waits for a write to the cluster's disk, and says whether a stall has ended. The wait delays no recovery,
-// which could not be recorded meanwhile. Other storage, such as a hung NFS mount, is no excuse while another copy works.
+// outlastStall writes to the cluster's disk, and reports whether that was stalled and has now succeeded. The wait delays no
+// recovery, which could not be recorded meanwhile. Other storage, such as a hung NFS mount, is not considered.
 func (c Config) outlastStall(ctx context.Context) bool {
 	if c.WriteDisk == nil {
 		return false

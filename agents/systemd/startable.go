@@ -34,7 +34,7 @@ func (a *Agent) startable(ctx context.Context, bus Bus) error {
 	return nil
 }
 
-// obstacle finds a required service or socket that cannot start. Mounts and devices may come with the cluster's resources.
+// blocker returns an error for a required service or socket that cannot start. Mounts and devices may be cluster resources.
 func (t ties) obstacle(ctx context.Context, bus Bus) error {
 	for _, unit := range t.requires {
 		if kind := filepath.Ext(unit); kind != ".service" && kind != ".socket" {
@@ -53,7 +53,7 @@ func (t ties) obstacle(ctx context.Context, bus Bus) error {
 	return nil
 }
 
-// missingAccount asks getent(1), which also knows the accounts of a directory service.
+// missingAccount fails if the unit's user or a group does not exist. getent(1) also knows those of a directory service.
 func (l launch) missingAccount(ctx context.Context) error {
 	const noSuchKey = 2
 	for _, a := range l.accounts {
@@ -65,6 +65,8 @@ func (l launch) missingAccount(ctx context.Context) error {
 	return nil
 }
 
+// blocker checks the unit's programs and environment files, and runs the server's configuration test if that is known
+// and safe. runs means that the unit is active.
 func (l launch) obstacle(ctx context.Context, runs bool) error {
 	if l.ownFiles || len(l.main) == 0 {
 		return nil
@@ -121,7 +123,7 @@ func testComplaint(exit process.Exit) string {
 	return exit.Complaint()
 }
 
-// awaitsDirectory says whether a complaint names a directory that only the start will make.
+// awaitsDirectory reports whether a complaint names a directory that only the start will make.
 func (l launch) awaitsDirectory(complaint string) bool {
 	return slices.ContainsFunc(l.made, func(dir string) bool {
 		_, err := os.Stat(dir)

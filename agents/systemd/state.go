@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// State is what systemd says of a unit.
+// State is the properties of a unit, as systemd reports them.
 type State struct {
 	Load        string // "loaded", "not-found", "masked"…
 	Active      string // "active", "reloading", "activating", "deactivating", "inactive", "failed"…
@@ -59,15 +59,15 @@ func (st State) phase() phase {
 	return changing
 }
 
-// down says that nothing of the unit runs at this moment, as also in the middle of a restart.
+// down means that nothing of the unit runs at this moment, as also in the middle of a restart.
 func (st State) down() bool {
 	return st.Active == "inactive" || st.Active == "failed" && st.Abandoned == 0
 }
 
-// missing says whether there is no such unit. One whose file was removed while it runs is not missing.
+// missing reports whether there is no such unit. One whose file was removed while it runs is not missing.
 func (st State) missing() bool { return st.Load == notFound && st.phase() == stopped }
 
-// String continues "unit X is".
+// String describes the state, to follow "unit X is".
 func (st State) String() string {
 	switch {
 	case st.Abandoned > 0:

@@ -1,10 +1,8 @@
 // Package systemd runs systemd units as resources, over D-Bus.
 //
-// A unit that is a resource gets a drop-in below /run/systemd/system while it
-// is active: systemd must not restart it by itself, and at shutdown it must
-// leave it to the cluster daemon, which stops it in its own order. Apart from that, the [Guards]
-// and notes on a silent server, a daemon that systemd does not watch and a package upgrade, nothing is kept. A systemd that
-// does not answer is asked again until the operation's time is over.
+// An active unit gets a drop-in below /run/systemd/system, so that systemd does not restart it, and leaves its stop at
+// shutdown to the cluster daemon. The only other state is the [Guards], and small files about a hung server, a daemon
+// that systemd does not watch, and a package upgrade. Requests to systemd are retried until the operation times out.
 package systemd
 
 import (
@@ -53,7 +51,7 @@ type Config struct {
 	PackageLock string
 	// WriteDisk returns when a write has reached the disk with the cluster's state. Nil means that stalls go unnoticed.
 	WriteDisk func() error
-	// StateDir is where monitors keep their notes until the next boot; with "" they do not.
+	// StateDir is where monitors keep their state files until the next boot. With "", they keep none.
 	StateDir string
 	// Copies may be nil: then a hung instance of a clone fails even if it is the last one.
 	Copies Copies
@@ -69,7 +67,7 @@ type Agent struct {
 	unit string
 }
 
-// New makes the agent of a unit; a name without suffix is a service.
+// New returns the agent of a unit; a name without suffix is a service.
 func (c Config) New(name string) (*Agent, error) {
 	if name == "" || strings.ContainsAny(name, "/ \t\n") || name[0] == '.' {
 		return nil, fmt.Errorf("systemd:%s: not a valid unit name", name)
@@ -118,7 +116,7 @@ func (c Config) Types(ctx context.Context) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// Installed tells whether the unit exists.
+// Installed reports whether the unit exists.
 func (a *Agent) Installed(ctx context.Context) (bool, error) {
 	bus, err := a.cfg.dial(ctx)
 	if err != nil {
@@ -129,7 +127,7 @@ func (a *Agent) Installed(ctx context.Context) (bool, error) {
 	return err == nil && !st.missing(), err
 }
 
-// MetaData is made from the unit's description.
+// MetaData returns OCF metadata that is generated from the unit's description.
 func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 	bus, err := a.cfg.dial(ctx)
 	if err != nil {
@@ -200,7 +198,7 @@ func failure(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// validate says what a commit should warn of. A unit that is missing is reported like any missing agent.
+// validate returns what a commit of the configuration should warn of: an umbrella unit, or an enabled one.
 func (a *Agent) validate(ctx context.Context, bus Bus) error {
 	behind, err := realUnits(ctx, bus, a.unit)
 	if err != nil {
@@ -348,7 +346,7 @@ func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State
 	return st, nil, fmt.Errorf("unit %s is %s, and its server does not answer", a.unit, st)
 }
 
-// outdated warns of a program that an upgrade has replaced. Not while packages are being installed: most of them restart their unit.
+// outdated warns if the running program has been replaced on disk, except during an installation, which may restart it.
 func (a *Agent) outdated(st State) error {
 	file := upkeep.ReplacedCode(st.MainPID)
 	if file == "" || a.cfg.installing() {

@@ -42,7 +42,7 @@ func realUnits(ctx context.Context, bus Bus, umbrella string) (names []string, _
 	return names, nil
 }
 
-// ties are a unit's dependencies (systemd.unit(5)).
+// dependencies are the units that a unit pulls in or consists of (systemd.unit(5)).
 type ties struct {
 	wants, consistsOf []string
 	requires          []string // also by Requisite and BindsTo

@@ -12,13 +12,14 @@ import (
 	"systole/resources"
 )
 
-// This file starts a unit that a package upgrade has stopped: packages do not start a unit that is disabled.
+// This file starts a unit again that a package upgrade has stopped, since packages do not start a disabled unit.
 // Meanwhile, each monitor reports an outage and returns, so that it neither times out nor holds up a stop.
 
 // upgradeWithin bounds the wait for the package manager, which may be waiting for an answer, and then for the start.
 const upgradeWithin = 10 * time.Minute
 
-// upgrade is the wait of one unit. It ends when the unit runs or has failed, and with the cluster's own start or stop.
+// upgrade is the stored state of a unit that waits for an upgrade. It is removed when the unit runs or has failed, and
+// at the cluster's own start or stop.
 type upgrade struct {
 	Awaits awaited
 	Since  time.Time
@@ -37,15 +38,14 @@ func (a *Agent) mayStart(op resources.Op) bool {
 	return a.cfg.Copies == nil || a.cfg.Copies.Managed(op)
 }
 
-// beginUpgrade begins the wait if the package manager has stopped the unit. The clients of a clone are better off
-// with another instance.
+// beginUpgrade begins to wait if the package manager has stopped the unit. A clone never waits: another instance can serve.
 func (a *Agent) beginUpgrade(ctx context.Context, op resources.Op, st State) (begun bool) {
 	mayWait := expectsRunning(op) && op.Meta["clone"] == "" && a.mayStart(op)
 	return mayWait && a.stoppedByPackage(ctx, op, st) && a.upgrade().write(upgrade{packageManager, time.Now()})
 }
 
-// stoppedByPackage tells that from a crash during the upgrade of something else. Even a crash may leave a unit
-// "inactive", and even a stop may leave it "failed".
+// stoppedByPackage reports whether the package manager has stopped the unit, as opposed to a crash during another
+// upgrade. The state alone does not show that: a crash may leave a unit "inactive", and a stop may leave it "failed".
 func (a *Agent) stoppedByPackage(ctx context.Context, op resources.Op, st State) bool {
 	installing, installed := a.cfg.installing(), a.cfg.lastInstalled()
 	if !installing && time.Since(installed) > op.Interval+time.Minute {
@@ -61,7 +61,8 @@ func (a *Agent) stoppedByPackage(ctx context.Context, op resources.Op, st State)
 	return end.cause == unrecorded || isHalfInstalled(ctx, cmp.Or(st.initScript(), st.fragment))
 }
 
-// followUpgrade is the monitor of a unit that waits. It is false if the ordinary monitor is to judge the unit.
+// followUpgrade monitors a unit that waits for an upgrade, and starts it afterwards. false leaves it to the ordinary
+// monitor.
 func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (resources.Result, bool) {
 	wait, waits := a.upgrade().read()
 	if !waits {
@@ -88,7 +89,7 @@ func (a *Agent) followUpgrade(ctx context.Context, bus Bus, op resources.Op) (re
 	return a.upgrading(op), true
 }
 
-// isNext keeps the order of a group in which the upgrade has stopped several units.
+// isNext reports whether all units that the cluster starts before this one are running, as the order of a group requires.
 func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
 	return a.cfg.StartsAfter == nil || !slices.ContainsFunc(a.cfg.StartsAfter(op.Resource), func(unit string) bool {
 		st, err := bus.State(ctx, unitName(unit))
@@ -96,12 +97,12 @@ func (a *Agent) isNext(ctx context.Context, bus Bus, op resources.Op) bool {
 	})
 }
 
-// staysIdle says that no package manager is at work, and that none follows at once, as in a script.
+// staysIdle means that no package manager is at work, and that none follows at once, as in a script.
 func (c Config) staysIdle(ctx context.Context) bool {
 	return !c.installing() && retry.Sleep(ctx, time.Until(share(ctx, startFollowsWithin))) && !c.installing()
 }
 
-// upgrading is the result during the wait. A probe finds the unit running, or the cluster would start it too early.
+// upgrading returns the result during the wait. To a probe the unit is running, or the cluster would start it too early.
 func (a *Agent) upgrading(op resources.Op) resources.Result {
 	outage := fmt.Errorf("a package upgrade has stopped unit %s; the cluster starts it after the upgrade", a.unit)
 	return ocferr.Warn(op, resources.Result{Advice: resources.AdviceWait}, ocferr.Outage(outage))

@@ -9,12 +9,11 @@ import (
 	"systole/resources"
 )
 
-// This file has a monitor run before its time.
-
-// lookAgainAfter is the pace of the monitors while it is open whether a unit's process is a daemon.
+// recheckInterval is the time between monitors while it is undecided whether a unit's process is a daemon.
 const lookAgainAfter = time.Second
 
-// Watch notices the end of a service's main process, or of its oldest if systemd knows no main one.
+// Watch implements [resources.Watcher]. It returns true when the unit's main process exits, or its oldest if it has no
+// main one.
 func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	st, err := a.state(ctx)
 	if err != nil {

@@ -7,16 +7,16 @@ import (
 	"systole/resources"
 )
 
-// This file tells other goroutines what may be active here, without making them wait. The node's give-up bound is
-// computed from it, so it must never leave out something that can become active without another order.
+// This file publishes a lock-free snapshot of the resources that may be active here. The time that the node needs to
+// stop everything is computed from it, so it must never omit one that can become active without another order.
 
 // Active is a resource that is or may be active here, or whose start has been accepted.
 type Active struct {
 	ID       string // Op.Instance, or Op.Resource when that is empty
 	Op       resources.Op
-	Role     Role
-	InFlight resources.Action
-	// StopTimeout is what its stop by policy may take.
+	Role     Role             // as the executor knows it
+	InFlight resources.Action // the action that is running; "" if none
+	// StopTimeout is how long its stop may take when the node stops it without an order.
 	StopTimeout time.Duration
 	// Leaving is true from the beginning of a live migration to another node until it fails, or until the stop that ends it.
 	Leaving bool
@@ -31,7 +31,7 @@ func (e *Executor) Active() []*Active {
 	return nil
 }
 
-// Unspared is Active without the resources of Config.Spared.
+// Unspared is like Active, but omits the resources that may keep running without a lease (Config.Spared).
 func (e *Executor) Unspared() []*Active {
 	return slices.DeleteFunc(slices.Clone(e.Active()), func(a *Active) bool { return e.cfg.Spared(a.ID) })
 }
@@ -63,7 +63,7 @@ func (m *machine) active() []*Active {
 	return as
 }
 
-// HasUnrecordedFailure says whether the result of a failed operation is waiting for the log.
+// HasUnrecordedFailure reports whether the result of a failed operation is waiting for the log.
 func (e *Executor) HasUnrecordedFailure() bool { return e.unrecorded.Load() }
 
 func (m *machine) hasUnrecordedFailure() bool {

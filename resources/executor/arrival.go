@@ -8,9 +8,8 @@ import (
 	"systole/resources"
 )
 
-// This file is for the target of a live migration. The resource was started on another node and arrives here at a
-// moment that only that node knows. So the source announces it before. From then on, every stop or monitor here uses
-// the parameters that the resource really runs with.
+// This file prepares the target node of a live migration. Only the source knows when the resource arrives, so it announces
+// the migration first. From then on, every stop or monitor here uses the parameters that the resource runs with.
 
 // Expect notes that a live migration to this node is about to begin. The order is the source's migrate_to, with the
 // parameters that the resource runs with. Expect refuses for the same reasons as a migrate_from. It may be called again
@@ -48,11 +47,11 @@ func (m *machine) expect(o Order, leased bool, now time.Time) error {
 // arrivalSlack is added to the time of the migration, because it begins some time after this node's answer, and clocks differ.
 const arrivalSlack = 10 * time.Second
 
-// mayArrive says whether a live migration to this node may still be under way. Then a stop, or a probe that finds
+// mayArrive reports whether a live migration to this node may still be under way. Then a stop, or a probe that finds
 // nothing, does not prove that the resource will not be here.
 func (r *resource) mayArrive() bool { return !r.expected.IsZero() }
 
-// unexpected ends the waiting when the time for the migration is over, and probes once more.
+// expireArrival stops expecting a migration whose time is over, and probes the resource once more.
 func (m *machine) unexpected(r *resource, now time.Time) {
 	if r.mayArrive() && !r.expected.After(now) {
 		r.expected = time.Time{}

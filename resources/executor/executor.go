@@ -25,7 +25,7 @@ import (
 	"systole/resources"
 )
 
-// Config is what an executor needs from its caller.
+// Config is what an executor needs from its caller. The lease is the node's time-limited permission to run resources.
 type Config struct {
 	// Node is this node's name. Incarnation is unique to this run of the daemon.
 	Node        string
@@ -39,7 +39,7 @@ type Config struct {
 	Lease resources.Lease
 	// State must keep its content across a restart of the daemon and lose it at a reboot; nil keeps nothing.
 	State Store
-	// Fresh says that this is the first run of the daemon since the boot. Then nothing can run that is missing in State.
+	// Fresh means that this is the first run of the daemon since the boot. Then nothing can run that is missing in State.
 	Fresh bool
 	// Outlived finds processes that operations of an earlier run of the daemon have left running. The keys are the
 	// marks (resources.Mark) without the prefix. Each function waits until the processes have ended. It ends them
@@ -48,16 +48,15 @@ type Config struct {
 	Outlived func(prefix string) map[string]func(ctx context.Context) error
 	// Kill ends by force all processes that the operation with the mark of ctx has started. nil does nothing.
 	Kill func(ctx context.Context, op resources.Op) error
-	// Announce tells the target of a live migration what is about to arrive (see Expect). The migration begins only
-	// after it has returned without an error. nil tells nobody.
+	// Announce makes the target of a live migration call Expect. The migration begins only after it succeeds. It may be nil.
 	Announce func(context.Context, Order) error
-	// Vouches says whether the cluster relies on a promise that this run of the daemon makes for the resources of an agent. After a
-	// restart such resources are reported once more, even if nothing has changed. nil promises nothing.
+	// Vouches reports whether the cluster relies on a guarantee that only this run of the daemon gives for an agent's
+	// resources. After a restart, such resources are reported once more, even if nothing has changed. nil means none.
 	Vouches func(resources.AgentID) bool
-	// Guarded says whether the resources of an agent are addresses that fall silent with the lease. Without a lease, StopAll removes
-	// them at once, not in their turn. nil means that there are none.
+	// Guarded reports whether an agent's resources are addresses that the kernel guard blocks when the lease ends.
+	// Without a lease, StopAll removes them at once, not in their turn. nil means none.
 	Guarded func(resources.AgentID) bool
-	// Spared says whether an instance may go on without a lease. Its running operations then end as usual, and StopUnspared and Kill
+	// Spared reports whether an instance may go on without a lease. Its running operations then end as usual, and StopUnspared and Kill
 	// leave it alone. It must not wait. nil spares nothing.
 	Spared func(instance string) bool
 	// Lapses counts how often the lease has come back after its end. What fails meanwhile may have failed for that reason. nil means never.
@@ -68,7 +67,7 @@ type Config struct {
 	// Parallel is how many operations may run at the same time; 0 means DefaultParallel. The stops of StopAll do not
 	// count.
 	Parallel int
-	// Log; nil discards.
+	// Log receives the executor's messages; nil discards them.
 	Log *slog.Logger
 }
 
@@ -93,7 +92,7 @@ type Executor struct {
 	log        *slog.Logger
 	calls      chan call
 	active     atomic.Pointer[[]*Active]
-	unrecorded atomic.Bool
+	unrecorded atomic.Bool   // see HasUnrecordedFailure
 	loaded     chan struct{} // closed when Run has read the saved state
 	closed     chan struct{} // closed when Run has ended
 }
@@ -139,7 +138,7 @@ func (e *Executor) Try(ctx context.Context, o Order) (resources.Result, error) {
 	})
 }
 
-// answered has the machine accept an operation that has no report, and waits for its result.
+// runUnreported lets accept submit an operation that produces no report, and waits for its result.
 func (e *Executor) answered(ctx context.Context, accept func(*machine, time.Time, func(resources.Result)) error) (resources.Result, error) {
 	var refused error
 	ended := make(chan resources.Result, 1)
@@ -200,6 +199,7 @@ func (e *Executor) Kill(ctx context.Context, demote bool) error {
 	return errors.Join(errs...)
 }
 
+// policy starts a policyRun, which stops resources without orders, and waits for its end.
 func (e *Executor) policy(ctx context.Context, p policyRun) error {
 	e.log.Warn("stopping resources without instructions from the DC", "reason", p.reason, "demote", p.demote)
 	done := make(chan error, 1)
@@ -274,7 +274,7 @@ func (e *Executor) Delivered(ctx context.Context) error {
 	})
 }
 
-// await waits until the channel is closed that Run's goroutine picks; nil means that there is nothing to wait for.
+// await waits until the channel that pick returns is closed. pick runs in Run's goroutine, and may return nil for no wait.
 func (e *Executor) await(ctx context.Context, pick func(*machine) chan struct{}) error {
 	var done chan struct{}
 	if err := e.ask(ctx, func(m *machine, _ time.Time) { done = pick(m) }); err != nil || done == nil {

@@ -11,8 +11,8 @@ import (
 // somebody changes the configuration, that affects only the next start. For example, an old address must be removed
 // from the device on which it is, not from the newly configured one.
 
-// instanceFacts are the meta attributes that describe a clone instance. Agents need them, and orders for a resource
-// that was deleted from the configuration do not have them.
+// cloneMetaKeys are the meta attributes that describe a clone instance. Agents need them, but the orders for a resource
+// that was deleted from the configuration lack them.
 var instanceFacts = []string{
 	"clone", "clone_max", "clone_node_max", "globally_unique", "notify", "promoted_max", "promoted_node_max", "master_max", "master_node_max",
 }
@@ -25,7 +25,7 @@ func (r *resource) asRun(o Order) resources.Op {
 		return op
 	case op.Action == resources.ActionMigrateFrom && (r.mayArrive() || r.role > RoleUnknown): // it runs with the parameters of its source
 	case starts(op.Action) && (r.role != RoleStopped || r.mayArrive()) && r.differs(o):
-		// The resource runs with other parameters than those ordered, so it must be stopped first; see instead.
+		// The resource runs with other parameters than those ordered, so it must be stopped first; see orderStillDue.
 		return r.ownStop()
 	case starts(op.Action), op.Action == resources.ActionReload, op.Action == resources.ActionReloadAgent, op.Action == resources.ActionValidateAll:
 		return op
@@ -63,7 +63,7 @@ func (r *resource) ownStop() resources.Op {
 	return op
 }
 
-// differs says whether an order has another agent or other parameters than what runs here.
+// differs reports whether an order has another agent or other parameters than what runs here.
 func (r *resource) differs(o Order) bool {
 	return o.Op.Agent != r.op.Agent || !maps.Equal(o.lasting(), r.op.Params)
 }
@@ -75,19 +75,19 @@ func (j *job) runsWith() resources.Op {
 	return op
 }
 
-// instead says whether another operation was run first than the ordered one, and the ordered one must follow now. This
-// is so when the resource does not run with its old parameters any more.
+// orderStillDue reports whether the job ran a stop or probe with the old parameters in place of its order, and found
+// the resource stopped. The ordered operation must then follow.
 func (j *job) instead(role Role) bool {
 	return role == RoleStopped && j.cause == "" &&
 		(j.run.Action != j.order.Op.Action || j.run.IsProbe() && (j.run.Agent != j.order.Op.Agent || !maps.Equal(j.run.Params, j.order.Op.Params)))
 }
 
-// owns says whether a parameter belongs only to the ordered operation, not to the resource.
+// owns reports whether a parameter belongs only to the ordered operation, not to the resource.
 func (o Order) owns(name string) bool {
 	return name == "OCF_CHECK_LEVEL" || slices.Contains(o.Own, name)
 }
 
-// lasting returns the parameters that belong to the resource.
+// resourceParams returns the parameters that belong to the resource, and not only to this operation.
 func (o Order) lasting() map[string]string {
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(o.Op.Params)), o.owns) {
 		return o.Op.Params
@@ -97,7 +97,7 @@ func (o Order) lasting() map[string]string {
 	return params
 }
 
-// neverBegun says whether, according to a result, the agent was not run at all.
+// neverBegun reports whether, according to a result, the agent was not run at all.
 func neverBegun(res resources.Result) bool {
 	switch res.Status {
 	case resources.StatusNotInstalled, resources.StatusErrorHard, resources.StatusErrorFatal:
@@ -106,14 +106,14 @@ func neverBegun(res resources.Result) bool {
 	return false
 }
 
-// neverRan says whether it is certain that the resource does not run here: nothing has started it since the boot or the
+// neverRan reports whether it is certain that the resource does not run here: nothing has started it since the boot or the
 // last successful stop, and no probe has found it. If the agent is missing or refuses the parameters, it cannot have
 // started anything either.
 func (r *resource) neverRan() bool {
 	return r.seq == 0 && !r.mayArrive() && (r.role == RoleStopped || refused(r.last))
 }
 
-// refused says whether, according to a result, the agent could not be run or has refused the operation.
+// refused reports whether, according to a result, the agent could not be run or has refused the operation.
 func refused(res resources.Result) bool {
 	return neverBegun(res) || res.Status == resources.StatusDone && (res.Code == resources.ErrInstalled || res.Code == resources.ErrConfigured)
 }

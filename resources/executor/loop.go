@@ -34,17 +34,18 @@ type loop struct {
 	*Executor
 	m          *machine
 	ctx        context.Context
-	events     chan func(now time.Time) // from goroutines of this loop
-	running    map[*job]context.CancelCauseFunc
-	watching   map[string]watch
-	outlived   map[string]func(context.Context) error // by resource, until it has ended
-	delivering bool
+	events     chan func(now time.Time)               // from goroutines of this loop
+	running    map[*job]context.CancelCauseFunc       // cancels each running job
+	watching   map[string]watch                       // by resource
+	outlived   map[string]func(context.Context) error // by resource: waits for the processes that an earlier daemon has left
+	delivering bool                                   // a call of Config.Sink is under way
 	tasks      sync.WaitGroup
 	unsaved    bool // the last save has failed, and the log says so
 
-	givingUp atomic.Bool // what the machine says, for the stops that run
+	givingUp atomic.Bool // a copy of machine.givingUp, which running stops may read
 }
 
+// watch is a running call of resources.Watcher.
 type watch struct {
 	since int // number of the resource's start: after another start a new watch begins
 	stop  context.CancelFunc
@@ -188,13 +189,14 @@ func (l *loop) send(f func(now time.Time)) {
 	}
 }
 
+// begin runs a job in a goroutine of its own, and sends the result to the machine.
 func (l *loop) begin(j *job) {
 	ctx, cancel := context.WithCancelCause(resources.WithMark(l.ctx, l.m.owner+"/"+j.res.id))
 	l.running[j] = cancel
 	ctx = l.withOccasion(ctx, j)
 	before, leaving := l.outlived[j.res.id], Order{Op: j.runsWith(), StopTimeout: j.res.stopTimeout}
 	lapses := l.cfg.Lapses()
-	// After a hiccup the DC repeats its orders, but an agent cannot send a resource that has left.
+	// After a brief outage the DC repeats its orders, but an agent cannot send a resource that has left.
 	alreadySent := j.res.sentTo != "" && j.res.sentTo == destination(j.run)
 	l.tasks.Go(func() {
 		defer cancel(nil)
@@ -270,8 +272,8 @@ func (l *loop) execute(ctx context.Context, op resources.Op, timeout time.Durati
 		return resources.Result{Status: resources.StatusNotInstalled, Code: resources.ErrInstalled, Reason: err.Error()}
 	}
 	ended := make(chan resources.Result, 1)
-	// This is the last check of the lease before the agent runs. If the machine stands still just after it, the kernel
-	// guard, fencing and the stop in machine.done make up for that.
+	// This is the last check of the lease before the agent runs. If the node freezes just after it, the kernel guard,
+	// fencing and the stop in machine.done still protect the resource.
 	if op.Action.MayActivate() && !l.leased() {
 		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not run: the node lease (this node's permission to run resources) has expired"}
 	}
@@ -307,7 +309,7 @@ func timedOut(ctx context.Context, res resources.Result, op resources.Op, timeou
 	return res.Late(timeout, setting+" timeout=")
 }
 
-// watch begins and ends watches, so that those run that should.
+// watch starts and cancels the calls of resources.Watcher, so that exactly the resources that need one have one.
 func (l *loop) watch(now time.Time) {
 	for id, w := range l.watching {
 		if r := l.m.resources[id]; r == nil || r.seq != w.since || !l.m.watched(r, now) {

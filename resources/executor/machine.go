@@ -13,25 +13,25 @@ import (
 // machine decides what runs next. It has no side effects: loop.go hands it events with their time. Then loop.go saves
 // the state if dirty is set, begins the jobs in launch, ends those in interrupt, and delivers the reports in out.
 type machine struct {
-	parallel    int
-	incarnation string
+	parallel    int    // Config.Parallel
+	incarnation string // Config.Incarnation
 	owner       string // first part of the marks of all operations on this node since the boot
 	blind       bool   // the saved state may be incomplete: something may run that is not in it
 
 	call       int // number of the last report
 	seq        int // number of the last start, for the order of stops
 	resources  map[string]*resource
-	sorted     []*resource // the same, as ordered has left them; new ones at the end
-	queue      []*job      // accepted and not begun yet, in order
-	flying     int         // number of running operations, without those of policy
-	out        []pending
-	keys       keyRing
-	frozen     bool
-	restarting bool // see Executor.Retire
-	policy     *policyRun
-	idle       chan struct{} // callers of Settled wait for it; nil without any
-	vouches    func(resources.AgentID) bool
-	spared     func(instance string) bool
+	sorted     []*resource                  // the same resources, as last sorted by ordered; new ones at the end
+	queue      []*job                       // accepted and not begun yet, in order
+	flying     int                          // number of running operations, without those of policy
+	out        []pending                    // reports that are not delivered yet, oldest first
+	keys       keyRing                      // of recent orders, to ignore repetitions
+	frozen     bool                         // see Executor.Freeze
+	restarting bool                         // see Executor.Retire
+	policy     *policyRun                   // the StopAll or DemoteAll under way; nil if none
+	idle       chan struct{}                // callers of Settled wait for it; nil without any
+	vouches    func(resources.AgentID) bool // Config.Vouches
+	spared     func(instance string) bool   // Config.Spared
 
 	launch    []*job    // to begin
 	interrupt []*job    // to end early
@@ -45,16 +45,16 @@ type resource struct {
 	id string
 	standing
 	stopTimeout time.Duration
-	last        resources.Result
-	monitors    []*monitor
-	current     *job
-	failed      time.Time // when its last reported result came, if that is a failure
-	watchAfter  time.Time // after a false alarm the next watch begins at this time
-	noticed     bool      // a watch has reported something; the monitor has not answered yet
-	unvouched   bool      // this run of the daemon has not reported it yet, and must (see Config.Vouches)
-	sentTo      string    // the target, if its last operation was a successful migrate_to
-	saved       []byte    // its part of the saved state; nil when it has changed (see touch)
-	shown       *Active   // what Executor.Active says of it; nil when it has changed
+	last        resources.Result // its latest result
+	monitors    []*monitor       // its recurring operations
+	current     *job             // the operation that is running; nil if none
+	failed      time.Time        // when its last reported result came, if that is a failure
+	watchAfter  time.Time        // after a false alarm the next watch begins at this time
+	noticed     bool             // a watch has reported something; the monitor has not answered yet
+	unvouched   bool             // this run of the daemon has not reported it yet, and must (see Config.Vouches)
+	sentTo      string           // the target, if its last operation was a successful migrate_to
+	saved       []byte           // its part of the saved state; nil when it has changed (see touch)
+	shown       *Active          // what Executor.Active says of it; nil when it has changed
 }
 
 // monitor is one recurring operation.
@@ -73,7 +73,7 @@ type job struct {
 	res       *resource
 	order     Order
 	run       resources.Op // what is really run, once it has begun (see asRun)
-	cleared   bool         // another operation was run first, now the ordered one follows (see instead)
+	cleared   bool         // another operation was run first, now the ordered one follows (see orderStillDue)
 	monitor   *monitor     // nil for a one-shot operation
 	cause     string       // why this node does it without an order; "" if it was ordered
 	adopting  bool         // a probe after a restart of the daemon: reported only if something has changed
@@ -89,12 +89,12 @@ type job struct {
 	lapsed    bool                   // the node was without a lease for some of its time
 }
 
-// standing is what the executor knows about the state of a resource.
+// runState is what the executor knows about the state of a resource.
 type standing struct {
 	op   resources.Op // the operation that may have started it, with the agent and parameters that it runs with
 	role Role
-	seq  int
-	// unpromoted says that it has not been promoted since it was last started, demoted or probed. Unlike the role,
+	seq  int // its place in the order of starts; 0 if nothing has started or found it here
+	// unpromoted means that it has not been promoted since it was last started, demoted or probed. Unlike the role,
 	// that outlasts a failure.
 	unpromoted bool
 	// expected is until when a live migration may bring it here (see Expect); zero if none is announced.
@@ -352,7 +352,8 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if j.cutShort != "" && !succeeded(res) {
 		res = resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: "interrupted: " + j.cutShort}
 	}
-	outlived := unleased && !m.spared(j.res.id) && activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
+	activated := activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
+	outlived := activated && unleased && !m.spared(j.res.id)
 	r := j.res
 	r.current = nil
 	if j.cause == "" {
@@ -473,7 +474,8 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	m.report(rep)
 }
 
-// alike says whether a monitor has found the same again. The reason is all that the status shows of a degraded resource.
+// sameResult reports whether a monitor's result is unchanged. For a degraded resource the reason counts too: the status
+// shows it.
 func alike(a, b resources.Result) bool {
 	degraded := a.Code == resources.Degraded || a.Code == resources.DegradedPromoted
 	return a.Code == b.Code && a.Status == b.Status && a.Impact == b.Impact && (!degraded || a.Reason == b.Reason)
@@ -489,8 +491,7 @@ func (m *machine) report(r Report) {
 	m.dirty = true
 }
 
-// staleMost is how long the saved state may still have delivered reports. That does little harm: after a restart they would be
-// delivered once more.
+// maxStale is how long the saved state may still contain delivered reports. At worst, a restart delivers them once more.
 const staleMost = 50 * time.Millisecond
 
 // delivered drops the n oldest reports.
@@ -514,12 +515,12 @@ func (m *machine) forget(r *resource) {
 	m.dirty = true
 }
 
-// waiting says whether something accepted for the resource has not begun.
+// waiting reports whether something accepted for the resource has not begun.
 func (m *machine) waiting(r *resource) bool {
 	return slices.ContainsFunc(m.queue, func(j *job) bool { return j.res == r })
 }
 
-// settled says whether nothing is running or waiting and all reports are delivered.
+// settled reports whether nothing is running or waiting and all reports are delivered.
 func (m *machine) settled() bool {
 	if len(m.queue) > 0 || len(m.out) > 0 || m.policy != nil {
 		return false

@@ -9,9 +9,10 @@ import (
 	"systole/resources"
 )
 
-// This file tells a stop how much of a hurry it is in.
+// This file gives each stop its [resources.Occasion], from which an agent learns how much time it may spend on clients.
 
-// recoveryWithin is for how long stops are put down to a failure. One that lasts longer is ignored or blocked.
+// recoveryWindow is for how long after a failure stops count as a recovery. A failure that lasts longer is ignored or
+// blocked.
 const recoveryWithin = 30 * time.Second
 
 func (l *loop) withOccasion(ctx context.Context, j *job) context.Context {
@@ -40,16 +41,17 @@ func transitionIn(key string) string {
 	return parts[1] + ":" + parts[3]
 }
 
-// unorderedStop says that a job is a stop that no DC has asked for.
+// unorderedStop means that a job is a stop that no DC has asked for.
 func (j *job) unorderedStop() bool {
 	return j.order.Op.Action == resources.ActionStop && j.order.Key == ""
 }
 
-// givingUp says that the node is stopping resources by itself.
+// givingUp means that the node is stopping resources by itself.
 func (m *machine) givingUp() bool {
 	return m.policy != nil || slices.ContainsFunc(m.queue, (*job).unorderedStop)
 }
 
+// recovering reports whether a resource on this node has failed recently.
 func (m *machine) recovering(now time.Time) bool {
 	return slices.ContainsFunc(m.ordered(), func(r *resource) bool { return now.Sub(r.failed) < recoveryWithin })
 }

@@ -7,8 +7,6 @@ import (
 	"systole/resources"
 )
 
-// This file has the orders that the executor accepts, and the reports that it returns.
-
 // Reasons for refusing an order. A refused order has no effect and no report.
 var (
 	// ErrLease: the node lease has ended, so nothing may be started or promoted here.
@@ -64,7 +62,7 @@ type Report struct {
 	Result resources.Result
 	// Cause says why this node acted without an order; then Key is empty. It is empty for ordered operations.
 	Cause string
-	// Interrupted says that a restart of the daemon or a gap in the lease has interrupted the operation, so the resource itself has not
+	// Interrupted means that a restart of the daemon or a gap in the lease has interrupted the operation, so the resource itself has not
 	// failed.
 	Interrupted bool `json:",omitempty"`
 	// Unpromoted says of a failure in a promotable clone that the instance is known not to be promoted.

@@ -11,7 +11,7 @@ import (
 
 // This file gives a start more time while it shows progress (DESIGN.md, rule 14). No other operation ever gets more than its timeout.
 
-// longestLull is for how long one sign of progress counts.
+// maxExtension is the longest time by which one sign of progress extends the deadline.
 const longestLull = time.Minute
 
 // overtime is the context of a start. Its deadline moves with each sign of progress, up to a limit.
@@ -20,19 +20,20 @@ type overtime struct {
 	cancel context.CancelCauseFunc
 	// done is not the channel of the embedded context, so that derived contexts take their error from Err.
 	done  chan struct{}
-	began time.Time
-	limit func() time.Duration
-	lull  time.Duration
-	tell  func(reason string)
+	began time.Time            // when the start began
+	limit func() time.Duration // returns the longest total time of the start
+	lull  time.Duration        // how far each sign of progress moves the deadline ahead
+	tell  func(reason string)  // notifies the DC that the start is still under way
 
 	mu       sync.Mutex
 	timer    *time.Timer
 	deadline time.Time
-	told     time.Time
+	told     time.Time // when report was last called
 	wanted   time.Time // the deadline if there were no limit
 }
 
-// newOvertime begins the time of a start. tell is called so that the deadline is never more than the timeout after its last call.
+// newOvertime returns the context for a start. It calls report so often that the deadline is never more than timeout
+// after the last call.
 func newOvertime(parent context.Context, timeout time.Duration, limit func() time.Duration, tell func(reason string)) *overtime {
 	now := time.Now()
 	o := &overtime{done: make(chan struct{}), began: now, limit: limit, lull: min(timeout/2, longestLull), tell: tell, deadline: now.Add(timeout)}
@@ -89,7 +90,7 @@ func (o *overtime) postpone(now, latest time.Time) (report bool) {
 	return true
 }
 
-// explain adds to the reason of a timeout what became of the progress.
+// explain returns a clause for the reason of a timeout, which says how the start was extended; "" if it was not.
 func (o *overtime) explain(timeout time.Duration) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

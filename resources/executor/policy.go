@@ -14,21 +14,21 @@ var errNotStopped = errors.New("the resource may still be running")
 
 // This file stops everything on this node without orders of the DC, because the node's lease has ended or the daemon leaves.
 
-// policyRun is one StopAll or DemoteAll. It has the resources that are still to be stopped, the one that was started
-// last first. They are stopped one at a time, because a resource may need those that were started before it. Guarded addresses
-// have a lane of their own once the lease has ended: they are silent already, and must be gone before anything wakes them.
+// policyRun is one StopAll or DemoteAll. It stops the resources one at a time, in the reverse order of their starts,
+// because each may need the earlier ones. Once the lease has ended, guarded addresses are removed in a parallel lane:
+// the kernel blocks them already, and they must be gone before anything unblocks them.
 type policyRun struct {
 	reason  string
-	demote  bool
-	sparing bool        // it leaves spared resources alone
-	lanes   [2][]string // guarded addresses, and all others
-	tried   map[string][]resources.Action
+	demote  bool                          // it is a DemoteAll
+	sparing bool                          // it leaves spared resources alone
+	lanes   [2][]string                   // the resources that are left: guarded addresses, and all others
+	tried   map[string][]resources.Action // by resource
 	errs    []error
-	reply   []func(error)
+	reply   []func(error) // the callers that wait for its end
 }
 
-// stopAll begins a policyRun. If one is under way, it continues that; the stricter of the two counts.
-// silent says which resources the guard has silenced; nil means none.
+// stopAll begins a policyRun, or merges p with the one under way; the stricter of the two counts. blocked reports which
+// resources the kernel guard has blocked; nil means none.
 func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
 	p.tried = map[string][]resources.Action{}
 	if m.policy != nil {
@@ -66,12 +66,13 @@ func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now 
 	m.policyStep(now)
 }
 
-// policyUnreported says whether the log still lacks a stop or demotion that this node has done on its own. The DC's orders cannot allow for it yet.
+// policyUnreported reports whether a stop or demotion that this node did on its own is not in the log yet, and so
+// unknown to the DC.
 func (m *machine) policyUnreported() bool {
 	return slices.ContainsFunc(m.out, func(p pending) bool { return p.Cause != "" })
 }
 
-// passesOver says whether the policyRun leaves a resource alone.
+// passesOver reports whether the policyRun leaves a resource alone.
 func (m *machine) passesOver(r *resource) bool { return m.policy.sparing && m.spared(r.id) }
 
 func noneSpared(string) bool { return false }
@@ -123,7 +124,7 @@ func (m *machine) policyStep(now time.Time) {
 	}
 }
 
-// policyDone says whether the policyRun has done what it can for a resource. If not, the next operation is under way.
+// policyDone reports whether the policyRun has done what it can for a resource. If not, the next operation is under way.
 func (m *machine) policyDone(r *resource, now time.Time) bool {
 	if r == nil {
 		return true
@@ -183,7 +184,7 @@ func (m *machine) policyJob(r *resource, a resources.Action, cause string, now t
 	return &job{res: r, order: Order{Op: op}, cause: cause, queued: now}
 }
 
-// promotable says whether a resource is an instance of a promotable clone.
+// promotable reports whether a resource is an instance of a promotable clone.
 func promotable(op resources.Op) bool {
 	return op.Meta["promoted_max"] != "" || op.Meta["master_max"] != ""
 }

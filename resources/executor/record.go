@@ -125,7 +125,7 @@ func (m *machine) recordOf(r *resource) resourceRecord {
 	return rr
 }
 
-// record adds the job to jobs, if the next run of the daemon would have to care for it.
+// record appends the job to jobs, unless the next run of the daemon need not know of it.
 func (j *job) record(jobs []jobRecord) []jobRecord {
 	switch {
 	case j.cut != nil:
@@ -212,7 +212,7 @@ func (r *Report) interrupted(found string) {
 	}
 }
 
-// tookEffect says whether an interrupted start or promotion was successful. role is what the probe found.
+// tookEffect reports whether an interrupted start or promotion was successful. role is what the probe found.
 func (jr jobRecord) tookEffect(role Role) bool {
 	if jr.Order.Op.Action == resources.ActionPromote {
 		return role == RolePromoted

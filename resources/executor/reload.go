@@ -7,7 +7,7 @@ import (
 	"systole/resources"
 )
 
-// This file reloads a running service because a person asks for it, or reminds it after a split.
+// This file runs the actions reload, at a user's request, and remind, after a network split. Neither is reported to the DC.
 
 // Reload has a service read its own configuration again. It is a [Executor.Try] of the action reload, with the agent and the parameters
 // that the resource runs with. If the resource is not running when its turn comes, the agent is not called and the result is NotRunning.
@@ -21,7 +21,7 @@ func (e *Executor) Remind(ctx context.Context, instance string) (resources.Resul
 	return e.unreported(ctx, instance, resources.Op{Action: resources.ActionRemind})
 }
 
-// unreported takes the action and the timeout from asked.
+// unreported runs the action of asked, with its timeout, on the running instance, and returns the result.
 func (e *Executor) unreported(ctx context.Context, instance string, asked resources.Op) (resources.Result, error) {
 	return e.answered(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
 		if !e.leased() {

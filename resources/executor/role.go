@@ -30,15 +30,15 @@ func (r Role) String() string {
 	}
 }
 
-// activatesHere says whether an action can make a resource active or promoted on this node.
+// activatesHere reports whether an action can make a resource active or promoted on this node.
 func activatesHere(a resources.Action) bool { return a.MayActivate() && a != resources.ActionMigrateTo }
 
-// starts says whether a resource runs with the parameters of the order after this action.
+// starts reports whether a resource runs with the parameters of the order after this action.
 func starts(a resources.Action) bool {
 	return a == resources.ActionStart || a == resources.ActionMigrateFrom
 }
 
-// endsRecurring says whether an action changes the role. Then the recurring monitors end when the order is accepted,
+// endsRecurring reports whether an action changes the role. Then the recurring monitors end when the order is accepted,
 // and the DC orders new ones.
 func endsRecurring(a resources.Action) bool {
 	switch a {
@@ -49,7 +49,7 @@ func endsRecurring(a resources.Action) bool {
 	return false
 }
 
-// reloaded says whether a resource runs with new parameters after this operation.
+// reloaded reports whether a resource runs with new parameters after this operation.
 func reloaded(op resources.Op, res resources.Result) bool {
 	return (op.Action == resources.ActionReload || op.Action == resources.ActionReloadAgent) && succeeded(res)
 }
@@ -93,7 +93,7 @@ func roleAfter(was Role, op resources.Op, res resources.Result) Role {
 	}
 }
 
-// unpromotedAfter says whether an instance is known not to be promoted after an operation.
+// unpromotedAfter reports whether an instance is known not to be promoted after an operation.
 func unpromotedAfter(was bool, op resources.Op, res resources.Result) bool {
 	code := res.Code.Plain()
 	if code == resources.RunningPromoted || code == resources.FailedPromoted {

@@ -27,13 +27,14 @@ func (e *Executor) Unfinished(ctx context.Context) ([]Order, error) {
 	return orders, nil
 }
 
-// Occupation names an operation that a restart of the daemon would spoil; "" if there is none.
+// Occupation names a running operation that a restart of the daemon would interrupt; "" if there is none.
 func (e *Executor) Occupation() (what string) {
 	e.atOnce(func(m *machine) { what = m.occupation() })
 	return what
 }
 
-// Retire makes the executor refuse orders until Stay. It does nothing and returns false while there is an occupation.
+// Retire prepares a restart of the daemon: orders are refused until Stay. It returns false, and does nothing, while
+// Occupation names an operation.
 func (e *Executor) Retire() bool {
 	idle := true
 	e.atOnce(func(m *machine) {
@@ -46,7 +47,8 @@ func (e *Executor) Retire() bool {
 // Stay ends Retire.
 func (e *Executor) Stay() { e.atOnce(func(m *machine) { m.restarting = false }) }
 
-// atOnce is ask for what never waits. It does nothing when Run has ended, since no operation runs then.
+// callNow runs do, which must not block, in Run's goroutine. It does nothing when Run has ended, since no operation
+// runs then.
 func (e *Executor) atOnce(do func(*machine)) {
 	_ = e.ask(context.Background(), func(m *machine, _ time.Time) { do(m) })
 }

@@ -14,7 +14,7 @@ import (
 // running. It keeps a wrong agent from running its monitor all the time.
 const watchPause = 500 * time.Millisecond
 
-// watched says whether a resource should be watched: it runs, has a recurring monitor, and no pause after a false alarm.
+// watched reports whether a resource should be watched: it runs, has a recurring monitor, and no pause after a false alarm.
 func (m *machine) watched(r *resource, now time.Time) bool {
 	if !r.watchAfter.IsZero() && !r.watchAfter.After(now) {
 		r.watchAfter = time.Time{}

@@ -14,7 +14,7 @@ const (
 	firstErrors = 5    // that remain of a longer list
 )
 
-// Clipped leaves out the middle of a line that is too long to be read.
+// Clipped shortens an overlong line by leaving out its middle.
 func Clipped(line string) string {
 	if len(line) <= longestLine {
 		return line
@@ -22,7 +22,7 @@ func Clipped(line string) string {
 	return strings.ToValidUTF8(line[:clippedEnd]+"…"+line[len(line)-clippedEnd:], "")
 }
 
-// Abridged wraps an error that has one complaint on each line, and shows only the first few of very many. nil stays nil.
+// Abridged wraps an error that has one message per line, so that it shows only the first few of very many. nil stays nil.
 func Abridged(err error) error {
 	if err == nil {
 		return nil

@@ -47,7 +47,7 @@ func Read(doc []byte) []byte {
 	return doc
 }
 
-// ordinary says whether Read need not change anything in a document. It checks one part after the other, because that
+// ordinary reports whether Read need not change anything in a document. It checks one part after the other, because that
 // is faster for a large document.
 func ordinary(doc []byte) bool {
 	for part := range slices.Chunk(doc, 16<<10) {
@@ -66,7 +66,7 @@ const windowsEnds = `\r+\n`
 
 const xmlComment = `(?s)<!--.*?-->`
 
-// wide decodes a document in UTF-16. It recognizes it by the byte-order mark, or by the zero beside the first character.
+// decodeUTF16 converts a UTF-16 document, recognised by its byte-order mark or a zero byte in its first character, to UTF-8.
 func wide(doc []byte) []byte {
 	var order binary.ByteOrder
 	switch {
@@ -89,8 +89,8 @@ func wide(doc []byte) []byte {
 // declaration matches the encoding at the beginning of an XML document.
 const declaration = `^\s*<\?xml\s[^>]*?encoding=["']([A-Za-z0-9._-]+)["']`
 
-// declared decodes an XML document that is in Latin-1 according to its first line, and changes that line to UTF-8.
-// Documents in other encodings stay as they are; the XML parser will refuse them.
+// decodeDeclared converts an XML document that declares Latin-1 to UTF-8, and corrects the declaration, also one of
+// UTF-16. Documents in other encodings stay as they are; the XML parser will refuse them.
 func declared(doc []byte) []byte {
 	head := doc[:min(len(doc), 256)]
 	if !bytes.Contains(head, []byte("encoding")) {
@@ -126,12 +126,12 @@ func Comment(s string) string {
 	}, western(s))
 }
 
-// control says whether a character is a control character, which no text should have.
+// control reports whether a character is a control character, which no text should have.
 func control(r rune) bool {
 	return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
 }
 
-// western decodes what is not UTF-8 as Windows-1252.
+// decodeWindows1252 decodes the bytes that are not valid UTF-8 as Windows-1252.
 func western(s string) string {
 	if utf8.ValidString(s) {
 		return s

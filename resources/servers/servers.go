@@ -1,6 +1,6 @@
-// Package servers has the one table of what Systole knows about particular servers. It is pure.
+// Package servers has the table of what Systole knows about common servers, such as nginx and PostgreSQL. It does no I/O.
 //
-// Anything that a unit, its processes or its package can tell does not belong here.
+// The table has only what cannot be read from a server's unit, processes or package.
 package servers
 
 import (
@@ -50,10 +50,10 @@ const (
 	Corruption   Risk = "corruption"    // of shared data
 )
 
-// Test is how the program that a unit starts tests its configuration. It is zero if there is no such test.
+// Test is the option with which a server's program checks its configuration, as in "nginx -t". It is zero if there is none.
 type Test struct {
 	Flag string
-	// Kept are the options of its command line, each with a value, that say which configuration it reads.
+	// Kept are the options, each with a value, that select the configuration, and so are copied from the start command.
 	Kept []string
 }
 
@@ -147,7 +147,7 @@ func withoutCollection(name string) string {
 	return name
 }
 
-// isRelease says whether a name is a known one, perhaps with a version at its end or after its first word.
+// isRelease reports whether a name is a known one, perhaps with a version at its end or after its first word.
 func isRelease(name, known string) bool {
 	if version, ok := strings.CutPrefix(name, known); ok {
 		return version == "" || isVersion(version)

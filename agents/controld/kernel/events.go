@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file knows which mounts and unmounts wait for an answer. It must never report an unmount that the kernel has not
-// announced: that node may still be writing.
+// This file follows the kernel's uevents, to know which mounts and unmounts of lockspaces are blocked until user space
+// answers. It must never report an unmount that the kernel has not announced: that node may still be writing.
 
-// Wait is what waits for an answer.
+// Wait is the kind of operation on a lockspace that waits for [Events.Answer].
 type Wait int
 
-// The waits.
+// The operations that can wait.
 const (
 	Nothing Wait = iota
 	Mount
@@ -36,7 +36,8 @@ type Events struct {
 	waits  map[Space]Wait
 }
 
-// Listen begins to follow the events, and finds out what waits already. Run calls news after each event of the lock manager or GFS2.
+// Listen subscribes to the events, and finds the operations that already wait. notify is called after each event of the
+// lock manager or GFS2.
 func Listen(news func()) (*Events, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
@@ -61,7 +62,7 @@ func (e *Events) Run() {
 // Close ends Run.
 func (e *Events) Close() { e.socket.Close() }
 
-// Waits returns what waits, after all events so far.
+// Waits returns the waiting operation of each lockspace, after reading all pending events.
 func (e *Events) Waits() map[Space]Wait {
 	if conn, err := e.socket.SyscallConn(); err == nil {
 		_ = conn.Control(e.drain) // as in Run
@@ -120,10 +121,11 @@ func parseEvent(text string) (_ Space, _ Wait, ours bool) {
 	return Space(fields["LOCKSPACE"]), map[string]Wait{"online": Mount, "offline": Unmount}[fields["ACTION"]], true
 }
 
-// recall finds what began to wait while nobody listened. Without the kernel's log that is only a mount which has no id yet.
+// recoverWaits finds the operations that began to wait while nobody listened, from the kernel's log. Without the log,
+// it finds only a mount that has no id yet.
 func (e *Events) recall() {
 	clear(e.waits)
-	spaces, _ := Spaces() // whoever acts on them meets the error too
+	spaces, _ := Spaces() // the caller that acts on them gets the error too
 	for _, s := range spaces {
 		if state, err := s.State(); err == nil && len(state.Members) == 0 && state.ID == 0 {
 			e.waits[s] = Mount

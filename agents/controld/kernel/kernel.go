@@ -119,7 +119,7 @@ func sockaddr(addr netip.Addr) []byte {
 // Space is a lockspace, by its name.
 type Space string
 
-// Spaces returns those that exist, from the beginning of a mount to the end of its unmount.
+// Spaces returns the lockspaces that exist. Each does from the beginning of its mount to the end of its unmount.
 func Spaces() (all []Space, _ error) {
 	names, err := list(controlDir)
 	for _, name := range names {
@@ -132,7 +132,8 @@ func Spaces() (all []Space, _ error) {
 type State struct {
 	ID      uint32
 	Members []int
-	// Recovered says that it has finished the recovery that follows a start, Withdrawn that its GFS2 has given up after an error.
+	// Recovered means that the recovery after a Start has finished. Withdrawn means that its GFS2 has given up after an
+	// error.
 	Recovered, Withdrawn bool
 }
 

@@ -37,7 +37,7 @@ const (
 	Cancel
 )
 
-// Closes says that the owner has closed the file or was interrupted. Such a request takes no answer.
+// Closes means that the owner has closed the file or was interrupted. Such a request takes no answer.
 func (r Request) Closes() bool { return r.Flags&1 != 0 }
 
 // The mapped file has the number of a request, and then the request.
@@ -46,7 +46,8 @@ const (
 	requestSize = 64
 )
 
-// Requests is the device. The kernel copies each request straight into a file, where the next run of the daemon finds it.
+// Requests reads /dev/dlm_plock. The kernel copies each request straight into a mapped file, which survives a daemon
+// restart.
 type Requests struct {
 	device *os.File
 	mapped []byte
@@ -81,13 +82,13 @@ func (r *Requests) Close() {
 	_ = unix.Munmap(r.mapped) // it was mapped
 }
 
-// Holds says whether the request with this number has been taken from the kernel.
+// Holds reports whether the request with this number has been taken from the kernel.
 func (r *Requests) Holds(number uint64) bool {
 	return binary.NativeEndian.Uint64(r.mapped) == number && binary.NativeEndian.Uint32(r.mapped[numberSize:]) != 0
 }
 
-// Take returns the request with this number, which is 1 more than that of the last one dealt with. If none comes until
-// a time that is not zero, the error is [os.ErrDeadlineExceeded].
+// Take returns the request with this number, which is 1 more than that of the last one handled. If until is not zero
+// and no request arrives by then, the error is [os.ErrDeadlineExceeded].
 func (r *Requests) Take(number uint64, until time.Time) (q Request, err error) {
 	if !r.Holds(number) {
 		clear(r.mapped[numberSize:])
@@ -102,5 +103,5 @@ func (r *Requests) Take(number uint64, until time.Time) (q Request, err error) {
 	return q, err
 }
 
-// Answer gives an answer. The kernel ignores one for which nobody waits.
+// Answer sends the reply q to the kernel, which ignores it if nobody waits for it.
 func (r *Requests) Answer(q Request) error { return binary.Write(r.device, binary.NativeEndian, q) }

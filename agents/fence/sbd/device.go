@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// This file fences another node (rules B3, B5 and B6).
+// This file fences another node, by writing a message into its slot on the shared disks (rules B3, B5 and B6 of DESIGN.md).
 
 // Device is the disks of a fence resource, as this machine sees them.
 type Device struct {
@@ -24,7 +24,7 @@ type Target struct {
 	Boot uint64
 }
 
-// Fence returns nil when the target's boot has ended.
+// Fence sends the message m to the target, and returns nil once the target is certain to be down.
 func (d Device) Fence(ctx context.Context, t Target, m Message) error {
 	own, _ := d.running()
 	disks, err := d.reach(ctx, t, own.node)
@@ -59,8 +59,8 @@ func (d Device) Check(ctx context.Context, t Target) (time.Duration, error) {
 	}
 }
 
-// reach returns a majority of the disks that the target watches. It does not wait for the rest, because a disk that hangs would
-// push the message into the peer's turn. self is this node, if it runs sbd.
+// watchedDisks returns a majority of the disks that the target watches. It does not wait for the rest, because a disk
+// that hangs would delay the message until the peer fences back. self is this node's name, if it runs sbd.
 func (d Device) reach(ctx context.Context, t Target, self string) ([]disk, error) {
 	if t.Boot == 0 {
 		return nil, fmt.Errorf("%s is not known to run sbd: it has never joined the cluster, or the DC runs an older release", t.Node)

@@ -97,7 +97,7 @@ func parseHeader(dump string) (h Header) {
 	return h
 }
 
-// seconds returns 0 for what is no number.
+// seconds parses a number of seconds. It returns 0 for any other text.
 func seconds(text string) time.Duration {
 	n, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
@@ -106,7 +106,7 @@ func seconds(text string) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-// Message is what a slot tells its node.
+// Message is the command that a slot on the disk holds for its node.
 type Message string
 
 // The messages of sbd(8) that matter here.
@@ -157,7 +157,7 @@ func (t Tool) read(ctx context.Context, path string) (disk, error) {
 	return disk{h, path, parseSlots(list)}, nil
 }
 
-// slot ignores the case of the name, as sbd does.
+// slot returns the slot with a name. It ignores case, as sbd does.
 func (d disk) slot(name string) (_ slot, found bool) {
 	for _, s := range d.slots {
 		if strings.EqualFold(s.name, name) {
@@ -167,7 +167,7 @@ func (d disk) slot(name string) (_ slot, found bool) {
 	return slot{}, false
 }
 
-// send returns msgwait after it has written to a slot.
+// send writes a message into a slot. sbd returns only after the disk's msgwait has passed.
 func (t Tool) send(ctx context.Context, path string, s slot) error {
 	args := []string{"-d", path}
 	if s.sender != "" {
@@ -179,7 +179,7 @@ func (t Tool) send(ctx context.Context, path string, s slot) error {
 	return nil
 }
 
-// mark is a node's word that sbd watches some disks until a boot ends.
+// mark is a node's record on a disk that its sbd watches this number of disks until the given boot ends.
 type mark struct {
 	boot  uint64
 	disks int
@@ -191,7 +191,7 @@ func markSlot(node string) string { return "boot:" + node }
 
 func (m mark) String() string { return fmt.Sprintf(markFormat, m.boot, m.disks) }
 
-// mark returns the zero value if the node has left none.
+// mark returns a node's mark, or the zero value if the node has left none.
 func (d disk) mark(node string) (m mark) {
 	s, _ := d.slot(markSlot(node))
 	_, err := fmt.Sscanf(s.sender, markFormat, &m.boot, &m.disks)

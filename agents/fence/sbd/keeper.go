@@ -9,9 +9,7 @@ import (
 	"strings"
 )
 
-// This file makes this node fenceable (rule B1).
-
-// Keeper starts sbd and keeps this node's mark on the disks. It never stops sbd, and it has no state.
+// Keeper makes this node fenceable (rule B1): it starts sbd, and keeps this node's mark on the disks. It never stops sbd.
 type Keeper struct {
 	Machine
 	Self Target
@@ -22,7 +20,8 @@ type Keeper struct {
 // maxSlotName is the longest name that sbd stores in full.
 const maxSlotName = 63
 
-// Tend does what is missing, and returns what needs a person. devices has that parameter of each resource that can fence this node.
+// Tend starts sbd and writes the marks, as far as that is missing. Its error needs an administrator. devices has the
+// parameter of that name from each resource that can fence this node.
 func (k Keeper) Tend(ctx context.Context, devices []string) error {
 	w, started := k.running()
 	if len(devices) == 0 {

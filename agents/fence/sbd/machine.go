@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// This file starts the unit, and finds out what it runs.
+// This file starts the systemd unit that runs sbd, and reads back its settings.
 
 // Machine is where sbd runs.
 type Machine struct {
@@ -58,7 +58,7 @@ func (m Machine) running() (_ watch, started bool) {
 	return watch{v["NODE"], strings.Split(v["SBD_DEVICE"], ";"), v["SBD_WATCHDOG_DEV"], seconds(v["SBD_WATCHDOG_TIMEOUT"])}, len(v) > 0
 }
 
-// holdsWatchdog says whether the unit's main process has a watchdog open.
+// holdsWatchdog reports whether the unit's main process has a watchdog open.
 func (m Machine) holdsWatchdog() bool {
 	files, _ := filepath.Glob(m.Root + "/proc/" + strings.TrimSpace(m.text(pidFile)) + "/fd/*")
 	for _, file := range files {
@@ -83,7 +83,7 @@ func (m Machine) watchdog() (string, error) {
 	return firstWatchdog, nil
 }
 
-// text returns "" for a file that cannot be read.
+// text returns the content of a file; "" if it cannot be read.
 func (m Machine) text(file string) string {
 	content, _ := os.ReadFile(m.Root + file)
 	return string(content)

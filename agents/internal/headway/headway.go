@@ -1,6 +1,6 @@
-// Package headway tells the executor that a starting server is working through its data, as a database does after a crash.
+// Package headway reports to the executor that a starting server is making progress, as a database does in crash recovery.
 //
-// Only moved data counts. A server that burns processor time, or logs the same error every second, must still run into its timeout.
+// Only I/O counts. A server that burns CPU time, or logs the same error every second, must still run into its timeout.
 package headway
 
 import (
@@ -45,10 +45,10 @@ func Watch(ctx context.Context, pids func() []int) (stop func()) {
 // Reading is how much work a process has done, for a caller that cannot [Watch] it.
 type Reading uint64
 
-// Read is 0 for a process that has ended.
+// Read returns the work that a process has done so far; 0 if it has exited.
 func Read(pid int) Reading { return Reading(trafficOf(pid).work()) }
 
-// Beyond tells whether there has been progress since an earlier reading.
+// Beyond reports whether there has been progress since an earlier reading.
 func (r Reading) Beyond(earlier Reading) bool { return r >= earlier+step }
 
 func trafficOf(pids ...int) (t traffic) {

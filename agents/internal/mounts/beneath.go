@@ -13,8 +13,8 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// Beneath says whether a process has its working directory or an open file among the files that a mount on dir hides, or would
-// hide. If in doubt, it has not.
+// Beneath reports whether a process has its working directory or an open file among the files that a mount on dir
+// hides, or would hide. It returns false if that cannot be determined.
 func (t Table) Beneath(pid int, dir string) bool {
 	process := fmt.Sprint("/proc/", pid)
 	within := func(link string) bool {
@@ -57,5 +57,6 @@ func (t Table) byID(id int) (Mount, bool) {
 	return Mount{}, false
 }
 
-// mostFiles keeps a busy server from delaying its own stop. One that no client reaches has far fewer.
+// maxFiles bounds the descriptors that are read, so that a busy server does not delay its own stop. An idle one has far
+// fewer.
 const mostFiles = 1000

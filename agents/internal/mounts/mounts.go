@@ -1,6 +1,5 @@
-// Package mounts reads the mount table and finds who uses one. It only
-// reads /proc, and never looks at a mounted file system itself: one whose server
-// is dead would hold whoever does.
+// Package mounts reads the mount table, and finds the processes that use a mount. It reads only /proc, and never
+// accesses a mounted file system, which would hang if its server is dead.
 package mounts
 
 import (
@@ -29,7 +28,7 @@ type Mount struct {
 // Table is the mounts of this process's namespace, covered ones too.
 type Table []Mount
 
-// Read is the table now.
+// Read returns the current mount table.
 func Read() (Table, error) { return read("/proc/self/mountinfo") }
 
 func read(file string) (Table, error) {
@@ -75,8 +74,7 @@ func parseLine(line string) (Mount, error) {
 	}, nil
 }
 
-// Unescape reads the octal escapes of blanks and backslashes in the tables of the
-// kernel and of nfs-utils.
+// Unescape decodes the octal escapes, such as \040, in the tables of the kernel and of nfs-utils.
 func Unescape(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s
@@ -105,15 +103,13 @@ func (t Table) Of(dev string) (of []Mount) {
 	return of
 }
 
-// ReadOnly tells whether nothing can be written through the mount. An ext4
-// the kernel found errors in is ro until Linux 6.12, emergency_ro since 6.14, and not
-// marked between, nor where that change was taken back to older kernels (Debian's
-// 6.1): only a write shows it there.
+// ReadOnly reports whether the mount is marked read-only. After errors, ext4 is marked ro until Linux 6.12 and emergency_ro
+// since 6.14. In between, and in backports such as Debian's 6.1, it is not marked, and only a write reveals it.
 func (m Mount) ReadOnly() bool {
 	return slices.Contains(m.Options, "ro") || slices.Contains(m.Super, "ro") || slices.Contains(m.Super, "emergency_ro")
 }
 
-// Under tells whether a path is dir or lies below it.
+// Under reports whether a path is dir or lies below it.
 func Under(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }

@@ -11,7 +11,7 @@ import (
 	"systole/agents/internal/proc"
 )
 
-// This file foresees what an unmount does to other mount namespaces (mount_namespaces(7), "Shared subtrees").
+// This file predicts what an unmount does to other mount namespaces (mount_namespaces(7), "Shared subtrees").
 
 // Namespace is another mount namespace.
 type Namespace struct {
@@ -21,7 +21,7 @@ type Namespace struct {
 
 var namespaceOf proc.Memo[string]
 
-// otherNamespaces returns those that have a process.
+// otherNamespaces returns the mount namespaces, other than this process's, that have a process.
 func otherNamespaces() (all []*Namespace) {
 	own, _ := os.Readlink("/proc/self/ns/mnt")
 	byName := map[string]*Namespace{}
@@ -80,7 +80,7 @@ func (t Table) seat(m Mount) seat {
 	return seat{t[i], filepath.Join(t[i].Root, strings.TrimPrefix(m.Point, t[i].Point))}
 }
 
-// follows says whether an unmount at another seat propagates to this one. masters has the master of each peer group.
+// follows reports whether an unmount at origin propagates to s. masters has the master of each peer group.
 func (s seat) follows(origin seat, masters map[int]int) bool {
 	if s.path != origin.path || origin.parent.shared == 0 {
 		return false

@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// This file answers by mount ids. A path does not name a mount: several may have the same mount point, and a mount is
-// covered by any that comes later on its mount point or on a directory above. The order of the table says nothing
-// either, since mounts can be moved.
+// This file works on the tree of mount ids. A path does not identify a mount: several may have the same mount point, and a
+// later mount on it or on a directory above hides it. The order of the table proves nothing, since mounts can be moved.
 
-// Holding is the mount in which a lookup of the path ends.
+// Holding returns the mount in which a lookup of the path ends.
 func (t Table) Holding(path string) (in Mount, ok bool) {
 	if up := filepath.Dir(path); up != path {
 		in, ok = t.Holding(up)
@@ -29,10 +28,10 @@ func (t Table) Holding(path string) (in Mount, ok bool) {
 
 func (m Mount) on(parent Mount) bool { return m.Parent == parent.ID && m.ID != parent.ID }
 
-// isRoot tells whether the table lacks the mount's parent. In a chroot there may be several such mounts.
+// isRoot reports whether the table lacks the mount's parent. In a chroot there may be several such mounts.
 func (t Table) isRoot(m Mount) bool { return !slices.ContainsFunc(t, m.on) }
 
-// At is the mount one sees at a directory, if it is a mount point.
+// At returns the mount that is visible at dir, if dir is a mount point.
 func (t Table) At(dir string) (Mount, bool) {
 	if m, ok := t.Holding(dir); ok && m.Point == dir {
 		return m, true
@@ -40,8 +39,8 @@ func (t Table) At(dir string) (Mount, bool) {
 	return Mount{}, false
 }
 
-// Unmounts are a mount and all that are on it, nested or stacked, in an order in which the mount point of each leads to
-// it when those before it are gone. What the mount covers is not among them. There are none if the mount has gone.
+// Unmounts returns m and all mounts on it, nested or stacked, in an order in which they can be unmounted by their
+// paths. It omits the mounts that m hides, and is empty if m is gone.
 func (t Table) Unmounts(m Mount) []Mount {
 	if !slices.ContainsFunc(t, func(o Mount) bool { return o.ID == m.ID && o.Dev == m.Dev && o.Point == m.Point }) {
 		return nil // ids are used again
@@ -90,13 +89,13 @@ func (t Table) without(m Mount) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(o Mount) bool { return gone[o.ID] })
 }
 
-// Binds tells whether m is a bind mount of the directory that a path means now, or would mean without m.
+// Binds reports whether m is a bind mount of the directory that a path means now, or would mean without m.
 func (t Table) Binds(m Mount, path string) bool {
 	source, ok := t.without(m).Holding(path)
 	return ok && m.binds(source, path)
 }
 
-// Bound tells whether m is a bind mount of the path in any mount, even in one that has been covered since.
+// Bound reports whether m is a bind mount of the path in any mount, even in one that has been covered since.
 func (t Table) Bound(m Mount, path string) bool {
 	return slices.ContainsFunc(t.without(m), func(source Mount) bool { return m.binds(source, path) })
 }

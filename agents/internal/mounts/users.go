@@ -33,10 +33,9 @@ func (u User) String() string {
 // maxCommand bounds what is shown of a command line.
 const maxCommand = 60
 
-// Users are the processes that use something at or below a directory, by what
-// their links in /proc say. Reading those links does not touch the files. What has the same
-// path in a covered mount, or in another namespace's own file system, does not count.
-// It reads all descriptors and mappings of the machine.
+// Users returns the processes that use something at or below dir, from their links in /proc, without touching the
+// files. The same path in a hidden mount, or in another namespace's own file system, does not count. It reads all
+// descriptors and mappings of the machine.
 func Users(dir string) []User {
 	users, _ := scopeOf(dir).users(context.Background(), dir, new(proc.Memo[string])) // it is never cancelled
 	return users
@@ -73,8 +72,7 @@ func (s scope) users(ctx context.Context, dir string, known *proc.Memo[string]) 
 	return users, nil
 }
 
-// usedBy says how a process uses what lies under dir; "" if it does not. What
-// cannot be read (the process has just ended) is not used.
+// usedBy describes how a process uses a file under dir; "" if it does not, or has just exited.
 func usedBy(process, dir string, sockets map[string]bool, s scope) string {
 	within := func(link string) bool {
 		target, err := os.Readlink(link)
@@ -111,7 +109,7 @@ func usedBy(process, dir string, sockets map[string]bool, s scope) string {
 // scope is the mounts that keep a directory from being unmounted. Where the mount of a file cannot be found out, its path decides.
 type scope struct {
 	all, mounts Table
-	// remote: even a lookup that opens nothing may ask a server there, which may be dead.
+	// remote means that a network file system is involved, where even a lookup may hang on a dead server.
 	remote bool
 }
 
@@ -138,7 +136,7 @@ func mountID(fdinfo string) (id int, known bool) {
 	return id, err == nil
 }
 
-// has tells whether the open file that an fdinfo describes is in the scope. Another namespace has copies of the mounts,
+// has reports whether the open file that an fdinfo describes is in the scope. Another namespace has copies of the mounts,
 // with ids of their own, and a busy copy prevents the unmount here.
 func (s scope) has(process, fdinfo string) bool {
 	id, known := mountID(fdinfo)
@@ -154,7 +152,7 @@ func (s scope) has(process, fdinfo string) bool {
 	return i < 0 || len(s.mounts.Of(theirs[i].Dev)) > 0
 }
 
-// hasLink is the same for a link in /proc.
+// hasLink is like has, for a link in /proc such as cwd.
 func (s scope) hasLink(process, link string) bool {
 	if s.remote {
 		return true
@@ -176,9 +174,8 @@ func mappedFile(line string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(line[i:], "\n"), " (deleted)")
 }
 
-// boundSockets are the Unix sockets with a name under dir, as links of file
-// descriptors show them. A socket's descriptor does not say its name, and holds
-// its file system anyway.
+// boundSockets returns the Unix sockets that are bound below dir, as "socket:[INODE]". They keep the file system busy,
+// although their descriptors do not show the path.
 func boundSockets(dir string) map[string]bool {
 	found := map[string]bool{}
 	table, _ := os.ReadFile("/proc/self/net/unix")
@@ -191,8 +188,7 @@ func boundSockets(dir string) map[string]bool {
 	return found
 }
 
-// Elsewhere are processes in other mount namespaces, one for each, that have the
-// file system mounted: unmounting it here does not end its life.
+// Elsewhere returns one process from each other mount namespace in which the file system dev is mounted.
 func Elsewhere(dev string) (in []proc.Process) {
 	for _, ns := range otherNamespaces() {
 		if p, ok := proc.Find(ns.PIDs[0]); ok && len(ns.table.Of(dev)) > 0 {

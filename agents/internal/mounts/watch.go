@@ -8,11 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Gone waits until holds is false for the table of mounts, and returns true;
-// false when ctx ended first or changes cannot be seen. The kernel reports every
-// change of the table (proc(5): poll of mountinfo), so nothing wakes for nothing.
+// Gone waits until holds returns false for the mount table, and then returns true. It returns false if ctx ends first,
+// or on an error. It sleeps until the kernel reports a change (proc(5): poll of mountinfo).
 func Gone(ctx context.Context, holds func(Table) bool) (bool, error) {
-	// Not os.Open: Go's runtime would poll the file too, and whoever polls first takes the news of a change away.
+	// With os.Open, Go's runtime would poll the file too, and whoever polls first consumes the event.
 	table, err := unix.Open("/proc/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false, fmt.Errorf("cannot watch for mount changes: %w", err)

@@ -7,7 +7,7 @@ import (
 	"systole/resources"
 )
 
-// This file says how much a warning weighs.
+// This file attaches a severity, the [resources.Impact], to a warning.
 
 type weighed struct {
 	error
@@ -19,13 +19,13 @@ func (w weighed) Unwrap() error { return w.error }
 // WithImpact gives an error an impact, in place of any that it has. Its code stays.
 func WithImpact(impact resources.Impact, err error) error { return weighed{err, impact} }
 
-// Impact is that of [WithImpact]; "" for any other error.
+// Impact returns the impact that [WithImpact] has set; "" for any other error.
 func Impact(err error) resources.Impact {
 	w, _ := errors.AsType[weighed](err)
 	return w.impact
 }
 
-// Outage marks an error that every client gets.
+// Outage marks an error as one with which the service serves no client.
 func Outage(err error) error { return WithImpact(resources.ImpactOutage, err) }
 
 // Advisef is a warning that needs an administrator, but does not endanger a failover.

@@ -1,5 +1,4 @@
-// Package ocferr carries an OCF code along an error: agents return errors from
-// their parts, and one place makes a result of them.
+// Package ocferr attaches OCF codes to errors, so that an agent's functions return plain errors, and [Result] converts them.
 package ocferr
 
 import (
@@ -16,7 +15,7 @@ type Error struct {
 	error
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e Error) Unwrap() error { return e.error }
 
 // With gives an error a code.
@@ -47,14 +46,14 @@ func Unsupported(agent string, action resources.Action) error {
 	return Errorf(resources.ErrUnimplemented, "the %s agent does not support the action %q", agent, action)
 }
 
-// Is tells whether the error has the code.
+// Is reports whether the error has the code.
 func Is(err error, code resources.Code) bool {
 	e, ok := errors.AsType[Error](err)
 	return ok && e.Code == code
 }
 
-// Result is what an operation came to: success without an error, the error's
-// code, ErrGeneric for one without a code.
+// Result converts an error into a result: success for nil, and otherwise the error's code or ErrGeneric. If ctx has
+// ended, an error counts as a timeout.
 func Result(ctx context.Context, err error) resources.Result {
 	if err == nil {
 		return resources.Result{}
@@ -70,14 +69,13 @@ func Result(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// Configured answers when the parameters cannot be right.
+// Configured returns the result for invalid parameters.
 func Configured(err error) resources.Result {
 	return Result(context.Background(), With(resources.ErrConfigured, err))
 }
 
-// Absent answers for a service that is not installed, or whose files are not
-// here (storage not mounted): then it does not run on this node, stopping it
-// succeeds and a probe finds nothing. Any other error is [Result]'s.
+// Absent is like [Result], but takes ErrInstalled to mean that the service cannot be running here, as when its storage
+// is not mounted. A stop then succeeds, and a probe finds nothing.
 func Absent(op resources.Op, err error) resources.Result {
 	if Is(err, resources.ErrInstalled) {
 		if op.Action == resources.ActionStop {

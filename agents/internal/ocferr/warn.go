@@ -10,7 +10,7 @@ import (
 
 // This file turns the result of a monitor into a warning: degraded, which the cluster shows and does not act on.
 
-// MayWarn tells whether a result is that of a recurring monitor that has found the service running.
+// MayWarn reports whether a result is that of a recurring monitor that has found the service running.
 func MayWarn(op resources.Op, res resources.Result) bool {
 	return op.Action == resources.ActionMonitor && !op.IsProbe() && !res.Failed(op)
 }
@@ -38,7 +38,7 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	return res
 }
 
-// Warnings makes a service degraded for all of some errors, so that none hides another. It returns nil if all are nil.
+// Warnings joins errors into one Degraded warning, so that none hides another. It returns nil if all are nil.
 func Warnings(errs ...error) error {
 	var reasons []string
 	var impacts []resources.Impact
@@ -68,7 +68,7 @@ type lasting struct{ error }
 
 func (l lasting) Unwrap() error { return l.error }
 
-// Lastingf is a warning that lasts until an administrator acts.
+// Lastingf returns a Degraded warning that lasts until an administrator acts.
 func Lastingf(format string, args ...any) error {
 	return lasting{Errorf(resources.Degraded, format, args...)}
 }
@@ -91,13 +91,13 @@ func Busyf(degree resources.Busy, format string, args ...any) error {
 	return busy{Errorf(resources.Degraded, format, args...), degree}
 }
 
-// Busy is the degree of a warning from [Busyf]; "" for any other error.
+// Busy returns the degree of a warning from [Busyf]; "" for any other error.
 func Busy(err error) resources.Busy {
 	b, _ := errors.AsType[busy](err)
 	return b.degree
 }
 
-// NextStart is the warning of a running service that could not be started again; nil for nil.
+// NextStart wraps the reason why a running service could not be started again as a warning. It returns nil for nil.
 func NextStart(obstacle error) error {
 	if obstacle == nil {
 		return nil

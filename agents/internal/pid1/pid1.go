@@ -19,7 +19,8 @@ const (
 const (
 	// answerWithin bounds the handshake: a connection that systemd accepted just before it re-executed is never answered.
 	answerWithin = 2 * time.Second
-	// knockEvery: systemd overlooks a message that arrives together with the end of the authentication, until another follows.
+	// pingInterval is the first timeout of a ping. systemd overlooks a message that arrives together with the end of
+	// the authentication, until another follows.
 	knockEvery = 5 * time.Millisecond
 )
 

@@ -9,15 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file says when a process was started.
-
 // Birth identifies a process until the next boot, even if its pid is used again.
 type Birth struct {
 	PID       int
 	SinceBoot time.Duration // rounded up
 }
 
-// BirthOf is false if the process does not live.
+// BirthOf returns the start time of a process; false if it is not alive.
 func BirthOf(pid int) (Birth, bool) {
 	const afterName, tick = 19, 10 * time.Millisecond // starttime in proc_pid_stat(5)
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -33,7 +31,7 @@ func BirthOf(pid int) (Birth, bool) {
 	return Birth{pid, time.Duration(ticks+1) * tick}, true
 }
 
-// Lives says whether the process is still there.
+// Lives reports whether the process is still there.
 func (b Birth) Lives() bool {
 	now, alive := BirthOf(b.PID)
 	return alive && now == b

@@ -37,8 +37,8 @@ func numbersIn(path string, most int) (numbers []int) {
 	return numbers
 }
 
-// Select lists the living processes that are chosen. chosen is asked about every process of the machine, so it must
-// turn strangers down without reading a file: by [Name], [SessionOf], [Resembles] or a [Memo].
+// Select lists the living processes that chosen accepts. It is called for every process of the machine, so it must
+// reject unrelated ones cheaply: by [Name], [SessionOf], [Resembles] or a [Memo].
 func Select(chosen func(pid int) bool) []Process { return Living(only(PIDs(), chosen)) }
 
 func only(pids []int, chosen func(pid int) bool) (found []int) {
@@ -69,13 +69,13 @@ var (
 	firstSockets  Memo[[]string]
 )
 
-// Name is [Process.Name]; "" if there is no such process. Unlike [Find], it never waits for a process that hangs.
+// Name returns [Process.Name]; "" if there is no such process. Unlike [Find], it never waits for a process that hangs.
 func Name(pid int) string {
 	name, _ := names.Of(pid, func() (string, bool) { return head(pid, "comm") })
 	return strings.TrimSpace(name)
 }
 
-// Resembles tells whether a process may be of a kind, which sees only the name and the beginning of the command.
+// Resembles is a cheap form of [Is]: kind gets only the pid, the name and the beginning of the command, from a cache.
 func Resembles(pid int, kind func(Process) bool) bool {
 	title, _ := titles.Of(pid, func() (string, bool) { return head(pid, "cmdline") })
 	return kind(Process{PID: pid, Name: Name(pid), Command: command([]byte(title))})
@@ -114,7 +114,7 @@ func Family(master int) []int {
 	return only(PIDs(), related)
 }
 
-// isChild overlooks an orphan that the parent has adopted, until that runs again.
+// isChild reports whether pid is a child of parent. It misses an adopted orphan until that process runs again.
 func isChild(pid, parent int) bool {
 	known, _ := parents.Of(pid, func() (int, bool) {
 		stat, ok := head(pid, "stat")
@@ -145,7 +145,7 @@ func files(pid, most int) (targets []string) {
 	return targets
 }
 
-// earlyDescriptors spares the connections of a busy server. Listening sockets are usually opened first.
+// earlyDescriptors bounds the search, to skip the connections of a busy server. Listening sockets are usually opened first.
 const earlyDescriptors = 256
 
 // EarlySockets returns the sockets among the first [Files] of a process. The caller must not change the list.

@@ -12,16 +12,14 @@ import (
 	"systole/agents/internal/retry"
 )
 
-// This file signals a process and waits for its end.
-
-// Handle means one process and never another that got its pid.
+// Handle signals and waits for one process. It never refers to another process that gets the same pid.
 type Handle struct {
 	fd int // a pidfd or, if the kernel gives none, the process's open stat file
 	// polled is the pid of a process that has no pidfd, and otherwise 0.
 	polled int
 }
 
-// Open takes a handle; ESRCH when there is no such process.
+// Open returns a handle for a process. The error wraps ESRCH if there is no such process.
 func Open(pid int) (*Handle, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // a kernel before 5.3, or a filter of system calls
@@ -33,7 +31,7 @@ func Open(pid int) (*Handle, error) {
 	return &Handle{fd: fd}, nil
 }
 
-// openPolled relies on the kernel binding an open file of /proc to the process, not to its pid.
+// openPolled is Open without a pidfd. It relies on the kernel binding an open file in /proc to the process, not to its pid.
 func openPolled(pid int) (*Handle, error) {
 	fd, err := unix.Open(fmt.Sprintf("/proc/%d/stat", pid), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil { // a missing file does not prove that the process is missing
@@ -45,7 +43,7 @@ func openPolled(pid int) (*Handle, error) {
 // Close releases the handle.
 func (h *Handle) Close() { unix.Close(h.fd) }
 
-// Signal sends one; a process that has ended is not an error.
+// Signal sends a signal. A process that has exited is not an error.
 func (h *Handle) Signal(sig unix.Signal) error {
 	var err error
 	if h.polled == 0 {
@@ -64,7 +62,7 @@ func (h *Handle) Wait(ctx context.Context) bool {
 	if h.polled != 0 {
 		return h.poll(ctx)
 	}
-	// The end of ctx wakes the poll through a pipe, so nothing wakes for nothing.
+	// The end of ctx wakes the poll through a pipe, so no timer is needed.
 	var pipe [2]int
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
 		return h.Ended()
@@ -114,7 +112,7 @@ func (h *Handle) stat() ([]string, error) {
 	return fieldsAfterName(string(text[:n])), nil
 }
 
-// Ended tells whether the process has ended, with all its threads.
+// Ended reports whether the process has ended, with all its threads.
 func (h *Handle) Ended() bool {
 	if h.polled != 0 {
 		const state, threads = 0, 17
@@ -127,14 +125,13 @@ func (h *Handle) Ended() bool {
 	return n > 0
 }
 
-// Step is one rung of a ladder of signals.
+// Step is a signal for [Handle.End], and the time that the process then gets to exit.
 type Step struct {
 	Signal unix.Signal
 	Grace  time.Duration // how long to wait for the end; 0 waits as long as ctx allows
 }
 
-// End sends the signals of the ladder one after the other until the process has
-// ended. It tells whether it has.
+// End sends the signals one after the other until the process has exited, and reports whether it has.
 func (h *Handle) End(ctx context.Context, ladder ...Step) bool {
 	for _, s := range ladder {
 		if h.Ended() {

@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file lists the processes of a unit from its control group.
-
 // Members lists the processes for which [Units.Of] is one of some units, in ascending order.
 func (u Units) Members(units ...string) []int {
 	if len(units) == 0 {

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Memo remembers, for each process, a fact that only the process itself can change, such as its name. A process that
-// has not run cannot have changed it, and its processor time tells that for a small part of what a file in /proc costs.
-// The zero value is ready, and safe for concurrent use.
+// Memo caches, for each process, a fact that only the process itself can change, such as its name. The entry is valid
+// while the process's CPU time is unchanged, which is far cheaper to read than a file in /proc. The zero value is
+// ready, and safe for concurrent use.
 type Memo[T any] struct {
 	mu    sync.Mutex
 	known map[int]remembered[T]
@@ -62,8 +62,8 @@ func (m *Memo[T]) keep(pid int, r remembered[T]) {
 	m.known[pid] = r
 }
 
-// RunTime is the processor time of all threads of a process. It grows whenever the process runs, at the latest with the
-// kernel's next tick. It is false for a process that has gone or not yet run, and where the kernel cannot tell.
+// RunTime returns the CPU time of all threads of a process. It grows whenever the process runs, at the latest with the
+// kernel's next tick. ok is false for a process that is gone or has not yet run, and where the clock is too coarse.
 func RunTime(pid int) (ran time.Duration, ok bool) {
 	if pid <= 0 || !clocksTell() {
 		return 0, false
@@ -79,7 +79,7 @@ func readClock(id int32) time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// clocksTell says that even the shortest run shows in a process's clock, and that /proc has this process's pids.
+// clocksUsable reports whether even the shortest run shows in a process's CPU clock, and /proc has this process's pids.
 var clocksTell = sync.OnceValue(func() bool {
 	const readings = 8
 	seen := map[time.Duration]bool{}

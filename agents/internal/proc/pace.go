@@ -18,7 +18,7 @@ const (
 	restPeriod, restLength = 10 * time.Millisecond, 2 * time.Millisecond
 )
 
-// All yields the [PIDs] to a loop that does something for each.
+// All yields the [PIDs]. In a real-time process, it pauses now and then during a long loop.
 func All() iter.Seq[int] { return paced(PIDs()) }
 
 func paced(pids []int) iter.Seq[int] {

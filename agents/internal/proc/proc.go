@@ -1,5 +1,5 @@
-// Package proc looks at processes: which ones a service has, whether a pid is what a pid file says it is, and when it
-// ends. See DESIGN.md.
+// Package proc inspects processes through /proc and cgroups: it finds those of a service, checks pid files, and signals
+// processes and waits for them. See DESIGN.md.
 package proc
 
 import (
@@ -48,17 +48,16 @@ func Find(pid int) (Process, bool) {
 	return p, true
 }
 
-// execTime bounds how long a process may show nothing of itself while it begins a program.
+// execTime bounds how long /proc may show no arguments and no environment for a process that is in execve.
 const execTime = 2 * time.Second
 
-// Began tells whether a living process was begun with all these variables, each
-// NAME=value, in its environment.
+// Began reports whether a living process was started with all these variables, each NAME=value, in its environment.
 func Began(pid int, variables ...string) bool {
 	env, alive := environ(pid)
 	return alive && !slices.ContainsFunc(variables, func(v string) bool { return !bytes.Contains(env, []byte("\x00"+v+"\x00")) })
 }
 
-// Variable is a variable of the environment that a living process was begun with.
+// Variable returns a variable of the environment with which a living process was started.
 func Variable(pid int, name string) (value string, ok bool) {
 	env, _ := Environment(pid)
 	return env.lookup(name)
@@ -67,13 +66,13 @@ func Variable(pid int, name string) (value string, ok bool) {
 // Variables are an environment.
 type Variables struct{ text []byte }
 
-// Environment is what a living process was begun with; false if that cannot be read.
+// Environment returns the environment with which a living process was started; false if it cannot be read.
 func Environment(pid int) (Variables, bool) {
 	env, alive := environ(pid)
 	return Variables{env}, alive
 }
 
-// Get is "" for a variable that is not set.
+// Get returns the value of a variable; "" if it is not set.
 func (v Variables) Get(name string) string {
 	value, _ := v.lookup(name)
 	return value
@@ -85,9 +84,8 @@ func (v Variables) lookup(name string) (string, bool) {
 	return string(value), ok
 }
 
-// environ is a living process's environment, a zero byte before and after each variable. In the
-// middle of execve(2), and still for a moment after whoever waits for it has been told that it
-// succeeded, the kernel shows no environment and no arguments: that is not an answer, so it is asked again.
+// environ returns a living process's environment, with a zero byte before and after each variable. During execve(2),
+// and briefly after it, the kernel shows no environment and no arguments, so the read is retried then.
 func environ(pid int) (env []byte, alive bool) {
 	for end := time.Now().Add(execTime); ; time.Sleep(time.Millisecond) {
 		env, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -133,7 +131,7 @@ func fieldsAfterName(stat string) []string {
 	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }
 
-// Is tells whether a process lives and is of a kind.
+// Is reports whether a process lives and is of a kind.
 func Is(pid int, kind func(Process) bool) bool {
 	p, alive := Find(pid)
 	return alive && kind(p)
@@ -160,8 +158,7 @@ func Session(sid int) []Process {
 	return Select(func(pid int) bool { return SessionOf(pid) == sid })
 }
 
-// Beside tells whether a process has the root directory and the network of this one. Others are in a container, which this node
-// has nothing to do with.
+// Beside reports whether a process has this process's root directory and network namespace, and so is not in a container.
 func Beside(pid int) bool {
 	for _, part := range []string{"root", "ns/net"} {
 		own, err := os.Stat("/proc/self/" + part)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Units tells which unit of systemd a process belongs to, by its control group (cgroups(7)). The zero value knows none.
+// Units maps processes to their systemd units, by their control groups (cgroups(7)). The zero value knows no unit.
 type Units struct {
 	hierarchy string // the controllers of systemd's own: none in version 2, else "name=systemd"
 	root      string // of the groups of process 1; a container may see the host's names

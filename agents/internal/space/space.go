@@ -17,8 +17,8 @@ const (
 	leastBytes, leastInodes = 1 << 20, 8
 )
 
-// Shortage is what a file system lacks; "" for nothing. It continues "the file system /srv", and has no exact figure,
-// because each new reason is written to the CIB.
+// Shortage describes what a file system lacks, to follow "the file system /srv"; "" for nothing. It has no exact
+// figure, because each new reason is written to the CIB.
 type Shortage string
 
 const (
@@ -45,7 +45,7 @@ func Measure(dir string) Shortage {
 	return shortage(fs)
 }
 
-// Warning is that of a monitor; nil without a shortage.
+// Warning returns the shortage as a monitor's warning; nil if there is none.
 func (s Shortage) Warning(mountPoint string) error {
 	if s == "" {
 		return nil
@@ -57,7 +57,7 @@ func (s Shortage) Warning(mountPoint string) error {
 	return warning
 }
 
-// shortage counts as df does: the blocks that are reserved for root are of no use to a server.
+// shortage classifies the free space as df counts it: the blocks that are reserved for root are of no use to a server.
 func shortage(fs unix.Statfs_t) Shortage {
 	usable, free := fs.Blocks-fs.Bfree+fs.Bavail, fs.Bavail*uint64(fs.Bsize)
 	lacksBlocks, lacksInodes := fs.Bavail < usable/10, fs.Ffree < fs.Files/10

@@ -11,7 +11,8 @@ import (
 	"systole/resources"
 )
 
-// This file has the permanent attributes, on which proofs rest.
+// This file has the permanent node attributes, on which the decision to promote relies. The parameter "permanent" is
+// always the map of all of them, by node and name, that [Store.Notes] returns.
 
 // RequirePrimary fails unless this instance is the primary on record.
 func (a Store) RequirePrimary(ctx context.Context) (kept map[string]map[string]string, err error) {
@@ -25,7 +26,7 @@ func (a Store) RequirePrimary(ctx context.Context) (kept map[string]map[string]s
 // TablesAttr is the attribute that says whether a node's server has tables.
 func (a Store) TablesAttr() string { return a.Resource() + "-has-tables" }
 
-// WriteHasTables puts on record whether this node's server has tables, if that is news.
+// WriteHasTables records whether this node's server has tables, if that has changed.
 func (a Store) WriteHasTables(ctx context.Context, has bool, kept map[string]map[string]string) error {
 	if has == (kept[a.op.Node][a.TablesAttr()] == "true") {
 		return nil
@@ -35,12 +36,12 @@ func (a Store) WriteHasTables(ctx context.Context, has bool, kept map[string]map
 
 func (a Store) filteredAttr() string { return a.Resource() + "-filtered" }
 
-// IsFlawed tells whether a node's instance is on record as marked.
+// IsFlawed reports whether a node has recorded that its data is flawed, for example by a replication filter.
 func (a Store) IsFlawed(node string, kept map[string]map[string]string) bool {
 	return kept[node][a.filteredAttr()] == "true"
 }
 
-// WriteFlawed puts on record whether this instance is marked, if that is news.
+// WriteFlawed records whether this instance's data is flawed, if that has changed.
 func (a Store) WriteFlawed(ctx context.Context, is bool, kept map[string]map[string]string) error {
 	if is == a.IsFlawed(a.op.Node, kept) {
 		return nil
@@ -51,7 +52,7 @@ func (a Store) WriteFlawed(ctx context.Context, is bool, kept map[string]map[str
 // lineageAttr is the node attribute that holds the [Note].
 func (a Store) lineageAttr() string { return a.Resource() + "-lineage" }
 
-// Notes reads what all nodes have on record.
+// Notes returns the note of each node that has one, and all permanent attributes, by node and name.
 func (a Store) Notes(ctx context.Context) (notes map[string]lineage.Note, kept map[string]map[string]string, err error) {
 	if a.cluster == nil {
 		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql can only run in a cluster")
@@ -80,7 +81,7 @@ func (a Store) WriteNote(ctx context.Context, n lineage.Note) error {
 	return nil
 }
 
-// Resign puts on record that what this instance confirmed as a replica may be lost.
+// Resign sets this replica's note to StateOut, also in notes: it may have lost transactions that it has confirmed.
 func (a Store) Resign(ctx context.Context, notes map[string]lineage.Note) error {
 	own := notes[a.op.Node]
 	if own.Role != lineage.RoleReplica || own.State == lineage.StateOut {
@@ -91,7 +92,7 @@ func (a Store) Resign(ctx context.Context, notes map[string]lineage.Note) error 
 	return a.WriteNote(ctx, own)
 }
 
-// LostMember tells whether a member of the last primary is known to be leaving or gone.
+// LostMember reports whether a member of the last primary is known to be leaving or gone.
 func (a Store) LostMember(ctx context.Context, notes map[string]lineage.Note) bool {
 	_, last, _ := lineage.Latest(notes)
 	return slices.ContainsFunc(last.With, func(m lineage.Member) bool {

@@ -7,15 +7,14 @@ import (
 	"strconv"
 )
 
-// This file has the transient attributes, which prove nothing.
+// This file has the transient node attributes. They guide the scheduler, but the safety of a promotion never relies on them.
 
-// The promotion scores: of the primary, of a replica that lacks nothing, of
-// one that may lack something, of one that cannot be promoted.
+// The promotion scores.
 const (
-	ScorePrimary = 1000
-	ScoreIn      = 100
-	ScoreBehind  = 10
-	ScoreNever   = -1000000 // -INFINITY: unlike a missing score, it outweighs every location constraint
+	ScorePrimary = 1000     // the primary
+	ScoreIn      = 100      // a replica that has every acknowledged write
+	ScoreBehind  = 10       // a replica that may lack some
+	ScoreNever   = -1000000 // -INFINITY: unlike a missing score, it overrides every location constraint
 )
 
 // ScoreAttr is the attribute that crm_attribute --promotion sets.
@@ -29,8 +28,7 @@ func (a Store) SetScore(ctx context.Context, score int) error {
 	return a.cluster.Score(ctx, a.op, score)
 }
 
-// Publish sets promotion score, lag and whether clients may read here, as far
-// as that is news.
+// Publish sets the promotion score, the lag and whether clients may read here. It skips the values that are unchanged.
 func (a Store) Publish(ctx context.Context, score int, lag string, readable bool) error {
 	all, err := a.cluster.Transient(ctx, a.op)
 	if err != nil {

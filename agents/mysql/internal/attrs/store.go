@@ -11,11 +11,9 @@ import (
 	"systole/resources"
 )
 
-// This file connects a resource to the cluster.
-
 // Store has the node attributes of one resource, as one node sees them. It caches nothing.
 type Store struct {
-	// cluster is nil outside of one. Notes then fails, and nothing else may be read or written.
+	// cluster is nil if the agent runs without a cluster. Notes then fails, and nothing else may be read or written.
 	cluster Cluster
 	// op names the resource and this node, and has the lists of a notification.
 	op resources.Op
@@ -28,7 +26,7 @@ func New(cluster Cluster, op resources.Op, reader string) Store {
 	return Store{cluster: cluster, op: op, reader: reader}
 }
 
-// InCluster tells whether there are attributes at all.
+// InCluster reports whether the agent runs in a cluster, and so has node attributes.
 func (a Store) InCluster() bool { return a.cluster != nil }
 
 // Active is [Cluster.Active].
@@ -57,11 +55,11 @@ func (a Store) Offline(ctx context.Context) ([]string, error) {
 	return nil, nil
 }
 
-// Cluster is what the agent says to the other nodes, through the CIB.
+// Cluster gives the agent access to the node attributes in the CIB, through which the instances share their state.
 type Cluster interface {
 	// Score sets the instance's promotion score on this node; a negative one removes it.
 	Score(ctx context.Context, op resources.Op, score int) error
-	// ScoreLater does so after a delay, unless it is set again before, and does not wait for it.
+	// ScoreLater returns at once, and sets the score after a delay, unless the score is set again before.
 	ScoreLater(ctx context.Context, op resources.Op, score int, delay time.Duration) error
 	// Set sets a transient attribute of this node.
 	Set(ctx context.Context, op resources.Op, name, value string) error
@@ -69,11 +67,9 @@ type Cluster interface {
 	Transient(ctx context.Context, op resources.Op) (map[string]map[string]string, error)
 	// Keep sets a permanent attribute of this node. When it returns, the cluster has it.
 	Keep(ctx context.Context, op resources.Op, name, value string) error
-	// Kept are the permanent attributes of all nodes, by node and name, as
-	// committed when it is called.
+	// Kept returns the permanent attributes of all nodes, by node and name, as committed at the time of the call.
 	Kept(ctx context.Context, op resources.Op) (map[string]map[string]string, error)
-	// Active are the nodes on which the instance is not on record as stopped, in
-	// order or with the proof that the node is gone.
+	// Active returns the nodes on which the instance may run: it has not been stopped there, nor is the node proven down.
 	Active(ctx context.Context, op resources.Op) ([]string, error)
 }
 

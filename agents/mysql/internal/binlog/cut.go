@@ -17,8 +17,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// How a former primary of MySQL leaves out what nobody confirmed. After a crash the server commits the prepared transactions that
-// are in its binary log, and rolls back the others. It has no option to cut the log first, so the agent does that.
+// This file cuts unconfirmed transactions off the binary log of a crashed MySQL primary. Crash recovery commits the
+// prepared transactions that are in the log, and rolls back the others. MySQL has no option to cut the log first.
 
 // The format of the binary log, version 4 (MySQL's documentation of the replication protocol).
 const (
@@ -35,8 +35,8 @@ const (
 // table map, the statement as a comment, and rows that are written, updated, deleted, and updated in part.
 var undoable = map[byte]bool{16: true, 19: true, 29: true, 30: true, 31: true, 32: true, 39: true}
 
-// cutPoint is where the transactions begin that are not among those kept; 0 if there is none. Its error says that there is one,
-// or may be, and that the server would not roll back all from there on.
+// cutPoint returns the offset of the first transaction that is not in kept; 0 if there is none. It fails if the log
+// cannot be read, or if the server would not roll back everything from there on.
 func cutPoint(log io.Reader, kept gtid.Position) (cut int64, err error) {
 	r := bufio.NewReader(log)
 	head, _ := r.Peek(len(logMagic) + headerSize) // a short one is refused below
@@ -79,7 +79,7 @@ func cutPoint(log io.Reader, kept gtid.Position) (cut int64, err error) {
 	}
 }
 
-// ignoreEnd: the last event may be incomplete.
+// ignoreEnd drops io.EOF, because the last event may be incomplete.
 func ignoreEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil

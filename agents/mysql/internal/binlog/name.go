@@ -18,7 +18,7 @@ import (
 // This file decides which binary log an instance writes. MariaDB keeps its position in that log, so a server that is
 // given another one forgets what it has written, or claims what it lacks. DESIGN.md has the rules.
 
-// Log is the log of one data directory.
+// Log names the binary log of one data directory.
 type Log struct {
 	// Stem is the name of its files without their numbers. It may be relative to the data directory.
 	Stem string `json:"stem"`
@@ -66,7 +66,7 @@ func logIndex(s option.Settings, d dialect.Dialect) string {
 	return cmp.Or(indexFile(s["log-bin-index"]), stemOf(d, s["log-bin"])+".index")
 }
 
-// NamedLogs are the stems that settings spell out. If there are two, the server takes the later option.
+// NamedLogs returns the stems that log-bin and log-basename name. If there are two, the server takes the later option.
 func NamedLogs(s option.Settings, d dialect.Dialect) (stems []string) {
 	name := s["log-bin"]
 	if name != "ON" && name != "OFF" && isUsableStem(stemOf(d, name)) {
@@ -78,7 +78,8 @@ func NamedLogs(s option.Settings, d dialect.Dialect) (stems []string) {
 	return stems
 }
 
-// Choose finds the log of the data directory. joined says that this node has been an instance before.
+// Choose returns the log for the next launch. users are the settings without the agent's options. joined means that
+// this node has been an instance before.
 func (s Store) Choose(users option.Settings, joined bool) Log {
 	if stem := s.parametersLog(); stem != "" {
 		return Log{Stem: stem}
@@ -100,7 +101,7 @@ func (s Store) Choose(users option.Settings, joined bool) Log {
 	return record.Log
 }
 
-// firstLog is for a data directory without a record.
+// firstLog chooses the log of a data directory that has no [Record] yet.
 func (s Store) firstLog(users option.Settings, joined bool) Log {
 	stem := s.usersLog(users)
 	fromCluster := disk.Exists(filepath.Join(s.DataDir, "systole"))
@@ -117,7 +118,7 @@ func (s Store) firstLog(users option.Settings, joined bool) Log {
 	return Log{Stem: stem}
 }
 
-// parametersLog is the stem in additional_parameters, which outweigh the agent's options; "" if there is none.
+// parametersLog is the stem in additional_parameters, which override the agent's options; "" if there is none.
 func (s Store) parametersLog() string {
 	given := option.Settings{}
 	given.AddArgs(s.Args)

@@ -24,7 +24,8 @@ const StampPrefix = ".systole-"
 // Record says which log a data directory had at its last launch.
 type Record struct {
 	Log
-	// Stamp is new at each launch. A log in another directory then gets it too, in place of FormerStamp.
+	// Stamp is a random text, new at each launch. For a log in another directory, it is also written to a file there,
+	// where it replaces FormerStamp. A stamp there that matches neither shows that other data has used the log.
 	Stamp       string `json:"stamp"`
 	FormerStamp string `json:"formerStamp"`
 }
@@ -49,7 +50,7 @@ func (s Store) RecordLog(l Log) error {
 	return nil
 }
 
-// stampFile is "" for a log in the data directory, and wherever the server itself could not write.
+// stampFile returns the path of a log's stamp; "" for a log in the data directory, or where the server could not write.
 func (s Store) stampFile(l Log) string {
 	dir, base := filepath.Split(s.InData(l.Stem))
 	if owner, err := s.Owner(); err != nil || disk.Same(dir, s.DataDir) || !owner.MayWrite(dir) {
@@ -63,7 +64,7 @@ func (s Store) stampOf(l Log) string {
 	return string(text)
 }
 
-// hasOtherStamp tells whether the log has gone on with other data, as when older files were put back.
+// hasOtherStamp reports whether the log has gone on with other data, as when older files were put back.
 func (s Store) hasOtherStamp(record Record) bool {
 	stamp := s.stampOf(record.Log)
 	return stamp != "" && stamp != record.Stamp && stamp != record.FormerStamp

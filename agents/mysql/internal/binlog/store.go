@@ -13,13 +13,13 @@ type Store struct {
 	DataDir string
 	// Dialect decides how the server completes a name.
 	Dialect dialect.Dialect
-	// Args are additional_parameters. A log that they name outweighs all others.
+	// Args are additional_parameters. A log that they name overrides all others.
 	Args []string
 	// Owner looks up the server's user. Outside the data directory, only what that user could write is touched.
 	Owner func() (disk.Owner, error)
 }
 
-// InData is a path as the server understands it.
+// InData resolves a relative path against the data directory, as the server does.
 func (s Store) InData(path string) string {
 	if filepath.IsAbs(path) {
 		return path

@@ -8,9 +8,9 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// This file reduces a table to a value that depends on its definition and its rows only. That of CHECKSUM TABLE also depends on how they are stored.
+// This file computes a checksum of a table's definition and rows. CHECKSUM TABLE would also depend on how they are stored.
 
-// checksum is the zero value for a table that does not exist.
+// checksum summarises a table: its definition, its number of rows, and a sum over them. It is zero for a missing table.
 type checksum struct {
 	Definition definition
 	Rows, Sum  string
@@ -23,7 +23,7 @@ func quotedName(t session.Table) string {
 // pinned returns the checksum that a table had at an earlier moment.
 type pinned func(context.Context) (checksum, error)
 
-// pin makes the session see a table as it is now, if its engine can. Views and sequences have no snapshots, and are read at once.
+// pin opens a snapshot of a table, if its engine can. Views and sequences have no snapshots, and are read at once.
 func pin(ctx context.Context, c *session.Session, t session.Table) (pinned, error) {
 	kind, err := kindOf(ctx, c, t)
 	if err != nil {
@@ -88,7 +88,7 @@ func sumQuery(t session.Table, kind tableKind, columns []map[string]string) stri
 // checksums are those of one table at one position.
 type checksums struct{ primary, replica checksum }
 
-// difference is "" if there is none.
+// difference describes how the two checksums differ; "" if they do not.
 func (s checksums) difference() string {
 	switch {
 	case s.primary == s.replica:

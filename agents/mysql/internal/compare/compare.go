@@ -23,13 +23,13 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// The primary compares one table at a time. It holds back writes to that table until both servers have a snapshot of it.
+// The primary compares one table at a time. It blocks writes to that table until both servers have a snapshot of it.
 
 // Comparer is one instance's side of a comparison.
 type Comparer struct {
 	// Node is this node.
 	Node string
-	// Server is this node's. Its dialect must be known.
+	// Server is the local server. Its dialect must be known.
 	Server *server.Server
 	// Attrs say who is the primary, and where replicas run.
 	Attrs attrs.Store
@@ -74,7 +74,7 @@ var errBehind = errors.New(`the replica is not keeping up with the primary; see 
 type comparison struct {
 	*Comparer
 	replica     string
-	here, there *session.Session
+	here, there *session.Session // to the primary, and to the replica
 }
 
 // CompareAll compares each running replica with this instance, which must be the primary.
@@ -126,7 +126,7 @@ func (c comparison) run(ctx context.Context, found *Comparison) error {
 	return err
 }
 
-// verdictOf names the first tables that differ. That none does is proven only if none was skipped.
+// verdictOf returns the first few tables that differ. proven is false if none differs but some were skipped.
 func verdictOf(found Comparison) (different []string, proven bool) {
 	for _, f := range found.Different[:min(len(found.Different), session.MostNamed)] {
 		different = append(different, f.Table)
@@ -152,7 +152,8 @@ func (c comparison) tablesOfBoth(ctx context.Context) ([]session.Table, error) {
 	return tables, err
 }
 
-// differenceIn believes a difference only if it shows twice. Without snapshots, it must be the same both times.
+// differenceIn describes how a table differs; "" if it does not. A difference counts only if a second comparison finds
+// one too.
 func (c comparison) differenceIn(ctx context.Context, t session.Table) (string, error) {
 	first, err := c.sumsOf(ctx, t)
 	if err != nil || first.difference() == "" {
@@ -182,7 +183,7 @@ func (c comparison) sumsOf(ctx context.Context, t session.Table) (sums checksums
 	return sums, err
 }
 
-// level waits until the replica has applied what the primary has now.
+// awaitReplica waits until the replica has applied what the primary has now.
 func (c comparison) level(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within+timing.AskWithin)
 	defer cancel()
@@ -242,7 +243,7 @@ func (c comparison) pinBoth(ctx context.Context, t session.Table, reader *sessio
 	return own, answer, err
 }
 
-// holdWrites lasts until the session ends. It leaves a view alone, whose lock would extend to all its tables.
+// holdWrites read-locks a table until the session ends. It skips a view, whose lock would extend to all its tables.
 func holdWrites(ctx context.Context, c *session.Session, t session.Table) error {
 	if kind, err := kindOf(ctx, c, t); kind == "" || kind == kindView {
 		return err
@@ -251,7 +252,7 @@ func holdWrites(ctx context.Context, c *session.Session, t session.Table) error 
 	return c.Exec(ctx, "SET SESSION autocommit=0, innodb_table_locks=1, lock_wait_timeout=1, innodb_lock_wait_timeout=1", "LOCK TABLES "+quotedName(t)+" READ")
 }
 
-// SendChecksum begins its answer as soon as it has the snapshot.
+// SendChecksum is the replica's side. It writes an empty line once it has its snapshot, and then the table's checksum.
 func (m *Comparer) SendChecksum(ctx context.Context, name rpc.TableName, w io.Writer) error {
 	c := m.Server.Connect()
 	defer c.Close()
@@ -277,7 +278,7 @@ func (m *Comparer) TableNames(ctx context.Context) (names []rpc.TableName, err e
 	return names, err
 }
 
-// TakeVerdict marks a replica that differs. One that no longer does loses that mark.
+// TakeVerdict marks this replica as flawed if tables differ, and otherwise removes that mark. Other marks stay.
 func (m *Comparer) TakeVerdict(different []string) error {
 	switch mark := m.Server.Flaw(); {
 	case mark != "" && !strings.HasPrefix(mark, server.FlawDiffers):
@@ -288,7 +289,7 @@ func (m *Comparer) TakeVerdict(different []string) error {
 	return m.Server.SetFlaw(server.FlawDiffers + strings.Join(different, ", "))
 }
 
-// ContentDigest stands for the position and the rows of a server that nobody writes to; "" if they cannot be read in time.
+// ContentDigest returns a hash of the position and tables of an idle server; "" if they cannot be read in time.
 func (m *Comparer) ContentDigest(ctx context.Context, self lineage.Instance, within time.Duration) string {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

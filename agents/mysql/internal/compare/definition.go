@@ -61,14 +61,12 @@ func readDefinition(ctx context.Context, c *session.Session, t session.Table) (d
 	return d, err
 }
 
-// digestRows stands for the rows of some queries, in any order.
+// digestRows returns a hash of the rows of some queries, which does not depend on their order.
 func digestRows(ctx context.Context, c *session.Session, queries ...string) (string, error) {
 	var rows []string
 	for _, query := range queries {
-		if err := c.EachRow(ctx, query, func(row map[string]string) {
-			rows = append(rows,
-				fmt.Sprintf("%q", row))
-		}); err != nil {
+		add := func(row map[string]string) { rows = append(rows, fmt.Sprintf("%q", row)) }
+		if err := c.EachRow(ctx, query, add); err != nil {
 			return "", err
 		}
 	}

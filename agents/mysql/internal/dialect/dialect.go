@@ -8,13 +8,14 @@ const (
 	MySQL
 )
 
-// Phrase is one statement, column or value, by dialect.
+// Phrase is a statement, column name or value in both dialects. Index it with a [Dialect].
 type Phrase [2]string
 
 var (
 	ProductName = Phrase{"MariaDB", "MySQL"}
 
-	// What a server holds. Applied is the union of both columns. In the log are also the commits that are under way.
+	// These read or await a position. The applied one is the union of AskPosition's "logged" and "applied". AskLogged
+	// includes the commits that are under way.
 	AskPosition = Phrase{
 		"SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied, @@global.read_only AS ro",
 		"SELECT '' AS logged, @@global.gtid_executed AS applied, @@global.read_only AS ro"}
@@ -24,7 +25,7 @@ var (
 	AwaitPosition = Phrase{"SELECT MASTER_GTID_WAIT(?, ?)", "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)"}
 
 	ReadOnly = Phrase{"read_only", "read_only"}
-	// The degree of read-only that binds administrators too (MariaDB has it from 12.0 on), and the way back to one that does not.
+	// A sealed server is read-only even for administrators (in MariaDB from 12.0 on). Unseal leaves it plainly read-only.
 	AskSealed = Phrase{"SELECT CONCAT(@@global.read_only) = 'NO_LOCK_NO_ADMIN'", "SELECT @@global.super_read_only"}
 	Seal      = Phrase{"SET GLOBAL read_only=NO_LOCK_NO_ADMIN", "SET GLOBAL super_read_only=ON"}
 	Unseal    = Phrase{"SET GLOBAL read_only=ON", "SET GLOBAL super_read_only=OFF"}
@@ -70,7 +71,7 @@ var (
 	ParkedEvent    = Phrase{"SLAVESIDE_DISABLED", "REPLICA_SIDE_DISABLED"}
 	EventScheduler = Phrase{"OFF", "ON"} // unless it is configured
 
-	// ResetLog deletes the binary log, and LogBegins says what came before the new one.
+	// ResetLog deletes the binary log. LogBegins is the variable with the position at which the new log begins.
 	ResetLog  = Phrase{"RESET MASTER", "RESET BINARY LOGS AND GTIDS"}
 	LogBegins = Phrase{"gtid_binlog_state", "gtid_purged"}
 
@@ -78,14 +79,14 @@ var (
 	SkipsInitConnect = Phrase{"CONNECTION ADMIN", "CONNECTION_ADMIN"}
 )
 
-// AskDialect has the number of the dialect for an answer: only MariaDB runs what is in such a comment. VERSION() can be configured.
+// AskDialect is an SQL expression whose value is the [Dialect]: only MariaDB runs that comment. VERSION() can be faked.
 const AskDialect = "1 /*M! -1 */"
 
-// Traits are the differences that are not words.
+// Traits are the differences between the dialects other than SQL text.
 var Traits = [...]struct {
-	Oldest      Version // that can be a promotable clone
-	MaxPassword int     // of the replication user
-	// KeepsBacklog: what a replica has received stays when both of its threads are stopped.
+	Oldest      Version // the oldest version that can be a promotable clone
+	MaxPassword int     // the longest password of the replication user, in bytes
+	// KeepsBacklog means that a replica keeps what it has received when both of its threads are stopped.
 	KeepsBacklog bool
 	// Plugins have to be loaded, and are known by an option.
 	Plugins []Plugin

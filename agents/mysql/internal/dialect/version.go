@@ -8,8 +8,6 @@ import (
 	"sync"
 )
 
-// This file reads a server's version.
-
 // Version is major, minor and patch.
 type Version [3]int
 

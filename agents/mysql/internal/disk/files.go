@@ -12,8 +12,6 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file has small operations on paths.
-
 // Sync puts a file or directory on the disk.
 func Sync(path string) error {
 	f, err := nofollow.Open(path)
@@ -31,7 +29,7 @@ func Free(dir string) (free int64, known bool) {
 	return int64(fs.Bavail) * int64(fs.Bsize), err == nil && fs.Blocks > 0
 }
 
-// Same tells whether two paths lead to one file.
+// Same reports whether two paths lead to one file.
 func Same(a, b string) bool {
 	x, err1 := os.Stat(a)
 	y, err2 := os.Stat(b)
@@ -46,13 +44,13 @@ func ReplaceDurably(file string, text []byte) error {
 	return Sync(filepath.Dir(file))
 }
 
-// Exists is also false for a path that cannot be examined.
+// Exists reports whether os.Stat succeeds for path.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
 
-// Size is 0 for a missing file.
+// Size returns the size of a file, or 0 if it is missing.
 func Size(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -69,5 +67,5 @@ func RemoveIfThere(file string) error {
 	return nil
 }
 
-// OldName is that of a directory with the files that a copy has replaced.
+// OldName returns the name of the directory for the files that a copy replaces at the given time.
 func OldName(now time.Time) string { return "old-" + now.UTC().Format("20060102-150405") }

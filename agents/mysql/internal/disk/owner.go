@@ -12,9 +12,9 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file provides the directories for the server's socket, pid file and error log, and tells what its user may do with a path.
+// This file provides the directories for the server's socket, pid file and error log, and checks its user's permissions.
 
-// Provide makes a directory for the server, or takes over one that a relay has made for root.
+// Provide creates a directory for the server, or gives it one that Systole's socket relay has created as root.
 func (owner Owner) Provide(dir string) error {
 	if !Exists(dir) {
 		if err := errors.Join(nofollow.MkdirAll(dir, 0o755), nofollow.Chown(dir, owner.UID, owner.GID)); err != nil {
@@ -40,7 +40,7 @@ func (owner Owner) ProvideLog(path string) {
 	}
 }
 
-// MayChange tells whether the user can write to a file, or to a directory on the way to it. It goes by their modes.
+// MayChange reports whether the user can write to a file, or to a directory on the way to it. It goes by their modes.
 func (owner Owner) MayChange(path string) bool {
 	return slices.ContainsFunc(withParents(path), func(p string) bool {
 		info, err := os.Stat(p)
@@ -49,7 +49,7 @@ func (owner Owner) MayChange(path string) bool {
 	})
 }
 
-// IsClosed tells whether a mode keeps the user from reading a file that is not its own.
+// IsClosed reports whether the modes of path or its directories keep the user, who must not own them, from reading it.
 func (owner Owner) IsClosed(path string) bool {
 	return slices.ContainsFunc(withParents(path), func(p string) bool {
 		info, err := os.Stat(p)
@@ -78,7 +78,7 @@ func withParents(path string) (all []string) {
 	return all
 }
 
-// MayWrite goes by the mode of a file or directory.
+// MayWrite reports whether the user can write to a file or directory, judged by its owner and mode.
 func (owner Owner) MayWrite(dir string) bool {
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -88,7 +88,7 @@ func (owner Owner) MayWrite(dir string) bool {
 	return owner.UID == 0 || its.UID == owner.UID || its.GID == owner.GID && mode&0o020 != 0 || mode&0o002 != 0
 }
 
-// MayList goes by a directory's mode.
+// MayList reports whether the user can list and enter a directory, judged by its owner and mode.
 func (owner Owner) MayList(info fs.FileInfo) bool {
 	need := fs.FileMode(0o005)
 	switch its := OwnerOf(info); {
@@ -100,7 +100,7 @@ func (owner Owner) MayList(info fs.FileInfo) bool {
 	return owner.UID == 0 || info.Mode()&need == need
 }
 
-// isUnclaimed tells whether a directory is root's, and has nothing but the sockets of relays, which are open to all,
+// isUnclaimed reports whether a directory is root's, and has nothing but the sockets of relays, which are open to all,
 // and directories that are unclaimed or the server's.
 func (owner Owner) isUnclaimed(dir string) bool {
 	info, err1 := os.Stat(dir)

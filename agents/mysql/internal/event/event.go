@@ -17,20 +17,19 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// Events of the server's scheduler run as their definers, whom read_only may not bind. A replica gets
-// them parked (DISABLE ON SLAVE), and so they must be on a former primary, or it would write what
-// nobody else has. The new primary runs those that were enabled; record.go knows which.
+// Scheduled events run as their definers, who may be exempt from read_only. So on a replica, and on a former primary,
+// they must be "parked" (DISABLE ON SLAVE), or that server would write data that no other has. A new primary enables
+// those that were enabled before, which record.go keeps track of.
 
-// Keeper switches the scheduled events of one server as its role changes.
+// Manager parks and restores the scheduled events of one server as its role changes.
 type Keeper struct {
 	// Node determines the ids that the server has had.
-	Node string
-	// Server is this node's.
+	Node   string
 	Server *server.Server
 	Log    *slog.Logger
 }
 
-// Status is the same for both dialects.
+// Status is the status of an event, spelt the same for both dialects.
 type Status string
 
 const (
@@ -45,6 +44,7 @@ type eventState struct {
 	altered string // in Unix seconds; replicas have the same value
 }
 
+// Event is one scheduled event of the server.
 type Event struct {
 	eventState
 	name, definer string // quoted for a statement
@@ -93,7 +93,7 @@ func quoteDefiner(definer string, d dialect.Dialect) string {
 	return session.Identifier(user) + "@" + session.Identifier(host)
 }
 
-// alter names the definer, or the agent's account would become it.
+// alter returns an ALTER EVENT statement. It repeats the definer, or the agent's account would become the definer.
 func (e Event) alter(to string) string {
 	return "ALTER DEFINER=" + e.definer + " EVENT " + e.name + " " + to
 }
@@ -104,8 +104,8 @@ const (
 	writeBackTime = 50 * time.Millisecond
 )
 
-// Park makes this server's enabled events those of a replica. It looks again after each round, because MariaDB can enable
-// an event again that falls due while it is being parked.
+// Park parks all enabled events. It repeats that until none is left, because MariaDB can enable an event again that
+// falls due while it is being parked.
 func Park(ctx context.Context, c *session.Session) error {
 	for range parkRounds {
 		parked, err := parkEnabledEvents(ctx, c)
@@ -148,9 +148,9 @@ func (k *Keeper) Restore(ctx context.Context, c *session.Session, term uint64) (
 	}
 	for _, e := range events {
 		switch record.intended(e, own) {
-		case Enabled: // replicas park it again as they hear of it
+		case Enabled: // replicas park it again when they apply this
 			errs = errors.Join(errs, c.Exec(ctx, e.alter("ENABLE")))
-		case Disabled: // it stays the version that is on record
+		case Disabled: // keep the time stamp that is in the record
 			errs = errors.Join(errs, c.ExecUnlogged(ctx, "SET SESSION timestamp="+e.altered, e.alter("DISABLE")))
 		case Parked:
 		}
@@ -163,7 +163,7 @@ func (k *Keeper) Check(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timing.GlanceWithin, timing.Remaining(ctx)/2))
 	defer cancel()
 	if k.Server.Dialect, err = k.Server.Ping(ctx); err != nil {
-		return nil // the next monitor looks again
+		return nil // the next monitor checks again
 	}
 	c := k.Server.Connect()
 	defer c.Close()
@@ -182,7 +182,7 @@ func (k *Keeper) Check(ctx context.Context) (err error) {
 		which, parked[0].alter("ENABLE"))
 }
 
-// Park parks events. One that cannot be altered keeps nobody from a demotion; only locks are waited for.
+// Park parks the events. It returns only a lock timeout; other errors are logged, so that they do not prevent a demotion.
 func (k *Keeper) Park(ctx context.Context, c *session.Session) error {
 	err := Park(ctx, c)
 	if err == nil || session.IsLockTimeout(err) {

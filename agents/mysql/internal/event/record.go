@@ -19,7 +19,8 @@ const Table = "systole.event"
 // eventRecord is the content of Table, by the event's name.
 type eventRecord map[string]eventState
 
-// intended is the status that a parked event gets on a server that has had the ids own. If it is not known, the event stays parked.
+// intended returns the status that a parked event should get on a new primary; Parked if that is not known. own are the
+// server ids that this server has had.
 func (record eventRecord) intended(e Event, own []string) Status {
 	switch was := record[e.name]; {
 	case was.altered == e.altered:
@@ -58,7 +59,7 @@ func (record eventRecord) updates(events []Event) (statements []string) {
 	return statements
 }
 
-// readRecord is nil where the table does not exist yet.
+// readRecord reads Table. The record is nil if the table does not exist yet.
 func readRecord(ctx context.Context, c *session.Session) (eventRecord, error) {
 	rows, err := c.Rows(ctx, "SELECT name, status, altered FROM "+Table)
 	if session.IsMissing(err) {
@@ -90,7 +91,7 @@ func recordEvents(ctx context.Context, c *session.Session) error {
 	return c.Exec(ctx, record.updates(events)...)
 }
 
-// Record only logs a failure: the next monitor tries again, and a new primary reports the events that it does not know.
+// Record stores the status of the primary's events in Table. A failure is only logged: the next monitor tries again.
 func (k *Keeper) Record(ctx context.Context) {
 	c := k.Server.Connect() // a write that times out costs the connection
 	defer c.Close()
@@ -99,7 +100,7 @@ func (k *Keeper) Record(ctx context.Context) {
 	}
 }
 
-// Digest changes whenever an event does.
+// Digest returns a text that changes whenever an event does.
 func Digest(ctx context.Context, c *session.Session) string {
 	events, _ := listEvents(ctx, c) // the monitor logs what fails here
 	var digest strings.Builder

@@ -9,8 +9,6 @@ import (
 	"strings"
 )
 
-// This file reads and compares the positions of both dialects.
-
 // GTID names one transaction of MariaDB: the domain, the server that wrote it
 // and its number (MariaDB manual, "Global Transaction ID").
 type GTID struct {
@@ -79,9 +77,8 @@ func (p Position) String() string {
 	return strings.Join(items, ",")
 }
 
-// Covers tells whether a history that reaches p holds everything one that
-// reaches q holds, if one of them is a part of the other. Two that end with the
-// same number from different servers are not parts of each other.
+// Covers reports whether p includes every transaction of q, provided that one history is a prefix of the other.
+// Positions that end with the same number from different servers do not cover each other.
 func (p Position) Covers(q Position) bool {
 	for d, g := range q.domains {
 		have, ok := p.domains[d]
@@ -92,7 +89,7 @@ func (p Position) Covers(q Position) bool {
 	return p.set.covers(q.set)
 }
 
-// Beyond tells whether a replica that has received p has all of q, and whole. MariaDB must reach further in each domain, as
+// Beyond reports whether a replica that has received p has all of q, and whole. MariaDB must reach further in each domain, as
 // its last transaction may have arrived in part; MySQL counts only whole ones.
 func (p Position) Beyond(q Position) bool {
 	for d, g := range q.domains {

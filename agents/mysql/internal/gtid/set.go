@@ -11,10 +11,8 @@ import (
 	"sync"
 )
 
-// This file has MySQL's sets of transactions.
-
-// gtidSet is transactions of MySQL (MySQL manual, "GTID Format and Storage"): by the server that wrote them, "uuid" or
-// "uuid:tag", their numbers. The spans are in order, and none touches the next.
+// gtidSet is a set of MySQL's transactions (MySQL manual, "GTID Format and Storage"). It maps the server that wrote
+// them, "uuid" or "uuid:tag", to ranges of their numbers. The ranges are sorted, and none touches the next.
 type gtidSet map[string][]span
 
 type span struct{ first, last uint64 }

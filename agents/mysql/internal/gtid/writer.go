@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// This file tells which server has written what.
+// This file finds the transactions that a given server has written itself, and assigns server ids.
 
-// Has tells whether a position of MySQL includes one transaction.
+// Has reports whether a position of MySQL includes one transaction.
 func Has(p Position, uuid string, number uint64) bool { return p.set.has(uuid, span{number, number}) }
 
 // WrittenSince counts what one MySQL server has written since began, and returns the position without that.
@@ -36,9 +36,8 @@ func WrittenLocally(applied, fetched Position, ownIDs []string) (count uint64) {
 	return count
 }
 
-// ServerID is a number, never 0, for a node's server that starts with a note of a term. Two of one
-// number refuse each other, and none fetches what was written under its own: what it wrote and has
-// lost was written under an older one.
+// ServerID derives a server_id, never 0, from a node's name and the term of its note. Servers need distinct ids, and
+// skip transactions with their own. A new id in each term lets a server fetch again what it once wrote and has lost.
 func ServerID(node string, term uint64) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(node))

@@ -15,7 +15,7 @@ import (
 
 // This file finds the settings and tables with which a power failure loses acknowledged writes. They are only ever a warning.
 
-// checkSettings asks the running server, so it also sees SET GLOBAL.
+// checkSettings warns of unsafe variables. It asks the running server, so it also sees SET GLOBAL.
 func (n inspector) checkSettings(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timing.GlanceWithin)
 	defer cancel()
@@ -36,7 +36,7 @@ func (n inspector) checkSettings(ctx context.Context) error {
 	return option.FragileSettings(variables, n.server.Accepted, n.server.Config)
 }
 
-// checkTables asks only for columns that the server knows without opening a table, except in schemas with Aria tables.
+// checkTables warns of tables that are not crash-safe. Its queries open no table, except in schemas with Aria tables.
 func (n inspector) checkTables(ctx context.Context) error {
 	if slices.Contains(n.server.Accepted, "*") {
 		return nil

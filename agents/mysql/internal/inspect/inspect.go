@@ -26,7 +26,7 @@ import (
 	"systole/resources"
 )
 
-// This file tells a monitor whether the running server could be started again, and how it reopens its logs.
+// This file lists a monitor's additional checks, above all whether the running server could be started again.
 
 // inspector has the checks of one server.
 type inspector struct{ server server.Server }
@@ -74,7 +74,7 @@ func (n inspector) checkConnections(ctx context.Context) error {
 	return nil
 }
 
-// reopenLogs writes nothing to the binary log: on a replica, that would be a transaction that the primary lacks.
+// reopenLogs reopens the rotated logs. LOCAL keeps that out of the binary log, where it would make a replica diverge.
 func (n inspector) reopenLogs(ctx context.Context) error {
 	c := n.server.Connect()
 	defer c.Close()
@@ -115,7 +115,7 @@ func (in *inputs) add(path string) {
 	}
 }
 
-// changedSince tells whether the inputs may be others than at a moment.
+// changedSince reports whether an input has changed since a time, or a file that an option names is missing.
 func (in inputs) changedSince(then time.Time) bool {
 	newer := func(file string) bool {
 		var st unix.Stat_t
@@ -217,7 +217,7 @@ func refusedOption(code int, said string, known func(option string) bool) error 
 	return nil
 }
 
-// knows tells whether the running server has a variable or a plugin with the name of an option.
+// knows reports whether the running server has a variable or a plugin with the name of an option.
 func (n inspector) knows(ctx context.Context, given string) bool {
 	name := option.VariableName(given)
 	c := n.server.Connect()

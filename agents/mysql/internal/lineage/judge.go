@@ -10,7 +10,7 @@ import (
 	"systole/agents/mysql/internal/gtid"
 )
 
-// Instance is one server of the clone that was asked and answered.
+// Instance is the replication state that one server of the clone has reported.
 type Instance struct {
 	Node string
 	// Term and Nonce are of the newest promotion in its history, 0 and "" before the first.
@@ -22,11 +22,11 @@ type Instance struct {
 	ReadOnly bool
 	// History are all promotions in its history, by term.
 	History []Promotion
-	// Filter names one that it has or has had, or another flaw of its data: it may lack what Applied says it has.
+	// Filter names a replication filter that it has or has had, or another flaw: it may lack writes that Applied includes.
 	Filter string
 }
 
-// Promotion is a row of the table of terms.
+// Promotion is a row of the replicated table systole.term. Each promotion adds one, and begins a new term.
 type Promotion struct {
 	Term  uint64
 	Node  string
@@ -37,29 +37,28 @@ type Promotion struct {
 // Reach is the position that an instance has once it has applied its backlog.
 func Reach(i Instance) gtid.Position { return i.Applied.Union(i.Received) }
 
-// IsCopy tells whether another server wrote the instance's newest term. It is no primary then, even if it is writable.
+// IsCopy reports whether another server wrote the instance's newest term. It is no primary then, even if it is writable.
 func IsCopy(i Instance) bool {
 	return len(i.History) > 0 && i.History[len(i.History)-1].Node != i.Node
 }
 
-// DescendsFrom tells whether the instance holds the row of a promotion. The data of another cluster does not, whatever its term.
+// DescendsFrom reports whether the instance holds the row of a promotion. The data of another cluster does not, whatever its term.
 func DescendsFrom(i Instance, n Note) bool {
 	return n.Is(i.Term, i.Nonce) || slices.ContainsFunc(i.History, func(p Promotion) bool { return n.Is(p.Term, p.Nonce) })
 }
 
-// Facts are what a promotion is judged by.
+// Facts are the input of [Judge].
 type Facts struct {
-	Self      string
+	Self      string          // the node that is to be promoted
 	Instances []Instance      // that answered, this one among them
 	Notes     map[string]Note // of all nodes, also of dead ones
-	// Accept that confirmed transactions may be missing (accept_data_loss).
+	// Accept allows a promotion although acknowledged writes may be missing (accept_data_loss).
 	Accept bool
 }
 
-// Verdict says that an instance may be promoted once it holds Target, which
-// Source (maybe itself) has.
+// Verdict is the result of [Judge]: the instance may be promoted once it has reached Target, fetched from Source.
 type Verdict struct {
-	Source string
+	Source string // the node with the most data; may be the candidate itself
 	Target gtid.Position
 	Term   uint64 // of the new primary
 	Proof  string // one sentence for the log
@@ -67,7 +66,7 @@ type Verdict struct {
 	State  State  // of the new primary's note
 }
 
-// Latest is the newest primary on record.
+// Latest returns the node and note of the newest primary, demoted or not. ok is false if there has been none.
 func Latest(notes map[string]Note) (node string, note Note, ok bool) {
 	for _, name := range slices.Sorted(maps.Keys(notes)) {
 		n := notes[name]
@@ -78,13 +77,12 @@ func Latest(notes map[string]Note) (node string, note Note, ok bool) {
 	return node, note, ok
 }
 
-// Judge decides whether the instance Self may be promoted. Its error says why
-// not, in a sentence for people.
+// Judge decides whether the instance f.Self may be promoted without losing an acknowledged write. The error explains a
+// refusal to the user.
 //
-// The rules, of which DESIGN.md gives the reasons: every instance that counts
-// holds the row of the newest promotion; the source reaches at least as far as
-// all of them; and whatever the newest primary confirmed is on one of them.
-// An instance that has had a filter counts only where loss is accepted, and the others have no proof.
+// Only instances that have the row of the newest promotion count. The source must be at least as far as all of them,
+// and one of them must have every write that the last primary acknowledged. An instance that has had a replication
+// filter counts only if f.Accept is set and the others give no proof. DESIGN.md has the reasons.
 func Judge(f Facts) (Verdict, error) {
 	whole := Facts{Self: f.Self, Notes: f.Notes}
 	var filtered []string
@@ -113,6 +111,7 @@ func Judge(f Facts) (Verdict, error) {
 	return v, err
 }
 
+// judge is Judge without regard to filters.
 func judge(f Facts) (v Verdict, err error) {
 	node, last, known := Latest(f.Notes)
 	term := last.Term
@@ -152,7 +151,7 @@ func judge(f Facts) (v Verdict, err error) {
 	return v, nil
 }
 
-// behind tells whether a note is of an older term.
+// hasOlderNote reports whether any note is of a term before the given one.
 func behind(notes map[string]Note, term uint64) bool {
 	for _, n := range notes {
 		if n.Term < term {
@@ -162,18 +161,16 @@ func behind(notes map[string]Note, term uint64) bool {
 	return false
 }
 
-// MayCut tells whether an instance that starts may leave out what its log has and
-// its tables have not: it has missed a promotion, and all that was confirmed up to
-// then is proven to be in the history of the last primary.
+// MayCut reports whether a starting instance may discard the transactions in its binary log that are not yet in its
+// tables. It may if it has missed a promotion, and the last primary is proven to have all earlier acknowledged writes.
 func MayCut(node string, notes map[string]Note) bool {
 	own, noted := notes[node]
 	_, last, _ := Latest(notes)
 	return noted && own.Term < last.Term && last.State == StateIn
 }
 
-// lineage are the instances that hold the newest promotion's row. One with a
-// higher term wrote its row and died before it was on record: its history is
-// the recorded one and that row.
+// descendants returns the instances that have the row of the last recorded promotion. That includes one with a higher
+// term, which wrote its own row and died before it could write its note.
 func lineage(f Facts, last Note, known bool) (line []Instance) {
 	for _, i := range f.Instances {
 		if !known || DescendsFrom(i, last) {
@@ -183,7 +180,7 @@ func lineage(f Facts, last Note, known bool) (line []Instance) {
 	return line
 }
 
-// furthest is an instance that covers all others: self, if it does.
+// furthest returns an instance that has all transactions of the others, preferably self. found is false if they diverge.
 func furthest(line []Instance, self string) (best Instance, found bool) {
 	for _, i := range line {
 		if !slices.ContainsFunc(line, func(other Instance) bool { return !Reach(i).Covers(Reach(other)) }) &&
@@ -194,7 +191,7 @@ func furthest(line []Instance, self string) (best Instance, found bool) {
 	return best, found
 }
 
-// complete says why nothing that was confirmed to a client is missing.
+// proveComplete returns the proof, as a sentence, that best has every write that the last primary, on node, acknowledged.
 func complete(f Facts, line []Instance, best Instance, node string, last Note, known bool) (why string, err error) {
 	present := func(node string) bool {
 		return slices.ContainsFunc(line, func(i Instance) bool { return i.Node == node })
@@ -240,16 +237,15 @@ func describe(line []Instance) string {
 	return strings.Join(parts, ", ")
 }
 
-// DivergedError: an instance has transactions that the primary's history has not.
+// DivergedError reports that an instance has transactions that are not in the primary's history.
 type DivergedError struct{ Node, Primary, What string }
 
 func (e DivergedError) Error() string {
 	return fmt.Sprintf("cannot rejoin as a replica: the data on %s has diverged from the primary (%s): %s", e.Node, e.Primary, e.What)
 }
 
-// Joins tells whether an instance may follow a primary: its history must be a
-// part of the primary's. Where it left the primary's line, the primary's row of
-// the next term says where that line went on.
+// Joins returns nil if self may replicate from primary, and otherwise a [DivergedError]. For example, an instance in
+// term 3 may follow a primary in term 5 if both have the same row 3, and it has nothing beyond the start of term 4.
 func Joins(self, primary Instance) error {
 	diverged := func(format string, args ...any) error {
 		return DivergedError{self.Node, primary.Node, fmt.Sprintf(format, args...)}

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Sight is what the primary sees when it looks after its members.
+// Sight is the primary's snapshot of its replicas, and the input of [PlanMembers].
 type Sight struct {
 	// Connected are the nodes whose replicas fetch from it.
 	Connected []string
 	// Confirming is how many of them take part in semi-synchronous replication.
 	Confirming int
-	// Waiting says that commits wait for a confirmation (semi-sync is on).
+	// Waiting means that commits wait for a confirmation (semi-sync is on).
 	Waiting bool
-	// Stalled says that commits have waited for some time, and none was confirmed. The primary then goes on alone.
+	// Stalled means that commits have waited for some time, and none was confirmed. The primary then goes on alone.
 	Stalled bool
 	// Unsound says why a commit may return although no member has it.
 	Unsound error
@@ -26,22 +26,20 @@ type Sight struct {
 	Notes    map[string]Note
 }
 
-// Plan is what the primary does next, in this order: if Probe, write something
-// and see it confirmed (give up the plan if it is not); put Note on record;
-// set semi-sync to Wait.
+// Plan is what the primary does next, in this order: if Probe is set, make a test write, and drop the plan unless that
+// is confirmed; store Note; switch semi-synchronous replication to Wait.
 type Plan struct {
 	Note  Note
 	Probe bool
 	Wait  bool
 }
 
-// PlanMembers decides who may confirm. It keeps two promises: whoever may have
-// confirmed a transaction is on record before it does, and is only taken off
-// when another member is known to hold all, or when the record says that the
-// primary is alone before a commit stops waiting.
+// PlanMembers decides which replicas are members, that is, may confirm transactions. A replica is listed in the note
+// before it confirms anything. It is removed only when another member is known to have every write, or when the note
+// says that the primary is alone before commits stop waiting.
 func PlanMembers(note Note, s Sight) Plan {
 	p := Plan{Note: note, Wait: s.Waiting}
-	if s.Unsound != nil || s.Stalled { // the record must prove nothing
+	if s.Unsound != nil || s.Stalled { // go on alone, so that no promotion relies on the members
 		p.Note.With, p.Wait = nil, false
 		return p
 	}
@@ -53,7 +51,7 @@ func PlanMembers(note Note, s Sight) Plan {
 	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // then commits wait, maybe for ever
 	switch {
 	case len(stays) < len(note.With) && (len(stays) == 0 || !s.Waiting):
-		p.Note.With = stays // alone, or it never confirmed
+		p.Note.With = stays // no member is left, or none has had to confirm
 	case len(stays) < len(note.With) && !cutOff:
 		p.Note.With, p.Probe = stays, true
 		return p
@@ -70,13 +68,14 @@ func PlanMembers(note Note, s Sight) Plan {
 			p.Note.With = append(p.Note.With, Member{Node: node, Gen: p.Note.Gen})
 		}
 	}
-	// The server also counts connections that have died, so a member must have said that it confirms.
+	// The server also counts dead connections, so a member must have recorded that it confirms.
 	begun := slices.ContainsFunc(stays, func(m Member) bool { return StateOf(note, m, s.Notes) != "" })
 	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0 && !lingers(note, s)
 	return p
 }
 
-// lingers tells whether a replica that was dropped may still confirm. A commit could then return although no member has it.
+// formerMemberConfirms reports whether a dropped replica may still confirm. A commit could then return although no
+// member has it.
 func lingers(note Note, s Sight) bool {
 	for node, its := range s.Notes {
 		m, _ := note.Member(node)
@@ -88,7 +87,7 @@ func lingers(note Note, s Sight) bool {
 	return false
 }
 
-// Exposure says why, with the plan carried out, commits wait or no replica could take over; nil if one could.
+// Exposure returns why, after the plan is carried out, commits block or no replica could take over; nil if one could.
 func (p Plan) Exposure(s Sight) error {
 	var leaving, behind, in []string
 	for _, m := range p.Note.With {
@@ -115,8 +114,8 @@ func (p Plan) Exposure(s Sight) error {
 	return nil
 }
 
-// Outsiders says so if a replica that is no instance of the clone confirms transactions: the server takes the word of any one.
-// hosts are the names of all replicas that it has, also of dead ones. It does not say which of them confirm, only how many.
+// Outsiders fails if a replica outside the clone confirms transactions, since the server accepts anybody's confirmation.
+// hosts names all connected replicas, also dead ones. The server reports only how many of them confirm, not which.
 func Outsiders(note Note, s Sight, hosts []string) error {
 	var names []string
 	own := 0 // the most that can be instances
@@ -137,19 +136,18 @@ func Outsiders(note Note, s Sight, hosts []string) error {
 	return fmt.Errorf("a replica outside the cluster (%q) is acknowledging transactions; turn off semi-synchronous replication on that replica", names)
 }
 
-// Duty is what a replica does about its membership.
+// Duty is the next action that a replica must take about its membership.
 type Duty int
 
-// The duties: nothing; begin to confirm (the note first); see whether it holds
-// all, and say so; stop confirming and say so.
+// The actions of a replica.
 const (
-	DutyNone Duty = iota
-	DutyConfirm
-	DutyCatchUp
-	DutyResign
+	DutyNone    Duty = iota
+	DutyConfirm      // record StateAcking, then begin to confirm
+	DutyCatchUp      // record StateIn once nothing is missing
+	DutyResign       // stop confirming, then record StateOut
 )
 
-// ReplicaDuty compares what the primary has on record with the replica's own note.
+// ReplicaDuty returns a replica's next action, from the primary's note and its own.
 func ReplicaDuty(node string, primary, own Note) Duty {
 	m, is := primary.Member(node)
 	mine := own.Role == RoleReplica && primary.Is(own.Term, own.Nonce) && own.Gen == m.Gen

@@ -10,55 +10,51 @@ import (
 	"systole/agents/mysql/internal/gtid"
 )
 
-// Note is what one node's agent leaves in the CIB for the others, as a
-// permanent attribute of that node: it outlives the node's death. Only that
-// node's agent writes it.
+// Note is the replication record of one node, such as "replica term=3 nonce=ab12 gen=4 state=in". It is a permanent
+// node attribute in the CIB, so other nodes can still read it when the node is dead. Only that node's agent writes it.
 type Note struct {
 	Role Role
-	// Term counts promotions; Nonce tells two of one number apart. They are also
-	// a row of the replicated table of terms, so whoever holds the row holds the
-	// history up to that promotion.
+	// Term counts promotions, and the random Nonce distinguishes two with the same number. Both are also in a row of
+	// the replicated table of terms, so a server with that row has the history up to that promotion.
 	Term  uint64
 	Nonce string
-	// At: RolePrimary where its term began, RoleDemoted where it ended.
+	// At is the position at which the term began (RolePrimary) or ended (RoleDemoted).
 	At gtid.Position
-	// With are the replicas that may confirm transactions; empty means that the primary
-	// goes on alone. Gen numbers the newest of them. RolePrimary only.
+	// With lists a primary's members: the replicas that may confirm transactions. If it is empty, the primary is alone.
 	With []Member
-	Gen  uint64
-	// State and Gen of a RoleReplica: what it has done as the member of that number.
-	// A RolePrimary or RoleDemoted is StateIn if its history is proven to hold all that
-	// was confirmed in the terms of all older notes.
+	// Gen is the number of the newest membership that a primary has given out, or of the one that a replica's State is
+	// about.
+	Gen uint64
+	// State is a replica's state as a member. A primary or demoted one has StateIn if it is proven to have all writes
+	// that were acknowledged in the terms of all older notes.
 	State State
 }
 
-// Role of the instance that left the note.
+// Role is the role of the instance that wrote a [Note].
 type Role string
 
-// The roles. A demoted primary said good-bye: nothing was written after At.
+// The roles. RoleDemoted is a former primary that ended cleanly: it wrote nothing after Note.At.
 const (
 	RolePrimary Role = "primary"
 	RoleDemoted Role = "demoted"
 	RoleReplica Role = "replica"
 )
 
-// State of a replica as a member.
+// State is how far a replica can be relied on as a member.
 type State string
 
-// A replica that is acking may confirm transactions and may lack older ones. Once
-// in, it lacks nothing that was confirmed before, and has lost nothing it confirmed.
-// After out, what it confirmed may be lost, and it confirms no more.
+// The states of a member.
 const (
-	StateAcking State = "acking"
-	StateIn     State = "in"
-	StateOut    State = "out"
+	StateAcking State = "acking" // it may confirm transactions, but may lack older ones
+	StateIn     State = "in"     // it lacks nothing that was confirmed before, and has lost nothing
+	StateOut    State = "out"    // it confirms no more, and may have lost what it confirmed
 )
 
-// Member is a replica whose word counts. A leaving one is asked to stop confirming.
+// Member is a replica that the primary allows to confirm transactions.
 type Member struct {
 	Node    string
-	Gen     uint64
-	Leaving bool
+	Gen     uint64 // the number of this membership, which is never reused within a term
+	Leaving bool   // the primary asks it to stop confirming
 }
 
 // String is the member as a note has it.
@@ -69,7 +65,7 @@ func (m Member) String() string {
 	return fmt.Sprintf("%s:%d", m.Node, m.Gen)
 }
 
-// Is tells whether a note is about the same promotion.
+// Is reports whether a note is about the same promotion.
 func (n Note) Is(term uint64, nonce string) bool { return n.Term == term && n.Nonce == nonce }
 
 // Member finds a node in With.
@@ -81,7 +77,7 @@ func (n Note) Member(node string) (Member, bool) {
 	return n.With[i], true
 }
 
-// StateOf is what a replica has put on record as a member of this primary; "" while it has confirmed nothing as that member.
+// StateOf returns the state that a replica has recorded as member m of the primary with note n; "" if it has recorded none.
 func StateOf(n Note, m Member, notes map[string]Note) State {
 	if its := notes[m.Node]; its.Role == RoleReplica && n.Is(its.Term, its.Nonce) && its.Gen == m.Gen {
 		return its.State
@@ -89,7 +85,7 @@ func StateOf(n Note, m Member, notes map[string]Note) State {
 	return ""
 }
 
-// Relies tells whether a node's replica is a member of this primary that lacks nothing.
+// Relies reports whether node is a member of the primary with note n, and has StateIn.
 func Relies(n Note, node string, notes map[string]Note) bool {
 	m, is := n.Member(node)
 	return is && StateOf(n, m, notes) == StateIn

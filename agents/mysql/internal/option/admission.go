@@ -10,8 +10,8 @@ import (
 
 // This file knows the settings with which a server runs, but cannot have a replica or be one.
 
-// conflicts have one usable value, as [Normalize] spells it. The agent does not override them, because each is set
-// for a purpose.
+// conflicts are the settings that have only one usable value, as [Normalize] spells it. The agent refuses other values
+// rather than override them, because somebody has set them on purpose.
 var conflicts = []struct{ name, usable, effect string }{
 	{"skip-grant-tables", "OFF", "leaves the server without accounts"},
 	{"innodb-read-only", "OFF", "prevents all writes"},
@@ -58,7 +58,7 @@ func (s Settings) LinkObstacle(l Link) error {
 	return nil
 }
 
-// isLocalOnly tells whether a list of addresses has nothing but localhost.
+// isLocalOnly reports whether a list of addresses has nothing but localhost.
 func isLocalOnly(addresses string) bool {
 	for address := range strings.SplitSeq(addresses, ",") {
 		if !slices.Contains([]string{"127.0.0.1", "::1", "localhost"}, strings.TrimSpace(address)) {
@@ -68,7 +68,7 @@ func isLocalOnly(addresses string) bool {
 	return true
 }
 
-// OnlySets tells whether a value of init_connect does no more than set variables, which any account may do.
+// OnlySets reports whether a value of init_connect does no more than set variables, which any account may do.
 func OnlySets(statements string) bool {
 	for statement := range strings.SplitSeq(statements, ";") {
 		if words := strings.Fields(statement); len(words) > 0 && !strings.EqualFold(words[0], "SET") {

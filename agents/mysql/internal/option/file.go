@@ -6,8 +6,6 @@ import (
 	"strings"
 )
 
-// This file finds the files to which an option file refers.
-
 // FileOptions name a file without which the server does not start, or does not offer TLS.
 var FileOptions = []string{"ssl-cert", "ssl-key", "ssl-ca", "init-file"}
 

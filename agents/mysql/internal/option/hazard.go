@@ -14,7 +14,7 @@ import (
 // FragileEngines do not sync a write before they acknowledge it. Aria does if the table is transactional.
 var FragileEngines = []string{"MYISAM", "CSV", "ARCHIVE", "MEMORY"}
 
-// hazard is the unsafe values of a variable, as [Normalize] has them, and a safe one.
+// hazard lists the unsafe values of a variable, as [Normalize] spells them, and a safe value to recommend.
 type hazard struct {
 	unsafe []string // nil for all but the safe one
 	safe   string
@@ -57,7 +57,7 @@ func ParseAccepted(text string) (Accepted, error) {
 	return patterns, nil
 }
 
-// Has tells whether a table or setting is accepted.
+// Has reports whether a table or setting is accepted.
 func (a Accepted) Has(name string) bool {
 	return slices.ContainsFunc(a, func(pattern string) bool {
 		matches, _ := path.Match(pattern, name)
@@ -65,7 +65,7 @@ func (a Accepted) Has(name string) bool {
 	})
 }
 
-// FragileSettings names the unsafe ones among the variables of a server, with their repair.
+// FragileSettings returns an error that names the unsafe variables and their safe values, except for the accepted ones.
 func FragileSettings(variables map[string]string, but Accepted, config string) error {
 	if variables[RedoLog] == "OFF" && !but.Has(RedoLog) {
 		return errors.New("a power failure would destroy the database, because its redo log is disabled; run \"ALTER INSTANCE ENABLE INNODB REDO_LOG\"")

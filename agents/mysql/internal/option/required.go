@@ -6,13 +6,13 @@ import (
 
 // This file lists what replication needs of every instance, and what it forbids.
 
-// Option is what replication needs of every instance, whatever its configuration file says.
+// Option is a server option that the agent sets on every instance, whatever its configuration file says.
 type Option struct {
 	Name, Value string
 	Holds       Firmness
 }
 
-// Firmness says whether additional_parameters, SET PERSIST or SET GLOBAL may outweigh an option.
+// Strictness reports whether additional_parameters, SET PERSIST or SET GLOBAL may override an option.
 type Firmness int
 
 const (
@@ -21,12 +21,12 @@ const (
 	Always                  // no write is safe without it
 )
 
-// Forever is the longest time-out of a commit that both take, in milliseconds.
+// Forever is the longest semi-sync timeout that both dialects accept, in milliseconds.
 const Forever = "4294967295"
 
-// Required make an instance begin read-only, and confirm nothing for others. With AFTER_SYNC nobody reads what no replica
-// has. A replica hears from its primary every second, and says that it is not connected after eight silent ones, which outlast a hiccup.
-// A launch replaces the name of the binary log with that of the data directory's own.
+// Required lists the options by dialect. An instance starts read-only, with semi-sync off. With AFTER_SYNC, clients
+// cannot read what no replica has. The primary sends a heartbeat every second, and a replica disconnects after eight
+// missed ones, which outlasts a brief outage. A launch replaces log-bin with the data directory's own log.
 var Required = [...][]Option{
 	dialect.MariaDB: {
 		{"log-bin", DefaultLog, advised}, {"relay-log", "relay-bin", advised}, {"log-slave-updates", "ON", Always},

@@ -11,12 +11,12 @@ import (
 	"systole/agents/mysql/internal/dialect"
 )
 
-// This file reads how a server is set, and whether it can then keep the promise of a promotable clone.
+// This file parses a server's settings, and checks that they cannot lose acknowledged writes in a promotable clone.
 
 // Settings are options and variables, by names such as log-bin.
 type Settings map[string]string
 
-// Set takes a name as options, variables and columns spell it.
+// Set stores a value under the normalised name, so that log_bin, Log_Bin and loose-log-bin all become log-bin.
 func (s Settings) Set(name, value string) {
 	name = strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(name, "_", "-")), "loose-")
 	if name == "plugin-load-add" && s[name] != "" {
@@ -49,7 +49,7 @@ func (s Settings) AddArgs(args []string) {
 // valueFollows matches the options for paths whose value may be the next word.
 var valueFollows = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--(loose[-_])?(datadir|socket|pid[-_]file)$`) })
 
-// JoinValues is a command line with each of those as one word.
+// JoinValues rewrites "--datadir DIR", "-h DIR" and the like for the socket and pid file as single words with "=".
 func JoinValues(args []string) (out []string) {
 	for _, arg := range args {
 		if last := len(out) - 1; last >= 0 && valueFollows().MatchString(out[last]) {
@@ -72,7 +72,7 @@ func SplitDefaults(text string) (args []string) {
 	return args
 }
 
-// AddPersisted takes MySQL's mysqld-auto.cnf, which SET PERSIST writes. It outweighs the command line.
+// AddPersisted takes MySQL's mysqld-auto.cnf, which SET PERSIST writes. It overrides the command line.
 func (s Settings) AddPersisted(text []byte) error {
 	var sections map[string]json.RawMessage
 	if err := json.Unmarshal(text, &sections); err != nil {
@@ -89,7 +89,7 @@ func (s Settings) AddPersisted(text []byte) error {
 	return nil
 }
 
-// Normalize is the one spelling of a value.
+// Normalize returns a value in upper case, with ON and OFF for all spellings of a boolean.
 func Normalize(value string) string {
 	switch value = strings.ToUpper(value); value {
 	case "1", "TRUE":
@@ -136,6 +136,5 @@ func VariableName(option string) string {
 	return strings.ReplaceAll(negation().ReplaceAllString(option, ""), "-", "_")
 }
 
-// IsOn reads a variable's value. Switches answer 0 or 1, and lists of degrees with a name: MariaDB 12
-// made one of read_only. Only what says so is off.
+// IsOn reports whether a variable's value is anything but 0 or OFF. In MariaDB 12, read_only has several named levels.
 func IsOn(value string) bool { return value != "0" && value != "OFF" }

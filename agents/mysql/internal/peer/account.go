@@ -17,8 +17,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// Each instance has two accounts that the agent makes outside the binary log: the agent's own, so that root's password is the
-// administrator's business, and the one with which the other instances log in.
+// This file maintains two accounts on each instance, outside the binary log: the agent's own, so that the administrator
+// is free to change root's password, and the replication account, with which the other instances log in.
 
 // EnsureAccounts makes both accounts, unless neither they nor the configured password have changed since it last did.
 func (g *Group) EnsureAccounts(ctx context.Context, within time.Duration) error {
@@ -36,7 +36,7 @@ func (g *Group) EnsureAccounts(ctx context.Context, within time.Duration) error 
 	return nofollow.Replace(file, []byte(g.accountsDigest(ctx, c)), 0o600)
 }
 
-// RefreshAccounts is for a change of roles, which may come before a monitor has seen a new password.
+// RefreshAccounts is a quick EnsureAccounts that only logs errors. A role may change before a monitor sees a new password.
 func (g *Group) RefreshAccounts(ctx context.Context) {
 	if err := g.EnsureAccounts(ctx, 2*timing.Briefly); err != nil {
 		g.Log.Info("the accounts are left to the next monitor", "reason", err.Error())
@@ -94,8 +94,8 @@ func (g *Group) makeReplicationAccount(ctx context.Context, c *session.Session) 
 		"GRANT SELECT ON systole.* TO "+who)
 }
 
-// replicationPrivileges exempt the account from an init_connect that may write. That would fail on every replica, and
-// end the connection.
+// replicationPrivileges returns the privileges of the replication account. They include an exemption from an
+// init_connect that may write, which would fail on every replica and end the connection.
 func replicationPrivileges(ctx context.Context, c *session.Session) string {
 	statements, _ := c.Value(ctx, "SELECT @@global.init_connect") // the next monitor asks again
 	if option.OnlySets(statements) {

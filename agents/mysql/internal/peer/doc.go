@@ -1,5 +1,5 @@
-// Package peer asks the servers of a clone what they hold, and keeps the accounts with which they are asked.
+// Package peer queries the replication state of a clone's servers through SQL, and maintains the accounts for that.
 //
-// Packages role, primary and compare call it. It must never write to another node's server, or take silence for an
-// answer.
+// Packages role, primary and compare call it. It must never write to another node's server, or draw a conclusion from a
+// server that does not answer.
 package peer

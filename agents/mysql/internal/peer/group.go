@@ -20,13 +20,11 @@ import (
 	"systole/resources"
 )
 
-// This file finds and asks the other instances.
-
 // Group is the servers of one clone, as one node reaches them.
 type Group struct {
 	// Node is this node.
 	Node string
-	// Server is this node's. The others are taken to have its dialect.
+	// Server is the local server. The others are assumed to have its dialect.
 	Server *server.Server
 	// Attrs say where instances run, and under which addresses.
 	Attrs attrs.Store
@@ -58,7 +56,7 @@ func (g *Group) AskAll(
 	return slices.DeleteFunc(answers, func(i lineage.Instance) bool { return i.Node == "" })
 }
 
-// Ask asks the instance of a node.
+// Ask returns the replication state of the instance on a node. permanent has the node attributes from Attrs.Notes.
 func (g *Group) Ask(ctx context.Context, node string, kept map[string]map[string]string) (lineage.Instance, error) {
 	if node == g.Node {
 		c := g.Server.Connect()
@@ -74,7 +72,7 @@ func (g *Group) Ask(ctx context.Context, node string, kept map[string]map[string
 	return i, err
 }
 
-// MayHaveOnlyCopy tells whether this instance may have transactions of the last primary that it could not fetch again.
+// MayHaveOnlyCopy reports whether this instance may have transactions of the last primary that it could not fetch again.
 func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
 	notes, kept, err := g.Attrs.Notes(ctx)
 	if err != nil {
@@ -92,8 +90,8 @@ func (g *Group) MayHaveOnlyCopy(ctx context.Context) bool {
 	return true
 }
 
-// AwaitSuccessor waits until some replica has received everything; "" if none has in
-// half of the time left.
+// AwaitSuccessor waits until some replica has received everything up to p, and returns its node. It returns "" if none
+// has within half of the remaining time.
 func (g *Group) AwaitSuccessor(ctx context.Context, p gtid.Position, kept map[string]map[string]string) string {
 	wait, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/2)
 	defer cancel()
@@ -129,7 +127,7 @@ func (g *Group) awaitReceived(ctx context.Context, node string, p gtid.Position,
 	}
 }
 
-// RecordTables does so for a server that runs.
+// RecordTables asks the running server whether it has tables, and stores the answer in a node attribute.
 func (g *Group) RecordTables(ctx context.Context, c *session.Session, kept map[string]map[string]string) (has bool, err error) {
 	if has, err = g.Server.HasTables(ctx, c); err != nil {
 		return false, err
@@ -137,7 +135,7 @@ func (g *Group) RecordTables(ctx context.Context, c *session.Session, kept map[s
 	return has, g.Attrs.WriteHasTables(ctx, has, kept)
 }
 
-// AskSelf asks this node's server what it holds, and marks a replica that has a filter.
+// AskSelf returns the local server's replication state. If it is a replica with a filter, its data is marked as flawed.
 func (g *Group) AskSelf(ctx context.Context, c *session.Session) (lineage.Instance, error) {
 	self, err := c.Instance(ctx, g.Node)
 	if self.ReadOnly {
@@ -149,8 +147,8 @@ func (g *Group) AskSelf(ctx context.Context, c *session.Session) (lineage.Instan
 	return self, err
 }
 
-// LivePrimary is the other node whose server acts as the primary at this moment. It has every acknowledged write, so this
-// instance's data can be spared.
+// LivePrimary returns the other node whose server acts as the primary now, or an error. That server has every
+// acknowledged write, so this instance's data may be replaced.
 func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 	notes, kept, err := g.Attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
@@ -172,7 +170,7 @@ func (g *Group) LivePrimary(ctx context.Context) (string, error) {
 	return node, lineage.ActsAsPrimary(primary, last)
 }
 
-// KeepsUp tells whether this replica receives what the primary has now before commits that waited for it would count as stalled.
+// KeepsUp reports whether this replica reaches the present position of the primary at addr within half of StallTime.
 func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bool {
 	p := g.Connect(addr)
 	defer p.Close()
@@ -188,7 +186,7 @@ func (g *Group) KeepsUp(ctx context.Context, c *session.Session, addr string) bo
 	return false
 }
 
-// AnotherIsReady tells whether another instance is the primary, or could be promoted without this one.
+// AnotherIsReady reports whether another instance is the primary, or could be promoted without this one.
 func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Note, kept map[string]map[string]string) bool {
 	peers, _ := g.Attrs.ActivePeers(ctx) // then none is known to be ready
 	others := g.AskAll(ctx, peers, kept, timing.Briefly)
@@ -198,7 +196,7 @@ func (g *Group) AnotherIsReady(ctx context.Context, notes map[string]lineage.Not
 	})
 }
 
-// PositionAt logs in as a replica does.
+// PositionAt returns the position of the server at addr. It logs in as a replica does, so it also tests that login.
 func (g *Group) PositionAt(ctx context.Context, addr string) (gtid.Position, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// This file says how one server connects to another, and why it cannot.
+// This file builds the settings with which one server connects to another, and diagnoses why it cannot.
 
-// ChangeMaster is the statement that says where to fetch from, and how.
+// ChangeMaster returns the CHANGE MASTER statement that makes the local server replicate from host and port.
 func (g *Group) ChangeMaster(host, port string) string {
 	change := fmt.Sprintf(dialect.ChangeSource[g.Server.Dialect], session.Quote(host), port,
 		session.Quote(g.Account.User), session.Quote(g.Login().Password))
@@ -29,8 +29,7 @@ func (g *Group) ChangeMaster(host, port string) string {
 	return change
 }
 
-// Address is where a node's instance answers: the node's name, or the attribute
-// that ocf:heartbeat:mysql has for it.
+// Address returns host:port of a node's instance. The host is the attribute RSC_mysql_master_IP, or else the node's name.
 func (g *Group) Address(node string, kept map[string]map[string]string) string {
 	return net.JoinHostPort(g.host(node, kept), g.Port)
 }
@@ -46,24 +45,25 @@ func (g *Group) Link(kept map[string]map[string]string) option.Link {
 
 // LinkObstacle names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
 func (g *Group) LinkObstacle(ctx context.Context, c *session.Session) string {
-	variables, _ := c.Show(ctx, "VARIABLES", option.LinkVariables...) // then none is found
+	variables, _ := c.Show(ctx, "VARIABLES", option.LinkVariables...) // on error, no blocker is found
 	set := option.Settings{}
 	for name, value := range variables {
 		set.Set(name, value)
 	}
-	_, kept, _ := g.Attrs.Notes(ctx) // then the node's name is its address
+	_, kept, _ := g.Attrs.Notes(ctx) // on error, the node's name is its address
 	if err := set.LinkObstacle(g.Link(kept)); err != nil {
 		return fmt.Sprintf("on %s, %v", g.Node, err)
 	}
 	return ""
 }
 
-// LinkAdvice is for a replica that does not reach its primary, which is most likely set as it is itself.
+// LinkAdvice returns advice for a replica that cannot reach its primary. It checks the local settings, which are most
+// likely the primary's too.
 func (g *Group) LinkAdvice(ctx context.Context, c *session.Session) string {
 	return cmp.Or(g.LinkObstacle(ctx, c), "check the network, name resolution for the primary's node, and the primary's bind-address setting")
 }
 
-// Connect is a session at another instance.
+// Connect opens a session to the instance at addr, with the replication account.
 func (g *Group) Connect(addr string) *session.Session {
 	return session.Open(g.Server.Dialect, "tcp", addr, g.TLS, g.Login())
 }

@@ -29,7 +29,7 @@ func violatesPolicy(err error) bool {
 	return session.HasCode(err, codeAccountRefused, codeWeakPassword, codeReusedPassword)
 }
 
-// setPassword creates the account if it is missing.
+// setPassword sets the password of the account who, which it creates if it is missing.
 func setPassword(ctx context.Context, c *session.Session, who, password string) error {
 	by := " BY " + session.Quote(password) + " PASSWORD EXPIRE NEVER"
 	if _, err := c.Rows(ctx, "SHOW GRANTS FOR "+who); session.HasCode(err, codeNoAccount) {
@@ -45,7 +45,7 @@ func setPassword(ctx context.Context, c *session.Session, who, password string) 
 	return err
 }
 
-// hasPassword tells whether the replication account is known to have the configured password.
+// hasPassword reports whether the replication account is known to have the configured password.
 func (g *Group) hasPassword(ctx context.Context, c *session.Session) bool {
 	if c.Dialect == dialect.MariaDB { // a failed login would count towards max_password_errors
 		const ask = "SELECT JSON_VALUE(priv, '$.authentication_string') FROM mysql.global_priv " +

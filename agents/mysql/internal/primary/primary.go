@@ -25,17 +25,17 @@ import (
 type Primary struct {
 	// Node is this node.
 	Node string
-	// Server is this node's. Its dialect must be known.
+	// Server is the local server. Its dialect must be known.
 	Server *server.Server
-	// Attrs have the list of members. It is written before the server is told of a change.
+	// Attrs stores the list of members, which is written before the server's settings are changed.
 	Attrs attrs.Store
-	// Peers explain why no replica connects.
+	// Peers is used to explain why no replica connects.
 	Peers *peer.Group
-	// Events are recorded for the successor.
+	// Events records the scheduled events for the next primary.
 	Events *event.Keeper
-	// SemiSync says that commits are to wait for a member. Without it, nobody becomes one.
+	// SemiSync means that commits are to wait for a member. Without it, nobody becomes one.
 	SemiSync bool
-	// Single says that the clone has only one instance, so no replica is missed.
+	// Single means that the clone has only one instance, so no replica is expected.
 	Single bool
 	// RideOut is the cluster option; nil outside a daemon.
 	RideOut func() time.Duration
@@ -61,7 +61,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 	}
 	if old, err := c.Replication(ctx); err != nil {
 		return err
-	} else if old.Configured && !old.Fetching { // of its time as a replica
+	} else if old.Configured && !old.Fetching { // left over from its time as a replica
 		if err := c.Exec(ctx, dialect.ResetReplica[c.Dialect]+" ALL"); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (p *Primary) Monitor(ctx context.Context, c *session.Session) error {
 	return err
 }
 
-// recordContent leaves word of the primary's tables and events for its successor.
+// recordContent records for the next primary whether there are tables, and which events are enabled.
 func (p *Primary) recordContent(ctx context.Context, c *session.Session, kept map[string]map[string]string) {
 	if _, err := p.Peers.RecordTables(ctx, c, kept); err != nil {
 		p.Log.Info("cannot record whether the database has tables", "err", err)
@@ -119,7 +119,7 @@ func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note li
 			return err
 		}
 	}
-	if sight.Stalled && !plan.Wait { // the server would count silent connections until TCP gives up; a replica that lives makes a new one
+	if sight.Stalled && !plan.Wait { // else dead connections count until TCP gives up; a live replica reconnects
 		if err := c.Kill(ctx, "command LIKE 'Binlog Dump%'"); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (p *Primary) updateMembers(ctx context.Context, c *session.Session, note li
 	return plan.Exposure(sight)
 }
 
-// hiccupTime takes the place of timing.StallTime while nothing else speaks against the members.
+// outageTolerance returns how long commits may wait while the cause may be a brief network outage.
 func (p *Primary) hiccupTime() time.Duration {
 	if p.RideOut == nil {
 		return timing.LongestHiccup + timing.RetransmitTime
@@ -135,7 +135,7 @@ func (p *Primary) hiccupTime() time.Duration {
 	return min(p.RideOut(), timing.LongestHiccup) + timing.RetransmitTime
 }
 
-// detectStall finds out whether commits are stalled: a connection whose packets are lost looks like any other.
+// detectStall reports whether commits are stalled. It watches the counters, because a cut connection still counts as open.
 func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now session.Commits, stalled bool, err error) {
 	first, err := c.Commits(ctx)
 	now = first
@@ -150,7 +150,7 @@ func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now sess
 		if overdue && time.Since(began) > timing.Briefly/2 {
 			return now, true, nil
 		}
-		time.Sleep(5 * timing.PollInterval) // the next question ends with ctx
+		time.Sleep(5 * timing.PollInterval) // the next query fails when ctx is done
 	}
 	if err != nil {
 		return now, false, err
@@ -159,24 +159,24 @@ func (p *Primary) detectStall(ctx context.Context, c *session.Session) (now sess
 	return now, stalled, err
 }
 
-// waitedSoFar estimates for how long commits have waited. The server knows only the age of their statements, so no more counts than
-// it takes the agent's Watch to notice them.
+// waitedSoFar estimates how long commits have waited, from the age of their statements. That age includes the time to
+// execute them, so it is capped at the time that the agent's Watch needs to notice them.
 func waitedSoFar(ctx context.Context, c *session.Session) time.Duration {
 	age, _ := c.Value(ctx, "SELECT MAX("+dialect.StatementAge[c.Dialect]+") FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'")
 	waited, _ := time.ParseDuration(age + "s") // 0 if it is not known
 	return min(waited, 3*timing.SampleInterval)
 }
 
-// mayBeHiccup tells whether the members that commits wait for may only be paused.
+// mayBeBriefOutage reports whether the members that commits wait for are still connected, and none is known to be gone.
 func (p *Primary) mayBeHiccup(ctx context.Context, now session.Commits) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	notes, _, _ := p.Attrs.Notes(ctx) // the cluster may have the same hiccup
+	notes, _, _ := p.Attrs.Notes(ctx) // the outage may affect the cluster too
 	return now.Confirmers > 0 && !p.Attrs.LostMember(ctx, notes)
 }
 
-// checkUnconfirmed looks after commits that returned without a confirmation, as MariaDB lets one whose query is killed. Nothing waits
-// for them, so the agent writes something that does. An attribute has the server's count of them at the last write that was confirmed.
+// checkUnconfirmed handles commits that returned without a confirmation, as they do in MariaDB after KILL QUERY. If
+// their count has changed since it was stored in a node attribute, a test write checks that a replica has them.
 func (p *Primary) checkUnconfirmed(ctx context.Context, c *session.Session, count int) (stalled bool, err error) {
 	all, err := p.Attrs.Transient(ctx)
 	name := p.Attrs.Resource() + "-unconfirmed"
@@ -230,7 +230,7 @@ func (p *Primary) observeReplicas(
 	return s, err
 }
 
-// ReleaseMembers goes on alone if all members are about to be stopped, so that no commit waits for their shutdown.
+// ReleaseMembers stops waiting for confirmations if all members are about to be stopped, so that commits do not block.
 func (p *Primary) ReleaseMembers(ctx context.Context) error {
 	notes, _, err := p.Attrs.Notes(ctx)
 	note := notes[p.Node]

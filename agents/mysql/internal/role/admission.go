@@ -15,7 +15,7 @@ import (
 )
 
 // This file checks the settings of a server that is new to the clone, before anything is changed. A database that the
-// cluster already runs is not kept down for them.
+// cluster has already run is never refused by these checks.
 
 // admit refuses the first start of a new clone's server if replication could not work.
 func (o *Operation) admit(ctx context.Context, set option.Settings) error {
@@ -42,7 +42,7 @@ func (o *Operation) admit(ctx context.Context, set option.Settings) error {
 		obstacle, o.server.Config)
 }
 
-// passesOverData tells whether the default of the parameter datadir hides the user's tables behind an empty database.
+// hidesExistingData reports whether the default datadir is empty, while the option file names a directory with tables.
 func (o *Operation) passesOverData(ctx context.Context) bool {
 	if o.op.Params["datadir"] != "" || o.server.HasTableFiles() || o.hasRunInClone() {
 		return false
@@ -56,7 +56,7 @@ func (o *Operation) hasRunInClone() bool {
 	return disk.Exists(filepath.Join(dir, server.LoginFile)) || disk.Exists(filepath.Join(dir, "systole"))
 }
 
-// checkTableNames refuses a primary whose tables this server would look for under other names.
+// checkTableNames fails if the primary has another lower_case_table_names, so that this server would not find its tables.
 func (o *Operation) checkTableNames(
 	ctx context.Context, c *session.Session, primary string, kept map[string]map[string]string,
 ) error {

@@ -21,7 +21,7 @@ func (o *Operation) donate(ctx context.Context, task rpc.Task, w io.Writer) erro
 	return o.seeder.SendCopy(ctx, w)
 }
 
-// Answer does a task. Other operations may run meanwhile.
+// Answer carries out the request q, and writes the reply to w. Other operations may run meanwhile.
 func (o *Operation) Answer(ctx context.Context, q rpc.Request, w io.Writer) (err error) {
 	switch q.Task {
 	case rpc.TaskPlan:
@@ -49,8 +49,7 @@ func (o *Operation) Answer(ctx context.Context, q rpc.Request, w io.Writer) (err
 		return rpc.Reply(ctx, w, o.vouch)
 	case rpc.TaskVerdict:
 		return rpc.Reply(ctx, w, func(context.Context) (struct{}, error) {
-			return struct{}{},
-				o.comparer.TakeVerdict(q.Different)
+			return struct{}{}, o.comparer.TakeVerdict(q.Different)
 		})
 	}
 	return fmt.Errorf("%s does not know the task %q; it may be running a different release", o.op.Node, q.Task)

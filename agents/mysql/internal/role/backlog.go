@@ -14,13 +14,14 @@ import (
 	"systole/agents/nofollow"
 )
 
-// A replica's backlog is what it has received, and so confirmed, and not yet applied. A restart throws it away. While the primary
-// is gone it is the only copy: so it is applied, and nothing fails meanwhile, since the cluster answers a failure with a restart.
+// This file applies a replica's backlog: the transactions that it has received, and so confirmed, but not yet applied.
+// A restart discards the backlog, which is the only copy while the primary is gone. No operation may then fail, because
+// the cluster would restart the server.
 
-// errBacklog: there is still something to apply.
+// errBacklog means that some of the backlog is still to be applied.
 var errBacklog = errors.New("this replica has not yet applied all the transactions that it has received")
 
-// applyBacklog applies what was received, and waits for that at most for d. It disconnects the clients if their locks are in the way.
+// applyBacklog waits up to d until the backlog is applied. It disconnects the clients if their locks are in the way.
 func (o *Operation) applyBacklog(ctx context.Context, c *session.Session, d time.Duration) error {
 	now, err := c.Replication(ctx)
 	if err != nil || !now.Keeps {
@@ -64,10 +65,10 @@ func (o *Operation) unblock(ctx context.Context, c *session.Session) error {
 	return c.EndClients(ctx)
 }
 
-// drain applies what was received and stops fetching. What is still Received then is lost.
+// drain applies the backlog and stops fetching. If the result's Received is beyond its Applied, the difference is lost.
 //
-// MariaDB throws a backlog away when both threads have stopped, so the one that fetches ends last. That thread takes leave of its
-// source over a connection of its own. STOP SLAVE waits for that, for seconds if the source has lost its power; after a KILL nobody does.
+// MariaDB discards the backlog when both threads have stopped, so the fetching thread ends last. It is killed, because
+// STOP SLAVE would wait for it to sign off from its source, which takes seconds if that has lost power.
 func (o *Operation) drain(ctx context.Context, c *session.Session, within time.Duration) (lineage.Instance, error) {
 	until := time.Now().Add(within)
 	if err := o.applyBacklog(ctx, c, within); err != nil {
@@ -95,7 +96,7 @@ func (o *Operation) drain(ctx context.Context, c *session.Session, within time.D
 	return self, o.files.endCustody()
 }
 
-// inLongTransaction tells whether the replica is applying something for whose end StopApplying would have to wait.
+// inLongTransaction reports whether the replica is applying something for whose end StopApplying would have to wait.
 func inLongTransaction(ctx context.Context, c *session.Session, now session.Replication) bool {
 	if !now.Applying || now.Delay > 0 {
 		return false
@@ -108,7 +109,7 @@ func inLongTransaction(ctx context.Context, c *session.Session, now session.Repl
 	return err == nil && before.Applied.Covers(after.Applied)
 }
 
-// saveBacklog is for a stop, which cannot be refused: a replica without a primary applies what it has, as far as time allows.
+// saveBacklog applies the backlog before a stop, as far as time allows, unless a writable primary still answers.
 func (o *Operation) saveBacklog(ctx context.Context, c *session.Session, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

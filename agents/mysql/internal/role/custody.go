@@ -13,14 +13,14 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file proves that a replica still has its backlog. RESET SLAVE, CHANGE MASTER and MariaDB's START SLAVE discard it without a
-// trace, but only while all threads of replication are stopped. So it is intact if one thread has lived from each look to the next.
-// That unbroken chain is the custody of the backlog.
+// This file proves that a replica still has its backlog, the transactions that it has received but not applied. RESET
+// SLAVE, CHANGE MASTER and MariaDB's START SLAVE discard it without a trace, but only while all replication threads are
+// stopped. So it is intact if one thread has survived from each check to the next. That chain is called custody.
 
 // threadSet is the threads of replication at one moment, each as "process/thread".
 type threadSet []string
 
-// succeed tells whether the backlog that earlier threads had is still there. Without any, there was none.
+// continues reports whether one of the earlier threads is still alive, or there were none. The backlog is then intact.
 func (now threadSet) succeed(earlier threadSet) bool {
 	return len(earlier) == 0 || slices.ContainsFunc(now, func(thread string) bool { return slices.Contains(earlier, thread) })
 }
@@ -44,7 +44,7 @@ func (o *Operation) checkCustody(ctx context.Context, c *session.Session) error 
 	return nil
 }
 
-// retract takes back this replica's word that it lacks nothing. It stays a member, so no commit has to wait.
+// downgradeToAcking changes this replica's note from StateIn to StateAcking. It stays a member, so no commit has to wait.
 func (o *Operation) retract(ctx context.Context) error {
 	notes, _, err := o.attrs.Notes(ctx)
 	own := notes[o.op.Node]
@@ -56,7 +56,8 @@ func (o *Operation) retract(ctx context.Context) error {
 	return o.attrs.WriteNote(ctx, own)
 }
 
-// vouch tells whether this replica's word still stands. A monitor may run meanwhile, so it reads in the reverse order of checkCustody's writes.
+// confirmIntact answers [rpc.TaskVouch]: it reports whether this replica is StateIn and still has its backlog. A
+// monitor may run meanwhile, so it reads in the reverse order of checkCustody's writes.
 func (o *Operation) vouch(ctx context.Context) (bool, error) {
 	c := o.server.Connect()
 	defer c.Close()
@@ -68,7 +69,7 @@ func (o *Operation) vouch(ctx context.Context) (bool, error) {
 	return now.succeed(recorded) && notes[o.op.Node].State == lineage.StateIn, err
 }
 
-// vouched returns the notes without the word of those other members that do not repeat it now.
+// verifiedNotes returns a copy of notes in which other members are StateIn only if their agents confirm that now.
 func (o *Operation) vouched(
 	ctx context.Context, instances []lineage.Instance, notes map[string]lineage.Note,
 ) map[string]lineage.Note {
@@ -84,7 +85,7 @@ func (o *Operation) vouched(
 	return notes
 }
 
-// vouches has to trust the note where there is no daemon, or one of release 1.1.0 or earlier.
+// peerIsIntact asks a node's agent for confirmIntact. It returns true if there is no daemon, or one of 1.1.0 or earlier.
 func (o *Operation) vouches(ctx context.Context, node string) bool {
 	if o.cfg.Daemon == nil {
 		return true

@@ -11,11 +11,10 @@ import (
 	"systole/resources"
 )
 
-// How a primary ends: writing first, then its word about where it ended.
+// This file demotes a primary: it stops all writes first, and then records the final position.
 
-// demote ends writing: that must succeed, with or without a cluster that
-// listens. Then it says good-bye, if it can; without it this stays the last
-// primary on record, which is the safe side.
+// demote makes the server read-only, which must succeed even if the cluster cannot be reached. It then tries to record
+// the demotion. If that fails, this node stays the last primary on record, which is safe.
 func (o *Operation) demote(ctx context.Context) (err error) {
 	if o.Starting() { // it begins read-only
 		return nil
@@ -39,8 +38,8 @@ func (o *Operation) demote(ctx context.Context) (err error) {
 	return nil
 }
 
-// recordDemotion sees that somebody holds everything, and puts the end on record. Semi-synchronous replication stays on until
-// the instance follows or is promoted, because MySQL takes a second to turn it off.
+// recordDemotion waits for a replica to receive everything, and records the final position. Semi-synchronous
+// replication stays on until the instance follows or is promoted, because MySQL takes a second to turn it off.
 func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) error {
 	notes, kept, err := o.attrs.Notes(ctx)
 	if err != nil {
@@ -62,10 +61,10 @@ func (o *Operation) recordDemotion(ctx context.Context, c *session.Session) erro
 	return o.updateScore(ctx)
 }
 
-// closeWrites makes the server read-only and disconnects its clients: who holds locks would keep it from
-// that, and who has READ ONLY ADMIN (GRANT ALL includes it, and before 10.11 SUPER too) is not bound by it
-// in most versions. A commit that waits for a replica keeps it from that too, and goes through when its
-// client is disconnected: if no replica confirms, the server is killed instead, as by a stop.
+// closeWrites makes the server read-only and disconnects its clients, since their locks can block that, and accounts
+// with READ ONLY ADMIN (part of GRANT ALL, and before 10.11 of SUPER) can still write in most versions. A commit that
+// waits for a replica blocks it too, but would complete if its client were disconnected. So if no replica confirms a
+// test write, the server is killed instead.
 func (o *Operation) closeWrites(ctx context.Context, c *session.Session, self lineage.Instance) error {
 	if err := c.LimitLockWait(ctx); err != nil {
 		return err
@@ -81,7 +80,7 @@ func (o *Operation) closeWrites(ctx context.Context, c *session.Session, self li
 		if !session.IsLockTimeout(refused) || ctx.Err() != nil {
 			return refused
 		}
-		if !lineage.IsCopy(self) { // a write would spoil a replica
+		if !lineage.IsCopy(self) { // on a replica, a write would make it diverge
 			if err := c.TestWrite(ctx); err != nil && !session.IsLockTimeout(err) {
 				return cmp.Or(o.server.Stop(ctx, 0),
 					ocferr.Errorf(resources.NotRunning,

@@ -14,10 +14,10 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// Data that is older than the binary log shows in no position, so a freshly installed server looks as complete as one that has it.
-// Each node therefore records whether its server has tables.
+// This file keeps an empty server from being promoted over one with data. Positions do not show data that is older than
+// the binary log, so each node records whether its server has tables.
 
-// announceTables is for a probe: the others learn of this node's data even if its server is not going to start.
+// announceTables records during a probe that this node has tables, so the others know even if its server never starts.
 func (o *Operation) announceTables(ctx context.Context) {
 	if !o.server.HasTableFiles() && !o.passesOverData(ctx) {
 		return
@@ -33,16 +33,16 @@ func (o *Operation) announceTables(ctx context.Context) {
 	}
 }
 
-// rivals are the other nodes, as an empty server sees them.
+// otherNodes is what an empty server must know about the other nodes before it is promoted.
 type rivals struct {
-	withTables []string
+	withTables []string // have recorded that they have tables
 	unseen     []string // offline before the first promotion
-	active     []string
-	// absentCount says that nodes without a running instance matter: the clone has room for them, and no loss is accepted.
+	active     []string // run an instance
+	// absentCount means that nodes without a running instance matter: the clone has room for them, and no loss is accepted.
 	absentCount bool
 }
 
-// objection says why the empty server must not be promoted; "" if it may.
+// refusal returns why the empty server must not be promoted; "" if it may.
 func (v rivals) objection() string {
 	for _, node := range v.withTables {
 		if slices.Contains(v.active, node) {

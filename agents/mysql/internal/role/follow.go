@@ -82,18 +82,19 @@ func (o *Operation) follow(ctx context.Context) error {
 	return nil
 }
 
-// hasPrimary tells whether the record names a primary, and that is not this node.
+// hasPrimary reports whether the record names a primary, and that is not this node.
 func hasPrimary(self string, notes map[string]lineage.Note) bool {
 	node, last, _ := lineage.Latest(notes)
 	return last.Role == lineage.RolePrimary && node != self
 }
 
-// needsSetup tells whether replication does not work. A refusal is left alone, because a new attempt would clear it.
+// needsSetup reports whether replication is broken. It is false if the source has refused this replica's position,
+// because a new attempt would clear that error.
 func needsSetup(now session.Replication) bool {
 	return !now.Refused && (!now.Fetching || !now.Applying || now.Denied)
 }
 
-// replicateFrom has this instance, whose note is own, fetch from another, whose history must hold its own.
+// replicateFrom makes this instance, whose note is own, a replica of from. It fails if their histories have diverged.
 func (o *Operation) replicateFrom(
 	ctx context.Context, own lineage.Note, from lineage.Instance, kept map[string]map[string]string,
 ) error {

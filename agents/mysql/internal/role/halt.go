@@ -14,8 +14,8 @@ import (
 // This file decides about replication that has stopped. The agent starts it again only where that helps: not after an SQL error,
 // and not against an administrator.
 
-// passingErrors are those of applying that a new attempt may cure: a full disk, a lock, a killed thread, a damaged relay log, and
-// a stray transaction that has been removed.
+// transientErrors are the SQL errors that a retry may cure: a full disk, a lock, a killed thread, a damaged relay log,
+// and a stray transaction that has been removed.
 var passingErrors = []string{"3", "1021", "1026", "1114", "1205", "1213", "1317", "1927", "1594", "13121", stray.OutOfOrder}
 
 // haltReason says why replication is left stopped; nil if it is to be set up again.
@@ -30,7 +30,7 @@ func haltReason(now session.Replication, d dialect.Dialect, rebuilding string) e
 	return ocferr.Lastingf("an administrator or a backup has stopped replication; run %q to continue", dialect.StartReplica[d])
 }
 
-// leaveHalted gives up the membership of a halted replica that may discard its backlog. It returns why.
+// leaveHalted returns why. If both threads are stopped, so that the backlog may be discarded, it ends the membership first.
 func (o *Operation) leaveHalted(
 	ctx context.Context, c *session.Session, now session.Replication, notes map[string]lineage.Note, why error,
 ) error {

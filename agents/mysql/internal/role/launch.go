@@ -17,7 +17,7 @@ import (
 
 // This file launches the server, and makes it a replica.
 
-// joinClone makes a server that has begun to answer an instance of the clone.
+// joinClone sets up a server that has just begun to answer: accounts, read-only mode, replication and promotion score.
 func (o *Operation) joinClone(ctx context.Context) (err error) {
 	if o.server.Dialect, err = o.server.Ping(ctx); err != nil {
 		return err
@@ -54,8 +54,8 @@ func (o *Operation) joinClone(ctx context.Context) (err error) {
 	return o.updateScore(ctx)
 }
 
-// provideAccounts leaves a refused change of the password to the monitors' warnings, except before the first promotion,
-// for which the instances must be able to query each other.
+// provideAccounts creates or updates the accounts. A refused password change is an error only before the first
+// promotion, for which the instances must be able to query each other. Later, the monitors warn of it.
 func (o *Operation) provideAccounts(ctx context.Context) error {
 	err := o.peers.EnsureAccounts(ctx, timing.Remaining(ctx))
 	if errors.Is(err, peer.ErrPasswordKept) {
@@ -66,8 +66,8 @@ func (o *Operation) provideAccounts(ctx context.Context) error {
 	return err
 }
 
-// launch starts the server, unless it runs. What it had received and not applied is lost with a restart, so its word does not
-// count any more: that goes on record first. It stands only if the last stop left no backlog.
+// launch starts the server, unless it runs, and returns the next phase. A restart loses what the replica had received
+// but not applied, so its note is set to StateOut first, unless the last stop left no such backlog.
 func (o *Operation) launch(ctx context.Context, after phase) (phase, error) {
 	set, err := o.server.ConfigureReplication(ctx, o.op.Node)
 	if err != nil {
@@ -119,8 +119,8 @@ func (o *Operation) holds(ctx context.Context, p gtid.Position) bool {
 	return err == nil && self.Applied.Covers(p)
 }
 
-// arrangeCut has the server leave out what it had not yet committed when it died. That is refused if such a transaction is followed
-// by a statement that cannot be undone: then all stays.
+// arrangeCut makes the server discard the transactions that were uncommitted when it died, and returns the next phase.
+// Nothing is discarded if a statement that cannot be undone follows such a transaction.
 func (o *Operation) arrangeCut(set option.Settings, notes map[string]lineage.Note) phase {
 	switch {
 	case o.server.Dialect == dialect.MariaDB:

@@ -18,7 +18,7 @@ import (
 
 const lockedOut = "the server is running, but refuses the agent's login (%w): set test_user and test_passwd to an administrator's account"
 
-// WithEvents adds a warning of parked events to a primary's monitor. By itself, it is no obstacle to a failover.
+// WithEvents adds to a primary's monitor result an advisory warning about scheduled events that are still parked.
 func (o *Operation) WithEvents(ctx context.Context, res resources.Result) resources.Result {
 	if !ocferr.MayWarn(o.op, res) || res.Code.Plain() != resources.RunningPromoted || res.Busy != "" {
 		return res
@@ -29,7 +29,7 @@ func (o *Operation) WithEvents(ctx context.Context, res resources.Result) resour
 	return res
 }
 
-// monitor is for both roles. A server that may have the only copy of something does not fail while its process lives.
+// monitor monitors an instance in either role. A running server that may have the only copy of a write never fails.
 func (o *Operation) monitor(ctx context.Context) resources.Result {
 	if st, unfinished := o.unfinishedStart(); unfinished {
 		if o.op.IsProbe() {
@@ -82,8 +82,8 @@ func (o *Operation) resultIfAlive(
 	return res, false
 }
 
-// codeWhileBusy is the state of a server that has no connection or no time for the agent, and so cannot be asked for its role. A primary
-// fails only if it has lost a member: its commits may be waiting for the agent then, and would keep their connections for ever.
+// codeWhileBusy returns the code for a server that is too busy to be asked for its role. A primary fails only if it has
+// lost a member: its commits may then be waiting for the agent, and would hold their connections for ever.
 func (o *Operation) codeWhileBusy(ctx context.Context) resources.Code {
 	notes, _, _ := o.attrs.Notes(ctx) // without them the monitor's role decides
 	code := o.codeFromNotes(notes)
@@ -107,7 +107,7 @@ func (o *Operation) expectedPromoted() bool {
 	return o.op.Meta["role"] == "Promoted" || o.op.Meta["role"] == "Master"
 }
 
-// monitorRole asks the server for its role, and monitors it in that role. The error of a server that serves as primary is no failure.
+// monitorRole asks the server for its role, and monitors it in that role. If primary is true, err is only a warning.
 func (o *Operation) monitorRole(ctx context.Context) (primary bool, err error) {
 	if o.server.Dialect, err = o.server.Monitor(ctx, o.op); err != nil {
 		return false, err
@@ -131,12 +131,12 @@ func (o *Operation) monitorRole(ctx context.Context) (primary bool, err error) {
 	return false, cmp.Or(o.monitorReplica(ctx, c), ocferr.Warnings(outdated))
 }
 
-// isPrimary tells a primary from a replica on which somebody has turned read_only off.
+// isPrimary reports whether the server is a primary, and not just a replica on which somebody has turned read_only off.
 func (o *Operation) isPrimary(self lineage.Instance) bool {
 	return !self.ReadOnly && (!lineage.IsCopy(self) || o.expectedPromoted())
 }
 
-// restoreReadOnly is for a replica on which somebody has turned read_only off. It only warns, because a restart would discard the backlog.
+// restoreReadOnly turns a replica's read_only on again. A failure only degrades it, since a restart would lose its backlog.
 func (o *Operation) restoreReadOnly(ctx context.Context, c *session.Session) error {
 	if o.cfg.Daemon != nil && !o.managed() {
 		return ocferr.Lastingf(`this replica is accepting writes; run "SET GLOBAL read_only=ON"`)

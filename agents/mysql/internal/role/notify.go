@@ -8,8 +8,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// The next step of a move waits until every instance has answered a notification. So an instance does only what is urgent, and
-// leaves the rest, and every failure, to its monitor.
+// This file handles the clone's notifications. A switchover waits until every instance has answered them, so an
+// instance does only what is urgent, and leaves the rest, and every failure, to its monitor.
 
 func (o *Operation) notify(ctx context.Context) {
 	task := o.taskOfNotification()
@@ -26,7 +26,7 @@ func (o *Operation) notify(ctx context.Context) {
 	}
 }
 
-// taskOfNotification is nil if this instance has nothing to do.
+// taskOfNotification returns what this instance has to do for the notification, or nil.
 func (o *Operation) taskOfNotification() func(context.Context) error {
 	named := func(list string) bool { return slices.Contains(o.attrs.NotifyList(list), o.op.Node) }
 	primary := (named("promoted") || named("master")) && !named("demote")
@@ -48,7 +48,8 @@ func (o *Operation) taskOfNotification() func(context.Context) error {
 	return nil
 }
 
-// followSoon leaves the turn to a new primary to a monitor, for which that primary's address does not wait.
+// followSoon requests a monitor, which will follow the new primary without delaying its virtual IP. Outside a daemon,
+// it follows at once.
 func (o *Operation) followSoon(ctx context.Context) error {
 	if !o.supervised(ctx) {
 		return o.follow(ctx)
@@ -56,7 +57,7 @@ func (o *Operation) followSoon(ctx context.Context) error {
 	return nofollow.Replace(o.files.newsFile(), nil, 0o600)
 }
 
-// prepareToBeAsked keeps a promotion from fetching stray transactions that no monitor has seen yet.
+// prepareToBeAsked removes or marks stray transactions before another node's promotion can fetch them from here.
 func (o *Operation) prepareToBeAsked(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*timing.Briefly)
 	defer cancel()

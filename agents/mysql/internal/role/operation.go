@@ -19,17 +19,15 @@ import (
 	"systole/resources"
 )
 
-// This file puts an operation together, and dispatches it.
-
 // Config is what an operation needs besides its server. It does not change during the operation.
 type Config struct {
 	// Op is the operation. Its Node must be set.
 	Op resources.Op
-	// Cluster is nil outside of one, where an instance cannot be started.
+	// Cluster is nil if the agent runs without a cluster. An instance cannot be started then.
 	Cluster attrs.Cluster
 	// Dir keeps an unfinished start until the next boot. With "", no start returns early.
 	Dir string
-	// Daemon is nil outside of one. Nothing is then seeded or restarted, and no other agent is asked.
+	// Daemon is nil if the agent runs without a daemon. Nothing is then seeded or restarted, and no other agent is asked.
 	Daemon *Daemon
 	// Log must not be nil.
 	Log *slog.Logger
@@ -37,7 +35,7 @@ type Config struct {
 	Account session.Account
 	Port    string
 	TLS     session.TLS
-	// SemiSync says that commits wait for a replica. Without it, a primary's crash leaves no proof for a promotion.
+	// SemiSync means that commits wait for a replica. Without it, a primary's crash leaves no proof for a promotion.
 	SemiSync bool
 	// AcceptDataLoss allows a promotion without a proof.
 	AcceptDataLoss bool
@@ -53,7 +51,7 @@ type Config struct {
 type Daemon struct {
 	// Open reaches the agents of other nodes.
 	Open rpc.Opener
-	// Manages says whether the cluster may change an instance on this node.
+	// Manages reports whether the cluster may change an instance on this node.
 	Manages func(instance string) bool
 	// RideOut is the cluster option.
 	RideOut func() time.Duration
@@ -73,7 +71,7 @@ type Operation struct {
 	server *server.Server
 	// attrs have this node's note, which must never claim more than the server holds.
 	attrs attrs.Store
-	// files say what earlier operations have seen of this server.
+	// files keep what earlier operations have observed about this server.
 	files runFiles
 	// peers are asked through SQL. One that does not answer proves nothing.
 	peers *peer.Group
@@ -85,13 +83,13 @@ type Operation struct {
 	seeder *seed.Seeder
 	// comparer reads tables, and marks a replica that differs.
 	comparer *compare.Comparer
-	// strays are settled before the instance follows or is promoted.
+	// strays handles transactions that were run on the replica itself, before it follows or is promoted.
 	strays *stray.Cleaner
-	// events are parked whenever the server is not the primary.
+	// events disables the scheduled events whenever the server is not the primary.
 	events *event.Keeper
 }
 
-// New puts the parts together, around its own copy of s. It touches nothing.
+// New returns an operation on its own copy of s. It does no I/O.
 func New(s server.Server, cfg Config) *Operation {
 	var daemon Daemon
 	if cfg.Daemon != nil {
@@ -147,7 +145,7 @@ func (o *Operation) Execute(ctx context.Context) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-// managed tells whether the agent may seed or restart this instance without an order.
+// managed reports whether the agent may seed or restart this instance on its own initiative.
 func (o *Operation) managed() bool {
 	return o.cfg.Daemon != nil && o.cfg.Daemon.Manages(o.attrs.Resource())
 }

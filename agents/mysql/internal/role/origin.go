@@ -12,8 +12,8 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// The rows of the table of terms are the identity of the data: only a descendant of the primary's data has them. This file decides
-// about a server that has no such row yet.
+// This file decides whether a server that has never been in the clone may become a replica. Such a server has no row in
+// the table of terms, which otherwise proves that its data derives from the primary's.
 
 // OriginTable has one row about the first primary: whether it had tables, and their digest if another server had some too.
 const OriginTable = "systole.origin"
@@ -21,7 +21,7 @@ const OriginTable = "systole.origin"
 // digestWithin is how long the first promotion may read its tables. A larger copy has to be rebuilt.
 const digestWithin = 10 * time.Second
 
-// recordOrigin is for the first promotion. It runs before anything else is written.
+// recordOrigin fills OriginTable at the first promotion. It must run before anything else is written.
 func (o *Operation) recordOrigin(
 	ctx context.Context, c *session.Session, self lineage.Instance, kept map[string]map[string]string,
 ) error {
@@ -76,7 +76,7 @@ func (o *Operation) checkOrigin(
 		What: "this instance has tables of its own, and nothing shows that they are a copy of the primary's"}
 }
 
-// relatedByReplication tells whether one of two servers has got its position from the other. [lineage.Joins] has compared the positions,
+// relatedByReplication reports whether one of two servers has got its position from the other. [lineage.Joins] has compared the positions,
 // which is enough for MySQL. MariaDB's are not unique: any two servers begin with 0-1-1.
 func relatedByReplication(ctx context.Context, self lineage.Instance, own, other *session.Session) (bool, error) {
 	if unwritten := self.Applied.String() == ""; unwritten || own.Dialect == dialect.MySQL {

@@ -24,10 +24,10 @@ import (
 	"systole/resources"
 )
 
-// How an instance becomes the primary, and only after it is shown to hold everything.
+// This file promotes an instance, but only after it is proven to have every acknowledged write.
 
-// promoteOrWait puts a promotion off that has to wait for a backlog, for a start or for a proof. To the cluster it was then never
-// begun. The instance is no candidate until a monitor, which says why, gives it a score again.
+// promoteOrWait promotes the instance. If that has to wait for a backlog, a start or a proof, it reports the operation as
+// cancelled, so that to the cluster it never began. It then withdraws the promotion score until a monitor restores it.
 func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 	err := o.promote(ctx)
 	score, postponed := scoreWhilePostponed(err)
@@ -41,7 +41,7 @@ func (o *Operation) promoteOrWait(ctx context.Context) resources.Result {
 	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
 }
 
-// scoreWhilePostponed tells whether a promotion's error only puts it off, and which score the instance has meanwhile.
+// scoreWhilePostponed reports whether a promotion's error only puts it off, and which score the instance has meanwhile.
 func scoreWhilePostponed(err error) (score int, postponed bool) {
 	later := errors.Is(err, errLater)
 	if errors.Is(err, errUnproven) || later && (isEmpty(err) || errors.Is(err, server.ErrDetached)) {
@@ -59,7 +59,7 @@ var errUnproven = errors.New("not promoted")
 // takeOverWithin is how long a promotion waits for a backlog while no primary runs, before the status says why.
 const takeOverWithin = 5 * time.Second
 
-// preparePromotion is the part of a promotion that a backlog must outlive.
+// preparePromotion applies the backlog and stops fetching. It returns the instance's state after that.
 func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)*2/3)
 	defer cancel()
@@ -70,7 +70,7 @@ func (o *Operation) preparePromotion(ctx context.Context) (self lineage.Instance
 	if err != nil {
 		return self, err
 	}
-	// After a demotion the cluster would give the role back, and take it again. And only the daemon understands "later".
+	// Give up early only in a daemon, which understands a cancellation, and not after a demotion, or the role would flap.
 	within := timing.Remaining(ctx) * 3 / 4
 	if _, last, _ := lineage.Latest(notes); last.Role != lineage.RoleDemoted && resources.Mark(ctx) != "" {
 		within = min(within, takeOverWithin)
@@ -157,13 +157,14 @@ func (o *Operation) promote(ctx context.Context) error {
 	return o.becomePrimary(ctx, c, v, kept)
 }
 
-// isPromoted tells whether an instance's own note calls it the primary of the term that its data has.
+// isPromoted reports whether an instance's own note calls it the primary of the term that its data has.
 func isPromoted(self lineage.Instance, notes map[string]lineage.Note) bool {
 	own := notes[self.Node]
 	return own.Role == lineage.RolePrimary && own.Is(self.Term, self.Nonce)
 }
 
-// gatherInstances returns this instance and those that answer. It waits for the silent ones only while there is no proof without them.
+// gatherInstances returns self and those of the pending nodes' instances that answer. It waits for the others only
+// while the promotion cannot be proven safe without them.
 func (o *Operation) gatherInstances(
 	ctx context.Context, self lineage.Instance, silent []string, notes map[string]lineage.Note, kept map[string]map[string]string,
 ) []lineage.Instance {
@@ -191,7 +192,7 @@ func (o *Operation) gatherInstances(
 	}
 }
 
-// stillRefused is for the monitor of an instance whose promotion was refused: it says why another would be.
+// stillRefused returns why a promotion that was refused would be refused again. It is nil if none was refused.
 func (o *Operation) stillRefused(
 	ctx context.Context, self lineage.Instance, notes map[string]lineage.Note, kept map[string]map[string]string,
 ) error {
@@ -208,10 +209,9 @@ func (o *Operation) stillRefused(
 	return nil
 }
 
-// becomePrimary makes a judged instance the primary. Its row comes first: a crash
-// between row and record leaves a row that nobody else has, on this node alone;
-// the other way round there would be a term of which nobody could say whether
-// something was written in it.
+// becomePrimary writes the row of the new term, then the note, and only then makes the server writable. A crash between
+// row and note leaves a harmless row on this node alone. The other order would leave a term in which nobody could rule
+// out writes.
 func (o *Operation) becomePrimary(
 	ctx context.Context, c *session.Session, v lineage.Verdict, kept map[string]map[string]string,
 ) error {
@@ -262,7 +262,7 @@ func (o *Operation) becomePrimary(
 	return o.attrs.SetScore(ctx, attrs.ScorePrimary)
 }
 
-// clearFlaw is for a promotion by accept_data_loss: what this instance has is then all there is.
+// clearFlaw removes the flaw mark. After a promotion by accept_data_loss, this instance's data is the reference.
 func (o *Operation) clearFlaw(ctx context.Context, kept map[string]map[string]string) error {
 	if err := o.server.SetFlaw(""); err != nil {
 		return err

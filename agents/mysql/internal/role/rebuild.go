@@ -15,9 +15,10 @@ import (
 	"systole/resources"
 )
 
-// When an instance's data is replaced with a copy of the primary's: unasked if it is empty, and otherwise by a command.
+// This file decides when an instance's data is replaced with a copy of the primary's: automatically if it is empty, and
+// otherwise by "crm database rebuild".
 
-// permitInstall tells whether a copy may replace the data now. If so, it gives up the replica's word first.
+// permitInstall reports whether a copy may replace the data now. If so, it first sets the replica's note to StateOut.
 func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.Note) (bool, error) {
 	if !o.mayInstallCopy(ctx) {
 		return false, nil
@@ -25,7 +26,7 @@ func (o *Operation) permitInstall(ctx context.Context, notes map[string]lineage.
 	return true, o.attrs.Resign(ctx, notes)
 }
 
-// undoRebuild answers a failed start on a copy: the old files return, and the start begins again.
+// undoRebuild handles a failed start on a copy: it restores the old files, and begins the start again.
 func (o *Operation) undoRebuild(ctx context.Context, st startup, cause error) error {
 	unhurried, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // the start may have timed out
 	defer cancel()
@@ -50,12 +51,13 @@ func (o *Operation) needsRebuild(why error) error {
 	return ocferr.WithAdvice(resources.AdviceRebuild, ocferr.Errorf(resources.ErrPerm, "%w; %s", why, o.rebuildAdvice()))
 }
 
-// rebuildAdvice words the advice. A node of release 1.2 or earlier looks for the quoted command.
+// rebuildAdvice returns the advice to rebuild. Nodes of release 1.2 or earlier search the text for the quoted command.
 func (o *Operation) rebuildAdvice() string {
 	return fmt.Sprintf(`replace its data with "crm database rebuild %s %s"`, o.attrs.Resource(), o.op.Node)
 }
 
-// awaitsCopy tells whether a copy is on its way, or the server has nothing to lose by one. One that has not helped is enough.
+// awaitsCopy reports whether a copy is under way, or the server is empty and may be seeded. It is not seeded a second
+// time if an installed copy has not helped.
 func (o *Operation) awaitsCopy(ctx context.Context) bool {
 	last, _ := o.seeder.Progress()
 	if seed.IsRunning(last) || last.Stage == seed.StageReady {
@@ -67,7 +69,7 @@ func (o *Operation) awaitsCopy(ctx context.Context) bool {
 	return err == nil && !has && o.managed() && last.Stage != seed.StageInstalled
 }
 
-// cannotRejoin is the monitor's answer for an instance that cannot follow the primary.
+// cannotRejoin returns the monitor's error for an instance that cannot follow the primary. It seeds one that is empty.
 func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string) error {
 	untold := o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false)
 	now, due := o.seeder.Progress()
@@ -84,7 +86,7 @@ func (o *Operation) cannotRejoin(ctx context.Context, why error, primary string)
 	return ocferr.Errorf(resources.Degraded, "this instance is being seeded (%v)", now)
 }
 
-// planRebuild is [rpc.TaskPlan].
+// planRebuild answers [rpc.TaskPlan]: it checks that a rebuild is possible, and names the source.
 func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	if !o.managed() {
 		return seed.Seeding{}, fmt.Errorf("%s is unmanaged or in maintenance mode; end that first", o.attrs.String())
@@ -93,7 +95,7 @@ func (o *Operation) planRebuild(ctx context.Context) (seed.Seeding, error) {
 	return seed.Seeding{From: primary}, err
 }
 
-// rebuild is [rpc.TaskRebuild].
+// rebuild answers [rpc.TaskRebuild]: it begins to fetch a copy, unless a complete one is waiting.
 func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	plan, err := o.planRebuild(ctx)
 	if err != nil {
@@ -105,7 +107,7 @@ func (o *Operation) rebuild(ctx context.Context) (seed.Seeding, error) {
 	return o.rebuildProgress(ctx)
 }
 
-// rebuildProgress is [rpc.TaskProgress].
+// rebuildProgress answers [rpc.TaskProgress]. A rebuild is done when the replica could take over again.
 func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	now := o.seeder.Outcome()
 	if now.Stage != seed.StageInstalled || o.Starting() {
@@ -119,7 +121,7 @@ func (o *Operation) rebuildProgress(ctx context.Context) (seed.Seeding, error) {
 	return now, nil
 }
 
-// mayInstallCopy tells whether a complete copy waits, and may replace the data now.
+// mayInstallCopy reports whether a complete copy waits, and may replace the data now.
 func (o *Operation) mayInstallCopy(ctx context.Context) bool {
 	if !o.seeder.HasCopy() {
 		return false

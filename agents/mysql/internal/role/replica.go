@@ -19,13 +19,13 @@ import (
 	"systole/resources"
 )
 
-// This file monitors a replica, and does its duty as a member.
+// This file monitors a replica, and maintains its membership: whether it may confirm the primary's commits.
 
 // backlogWithin is how long one monitor waits for a backlog.
 const backlogWithin = 2 * time.Second
 
-// monitorReplica is the monitor of a replica: it follows, says how far it is behind, and
-// does its duty as a member. One that runs and is no copy of the primary is degraded.
+// monitorReplica makes the replica follow the primary, publishes its score and lag, and updates its membership. It
+// returns a Degraded error for a replica that runs but could not take over.
 func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) error {
 	if err := o.checkCustody(ctx, c); err != nil {
 		return clusterFault(err)
@@ -92,14 +92,15 @@ func (o *Operation) monitorReplica(ctx context.Context, c *session.Session) erro
 	if copying, _ := o.seeder.Progress(); seed.IsRunning(copying) {
 		v.fault = fmt.Errorf("this instance is being rebuilt (%v)", copying)
 	}
-	// A duty mostly fails for the primary's sake, and a restart would not help.
+	// A membership update mostly fails because of the primary, so a restart would not help.
 	if fault := cmp.Or(v.fault, err, untold); fault != nil {
 		return ocferr.With(resources.Degraded, fault)
 	}
 	return nil
 }
 
-// clusterFault keeps a cluster that does not answer, as in a hiccup, from counting as a failure of the server.
+// clusterFault turns an error of the cluster, as in a brief outage, into Degraded, so that the server does not count as
+// failed.
 func clusterFault(err error) error {
 	if ocferr.Is(err, resources.ErrConfigured) {
 		return err
@@ -107,7 +108,7 @@ func clusterFault(err error) error {
 	return ocferr.With(resources.Degraded, err)
 }
 
-// checkMembership says so if the record, as this monitor has left it, would not let this replica take over.
+// checkMembership fails if the notes, as this monitor has left them, would not let this replica take over.
 func (o *Operation) checkMembership(ctx context.Context) error {
 	notes, _, err := o.attrs.Notes(ctx)
 	if node, primary, _ := lineage.Latest(notes); err == nil && !lineage.Relies(primary, o.op.Node, notes) {
@@ -116,8 +117,8 @@ func (o *Operation) checkMembership(ctx context.Context) error {
 	return err
 }
 
-// withdraw ends the membership of a replica that is unfit or was dropped. One that it never took up is declined only if the primary waits for that,
-// or will not offer another.
+// withdraw stops confirming, and records StateOut. A membership that was offered but never taken up is declined only if
+// the primary waits for that (Leaving), or will not offer another because the data is marked as flawed.
 func (o *Operation) withdraw(ctx context.Context, c *session.Session, notes map[string]lineage.Note, marked bool) error {
 	if err := o.setConfirming(ctx, c, false); err != nil {
 		return err
@@ -133,7 +134,7 @@ func (o *Operation) withdraw(ctx context.Context, c *session.Session, notes map[
 // connectWithin is how long a replica may take to connect before that is reported.
 const connectWithin = time.Second
 
-// awaitConnection is how replication is, after a moment for a first attempt to connect if one is expected.
+// awaitConnection returns the state of replication. If a connection is expected, it waits briefly for the first attempt.
 func awaitConnection(ctx context.Context, c *session.Session, expected bool) (session.Replication, error) {
 	for until := time.Now().Add(connectWithin); ; time.Sleep(timing.PollInterval) {
 		now, err := c.Replication(ctx)
@@ -143,12 +144,7 @@ func awaitConnection(ctx context.Context, c *session.Session, expected bool) (se
 	}
 }
 
-func lagText(lag string) string {
-	if lag == "" {
-		return "unknown"
-	}
-	return lag
-}
+func lagText(lag string) string { return cmp.Or(lag, "unknown") }
 
 // updateMembership does what the primary's record asks of this replica.
 func (o *Operation) updateMembership(
@@ -168,7 +164,7 @@ func (o *Operation) updateMembership(
 		}
 		again, _, err := o.attrs.Notes(ctx)
 		if is, _ := again[node].Member(o.op.Node); err != nil || is != m {
-			return err // the primary has changed its mind
+			return err // the primary may have dropped this member meanwhile
 		}
 		return o.setConfirming(ctx, c, true)
 	case lineage.DutyCatchUp:
@@ -193,8 +189,7 @@ func (o *Operation) updateMembership(
 	return nil
 }
 
-// setConfirming makes this replica confirm transactions, or not. The connection to
-// the primary has to be recreated for it.
+// setConfirming switches semi-synchronous confirmations on or off. A change takes effect only by reconnecting.
 func (o *Operation) setConfirming(ctx context.Context, c *session.Session, on bool) error {
 	if is, err := c.IsOn(ctx, dialect.Confirms); err != nil || is == on {
 		return err
@@ -209,7 +204,7 @@ func (o *Operation) setConfirming(ctx context.Context, c *session.Session, on bo
 	return nil
 }
 
-// reconnect leaves a replica alone that does not fetch. One that does not apply may lose its backlog by it, and so resigns.
+// reconnect restarts the fetching thread, if it runs. If that loses the backlog, it records StateOut before it goes on.
 func (o *Operation) reconnect(ctx context.Context, c *session.Session) error {
 	if now, err := c.Replication(ctx); err != nil || !now.Fetching {
 		return err
@@ -226,8 +221,8 @@ func (o *Operation) reconnect(ctx context.Context, c *session.Session) error {
 	return c.Exec(ctx, dialect.StartReplica[c.Dialect]+" IO_THREAD")
 }
 
-// catchUp puts on record that this replica lacks nothing, if the primary waits
-// for confirmations and everything it had then is here.
+// catchUp writes the note in, which has StateIn, if the primary at addr waits for confirmations and this replica
+// reaches the primary's present position.
 func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string, in lineage.Note) error {
 	threads, err := o.files.replicationThreads(ctx, c)
 	if err != nil || len(threads) == 0 {
@@ -248,8 +243,8 @@ func (o *Operation) catchUp(ctx context.Context, c *session.Session, addr string
 		return err
 	}
 	if done, err := c.AwaitPosition(ctx, target, catchUpWithin); !done {
-		// Where the primary writes faster than a replica applies, only what was received can reach the target. It counts: the judgement
-		// counts it, too.
+		// A replica that applies more slowly than the primary writes can only receive the target in time. That is
+		// enough, since lineage.Judge counts received transactions too.
 		self, unknown := c.Instance(ctx, o.op.Node)
 		if unknown != nil || !lineage.Reach(self).Beyond(gtid.Outstanding(target, self.Applied)) {
 			return cmp.Or(err, unknown) // the next monitor tries again

@@ -17,15 +17,13 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file keeps what operations have seen of a server's replication.
-
-// runFiles are what one operation leaves for the next, beside the pid file.
+// runFiles are small files beside the pid file, in which one operation leaves the state of replication for the next.
 type runFiles struct{ server *server.Server }
 
-// drainedFile says that the server was stopped with no backlog, and how far it was. Like the pid file, it does not outlive a boot.
+// drainedFile means that the server was stopped with no backlog, and how far it was. Like the pid file, it does not outlive a boot.
 func (f runFiles) drainedFile() string { return f.server.PIDFile + ".drained" }
 
-// wasDrained tells whether the last stop left no backlog, and how far the instance was then. It says so once.
+// wasDrained reports whether the last stop left no backlog, and returns the position then. It deletes that record.
 func (f runFiles) wasDrained() (gtid.Position, bool) {
 	text, unread := nofollow.ReadFile(f.drainedFile())
 	at, unparsed := gtid.ParsePosition(string(text))
@@ -41,13 +39,14 @@ func (f runFiles) replicationThreads(ctx context.Context, c *session.Session) (n
 	return now, err
 }
 
+// custodyFile lists the replication threads at the last check. They prove that the backlog is intact; see custody.go.
 func (f runFiles) custodyFile() string { return f.server.PIDFile + ".custody" }
 
 func (f runFiles) recordCustody(now threadSet) error {
 	return nofollow.Replace(f.custodyFile(), []byte(now.String()), 0o600)
 }
 
-// endCustody is for a server that has no backlog and fetches nothing.
+// endCustody deletes the custodyFile. Call it only for a server that has no backlog and fetches nothing.
 func (f runFiles) endCustody() error { return disk.RemoveIfThere(f.custodyFile()) }
 
 func (f runFiles) custody(ctx context.Context, c *session.Session) (recorded, now threadSet, err error) {
@@ -78,10 +77,10 @@ func (f runFiles) noteFollowing(primary lineage.Note) {
 	}
 }
 
-// forgetFollowing is for when the agent itself leaves a thread stopped.
+// forgetFollowing deletes the followingFile, so that a thread which the agent stops is not blamed on an administrator.
 func (f runFiles) forgetFollowing() {
 	_ = nofollow.Remove(f.followingFile()) // with it, the stopped thread is reported
 }
 
-// newsFile asks the agent's Watch for a monitor.
+// monitorRequestFile returns the agent's Watch request a monitor, by existing.
 func (f runFiles) newsFile() string { return f.server.PIDFile + ".news" }

@@ -7,8 +7,6 @@ import (
 	"systole/agents/mysql/internal/lineage"
 )
 
-// This file chooses the promotion score.
-
 // updateScore sets the promotion score that fits the instance now.
 func (o *Operation) updateScore(ctx context.Context) error {
 	c := o.server.Connect()
@@ -30,6 +28,7 @@ func (o *Operation) updateScore(ctx context.Context) error {
 	return o.attrs.SetScore(ctx, scoreOf(self, notes))
 }
 
+// scoreOf returns the promotion score that an instance's state and the notes justify.
 func scoreOf(self lineage.Instance, notes map[string]lineage.Note) int {
 	_, last, known := lineage.Latest(notes)
 	own := notes[self.Node]

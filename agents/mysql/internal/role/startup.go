@@ -23,25 +23,25 @@ import (
 	"systole/resources"
 )
 
-// The cluster promotes nobody while an instance starts. A start that would hold up a complete server therefore returns early,
-// and monitors finish it. Until then the instance is degraded, and cannot be promoted.
+// This file starts an instance. The cluster promotes nobody during a start, so a slow start that would delay a failover
+// returns early, and monitors finish it. Until then the instance is degraded, and cannot be promoted.
 
 // phase is how far an unfinished start has come.
 type phase string
 
 const (
 	phaseWaiting    phase = "waiting"    // the server has not been launched
-	phaseCutting    phase = "cutting"    // it recovers, and exits if it cannot cut its log
-	phaseRecovering phase = "recovering" // it recovers
+	phaseCutting    phase = "cutting"    // it is in crash recovery, and exits if it cannot cut its log
+	phaseRecovering phase = "recovering" // it is starting, perhaps with crash recovery
 )
 
-// startup is an unfinished start.
+// startup is the state of an unfinished start. It is stored as JSON in startupFile.
 type startup struct {
 	Phase    phase
-	Patience time.Duration // the start's timeout
-	Since    time.Time     // of the start, or of its last progress
-	Work     headway.Reading
-	Logged   int64 // the size of the error log before
+	Patience time.Duration   `json:"Patience"` // the start's timeout
+	Since    time.Time       // of the start, or of its last progress
+	Work     headway.Reading // the server's I/O counters at Since
+	Logged   int64           // the size of the error log before the launch
 }
 
 const (
@@ -63,7 +63,7 @@ func (o *Operation) unfinishedStart() (st startup, is bool) {
 	return st, err == nil && json.Unmarshal(text, &st) == nil
 }
 
-// Starting tells whether a start has returned early, and is not finished yet.
+// Starting reports whether a start has returned early, and is not finished yet.
 func (o *Operation) Starting() bool {
 	_, is := o.unfinishedStart()
 	return is
@@ -88,7 +88,7 @@ func (o *Operation) postponeStart(ctx context.Context, st startup, why error) er
 	return ocferr.Warnings(why, o.attrs.Publish(ctx, attrs.ScoreNever, lagText(""), false))
 }
 
-// supervised tells whether this is an operation of the daemon, which runs a monitor whenever the agent's Watch asks for one.
+// supervised reports whether the operation runs in the daemon, which starts a monitor whenever the agent's Watch asks.
 func (o *Operation) supervised(ctx context.Context) bool {
 	return o.cfg.Dir != "" && o.attrs.InCluster() && resources.Mark(ctx) != ""
 }
@@ -110,8 +110,8 @@ func (o *Operation) start(ctx context.Context) error {
 	return err
 }
 
-// resumeStart is the monitor of an unfinished start. It returns nil when that is finished. A failure keeps the instance off this node, as
-// that of a start does.
+// resumeStart continues an unfinished start in a monitor, and returns nil when it is finished. A failure bans the
+// instance from this node, as a failed start does.
 func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 	if _, _, err := o.attrs.Notes(ctx); err != nil {
 		return clusterFault(err)
@@ -125,7 +125,7 @@ func (o *Operation) resumeStart(ctx context.Context, st startup) error {
 	if _, coded := errors.AsType[ocferr.Error](err); err == nil || coded {
 		return err
 	}
-	if _, silent := o.server.Ping(ctx); silent == nil && time.Since(st.Since) < st.Patience { // the cluster may have had a hiccup
+	if _, silent := o.server.Ping(ctx); silent == nil && time.Since(st.Since) < st.Patience { // the cluster may have had a brief outage
 		return ocferr.With(resources.Degraded, err)
 	}
 	return ocferr.With(resources.ErrPerm, err)
@@ -143,7 +143,7 @@ func (o *Operation) reasonToRestart(ctx context.Context) string {
 	return ""
 }
 
-// lacksOptions tells whether the server was already running when it became part of the clone.
+// lacksOptions reports whether the server lacks the options for replication, because it ran before it joined the clone.
 func (o *Operation) lacksOptions(ctx context.Context) bool {
 	if p, running := o.server.Process(); !running || server.HasOption(p, "report-host", o.op.Node) {
 		return false
@@ -174,7 +174,7 @@ func (o *Operation) advanceStart(ctx context.Context, st startup) error {
 	return err
 }
 
-// tryStart is advanceStart with the data that is there, or is about to be installed.
+// tryStart is advanceStart without the fallback to the old data.
 func (o *Operation) tryStart(ctx context.Context, st startup) error {
 	if why := o.reasonToWait(ctx, st); why != nil {
 		return o.postponeStart(ctx, st, why)
@@ -236,8 +236,8 @@ func (o *Operation) awaitRecovery(ctx context.Context, st startup) error {
 		o.server.ErrorLog))
 }
 
-// awaitReasonToDetach returns true when another server could serve, or the start's time is nearly over. The first promotion has to
-// compare all servers, so no start before it returns early.
+// awaitReasonToDetach returns true when the start should return early: another server could be promoted, or time is
+// nearly up. It never does before the first promotion, which has to compare all servers.
 func (o *Operation) awaitReasonToDetach(ctx context.Context) bool {
 	late := time.Now().Add(timing.Remaining(ctx) * 3 / 4)
 	for pause := promptStart; retry.Sleep(ctx, pause); pause = timing.Briefly {

@@ -9,13 +9,13 @@ import (
 
 // This file stops an instance without losing a backlog or completing an unconfirmed commit.
 
-// scoreWithin bounds what a stop says to the cluster, which may have no DC.
+// scoreTimeout bounds a stop's requests to the cluster, which may have no DC.
 const scoreWithin = 2 * time.Second
 
-// soon is the delay of scores for which nobody should wait: the cluster has the next step of a move to do.
+// scoreDelay postpones a change of score that is not urgent, so that the cluster first takes the next step of a switchover.
 const soon = 100 * time.Millisecond
 
-// stop stops the server. The stop does not fail when the cluster cannot be told to remove the promotion score.
+// stop stops the server. It succeeds even if the promotion score cannot be removed.
 func (o *Operation) stop(ctx context.Context) error {
 	o.seeder.Abandon("the instance was stopped")
 	if err := o.server.Stop(ctx, o.prepareStop(ctx)); err != nil {
@@ -34,8 +34,8 @@ func (o *Operation) stop(ctx context.Context) error {
 	return nil
 }
 
-// prepareStop prepares a stop, and says how long the server then has to end in order. It has no time if a commit may still wait
-// for a replica: it would let that through, and have what the next primary lacks. As after a power cut, the log then has it and the tables have not.
+// prepareStop applies the backlog, and returns the time for a clean shutdown. That is 0, which kills the server, if a
+// commit may be waiting for a replica: a shutdown would complete it, although the next primary lacks it.
 func (o *Operation) prepareStop(ctx context.Context) (grace time.Duration) {
 	if o.server.DiskFull() && o.isDispensable(ctx) {
 		return 0
@@ -60,7 +60,7 @@ func (o *Operation) prepareStop(ctx context.Context) (grace time.Duration) {
 	return time.Until(until)
 }
 
-// isDispensable tells whether the server is known to have no backlog that only it has.
+// isDispensable reports whether the server is known to have no backlog that only it has.
 func (o *Operation) isDispensable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, scoreWithin)
 	defer cancel()

@@ -14,12 +14,10 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// This file checks a planned switch before it begins.
-
 // switchLag is the longest that a planned switch may have to wait for the backlog.
 const switchLag = time.Second
 
-// ObstacleToSwitch says why a planned promotion of this replica would fail, or keep clients waiting.
+// CheckSwitchover returns why a planned promotion of this replica would fail, or keep clients waiting.
 func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
 	notes, kept, err := o.attrs.Notes(ctx)
 	node, last, _ := lineage.Latest(notes)
@@ -55,7 +53,7 @@ func (o *Operation) ObstacleToSwitch(ctx context.Context) (err error) {
 	}
 	target, err := o.peers.PositionAt(ctx, o.peers.Address(node, kept))
 	switch {
-	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err): // a primary that is sick may be the reason for the switch
+	case lineage.Relies(last, o.op.Node, notes) && now.Connected && !session.IsDenied(err): // a failing primary may be the reason for the switch
 		target = now.Received
 	case err != nil:
 		return fmt.Errorf("it cannot log in to the primary: %w", err)

@@ -13,7 +13,7 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file judges what the monitor of a replica has found. It makes no queries.
+// This file turns the facts that a replica's monitor has collected into a score and a result. It does no I/O.
 
 // replicaFacts are the results of a monitor's queries.
 type replicaFacts struct {

@@ -15,16 +15,16 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file samples the replication between monitors.
+// This file samples the replication between monitors, so that a change triggers a monitor at once.
 
-// sample is how replication is at one moment.
+// sample is the state of replication at one moment.
 type sample struct {
 	links
 	session.Commits
 	notes map[string]lineage.Note // nil if they were not read
 }
 
-// links are the part of a sample that stays the same while all is well.
+// steadyState is the part of a sample that stays the same while all is well. It is only ever compared as a whole.
 type links struct {
 	source, mark, events, seeding, threads    string
 	strays                                    uint64
@@ -32,14 +32,14 @@ type links struct {
 	connected, applying, confirming, readOnly bool
 }
 
-// news tells whether something has changed since an earlier sample, or somebody waits for a monitor: clients of a primary for their
-// commits, or the primary for a member that has lost it.
+// needsMonitor reports whether the state has changed since an earlier sample, or only a monitor can unblock somebody:
+// commits are stuck, or a member has lost its connection.
 func (s sample) news(before sample) bool {
 	return s.links != before.links || s.Confirmers != before.Confirmers || s.Unconfirmed != before.Unconfirmed ||
 		s.Stuck(before.Commits) || s.confirming && !s.connected
 }
 
-// joining tells whether a node has a step to take, or to report, on a replica's way to membership.
+// joining reports whether a node has a step to take, or to report, on a replica's way to membership.
 func (s sample) joining(node string, before sample) bool {
 	primary, last, _ := lineage.Latest(s.notes)
 	if primary != node {
@@ -51,10 +51,10 @@ func (s sample) joining(node string, before sample) bool {
 	return s.replicas > 0 && (exposed(s) || exposed(before))
 }
 
-// settling is for how many samples after the last news the notes are read too.
+// samplesWithNotes is for how many samples after the last change the notes are read too.
 const settling = 20
 
-// AwaitNews returns when there is news or ctx is done. A server that does not answer is left to the regular monitor.
+// AwaitChange returns when a monitor is needed or ctx is done. A server that does not answer is left to the regular monitor.
 func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
 	err := retry.Until(ctx, timing.SampleInterval, func(ctx context.Context) (err error) {
 		o.server.Dialect, err = o.server.Identify(ctx, p)
@@ -84,7 +84,7 @@ func (o *Operation) AwaitNews(ctx context.Context, p proc.Process) {
 	}
 }
 
-// sample keeps no connection: a crowded server has only one for the agent.
+// sample takes one sample. It keeps no connection open, because a server at max_connections has only one for the agent.
 func (o *Operation) sample(ctx context.Context) (s sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
 	defer cancel()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Opener has a node's agent answer a request. It returns once the first byte is written.
+// Opener sends a request to a node's agent. It returns the reply as soon as the first byte has been written.
 type Opener func(ctx context.Context, node string, q Request) (io.ReadCloser, error)
 
 // Client sends requests to the agents of other nodes.
@@ -32,14 +32,15 @@ const (
 	TaskCompare  Task = "compare"  // on the primary; answers a Comparison for each replica
 )
 
+// The tasks that one node's agent asks of another's.
 const (
-	TaskOffer    Task = "offer"
-	TaskCopy     Task = "copy"
-	TaskReadable Task = "readable"
-	TaskTables   Task = "tables"
-	TaskChecksum Task = "checksum"
-	TaskVouch    Task = "vouch"
-	TaskVerdict  Task = "verdict"
+	TaskOffer    Task = "offer"    // describe the copy that the primary would send
+	TaskCopy     Task = "copy"     // stream that copy
+	TaskReadable Task = "readable" // report whether Table can be read
+	TaskTables   Task = "tables"   // list the user's tables
+	TaskChecksum Task = "checksum" // compute the checksum of Table
+	TaskVouch    Task = "vouch"    // report whether the replica still has all that it has confirmed
+	TaskVerdict  Task = "verdict"  // store the result of a comparison: the tables in Different
 )
 
 // Request is a task for the instance of a replicated resource on one node.
@@ -50,7 +51,7 @@ type Request struct {
 	Different []string  `json:",omitempty"`
 }
 
-// IsCopy tells whether the answer is a copy of the data, which is too costly to lose to a short stall.
+// IsCopy reports whether the answer is a copy of the data, which is too costly to lose to a short stall.
 func (q Request) IsCopy() bool { return q.Task == TaskCopy }
 
 // Reply writes the result of find as JSON, or nothing if it fails.
@@ -68,7 +69,7 @@ func (c Client) Stream(ctx context.Context, node string, q Request) (io.ReadClos
 	return c.Open(ctx, node, q)
 }
 
-// Ask is for the tasks that take no longer than a look at each table's files.
+// Ask sends a request and decodes its JSON reply. It is for short tasks, and gives up after a minute.
 func Ask[T any](ctx context.Context, c Client, node string, q Request) (answer T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

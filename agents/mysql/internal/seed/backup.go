@@ -16,7 +16,7 @@ import (
 	"systole/agents/process"
 )
 
-// This file runs mariadb-backup on the primary, and keeps a stalled replica from holding up its clients.
+// This file runs mariadb-backup on the primary, and keeps a stalled replica from blocking the primary's clients.
 
 // sendBackup streams the output of mariadb-backup.
 func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
@@ -46,7 +46,7 @@ func (s *Seeder) sendBackup(ctx context.Context, w io.Writer) error {
 	return cmp.Or(unsent, err)
 }
 
-// backupCommand reads no option file, whose [client] and [mariabackup] sections are for the user's own backups.
+// backupCommand returns the command for mariadb-backup. It skips the option files, which are for the user's own backups.
 func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 	set, unasked := s.runningLayout(ctx)
 	foreign, err := s.foreignDirs()
@@ -62,8 +62,8 @@ func (s *Seeder) backupCommand(ctx context.Context) (process.Command, error) {
 	return process.Command{Args: args, Env: env}, cmp.Or(unasked, err)
 }
 
-// guardClients calls hurry when clients wait for the lock of a backup that does not get on. It returns an error if
-// that does not help.
+// guardClients polls for clients that wait for the backup's lock, and then calls hurry. It returns an error if they
+// still wait after some seconds and read, the number of bytes that the backup has written, does not grow.
 func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry func()) error {
 	const blocked = "SELECT COUNT(*) FROM information_schema.processlist " +
 		"WHERE state = 'Waiting for backup lock' AND time >= 1 AND user <> '" + server.AgentUser + "'"
@@ -86,10 +86,10 @@ func (s *Seeder) guardClients(ctx context.Context, read *atomic.Int64, hurry fun
 	return nil
 }
 
-// reserve bounds the memory for a backup's last part, which it writes under its lock.
+// maxReadAhead bounds the memory for a backup's last part, which the backup writes while it holds its lock.
 const reserve = 64 << 20
 
-// forward copies at the writer's pace. Once urgent is closed, it reads ahead by up to the reserve.
+// forward copies at the writer's pace. Once urgent is closed, it buffers up to maxReadAhead, so that the backup can finish.
 func forward(to io.Writer, from io.Reader, urgent <-chan struct{}) error {
 	const piece = 64 << 10
 	queue := make(chan []byte, reserve/piece)

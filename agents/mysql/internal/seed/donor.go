@@ -23,14 +23,14 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file is the primary's side of a seeding.
+// This file is the primary's side of a seeding: it describes and streams a copy of its data to a replica.
 
 // Offer describes the copy that a primary would send.
 type Offer struct {
 	Series string // such as "MariaDB 10.11"
-	Size   int64
-	Login  string // the password of the agent's account in it
-	// Format is nil from release 1.2.
+	Size   int64  // an estimate, in bytes
+	Login  string // the password of the agent's account in the copy
+	// Format is nil if the primary runs release 1.2.
 	Format *Format `json:",omitempty"`
 	// Release has the texts of the releaseFiles, by name.
 	Release map[string]string `json:",omitempty"`
@@ -52,14 +52,14 @@ func (s *Seeder) OfferCopy(ctx context.Context) (o Offer, err error) {
 	if o.Size, err = s.dataSize(set); err != nil || s.Server.Dialect == dialect.MariaDB {
 		return o, err
 	}
-	if cloning.TryLock() { // a daemon that was killed has left its clone behind
+	if cloning.TryLock() { // remove the clone that a killed daemon may have left
 		defer cloning.Unlock()
 		_ = os.RemoveAll(s.cloneDir())
 	}
 	return o, cmp.Or(s.checkEngines(ctx), s.checkTablespaces(ctx), s.needRoom(filepath.Dir(s.cloneDir()), o.Size))
 }
 
-// runningLayout asks the server, because its configuration may have changed since it started.
+// runningLayout returns the running server's settings for its files. The option files may have changed since it started.
 func (s *Seeder) runningLayout(ctx context.Context) (option.Settings, error) {
 	names := []string{
 		pageSize, lowerCase, dataFilePath, dataHome, redoHome, undoHome, ariaHome, "tmpdir", "open-files-limit",
@@ -95,7 +95,8 @@ func (s *Seeder) dataRelease() map[string]string {
 	return texts
 }
 
-// checkTablespaces refuses those that a local clone would write over their originals. It relocates undo logs.
+// checkTablespaces fails for a tablespace outside the data directory, which a local clone would overwrite. Undo logs
+// are exempt, because the clone relocates them.
 func (s *Seeder) checkTablespaces(ctx context.Context) error {
 	c := s.Server.Connect()
 	defer c.Close()
@@ -128,7 +129,7 @@ func (s *Seeder) checkEngines(ctx context.Context) error {
 	return err
 }
 
-// dataSize counts what a copy has: tablespaces and databases, also behind links, but no logs or foreign files.
+// dataSize estimates the size of a copy: tablespaces and databases, also behind links, but no logs or foreign files.
 func (s *Seeder) dataSize(set option.Settings) (total int64, err error) {
 	for _, file := range s.dataFormat(set).System {
 		total += file.Size
@@ -179,7 +180,7 @@ func (s *Seeder) SendCopy(ctx context.Context, w io.Writer) error {
 	return cmp.Or(parts.WriteField("failure", failure), parts.Close())
 }
 
-// meter is a writer that only counts.
+// meter is a writer that discards its input, and calls the function with the number of bytes.
 type meter func(bytes int64)
 
 func (m meter) Write(p []byte) (int, error) {
@@ -187,7 +188,7 @@ func (m meter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// cloning lets one replica at a time use the room for a clone.
+// cloning allows one clone at a time, because all of them use cloneDir.
 var cloning sync.Mutex
 
 // cloneDir is where MySQL writes its copy, which it refuses to do in the data directory.

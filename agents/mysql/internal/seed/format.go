@@ -24,7 +24,7 @@ const (
 // Format is what a server must be set to in order to open some data.
 type Format struct {
 	PageSize int64
-	// LowerCase says that the names of tables are stored in lower case.
+	// LowerCase means that the names of tables are stored in lower case.
 	LowerCase bool
 	// System has the files of the system tablespace. In an offer, their sizes are the real ones.
 	System []SpaceFile
@@ -47,7 +47,7 @@ func formatOf(set option.Settings) Format {
 	}
 }
 
-// misfit is the option for which a server of this format cannot open the data, and the data's value; "" if it can.
+// mismatch returns the option that keeps a server with format f from opening data, and the value that data needs; or "".
 func (f Format) misfit(data Format) (name, value string) {
 	opens := func(own, file SpaceFile) bool {
 		sizeFits := own.Size>>20 == file.Size>>20 || own.Grows && own.Size < file.Size
@@ -96,13 +96,13 @@ func parseSize(text string) int64 {
 	return min(n, most>>shift) << shift
 }
 
-// demand is room that a server takes at its first start on a copy.
+// demand is disk space that a server allocates at its first start on a copy, and the option that sets its size.
 type demand struct {
 	option string
 	bytes  int64
 }
 
-// redoLog has the defaults of MariaDB 10.6 and MySQL 8.4.
+// redoLog returns the space for the redo log. The defaults are those of MariaDB 10.6 and MySQL 8.4.
 func redoLog(set option.Settings, d dialect.Dialect) demand {
 	const fileSize, capacity = "innodb-log-file-size", "innodb-redo-log-capacity"
 	switch size := parseSize(set[fileSize]); {

@@ -14,10 +14,11 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file puts a copy on trial, and ends that trial either way.
+// This file installs a fetched copy in the data directory. The copy is then "on trial": the old files are kept, until
+// Accept makes the change final or Undo reverts it.
 
-// Install runs before each launch, so that no server ever sees half of a copy. It always finishes an interrupted
-// exchange, but begins one only if permit agrees, which it may do only for a complete copy. Accept or Undo must follow.
+// Install swaps the data for the copy, if permit agrees, which it may do only for a complete copy. It always finishes
+// an interrupted swap, so call it before each launch: no server may see half of a copy. Accept or Undo must follow.
 func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error {
 	return s.inWorkspace(func(w workspace) error {
 		if w.isSwapping() {
@@ -37,7 +38,7 @@ func (s *Seeder) Install(set option.Settings, permit func() (bool, error)) error
 	})
 }
 
-// OnTrial tells whether Undo is possible.
+// OnTrial reports whether a copy is installed, at least in part, and Undo is still possible.
 func (s *Seeder) OnTrial() bool {
 	w, err := s.workspace()
 	if err != nil {
@@ -92,7 +93,7 @@ func (s *Seeder) fail(err error) {
 	})
 }
 
-// inWorkspace does nothing where no copy can be.
+// inWorkspace calls work with the open workspace. It does nothing if the data directory is missing or behind an unsafe link.
 func (s *Seeder) inWorkspace(work func(workspace) error) error {
 	w, err := s.workspace()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, nofollow.ErrLink) {

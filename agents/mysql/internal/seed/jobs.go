@@ -37,7 +37,7 @@ type Seeding struct {
 	Error string
 }
 
-// String goes in steps of a tenth, because each new text of a monitor is an event.
+// String describes the progress in steps of 10%, because each new text of a monitor causes a cluster event.
 func (s Seeding) String() string {
 	switch s.Stage {
 	case StageCopying:
@@ -59,10 +59,10 @@ func (s Seeding) String() string {
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }
 
-// IsRunning tells whether a copy is still being fetched or prepared.
+// IsRunning reports whether a copy is still being fetched or prepared.
 func IsRunning(s Seeding) bool { return s.Stage == StageCopying || s.Stage == StagePreparing }
 
-// Jobs are the latest ones, by resource. The zero value is ready, and safe for concurrent use.
+// Jobs has the latest seeding of each resource. The zero value is ready, and safe for concurrent use.
 type Jobs struct {
 	mu   sync.Mutex
 	jobs map[string]*job
@@ -77,9 +77,9 @@ type job struct {
 	cancel context.CancelFunc
 	// ended is closed when the fetch has returned.
 	ended chan struct{}
-	// pause follows a failure. The next job inherits it, and it never exceeds mostPause.
+	// pause is the backoff after a failure. The next job inherits it, and it never exceeds maxPause.
 	pause time.Duration
-	// next is the earliest time for an attempt that nobody has asked for. It counts only in StageFailed.
+	// next is the earliest time for an automatic retry. It counts only in StageFailed.
 	next time.Time
 }
 
@@ -89,7 +89,7 @@ const leastPause, mostPause = 5 * time.Second, time.Hour
 // reporter changes the state of a seeding.
 type reporter func(change func(*Seeding))
 
-// of also tells whether it is time for an attempt that nobody has asked for.
+// latest returns a resource's current seeding. due means that an automatic attempt may begin now.
 func (all *Jobs) of(resource string) (_ Seeding, due bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -158,7 +158,7 @@ func (all *Jobs) update(resource string, change func(*job)) {
 	}
 }
 
-// outcome is the latest seeding, even if it was abandoned.
+// outcome returns the latest seeding, even if it was abandoned.
 func (all *Jobs) outcome(resource string) Seeding {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -197,7 +197,7 @@ func (all *Jobs) AbandonAll() {
 	}
 }
 
-// end does not wait for a disk that hangs.
+// end cancels the job and waits for it, but not for ever, since a disk may hang.
 func (j *job) end() {
 	j.cancel()
 	select {

@@ -14,7 +14,7 @@ import (
 
 // This file finds out where a server's files are, and which of them are data.
 
-// machineOptions name files and directories that no copy brings along.
+// machineOptions name files and directories that belong to the machine, and so are not part of a copy.
 var machineOptions = []string{
 	"tmpdir", "innodb-tmpdir", "slave-load-tmpdir", "replica-load-tmpdir", "secure-file-priv", "plugin-dir", "init-file",
 	"general-log-file", "slow-query-log-file", "log-slow-query-file", "server-audit-file-path", "audit-log-file",
@@ -31,7 +31,7 @@ var logOptions = append([]string{"log-bin", "log-bin-index", "relay-log", "relay
 
 func (s *Seeder) inData(path string) string { return s.Server.Logs().InData(path) }
 
-// outsideFiles belong to the data, but are not in the data directory itself.
+// outsideFiles lists the files that belong to the data, but are not directly in the data directory.
 func (s *Seeder) outsideFiles(set option.Settings) []string {
 	files := s.Server.Logs().Outside(set)
 	for _, p := range s.places(set) {
@@ -46,7 +46,8 @@ func (s *Seeder) outsideFiles(set option.Settings) []string {
 	return files
 }
 
-// keptNames are the entries of the data directory that must stay. None may have tables, there or in a copy.
+// keptNames lists the entries of the data directory that a swap must leave in place. It fails if one of them contains
+// tables, there or in one of the copies.
 func (s *Seeder) keptNames(set option.Settings, copies ...string) ([]string, error) {
 	reasons := map[string]string{}
 	for path, setting := range s.machinePaths(set) {
@@ -101,7 +102,7 @@ func (s *Seeder) machinePaths(set option.Settings) map[string]string {
 	return paths
 }
 
-// entryOf is the entry of the data directory through which a path leads; "" if there is none.
+// entryOf returns the entry of the data directory that contains path, such as "a" for DATADIR/a/b; "" if there is none.
 func (s *Seeder) entryOf(path string) string {
 	for path = filepath.Clean(s.inData(path)); path != filepath.Dir(path); path = filepath.Dir(path) {
 		if disk.Same(filepath.Dir(path), s.Server.DataDir) {
@@ -111,7 +112,7 @@ func (s *Seeder) entryOf(path string) string {
 	return ""
 }
 
-// hasDataFiles tells whether a directory has lasting tables, or MySQL's redo log.
+// hasDataFiles reports whether a directory has lasting tables, or MySQL's redo log.
 func hasDataFiles(dir string) bool {
 	files, _ := os.ReadDir(dir) // it may be missing, or no directory
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
@@ -120,7 +121,7 @@ func hasDataFiles(dir string) bool {
 	})
 }
 
-// foreignDirs are closed to the server and are no databases, such as lost+found. mariadb-backup would fail at them.
+// foreignDirs lists directories such as lost+found, which are no databases and on which mariadb-backup would fail.
 func (s *Seeder) foreignDirs() (names []string, err error) {
 	owner, err := s.Server.Owner()
 	if err != nil {

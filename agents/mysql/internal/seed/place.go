@@ -17,7 +17,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file takes the files of InnoDB and Aria to directories of their own. A copy has them all at its top.
+// This file supports servers that keep files of InnoDB or Aria outside the data directory. A copy has all such files at
+// its top level, so they are moved to the configured directories when it is installed.
 
 const (
 	dataHome = "innodb-data-home-dir"
@@ -26,13 +27,13 @@ const (
 	ariaHome = "aria-log-dir-path"
 )
 
-// mostCarried bounds what goes to other file systems, because that happens within one operation.
+// maxCrossMountBytes bounds what is copied to other file systems, because that must finish within one operation.
 const mostCarried = 1 << 30
 
-// place is where an option puts the files whose names match a pattern.
+// place is a directory that an option names for the files that match pattern, such as the redo log.
 type place struct{ option, dir, pattern string }
 
-// places are those other than the data directory.
+// places returns the configured places, except for those that are the data directory.
 func (s *Seeder) places(set option.Settings) (found []place) {
 	all := []place{
 		{redoHome, set[redoHome], "ib_logfile[0-9]*"},
@@ -58,7 +59,7 @@ func (s *Seeder) spacePath(set option.Settings, file SpaceFile) string {
 	return s.inData(filepath.Join(set[dataHome], file.Name))
 }
 
-// pathsFor says where the matching files of a directory belong.
+// pathsFor returns the paths in p.dir for the files of dir that match p.pattern.
 func (p place) pathsFor(dir string) (paths []string) {
 	names, _ := fs.Glob(os.DirFS(dir), p.pattern) // a server that lacks a file names it
 	for _, name := range names {
@@ -89,7 +90,7 @@ func (s *Seeder) checkPlaces(set option.Settings) error {
 	return nil
 }
 
-// incoming are the paths outside the data directory for the files of a copy, provided that there is room.
+// incoming returns the destinations of the copy's files outside the data directory. It fails if they lack the space.
 func (s *Seeder) incoming(set option.Settings, copyDir string) (all []string, err error) {
 	var carried int64
 	for _, p := range s.places(set) {
@@ -118,7 +119,7 @@ func onOneMount(a, b string) bool {
 	return err == nil && x.Mnt_id == y.Mnt_id && x.Dev_major == y.Dev_major && x.Dev_minor == y.Dev_minor
 }
 
-// inPlace works on one of the plan's incoming paths, but only as the server itself could.
+// inPlace calls work for one of the plan's Incoming paths, and syncs. It fails where the server's user could not write.
 func (x swap) inPlace(path string, work func(dir *os.Root, name string) error) error {
 	dir, err := nofollow.OpenRoot(filepath.Dir(path))
 	if err != nil {
@@ -159,7 +160,7 @@ func (x swap) deliver(dir *os.Root, name string) error {
 	return x.Remove(x.prefix + source)
 }
 
-// carry copies a file to another file system.
+// copyAcross copies a file to another file system, through a temporary name.
 func (x swap) carry(source string, dir *os.Root, name string) error {
 	const unfinished = ".systole-incoming"
 	from, err := nofollow.Open(source)

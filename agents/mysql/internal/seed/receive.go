@@ -87,7 +87,8 @@ func (s *Seeder) acceptOffer(ctx context.Context, from string, set option.Settin
 	return o, s.checkRoom(set, o.Size)
 }
 
-// checkRoom also counts the files that a server creates beside a copy. The old temporary files go at the stop.
+// checkRoom checks the free space for a copy and for the files that a server creates beside it. It counts the space of
+// the old temporary files as free, since the stop removes them.
 func (s *Seeder) checkRoom(set option.Settings, size int64) (err error) {
 	var beside []demand
 	add := func(dir string, d demand) {
@@ -125,7 +126,7 @@ func (s *Seeder) download(ctx context.Context, from, dir string, owner disk.Owne
 // chunk is how much is read or written at once.
 const chunk = 256 << 10
 
-// readCopy reads what SendCopy has written. It succeeds only if the primary has said that the data is complete.
+// readCopy passes the data that SendCopy has written to unpack. It succeeds only if the primary reports it complete.
 func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 	const broken = "the connection to the primary was lost: %w"
 	buffered := bufio.NewReaderSize(stream, chunk)
@@ -136,7 +137,7 @@ func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 		return fmt.Errorf(broken, err)
 	}
 	unpacking := unpack(data)
-	if _, err := io.CopyN(io.Discard, data, chunk); err == nil { // the fault is here, so the rest is of no interest
+	if _, err := io.CopyN(io.Discard, data, chunk); err == nil { // unpack stopped early, so skip the primary's outcome
 		return cmp.Or(unpacking, errors.New("the copy has data behind its end"))
 	}
 	outcome, err := parts.NextRawPart()
@@ -153,7 +154,7 @@ func readCopy(stream io.Reader, unpack func(io.Reader) error) error {
 	return unpacking
 }
 
-// pour copies in chunks, although the reader yields little at a time.
+// copyBuffered is io.Copy with large writes, for a reader that yields little at a time.
 func pour(to io.Writer, from io.Reader) error {
 	buffered := bufio.NewWriterSize(struct{ io.Writer }{to}, chunk) // a file's ReadFrom would bypass the buffer
 	_, err := buffered.ReadFrom(from)
@@ -206,7 +207,7 @@ func extract(root *os.Root, entry *tar.Header, content io.Reader) error {
 	return cmp.Or(pour(f, content), f.Close())
 }
 
-// prepareCopy makes the files fit for a server, and puts them on the disk.
+// prepareCopy makes the fetched files ready for a server, and syncs them.
 func (s *Seeder) prepareCopy(ctx context.Context, dir string, o Offer) error {
 	if s.Server.Dialect == dialect.MariaDB {
 		args := []string{"--defaults-file=" + filepath.Join(dir, "backup-my.cnf"), "--prepare", "--target-dir=" + dir}
@@ -217,8 +218,7 @@ func (s *Seeder) prepareCopy(ctx context.Context, dir string, o Offer) error {
 	if err := errors.Join(s.Server.SaveLogin(dir, o.Login), s.saveRelease(dir, o)); err != nil {
 		return err
 	}
-	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry,
-		err error) error {
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		return cmp.Or(err, disk.Sync(path), ctx.Err())
 	})
 }

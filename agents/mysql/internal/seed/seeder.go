@@ -17,9 +17,8 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file begins and discards the copy of one instance.
-
-// Seeder gives and takes copies for one instance, during one operation or request.
+// Seeder sends copies of the data (on the primary) and fetches and installs them (on a replica). It lasts for one
+// operation or request.
 type Seeder struct {
 	// Node is this node.
 	Node string
@@ -29,12 +28,12 @@ type Seeder struct {
 	Server *server.Server
 	// Jobs outlive the operation. They are nil outside a daemon, where a copy can be installed but not begun.
 	Jobs *Jobs
-	// Daemons reach the donor.
+	// Daemons sends requests to the agent on the primary's node.
 	Daemons rpc.Client
 	Log     *slog.Logger
 }
 
-// Progress returns the latest seeding, and whether it is time for an attempt that nobody has asked for.
+// Progress returns the latest seeding. due means that an automatic attempt may begin now.
 func (s *Seeder) Progress() (_ Seeding, due bool) {
 	if s.Jobs == nil {
 		return Seeding{}, false
@@ -42,10 +41,10 @@ func (s *Seeder) Progress() (_ Seeding, due bool) {
 	return s.Jobs.of(s.Resource)
 }
 
-// Outcome is Progress for a command, which must also learn what has ended a seeding. It needs Jobs.
+// Outcome is like Progress, but also returns why a seeding was abandoned, for a command to show. It needs Jobs.
 func (s *Seeder) Outcome() Seeding { return s.Jobs.outcome(s.Resource) }
 
-// NoteFailure keeps the error of a start for Outcome, since the stop that follows abandons the seeding.
+// RecordFailure keeps the error of a start for Outcome, since the stop that follows abandons the seeding.
 func (s *Seeder) NoteFailure(err error) {
 	s.Jobs.update(s.Resource, func(j *job) {
 		if j.Stage == StageReady || j.Stage == StageInstalled {
@@ -71,7 +70,7 @@ func (s *Seeder) Abandon(why string) {
 	}
 }
 
-// HasCopy tells whether a complete copy waits to be installed.
+// HasCopy reports whether a complete copy waits to be installed.
 func (s *Seeder) HasCopy() bool {
 	w, err := s.workspace()
 	if err != nil {
@@ -81,7 +80,7 @@ func (s *Seeder) HasCopy() bool {
 	return w.has(copyReady)
 }
 
-// Discard is for a promotion, after which this instance has what the copy lacks.
+// Discard cancels and deletes a pending copy. Call it at a promotion, after which the copy would be out of date.
 func (s *Seeder) Discard() error {
 	s.Abandon("the instance was promoted")
 	w, err := s.workspace()
@@ -92,9 +91,8 @@ func (s *Seeder) Discard() error {
 	return cmp.Or(w.retire(), w.sweep())
 }
 
-// RestorePosition tells a server that begins with a copy made by mariadb-backup where that ends. The copy
-// has it in a file, of one name before MariaDB 11 and another since; its tables say where the
-// server it was made of had been as a replica.
+// RestorePosition sets the GTID position of a MariaDB server that has started on a fresh copy. The copy's tables have
+// only the donor's old position as a replica; the right one is in a file, whose name changed in MariaDB 11.
 func (s *Seeder) RestorePosition(ctx context.Context) error {
 	files, err := filepath.Glob(filepath.Join(s.Server.DataDir, "*_binlog_info"))
 	if err != nil || len(files) == 0 || s.Server.Dialect != dialect.MariaDB {

@@ -17,9 +17,10 @@ import (
 	"systole/agents/nofollow"
 )
 
-// This file exchanges the data for a copy, and back. Each step can be repeated after a crash; see DESIGN.md.
+// This file swaps the files in the data directory for those of a copy, and back. The name of the copy's directory is
+// the state (see workspace.go), and each step can be repeated after a crash.
 
-// plan is fixed before the first file moves, because the settings may change before the last one does.
+// plan lists what a swap moves. It is stored before the first file moves, because the settings may change meanwhile.
 type plan struct {
 	// Time names the directories with the old files.
 	Time time.Time
@@ -27,11 +28,12 @@ type plan struct {
 	Kept []string
 	// Outside are the paths of old files that are not in the data directory itself.
 	Outside []string
-	// Incoming are such paths for files of the copy. An old file at one of them is among Outside.
+	// Incoming are the destinations outside the data directory for files of the copy. Old files there are also in Outside.
 	Incoming []string
 }
 
-// keeps tells the machine's files in a data directory from the data. auto.cnf has the id of MySQL's history.
+// keeps reports whether an entry of the data directory belongs to the machine, and so stays. auto.cnf is data: it has
+// MySQL's server UUID.
 func (p plan) keeps(name string) bool {
 	isSetting := slices.Contains([]string{".cnf", ".my", ".pem", ".crt", ".key", ".flag"}, filepath.Ext(name))
 	isFixture := name == "lost+found" || name == option.HiddenDir
@@ -47,7 +49,7 @@ type swap struct {
 	outsideNow func() []string
 }
 
-// advance goes on until the data directory has all of the copy, or all of the old files.
+// advance takes the remaining steps, until the data directory has all of the copy, or all of the old files.
 func (x swap) advance() error {
 	for _, step := range []struct {
 		state string
@@ -63,6 +65,7 @@ func (x swap) advance() error {
 	return nil
 }
 
+// clear moves the old files out of the way.
 func (x swap) clear() error {
 	if err := errors.Join(x.mkdir(oldFiles, x.owner), x.Lchown(x.data, x.owner.UID, x.owner.GID)); err != nil {
 		return err
@@ -76,7 +79,7 @@ func (x swap) clear() error {
 	return x.rename(copyClearing, copyFilling)
 }
 
-// fill leaves the copy's directory empty.
+// fill moves the copy's files into place, and leaves the copy's directory empty.
 func (x swap) fill() error {
 	for _, path := range x.Incoming {
 		if err := x.inPlace(path, x.deliver); err != nil {
@@ -93,6 +96,7 @@ func (x swap) fill() error {
 	return err
 }
 
+// reject moves the copy's files out again, after a failed trial.
 func (x swap) reject() error {
 	for _, path := range x.Incoming {
 		err := x.inPlace(path, (*os.Root).Remove)
@@ -110,6 +114,7 @@ func (x swap) reject() error {
 	return x.rename(copyRejecting, copyRestoring)
 }
 
+// restore moves the old files back, and deletes the copy.
 func (x swap) restore() error {
 	if err := x.moveOutside(x.Outside, disk.OldName(x.Time), "."); err != nil {
 		return err
@@ -129,12 +134,12 @@ func (x swap) restore() error {
 	return errors.Join(x.RemoveAll(x.prefix+planFile), x.RemoveAll(x.prefix+waste))
 }
 
-// onTrial tells whether an exchange has begun, and may still be turned back.
+// onTrial reports whether an exchange has begun, and may still be turned back.
 func (w workspace) onTrial() bool {
 	return w.has(copyClearing) || w.has(copyFilling) && w.has(oldFiles)
 }
 
-// isSwapping tells whether an exchange has any step left.
+// isSwapping reports whether an exchange has any step left.
 func (w workspace) isSwapping() bool {
 	return slices.ContainsFunc([]string{copyClearing, copyFilling, copyRejecting, copyRestoring}, w.has)
 }
@@ -176,7 +181,7 @@ func (x swap) moveFiles(from, to string) error {
 	return errors.Join(disk.Sync(filepath.Join(x.Name(), to)), disk.Sync(filepath.Join(x.Name(), from)))
 }
 
-// moveOutside moves each file between two places that are relative to its own directory.
+// moveOutside moves each of files from one subdirectory of its own directory to another; "." is that directory itself.
 func (x swap) moveOutside(files []string, from, to string) error {
 	for _, file := range files {
 		root, err := nofollow.OpenRoot(filepath.Dir(file))

@@ -17,7 +17,7 @@ import (
 	"systole/agents/process"
 )
 
-// This file has what both sides of a seeding need.
+// This file has the helpers of both the sending and the receiving side: checks, and running MariaDB's backup tools.
 
 const backupTool, streamTool = "mariadb-backup", "mbstream"
 
@@ -36,7 +36,7 @@ func (s *Seeder) copyable(ctx context.Context, set option.Settings) (series stri
 	return fmt.Sprintf("%s %d.%d", dialect.ProductName[d], v[0], v[1]), err
 }
 
-// needRoom allows for the data to grow by a tenth, and for the server's logs.
+// needRoom fails unless dir has free space for size bytes, a tenth more for growth, 32 MiB for logs, and the demands.
 func (s *Seeder) needRoom(dir string, size int64, more ...demand) error {
 	need, parts := size+size/10+32<<20, ""
 	for _, d := range more {
@@ -50,13 +50,13 @@ func (s *Seeder) needRoom(dir string, size int64, more ...demand) error {
 	return nil
 }
 
-// tool is a program below the same prefix as the server.
+// tool returns the path of a program that is installed below the same prefix as the server.
 func (s *Seeder) tool(name string) string {
 	resolved, _ := filepath.EvalSymlinks(s.Server.Program)
 	return filepath.Join(filepath.Dir(filepath.Dir(cmp.Or(resolved, s.Server.Program))), "bin", name)
 }
 
-// runTool runs it as the server's user.
+// runTool runs the named tool as the server's user, and turns a failure into an error.
 func (s *Seeder) runTool(ctx context.Context, name string, c process.Command) error {
 	var err error
 	if c.User, err = s.Server.Credential(); err != nil {
@@ -82,7 +82,7 @@ var (
 	})
 )
 
-// lastWords are a tool's first complaint and its last few, or else its last lines, as one line.
+// summarizeErrors returns a tool's first error line and its last few, or else its last lines, joined into one line.
 func lastWords(output string) string {
 	const most = 4
 	var lines, complaints []string

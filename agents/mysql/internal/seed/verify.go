@@ -46,8 +46,8 @@ func (s *Seeder) Verify(ctx context.Context, primary func(context.Context) (stri
 	return ctx.Err()
 }
 
-// storedTables leaves out the engines that might ask another server. A table that cannot be opened shows an engine
-// that this server lacks, or none.
+// storedTables lists the tables to verify. It leaves out engines that might query another server, but includes tables
+// with an unknown engine or none, which is how a table that cannot be opened appears.
 func storedTables(ctx context.Context, c *session.Session) ([]session.Table, error) {
 	const otherEngines = "SELECT UPPER(engine) FROM information_schema.engines WHERE support IN ('YES', 'DEFAULT') " +
 		"AND UPPER(engine) NOT IN ('INNODB', 'ARIA', 'MYISAM', 'ROCKSDB')"
@@ -60,7 +60,7 @@ func readRow(ctx context.Context, c *session.Session, t session.Table) error {
 	return err
 }
 
-// isBrokenOn needs the primary's word, which release 1.2 cannot give.
+// isBrokenOn reports whether the primary confirms that it cannot read t either. Release 1.2 never confirms that.
 func (s *Seeder) isBrokenOn(ctx context.Context, primary func(context.Context) (string, error), t session.Table) bool {
 	ctx, cancel := context.WithTimeout(ctx, timing.Remaining(ctx)/3)
 	defer cancel()
@@ -73,7 +73,7 @@ func (s *Seeder) isBrokenOn(ctx context.Context, primary func(context.Context) (
 	return err == nil && !readable
 }
 
-// IsReadable is [rpc.TaskReadable].
+// IsReadable reports whether this server can read a table. It answers [rpc.TaskReadable].
 func (s *Seeder) IsReadable(ctx context.Context, t rpc.TableName) (bool, error) {
 	c := s.Server.Connect()
 	defer c.Close()

@@ -28,10 +28,10 @@ const (
 	oldFiles      = "seed-old"
 )
 
-// workspace is where a copy waits until it replaces the data. Its names are relative to the root.
+// workspace is the directory in which a copy waits until it replaces the data.
 type workspace struct {
 	*os.Root
-	data, prefix string
+	data, prefix string // relative to Root: the data directory, and the prefix of the names above
 }
 
 func (s *Seeder) workspace() (workspace, error) {
@@ -72,7 +72,7 @@ func (w workspace) rename(from, to string) error {
 	return disk.Sync(filepath.Dir(w.path(to)))
 }
 
-// retire keeps a complete copy from being installed.
+// retire renames a complete copy to a partial one, so that it is never installed and the next sweep deletes it.
 func (w workspace) retire() error {
 	if !w.has(copyReady) {
 		return nil

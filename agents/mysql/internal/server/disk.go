@@ -12,16 +12,16 @@ import (
 	"systole/resources"
 )
 
-// This file notices a disk that fills. On a full one, the server waits for space in every write but still answers queries, and its errors
-// name only the consequences. A full disk is reported, and is never by itself a reason to restart the server.
+// This file reports a disk that is full or nearly so. On a full disk the server blocks in every write but still answers
+// queries, and its errors do not name the cause. A full disk is never by itself a reason to restart the server.
 
 // leastRoom is the free space, in bytes, below which a file system counts as full.
 const leastRoom = 1 << 20
 
-// DiskFull tells whether there is no room for the data or the binary log.
+// DiskFull reports whether there is no room for the data or the binary log.
 func (s Server) DiskFull() bool { return s.fullDir() != "" }
 
-// fullDir is the data directory or that of the binary log, if its file system is full.
+// fullDir returns the directory of the data or of the binary log if its file system is full, and otherwise "".
 func (s Server) fullDir() string {
 	for _, dir := range s.writtenDirs() {
 		if free, known := disk.Free(dir); known && free < leastRoom {

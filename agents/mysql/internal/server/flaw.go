@@ -11,19 +11,21 @@ import (
 	"systole/agents/nofollow"
 )
 
-// A replica that has had a filter lacks writes that its position says it has, and goes on lacking them when the filter is gone.
-// So it is marked, by a file that lives and goes with its data. A node attribute repeats the mark for the other instances.
+// This file keeps the flaw mark: a file in the data directory which records that a replica's data cannot be trusted.
+// For example, a replica that once had a replication filter lacks writes that its position includes, even after the
+// filter is removed. A node attribute repeats the mark for the other instances.
 
-// The same mark stands for other flaws of the data, so that all releases respect it. Its text then begins with one of these.
+// The mark's text is the filter, or begins with one of these prefixes. All flaws share one file, so that older releases
+// respect them.
 const (
-	FlawStray   = "stray: "
-	FlawDiffers = "differs: "
+	FlawStray   = "stray: "   // a transaction was run on the replica itself
+	FlawDiffers = "differs: " // a comparison found tables that differ from the primary's
 )
 
-// FlawFile exists while the data is marked.
+// FlawFile returns the path of the mark.
 func (s Server) FlawFile() string { return filepath.Join(s.DataDir, "systole-filtered") }
 
-// Flaw is the filter that the data is marked with; "" if it has no mark.
+// Flaw returns the text of the mark, "unknown" if that is empty or unreadable, and "" if there is no mark.
 func (s Server) Flaw() string {
 	text, err := nofollow.ReadFile(s.FlawFile())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -32,7 +34,7 @@ func (s Server) Flaw() string {
 	return cmp.Or(string(text), "unknown")
 }
 
-// AddFlaw notes a filter, if there is one, so that a power cut keeps it. The first one stays.
+// AddFlaw durably marks the data with a filter. It does nothing if filter is "" or there is a mark already.
 func (s Server) AddFlaw(filter string) error {
 	if filter == "" || s.Flaw() != "" {
 		return nil

@@ -22,11 +22,11 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// Which process is the configured server. A server that has its pid file or its socket, but other data, is a stranger: the resource
-// does not run then, and nothing is done to that server. One that has its data is the resource, whoever started it.
+// This file identifies the configured server by its data directory. A process that uses that directory is the resource,
+// whoever started it. A server that has only the same pid file or socket is foreign, and is never touched.
 
-// Process finds the server's process: by the pid file, else by its options or its data. While it
-// recovers from a crash it has no pid file yet, and is not stopped at all.
+// Process finds the server's process by the pid file, or else by its options or its working directory. The second way
+// finds a server in crash recovery, which has no pid file yet but must not count as stopped.
 func (s Server) Process() (proc.Process, bool) {
 	if p, ok := s.named(); ok && s.owns(p) {
 		return p, true
@@ -39,20 +39,20 @@ func (s Server) Process() (proc.Process, bool) {
 	return proc.Process{}, false
 }
 
-// named is the database server in the pid file, whoever's it is.
+// fromPIDFile returns the database server that the pid file names. It may be a foreign one.
 func (s Server) named() (proc.Process, bool) {
 	p, ok := proc.Find(proc.ReadPIDFile(s.PIDFile))
 	return p, ok && s.isServer(p)
 }
 
-// isServer tells a database server from another program that got its pid after a crash.
+// isServer reports whether p is a database server, and not another program that got its pid after a crash.
 func (s Server) isServer(p proc.Process) bool {
 	base := filepath.Base(s.Program)
 	return slices.Contains([]string{base[:min(len(base), 15)], "mariadbd", "mysqld"}, p.Name)
 }
 
-// owns tells whether a server has the data directory, which is the working directory of both kinds, or was started for it and has
-// lost it since. One of which nothing can be found out counts: that it is a stranger would be a guess.
+// usesDataDir reports whether p works in the data directory, or was started for it and has lost it since. If that
+// cannot be found out, it returns true rather than guess that p is foreign.
 func (s Server) owns(p proc.Process) bool {
 	switch {
 	case HasOption(p, "datadir", s.DataDir):
@@ -62,7 +62,7 @@ func (s Server) owns(p proc.Process) bool {
 	case strings.Contains(p.Command, " --datadir="):
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // without CAP_SYS_PTRACE only the server can tell
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // without CAP_SYS_PTRACE, ask the server
 	defer cancel()
 	c := s.Connect()
 	defer c.Close()
@@ -70,10 +70,10 @@ func (s Server) owns(p proc.Process) bool {
 	return err != nil || disk.Same(data, s.DataDir)
 }
 
-// occupies tells whether a server is shown to work in the data directory. The path alone does not show that: under other mounts, as in
-// a container, it leads to other data.
+// provablyInDataDir reports whether p is proven to work in the data directory. The path alone is no proof: under other
+// mounts, as in a container, it leads to other data.
 func (s Server) occupies(p proc.Process) bool {
-	if strings.Contains(p.Command+" ", " --help ") { // it goes there, and opens nothing
+	if strings.Contains(p.Command+" ", " --help ") { // such a process enters the directory, but opens nothing
 		return false
 	}
 	if cwd := inProc(p, "cwd"); disk.Exists(cwd) {
@@ -84,7 +84,7 @@ func (s Server) occupies(p proc.Process) bool {
 	return err == nil && HasOption(p, "datadir", s.DataDir) && bytes.Equal(its, ours)
 }
 
-// checkPaths says so if the server that has the data was started with another pid file or socket.
+// checkPaths fails if p, which uses the data directory, was started with another pid file or socket.
 func (s Server) checkPaths(p proc.Process) error {
 	const text = "%w: process %d is using the data directory %s but not the configured %s %s; stop that process, and disable the unit that starts it"
 	switch {
@@ -96,14 +96,14 @@ func (s Server) checkPaths(p proc.Process) error {
 	return nil
 }
 
-// HasOption tells whether a process was started with --option=value.
+// HasOption reports whether a process was started with --option=value.
 func HasOption(p proc.Process, option, value string) bool {
 	return strings.Contains(p.Command+" ", " --"+option+"="+value+" ")
 }
 
 func inProc(p proc.Process, name string) string { return fmt.Sprintf("/proc/%d/%s", p.PID, name) }
 
-// checkForeignServer says who has the pid file or the socket, while the server does not run.
+// checkForeignServer fails if another program has the pid file or the socket. Call it only while the server is stopped.
 func (s Server) checkForeignServer() error {
 	const remedy = "stop and disable that service (check units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
 	if p, ok := s.named(); ok {
@@ -117,7 +117,7 @@ func (s Server) checkForeignServer() error {
 	return nil
 }
 
-// Listens tells whether a stream socket is open at a path. It makes no connection, for which systemd would start a server.
+// Listens reports whether a stream socket is open at path. It does not connect, which would trigger socket activation.
 func Listens(path string) bool {
 	c, err := net.Dial("unixgram", path)
 	if err == nil {
@@ -126,13 +126,14 @@ func Listens(path string) bool {
 	return errors.Is(err, unix.EPROTOTYPE)
 }
 
-// errOther marks the answer of a server that is not as configured.
+// errWrongServer marks an error about a running server that does not match the configuration.
 var errOther = errors.New("not the configured server")
 
-// defaultConfigs are what a server reads that is given no file.
+// defaultConfigs are the option files that a server reads without --defaults-file.
 var defaultConfigs = []string{"/etc/my.cnf", "/etc/mysql/my.cnf"}
 
-// Identify has the server answer a query through its socket, and proves that it is the process p, with the configured data and file.
+// Identify queries the server through its socket, and returns its dialect. It fails unless the server that answers is
+// the process p, with the configured data directory and option file.
 func (s Server) Identify(ctx context.Context, p proc.Process) (dialect.Dialect, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.AnswerWithin, timing.AskWithin))
 	defer cancel()

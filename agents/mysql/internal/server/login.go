@@ -17,7 +17,7 @@ const (
 	LoginFile = "systole-login"
 )
 
-// AgentAccount has no password if there is no such account yet.
+// AgentAccount returns the agent's own database account. The password is "" if it has not been created yet.
 func (s Server) AgentAccount() session.Account {
 	password, _ := nofollow.ReadFile(filepath.Join(s.DataDir, LoginFile))
 	return session.Account{User: AgentUser, Password: string(password)}

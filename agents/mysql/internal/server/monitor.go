@@ -12,13 +12,13 @@ import (
 	"systole/resources"
 )
 
-// This file applies the rule of package silence to a database server.
+// This file monitors the server. Package silence decides whether one that does not answer is busy or hung.
 
-// leastRound outlasts the usual pause of a snapshot or a checkpoint.
+// minSilenceLimit is longer than the usual pause for a snapshot or a checkpoint.
 const leastRound = 15 * time.Second
 
-// round is how long a server may be silent without progress. A single server gets nearly all of the monitor's time, because its
-// clients would have to wait for a crash recovery. A replicated one has a successor ready.
+// silenceLimit returns how long a server may neither answer nor make progress. A single server gets nearly the whole
+// timeout, because a restart means crash recovery. A replicated one gets less, because a replica can take over.
 func round(ctx context.Context, op resources.Op) time.Duration {
 	if Promotable(op) {
 		return max(leastRound, op.Timeout/3)
@@ -26,9 +26,9 @@ func round(ctx context.Context, op resources.Op) time.Duration {
 	return max(silence.Most(ctx), timing.Remaining(ctx)-timing.AskWithin)
 }
 
-// Monitor is the part of a monitor that single and replicated servers share.
+// Monitor checks that the server answers and, from check level 10 on, that it can read TestTable. It returns the dialect.
 func (s Server) Monitor(ctx context.Context, op resources.Op) (d dialect.Dialect, err error) {
-	if op.Action == resources.ActionNotify { // a move waits for it, and a monitor follows
+	if op.Action == resources.ActionNotify { // be quick: a switchover waits for this, and a monitor follows
 		return s.Ping(ctx)
 	}
 	s.AnswerWithin = timing.Remaining(ctx)
@@ -42,7 +42,7 @@ func (s Server) Monitor(ctx context.Context, op resources.Op) (d dialect.Dialect
 	return d, s.Diagnosis.Page(ctx, round(ctx, op), func(ctx context.Context) error { return excused(s.readTable(ctx)) })
 }
 
-// recovered tells whether a server that was found hung answers again, and so deserves a clean shutdown.
+// recovered reports whether a server that was found hung answers again, and so deserves a clean shutdown.
 func (s Server) recovered(ctx context.Context) bool {
 	_, err := s.Ping(ctx)
 	return err == nil
@@ -61,7 +61,7 @@ func (s Server) readTable(ctx context.Context) error {
 	return nil
 }
 
-// excused marks the answers with which a server says that it is busy.
+// markBusy wraps the errors that mean "too many connections" or "locked", so that they do not count as failures.
 func excused(err error) error {
 	switch {
 	case session.IsCrowded(err):

@@ -34,7 +34,7 @@ import (
 
 // This file starts and stops the server's process.
 
-// Environment is that of the server and its tools.
+// Environment is the environment of the server and its tools.
 var Environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
 // Start starts the server, or adopts the running one, and waits until it answers.
@@ -62,7 +62,7 @@ func (s Server) Start(ctx context.Context) error {
 		if p, running = proc.Find(pid); !running {
 			return s.ExitError(from)
 		}
-		defer func(pid int) { // what was started and does not answer in time is not left behind
+		defer func(pid int) { // do not leave behind a server that did not answer in time
 			if ctx.Err() != nil {
 				s.Terminate(context.WithoutCancel(ctx), pid, 0)
 			}
@@ -80,12 +80,12 @@ func (s Server) arguments() []string {
 		"--pid-file="+s.PIDFile, "--socket="+s.Socket)
 	args = slices.Concat(args, s.CloneArgs, s.Args)
 	if s.CloneArgs != nil {
-		args = append(args, "--event-scheduler=OFF") // until those of a former primary are parked
+		args = append(args, "--event-scheduler=OFF") // until the events of a former primary are disabled
 	}
 	return args
 }
 
-// makeReady does all that comes before a launch. It can be repeated.
+// makeReady prepares the files and directories for a launch. It is idempotent.
 func (s Server) makeReady(ctx context.Context) error {
 	if err := s.checkForeignServer(); err != nil {
 		return ocferr.With(resources.ErrInstalled, err)
@@ -97,7 +97,7 @@ func (s Server) makeReady(ctx context.Context) error {
 	return s.removePIDFiles()
 }
 
-// prepare makes what the server does not make itself.
+// prepare creates the directories for the log, pid file and socket, and a new database if that is needed and allowed.
 func (s Server) prepare(ctx context.Context) error {
 	if _, err := os.Stat(s.DataDir); s.Create && errors.Is(err, fs.ErrNotExist) { // never made here: an unmounted disk would get an empty database
 		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory %s does not exist: mount its file system or, for a new database, run: install -d -o %s -g %s %[1]s",
@@ -125,7 +125,7 @@ func (s Server) prepare(ctx context.Context) error {
 	return s.Install(ctx, owner)
 }
 
-// await waits until the server answers, as long as it lives and ctx allows.
+// await waits until the server answers. It fails if the process exits or ctx is done.
 func (s Server) await(ctx context.Context, p proc.Process, from Output) error {
 	h, err := proc.Open(p.PID)
 	if err != nil {
@@ -158,7 +158,8 @@ func (s Server) await(ctx context.Context, p proc.Process, from Output) error {
 	return err
 }
 
-// detachable returns a context that also ends when s.detach says so. The caller must call detached, which tells whether it has.
+// detachable returns a context that also ends when s.Detach returns true. The caller must call detached, which reports
+// whether that has happened.
 func (s Server) detachable(ctx context.Context) (_ context.Context, detached func() bool) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var waiting sync.WaitGroup
@@ -174,13 +175,13 @@ func (s Server) detachable(ctx context.Context) (_ context.Context, detached fun
 	}
 }
 
-// Output is where the messages of a starting server are.
+// Output locates the messages of a starting server.
 type Output struct {
-	Logged int64               // the size of the log before
+	Logged int64               // the size of the error log before the launch
 	said   *process.Transcript // what it prints before it has opened the log; nil if it was found running
 }
 
-// ExitError explains a server that ended by itself.
+// ExitError returns the error for a server that has exited by itself, with the cause from its output.
 func (s Server) ExitError(from Output) error {
 	logged := tail(s.ErrorLog, from.Logged)
 	if len(logged) == 0 && from.said != nil && from.said.Text() != "" {
@@ -205,7 +206,7 @@ func tail(path string, from int64) []byte {
 	return b
 }
 
-// LastError is the first line with an error: what follows are consequences.
+// LastError returns the first error line of a log, since later ones are consequences; without one, the last line.
 func LastError(log []byte) string {
 	last := "it printed no message"
 	for line := range bytes.Lines(log) {
@@ -218,11 +219,11 @@ func LastError(log []byte) string {
 	return last
 }
 
-// TableName is what test_table may be.
+// TableName matches the valid values of test_table.
 var TableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 
-// absent is the error of a server that does not run. It names a crash, because the demotion that begins the recovery fails
-// with this error too, and replaces the monitor's failure in the status.
+// notRunningError returns the error for a server that does not run. It mentions a crash, because the demotion that
+// begins the recovery fails with this error too, and replaces the monitor's failure in the status.
 func (s Server) absent() error {
 	why := fmt.Errorf("the server is not running: the pid file %s does not identify a running server process", s.PIDFile)
 	if disk.Exists(s.PIDFile) { // a clean shutdown and a stop both remove it
@@ -262,7 +263,7 @@ func (s Server) Stop(ctx context.Context, grace time.Duration) error {
 	return errors.Join(process.ScopeOf(ctx).End(ctx), s.removePIDFiles())
 }
 
-// removePIDFiles removes the files that name a server which has ended; the second is MySQL's. Those of another server stay.
+// removePIDFiles removes the pid file and MySQL's socket lock file, unless they name a running server.
 func (s Server) removePIDFiles() error {
 	for _, file := range []string{s.PIDFile, s.Socket + ".lock"} {
 		if p, ok := proc.Find(proc.ReadPIDFile(file)); ok && s.isServer(p) {
@@ -295,23 +296,23 @@ func (s Server) Terminate(ctx context.Context, pid int, grace time.Duration) err
 	return nil
 }
 
-// IsRunning tells whether the server runs; its program may be gone, as in an upgrade.
+// IsRunning reports whether the server runs; its program may be gone, as in an upgrade.
 func (s Server) IsRunning() bool {
 	_, running := s.Process()
 	return running
 }
 
-// removeStaleSocket is for a directory such as /tmp, where the server may not remove what a killed relay has left.
+// removeStaleSocket removes a socket that a killed relay has left. In a directory such as /tmp, the server could not.
 func (s Server) removeStaleSocket() {
 	if info, err := os.Lstat(s.Socket); err == nil && info.Mode().Type() == fs.ModeSocket && !Listens(s.Socket) {
 		_ = nofollow.Remove(s.Socket) // the server reports it
 	}
 }
 
-// ErrDetached says that the server was left starting.
+// ErrDetached means that Start has stopped waiting for a server that is still starting.
 var ErrDetached = errors.New("the server is still starting")
 
-// WhileAlive is a context that also ends with a process.
+// WhileAlive returns a context that also ends when the process h exits. The caller must call release.
 func WhileAlive(ctx context.Context, h *proc.Handle) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})

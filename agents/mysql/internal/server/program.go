@@ -18,12 +18,12 @@ import (
 	"systole/resources"
 )
 
-// What is done with the server's program while no server runs: it is found, it is asked, and it creates a database.
+// This file runs the server's binary as a tool: to read its version and options, and to create a new database.
 
-// Programs are where distributions have the server.
+// Programs are the paths at which distributions install the server.
 var Programs = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
 
-// Program is the server itself, also where its watching script is named.
+// Program returns the path of the server's binary for the parameter "binary", which may be empty or name mysqld_safe.
 func Program(configured string) (string, error) {
 	candidates := Programs
 	switch dir := filepath.Dir(configured); filepath.Base(configured) {
@@ -40,7 +40,7 @@ func Program(configured string) (string, error) {
 	return candidates[i], nil
 }
 
-// Configuration is the option that names the configuration file. It must be the first.
+// Configuration returns the --defaults-file option, if that file exists. It must come first on the command line.
 func (s Server) Configuration() []string {
 	if !disk.Exists(s.Config) {
 		return nil
@@ -61,7 +61,7 @@ func run(ctx context.Context, c process.Command) (string, error) {
 	return string(exit.Stdout), nil
 }
 
-// Version asks the program, so it also works while no server runs.
+// Version runs the binary with --version, so it also works while no server runs.
 func (s Server) Version(ctx context.Context) (dialect.Dialect, dialect.Version, error) {
 	text, err := run(ctx, process.Command{Path: s.Program, Args: []string{"--no-defaults", "--version"}})
 	if err != nil {
@@ -74,13 +74,13 @@ func (s Server) Version(ctx context.Context) (dialect.Dialect, dialect.Version, 
 	return d, v, nil
 }
 
-// LearnDialect is for an operation that has no server to ask.
+// LearnDialect sets s.Dialect from the binary, for an operation that has no running server to ask.
 func (s *Server) LearnDialect(ctx context.Context) (err error) {
 	s.Dialect, _, err = s.Version(ctx)
 	return err
 }
 
-// Settings are those that a server would begin with.
+// Settings returns the settings with which the server would start now, from its option files and arguments.
 func (s Server) Settings(ctx context.Context) (option.Settings, error) {
 	_, defaults, err := s.StartAs(ctx)
 	if err != nil {
@@ -97,7 +97,7 @@ func (s Server) Settings(ctx context.Context) (option.Settings, error) {
 	return set, nil
 }
 
-// CheckDataDir warns of a data directory in the configuration file that the default of the parameter outweighs.
+// CheckDataDir fails if the parameter datadir is unset, and its default overrides another directory in the option file.
 func (s Server) CheckDataDir(ctx context.Context, op resources.Op) error {
 	if op.Params["datadir"] != "" {
 		return nil
@@ -109,7 +109,7 @@ func (s Server) CheckDataDir(ctx context.Context, op resources.Op) error {
 	return nil
 }
 
-// CheckSocket warns of a socket in the configuration file that the default of the parameter outweighs.
+// CheckSocket fails if the parameter socket is unset, and its default overrides another socket in the option file.
 func (s Server) CheckSocket(ctx context.Context, op resources.Op) error {
 	if op.Params["socket"] != "" {
 		return nil
@@ -182,8 +182,8 @@ func (s Server) isEmptyDir(name string) bool {
 	return err == nil && len(entries) == 0
 }
 
-// scriptOptions are the options for MariaDB's installer, and the text of a file that they name. That script splits its arguments
-// at blanks and expands patterns, so options with either go by the file.
+// scriptOptions returns the arguments for MariaDB's install script, and the text to write to the option file that they
+// name. The script splits its arguments at blanks and expands globs, so values with either go into that file.
 func (s Server) scriptOptions(file string) (args []string, text string) {
 	args, text = []string{"--defaults-extra-file=" + file}, "[mysqld]\n"
 	if disk.Exists(s.Config) {
@@ -199,7 +199,7 @@ func (s Server) scriptOptions(file string) (args []string, text string) {
 	return args, text
 }
 
-// entries are the names in the data directory that are not the file system's own.
+// entries lists the data directory, except for lost+found and the agent's hidden directory.
 func (s Server) entries() (names []string, err error) {
 	entries, err := os.ReadDir(s.DataDir)
 	if err != nil {
@@ -213,7 +213,7 @@ func (s Server) entries() (names []string, err error) {
 	return names, nil
 }
 
-// installer is the program that creates a database for this server, and its options. MySQL is its own; MariaDB has a script below the same prefix.
+// installer returns the command that creates a database: MySQL's server itself, or MariaDB's script below the same prefix.
 func (s Server) installer(ctx context.Context) (path string, args []string, err error) {
 	d, _, err := s.Version(ctx)
 	if err != nil || d == dialect.MySQL {

@@ -22,7 +22,8 @@ func (s Server) usersSettings(ctx context.Context) (option.Settings, error) {
 	return s.Settings(ctx)
 }
 
-// SettleLog gives a server that is about to be launched its log, and returns the settings that it then has.
+// SettleLog chooses and records the binary log for the next launch, adds it to s.CloneArgs, and returns the resulting
+// settings. joined means that this node has been an instance of the clone before.
 func (s *Server) SettleLog(ctx context.Context, joined bool, log *slog.Logger) (option.Settings, error) {
 	users, err := s.usersSettings(ctx)
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *Server) SettleLog(ctx context.Context, joined bool, log *slog.Logger) (
 	return s.Settings(ctx)
 }
 
-// hasPlugins asks the program for the options that it has with them.
+// checkPlugins fails if the binary cannot load the plugins for semi-synchronous replication.
 func (s Server) hasPlugins(ctx context.Context, set option.Settings) error {
 	for _, p := range dialect.Traits[s.Dialect].Plugins {
 		args := []string{"--no-defaults", "--plugin-load-add=" + p.File, "--verbose", "--help"}
@@ -68,8 +69,9 @@ func (s Server) hasPlugins(ctx context.Context, set option.Settings) error {
 	return nil
 }
 
-// ConfigureReplication finds out the dialect and the settings of an instance, and refuses one that could not keep the promise. Programs and files
-// differ from node to node, so that is never ErrConfigured, which would stop the other instances too.
+// ConfigureReplication sets s.Dialect and s.CloneArgs, and returns the resulting settings. It fails if the version,
+// plugins or settings could lose acknowledged writes. These differ between nodes, so the error is never ErrConfigured,
+// which would stop the other instances too.
 func (s *Server) ConfigureReplication(ctx context.Context, node string) (option.Settings, error) {
 	d, v, err := s.Version(ctx)
 	if err != nil {

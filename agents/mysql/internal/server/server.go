@@ -15,8 +15,6 @@ import (
 	"systole/resources"
 )
 
-// This file describes a server as it is configured.
-
 // Server is one database server as configured. Each operation has a value of its own, which it completes as it learns
 // more. It holds no process and no connection.
 type Server struct {
@@ -30,27 +28,27 @@ type Server struct {
 	ErrorLog, PIDFile, Socket string
 	// The system user that runs the server, and the group of its directories.
 	User, Group string
-	// Args are the user's own options. They come last, and so outweigh the agent's.
+	// Args are the user's own options. They come last, and so override the agent's.
 	Args []string
 	// CloneArgs are the options for replication. They are nil until ConfigureReplication, and for a single server.
 	CloneArgs []string
 	// Dialect is valid only after the program or the running server has been asked. Until then it reads as MariaDB.
 	Dialect dialect.Dialect
-	// Replicated says that this is an instance of a promotable clone.
+	// Replicated means that this is an instance of a promotable clone.
 	Replicated bool
 	// Create allows a new database in an empty data directory.
 	Create bool
 	// Account is test_user. A replicated server is first tried with the agent's own account.
 	Account session.Account
-	// LoginOptional says that no account is configured, and none is needed: a refusal is an answer too.
+	// LoginOptional means that no account is configured, so a refused login is enough to show that the server is alive.
 	LoginOptional bool
 	// TestTable is read by a deep monitor. It must match TableName, since it goes into a statement unquoted.
 	TestTable string
 	// Accepted are the tables and settings that may lose writes without a warning.
 	Accepted option.Accepted
-	// Diagnosis tells a busy server from a hung one, and remembers that between operations.
+	// Diagnosis distinguishes a busy server from a hung one, and remembers the result between operations.
 	Diagnosis silence.Server
-	// AnswerWithin bounds a login; 0 means timing.AskWithin.
+	// AnswerWithin is the timeout of a login; 0 means timing.QueryTimeout.
 	AnswerWithin time.Duration
 	// Detach runs beside the wait for a starting server, and ends that wait by returning true. It may be nil.
 	Detach func(context.Context) bool
@@ -61,13 +59,13 @@ func (s Server) Logs() binlog.Store {
 	return binlog.Store{DataDir: s.DataDir, Dialect: s.Dialect, Args: s.Args, Owner: s.Owner}
 }
 
-// Promotable tells whether the instance is of a promotable clone.
+// Promotable reports whether op is for an instance of a promotable clone.
 func Promotable(op resources.Op) bool {
 	n, _ := strconv.Atoi(cmp.Or(op.Meta["promoted_max"], op.Meta["master_max"]))
 	return n > 0
 }
 
-// TakePaths takes the paths that the user's own options give the server, since those outweigh the agent's.
+// TakePaths updates the paths in s from s.Args, whose options override the agent's.
 func (s *Server) TakePaths() {
 	s.Args = option.JoinValues(s.Args)
 	set := option.Settings{}
@@ -85,7 +83,7 @@ func (s *Server) TakePaths() {
 	}
 }
 
-// Connect is a session at this node's server, by its socket.
+// Connect opens a session to the local server, through its socket.
 func (s Server) Connect() *session.Session {
 	return session.Open(s.Dialect, "unix", s.Socket, session.TLS{}, s.logins()...)
 }

@@ -10,9 +10,8 @@ import (
 	"systole/agents/mysql/internal/session"
 )
 
-// This file tells whether a server has data of the user's.
-
-// SchemaDirectories change whenever a table is created, converted or dropped, and not when rows are written.
+// SchemaDirectories lists the directories of the databases. They change when a table is created, converted or dropped,
+// but not when rows are written.
 func (s Server) SchemaDirectories() (dirs []string) {
 	entries, _ := os.ReadDir(s.DataDir)
 	for _, e := range entries {
@@ -23,7 +22,7 @@ func (s Server) SchemaDirectories() (dirs []string) {
 	return dirs
 }
 
-// HasTableFiles looks into the data directory, so it also works while the server is stopped.
+// HasTableFiles reports whether the data directory has files of user tables. It also works while the server is stopped.
 func (s Server) HasTableFiles() bool {
 	return slices.ContainsFunc(s.SchemaDirectories(), func(dir string) bool {
 		if slices.Contains(session.BuiltInSchemas, filepath.Base(dir)) {
@@ -36,7 +35,7 @@ func (s Server) HasTableFiles() bool {
 	})
 }
 
-// HasTables also asks the server, because a table in one of MySQL's shared tablespaces has no file.
+// HasTables is like HasTableFiles, but also asks the server, because a table in a shared tablespace of MySQL has no file.
 func (s Server) HasTables(ctx context.Context, c *session.Session) (bool, error) {
 	if s.HasTableFiles() {
 		return true, nil

@@ -80,7 +80,8 @@ func (s Server) StartAs(ctx context.Context) (_ *syscall.Credential, defaults []
 	if !files.changeable && s.needsRoot(ofRoot) {
 		return nil, ofRoot, rootErr
 	}
-	// The server skips an included file that it cannot read, without a word. A confined one may read more as its own user.
+	// The server silently skips an included file that it cannot read. Under a security profile it may read more as its
+	// own user.
 	ofOwn, err := read(own)
 	missesOptions := err != nil || !isSubsequence(ofRoot, ofOwn)
 	if missesOptions && (files.closed || !files.changeable) {
@@ -94,7 +95,7 @@ type optionFiles struct {
 	user       disk.Owner
 	seen       []string
 	changeable bool // the user can change or replace one
-	closed     bool // it cannot read one that only root has chosen
+	closed     bool // the user cannot read a file that only root can have named
 }
 
 // add adds a file or a directory, with all that it includes. It does not read what the user can change.
@@ -116,7 +117,7 @@ func (f *optionFiles) add(path string) {
 	}
 }
 
-// needsRoot tells whether an option asks for something that the server does before it gives up root.
+// needsRoot reports whether an option asks for something that the server does before it gives up root.
 func (s Server) needsRoot(defaults []string) bool {
 	set := option.Settings{}
 	set.AddArgs(slices.Concat(defaults, s.Args))
@@ -128,7 +129,7 @@ func (s Server) needsRoot(defaults []string) bool {
 	return namesOtherUser || wanted > files.Max || option.Normalize(set["memlock"]) == "ON" || set["chroot"] != ""
 }
 
-// isSubsequence tells whether whole has all elements of part, in their order.
+// isSubsequence reports whether whole has all elements of part, in their order.
 func isSubsequence(part, whole []string) bool {
 	for _, element := range whole {
 		if len(part) > 0 && part[0] == element {

@@ -12,9 +12,9 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file asks a server what it holds.
+// This file queries a server's replication position and its history of promotions.
 
-// ServerIDs are those that this node's server may have had before a term.
+// ServerIDs returns the server's present id, and the ids that this node's server may have had before a term.
 func (c *Session) ServerIDs(ctx context.Context, node string, term uint64) ([]string, error) {
 	now, err := c.Value(ctx, "SELECT @@global.server_id")
 	ids := []string{now}
@@ -24,14 +24,13 @@ func (c *Session) ServerIDs(ctx context.Context, node string, term uint64) ([]st
 	return ids, err
 }
 
-// The agent's own database. The term table is replicated with everything else,
-// so holding a row is holding the history up to it.
+// The agent's own tables. They are replicated, so a server that has a row also has everything written before it.
 const (
-	TermTable = "systole.term"
-	BeatTable = "systole.beat"
+	TermTable = "systole.term" // one row for each promotion
+	BeatTable = "systole.beat" // the target of TestWrite
 )
 
-// Instance asks a server what it holds.
+// Instance returns the server's position, promotions and read-only state. node is copied into the result.
 func (c *Session) Instance(ctx context.Context, node string) (lineage.Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, timing.AskWithin)
 	defer cancel()
@@ -79,7 +78,7 @@ func (c *Session) history(ctx context.Context) (out []lineage.Promotion, err err
 	return out, nil
 }
 
-// Logged is how far the server's log reaches.
+// Logged returns the position of the binary log, which includes the commits that are under way.
 func (c *Session) Logged(ctx context.Context) (all gtid.Position, err error) {
 	for _, query := range dialect.AskLogged[c.Dialect] {
 		text, err := c.Value(ctx, query)
@@ -104,7 +103,7 @@ func (c *Session) AwaitPosition(ctx context.Context, p gtid.Position, d time.Dur
 	return late == "0", err
 }
 
-// Fetched is how far MariaDB has come as a replica.
+// Fetched returns MariaDB's gtid_slave_pos: how far it has come as a replica.
 func (c *Session) Fetched(ctx context.Context) (gtid.Position, error) {
 	text, err := c.Value(ctx, "SELECT @@global.gtid_slave_pos")
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"systole/agents/mysql/internal/timing"
 )
 
-// This file closes a server to writers.
+// This file makes a server read-only and disconnects its clients. A "sealed" server refuses even administrators' writes.
 
-// WhileAdmitted lets the agent write on a server that refuses administrators, and seals it again.
+// WhileAdmitted calls write. On a sealed server, it admits administrators first, and seals the server again afterwards.
 func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
 	sealed, err := c.Value(ctx, dialect.AskSealed[c.Dialect])
 	if err != nil {
@@ -32,8 +32,7 @@ func (c *Session) WhileAdmitted(ctx context.Context, write func() error) error {
 	return errors.Join(err, c.RefuseWrites(ctx))
 }
 
-// LockWait is how long, in seconds, writers may hold locks before their
-// connections are ended.
+// LockWait is how long, in seconds, writers may hold locks before their connections are killed.
 const LockWait = 2
 
 // LimitLockWait makes the session's statements give up after [LockWait].
@@ -68,8 +67,8 @@ func (c *Session) Kill(ctx context.Context, condition string) error {
 	return err
 }
 
-// EndClients ends the connections of all clients there are, and waits until what they had under way
-// is done or undone; a long transaction may go on being undone, and nothing of it stays.
+// EndClients kills the connections of all present clients, and waits up to LockWait for them to end. A long transaction
+// may still be rolling back afterwards.
 func (c *Session) EndClients(ctx context.Context) error {
 	var ended map[string]bool
 	for until := time.Now().Add(LockWait * time.Second); ; {

@@ -23,8 +23,8 @@ func (c *Session) StopFetching(ctx context.Context) error {
 	return c.Kill(ctx, "command = 'Slave_IO'")
 }
 
-// StopApplying is for a backlog that is applied or given up. MySQL would wait a minute for the rest of a transaction
-// of which its source has sent a part; killed, its threads roll that back.
+// StopApplying stops the SQL thread; the backlog must be applied or given up. MySQL would wait a minute for the rest of
+// a partly received transaction, so after a second its threads are killed, which rolls that back.
 func (c *Session) StopApplying(ctx context.Context) error {
 	stop := dialect.StopReplica[c.Dialect] + " SQL_THREAD"
 	if c.Dialect == dialect.MySQL {
@@ -46,29 +46,29 @@ func Seconds(lag string) (int, bool) {
 	return n, err == nil
 }
 
-// Replication is what a server says of itself as a replica.
+// Replication is a server's state as a replica, from SHOW REPLICA STATUS.
 type Replication struct {
-	// Configured says that it has a source. Otherwise all other fields are zero.
+	// Configured means that it has a source. Otherwise all other fields are zero.
 	Configured bool
 	// Source is host:port.
 	Source string
-	// Fetching says that it is connected, or trying to connect.
+	// Fetching means that it is connected, or trying to connect.
 	Fetching bool
 	// Connected implies Fetching. It stays true for some seconds after the source has died.
 	Connected bool
-	// Applying says that the thread which applies transactions runs.
+	// Applying means that the thread which applies transactions runs.
 	Applying bool
 	// Received is how far it has fetched. That counts only while Keeps is true.
 	Received gtid.Position
-	// Keeps says that it still has its backlog. Otherwise it will throw that away.
+	// Keeps means that it still has its backlog: what it has received but not applied. Otherwise that will be discarded.
 	Keeps bool
 	// Lag is in seconds; "" if it is not known.
 	Lag string
 	// FetchError is the last error of the connection; "" if there is none.
 	FetchError string
-	// Refused says that the source does not have what it asks for next.
+	// Refused means that the source does not have what it asks for next.
 	Refused bool
-	// Denied says that the source refuses the password that it was given.
+	// Denied means that the source refuses the password that it was given.
 	Denied bool
 	// ApplyError may quote a statement with a password, so it must be shortened before it is shown.
 	ApplyError string
@@ -125,12 +125,12 @@ func (c *Session) Variables(ctx context.Context) (option.Settings, error) {
 // Commits are a primary's counters of semi-synchronous replication.
 type Commits struct {
 	Confirmers  int // connections that confirm, also dead ones
-	Waiting     int // now
-	confirmed   int // so far
-	Unconfirmed int // so far, that returned without a confirmation
+	Waiting     int // commits that wait for a confirmation now
+	confirmed   int // commits confirmed so far
+	Unconfirmed int // commits so far that returned without a confirmation
 }
 
-// Stuck tells whether commits wait, and none was confirmed since an earlier look at which some did.
+// Stuck reports whether commits were waiting in both samples, and none was confirmed in between.
 func (c Commits) Stuck(before Commits) bool {
 	return c.Waiting > 0 && before.Waiting > 0 && c.confirmed == before.confirmed
 }
@@ -146,8 +146,7 @@ func (c *Session) Commits(ctx context.Context) (Commits, error) {
 	return Commits{n["clients"], n["wait_sessions"], n["yes_tx"], n["no_tx"]}, err
 }
 
-// TestWrite writes something: when the commit returns, a replica has everything
-// written before.
+// TestWrite commits a dummy row. If commits wait for a confirmation, success proves that a replica has all earlier writes.
 func (c *Session) TestWrite(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timing.ProbeWithin)
 	defer cancel()

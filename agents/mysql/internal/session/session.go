@@ -24,12 +24,12 @@ import (
 
 // This file connects to a server, runs statements, and classifies their errors.
 
-// Session asks one server. Every question is bounded by its context.
+// Session is a connection to one server. Every query is bounded by its context.
 type Session struct {
 	DB       *sql.DB // has at most one connection; nil if openErr is set
 	where    string  // the address, for messages
 	Dialect  dialect.Dialect
-	openErr  error        // every question returns it
+	openErr  error        // every query returns it
 	Listener atomic.Int32 // the process behind a local socket, once it is connected
 }
 
@@ -40,7 +40,7 @@ func (c *Session) Close() {
 	}
 }
 
-// TLS are how instances trust each other.
+// TLS is the TLS configuration for connections between instances. CA, Cert and Key are paths.
 type TLS struct {
 	Require       bool
 	CA, Cert, Key string
@@ -135,7 +135,7 @@ func verb(statement string) string {
 	return strings.Join(words[:min(3, len(words))], " ")
 }
 
-// Value is the only field of the only row.
+// Value runs a query, and returns the only field of its first row.
 func (c *Session) Value(ctx context.Context, query string, args ...any) (string, error) {
 	if c.openErr != nil {
 		return "", c.openErr
@@ -147,13 +147,13 @@ func (c *Session) Value(ctx context.Context, query string, args ...any) (string,
 	return s.String, nil
 }
 
-// Rows are an answer's fields by name.
+// Rows runs a query, and returns each row as a map from column name to value.
 func (c *Session) Rows(ctx context.Context, query string) (all []map[string]string, err error) {
 	err = c.EachRow(ctx, query, func(row map[string]string) { all = append(all, row) })
 	return all, err
 }
 
-// EachRow is for an answer that may be too long to keep.
+// EachRow is like Rows, but passes the rows to take one by one, for a result that may be too large for memory.
 func (c *Session) EachRow(ctx context.Context, query string, take func(map[string]string)) error {
 	if c.openErr != nil {
 		return c.openErr
@@ -190,39 +190,40 @@ func Quote(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`).Replace(s) + "'"
 }
 
-// HasCode tells whether an error is the server's, with one of the numbers.
+// HasCode reports whether an error is the server's, with one of the numbers.
 func HasCode(err error, numbers ...uint16) bool {
 	e, ok := errors.AsType[*driver.MySQLError](err)
 	return ok && slices.Contains(numbers, e.Number)
 }
 
-// IsMissing tells whether an error says that a table or database is not there.
+// IsMissing reports whether an error says that a table or database is not there.
 func IsMissing(err error) bool { return HasCode(err, 1049, 1146) }
 
-// IsLockTimeout tells whether a statement gave up waiting for locks.
+// IsLockTimeout reports whether a statement gave up waiting for locks.
 func IsLockTimeout(err error) bool { return HasCode(err, 1205) }
 
-// IsCrowded tells whether a login was refused because the server, or the account, has all the connections it may have.
+// IsCrowded reports whether a login was refused because the server, or the account, has all the connections it may have.
 func IsCrowded(err error) bool { return HasCode(err, 1040, 1203, 1226) }
 
 // NoRoom is the format of the message for an error that [IsCrowded] recognises.
 const NoRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections. Also, do not let applications log in as an administrator, or they may take the connection reserved for administrators"
 
-// IsDenied tells whether a login was refused for its user or password, or the account has expired or is locked. MySQL may tell an unknown user that its plugin is missing.
+// IsDenied reports whether a login was refused for its user or password, or because the account has expired or is
+// locked. For an unknown user, MySQL may report a missing plugin.
 func IsDenied(err error) bool { return HasCode(err, 1045, 1698, 1524, 1820, 1862, 3118, 4151) }
 
-// IsOn reads a switch of the server.
+// IsOn reads a global boolean variable.
 func (c *Session) IsOn(ctx context.Context, variable dialect.Phrase) (bool, error) {
 	value, err := c.Value(ctx, "SELECT @@global."+variable[c.Dialect])
 	return err == nil && option.IsOn(value), err
 }
 
-// SetSwitch sets a switch of the server.
+// SetSwitch sets a global boolean variable.
 func (c *Session) SetSwitch(ctx context.Context, variable dialect.Phrase, on bool) error {
 	return c.Exec(ctx, fmt.Sprintf("SET GLOBAL %s=%t", variable[c.Dialect], on))
 }
 
-// Show reads those of some global VARIABLES, or of the STATUS, that this server has.
+// Show returns the named global variables that this server has, by lower-case name. what is "VARIABLES" or "STATUS".
 func (c *Session) Show(ctx context.Context, what string, names ...string) (map[string]string, error) {
 	rows, err := c.Rows(ctx, "SHOW GLOBAL "+what+" WHERE Variable_name IN "+QuoteAll(names))
 	values := map[string]string{}
@@ -241,7 +242,7 @@ func QuoteAll(words []string) string {
 	return "(" + strings.Join(quoted, ", ") + ")"
 }
 
-// ExecUnlogged runs statements on this server alone.
+// ExecUnlogged runs statements without writing them to the binary log, so they are not replicated.
 func (c *Session) ExecUnlogged(ctx context.Context, statements ...string) error {
 	if err := c.Exec(ctx, "SET SESSION sql_log_bin=0"); err != nil {
 		return err
@@ -269,5 +270,5 @@ func listenerOf(c net.Conn) (pid int32) {
 	return pid
 }
 
-// Account is how to come to a server.
+// Account is a database user and its password.
 type Account struct{ User, Password string }

@@ -5,8 +5,6 @@ import (
 	"regexp"
 )
 
-// This file lists a server's tables.
-
 // UserTables are the tables, views and sequences that a replica must have too.
 func (c *Session) UserTables(ctx context.Context) ([]Table, error) {
 	return c.Tables(ctx, "table_schema NOT IN "+QuoteAll(BuiltInSchemas)+" AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE', 'VIEW') AND UPPER(IFNULL(engine, '')) <> 'MEMORY'")
@@ -18,7 +16,7 @@ var SystemSchemas = []string{"mysql", "sys", "information_schema", "performance_
 // Table is a table, a sequence, or a view, which has no engine.
 type Table struct{ Schema, Name, Engine string }
 
-// Tables lists those that meet a condition, sorted.
+// Tables lists the tables that meet an SQL condition on information_schema.tables, sorted.
 func (c *Session) Tables(ctx context.Context, condition string) (found []Table, err error) {
 	rows, err := c.Rows(ctx, "SELECT table_schema AS s, table_name AS t, engine AS e FROM information_schema.tables WHERE "+condition+" ORDER BY 1, 2")
 	for _, row := range rows {

@@ -7,7 +7,8 @@ import (
 
 // This file recognises the logged statements that change no data.
 
-// changesNoData also holds for the statement with which a server logs that a restart has emptied a MEMORY table.
+// changesNoData reports whether a statement is harmless. So is the one that logs the emptying of a MEMORY table at a
+// restart.
 func changesNoData(statement string) bool {
 	verb, rest := keyword(unwrapped(statement))
 	switch object, _ := keyword(rest); verb {
@@ -28,7 +29,7 @@ func keyword(text string) (word, rest string) {
 	return strings.ToUpper(strings.TrimSuffix(text, rest)), rest
 }
 
-// executable tells whether a text begins with a comment that a server may run, such as /*!40000 FLUSH TABLES */.
+// executable reports whether a text begins with a comment that a server may run, such as /*!40000 FLUSH TABLES */.
 func executable(text string) bool {
 	return strings.HasPrefix(text, "/*!") || strings.HasPrefix(text, "/*M!")
 }

@@ -38,7 +38,7 @@ type Found struct {
 
 var errMoreStrays = errors.New("statements are being run on this replica, and written to its binary log")
 
-// Find leaves a server that wrote its newest term itself to [lineage.Joins].
+// Find counts a replica's stray transactions. It finds none on a former primary, which [lineage.Joins] checks instead.
 func (s *Cleaner) Find(ctx context.Context, c *session.Session) (Found, error) {
 	self, err := c.Instance(ctx, s.Node)
 	if err != nil || !lineage.IsCopy(self) {
@@ -58,7 +58,7 @@ func (s *Cleaner) Find(ctx context.Context, c *session.Session) (Found, error) {
 	return Found{gtid.WrittenLocally(self.Applied, fetched, ids), fetched, ids}, err
 }
 
-// Settle removes the stray transactions, or marks the replica.
+// Settle removes the stray transactions if all are harmless, and otherwise marks the replica's data as flawed.
 func (s *Cleaner) Settle(ctx context.Context, c *session.Session) error {
 	found, err := s.Find(ctx, c)
 	if err != nil || found.Count == 0 || strings.HasPrefix(s.Server.Flaw(), server.FlawStray) {
@@ -120,10 +120,10 @@ func (s *Cleaner) dropStrays(ctx context.Context, c *session.Session, count uint
 	return s.Server.SetFlaw(before)
 }
 
-// strayReading is what the binary log says of the stray transactions.
+// logScan collects the stray transactions while the binary log is read.
 type strayReading struct {
-	without           gtid.Position
-	inside            bool // the last event belonged to one
+	without           gtid.Position // the replica's position without them
+	inside            bool          // the last event belonged to one
 	count             uint64
 	harmless, harmful string // a statement of each kind
 }

@@ -8,20 +8,19 @@ import (
 	"systole/resources"
 )
 
-// StopGrace is how long a clean shutdown may take: most of the stop's timeout,
-// so that killing the server is still part of it.
+// StopGrace returns how long a clean shutdown may take. It leaves some of the stop's timeout for killing the server.
 func StopGrace(op resources.Op) time.Duration {
 	timeout := cmp.Or(op.Timeout, resources.DefaultTimeout)
 	return timeout - min(timeout/4, 10*time.Second)
 }
 
-// Briefly is how long a healthy server waits for one that it can do without.
+// ShortWait is how long a healthy server waits for one that it can do without.
 const Briefly = 500 * time.Millisecond
 
-// AskAgain is the pause before another instance is asked again.
+// RetryInterval is the pause before another instance is queried again.
 const AskAgain = 200 * time.Millisecond
 
-// Remaining is what is left of an operation's time.
+// Remaining returns the time until ctx's deadline, or the default timeout if it has none.
 func Remaining(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
 		return time.Until(end)
@@ -29,13 +28,13 @@ func Remaining(ctx context.Context) time.Duration {
 	return resources.DefaultTimeout
 }
 
-// ToleratedLag is the most that is not reported, unless max_slave_lag is less.
+// ToleratedLag is the longest replication lag that is not reported, unless max_slave_lag is less.
 const ToleratedLag = 30 * time.Second
 
-// PollInterval is the pause between two looks at something that is expected soon.
+// PollInterval is the pause between two checks for something that is expected soon.
 const PollInterval = 20 * time.Millisecond
 
-// AskWithin bounds one question at the server.
+// QueryTimeout bounds one query.
 const AskWithin = 5 * time.Second
 
 // KillGrace is how long the kernel may take to end a killed server.
@@ -44,16 +43,16 @@ const KillGrace = 5 * time.Second
 const (
 	// StallTime is how long commits may wait while none is confirmed, before the members count as cut off.
 	StallTime = 2 * time.Second
-	// RetransmitTime is how long after a network loss of LongestHiccup, which the default ride-out covers, TCP has tried again.
+	// RetransmitTime is how long TCP may need to retransmit after a network outage of MaxBriefOutage.
 	RetransmitTime = 1500 * time.Millisecond
-	LongestHiccup  = 5 * time.Second
+	LongestHiccup  = 5 * time.Second // what the default ride-out covers
 )
 
-// ProbeWithin bounds the wait for a confirmation.
+// ProbeTimeout bounds the wait for a replica to confirm a test write.
 const ProbeWithin = 3 * time.Second
 
-// GlanceWithin bounds a question that can only lead to a warning.
+// WarningTimeout bounds a query that can only lead to a warning.
 const GlanceWithin = 2 * time.Second
 
-// SampleInterval is how often the replication of an instance is looked at between monitors.
+// SampleInterval is how often the replication of an instance is sampled between monitors.
 const SampleInterval = time.Second
